@@ -70,7 +70,8 @@ pub use self::protocol::Verify;
 #[doc(hidden)]
 pub use self::runtime::clock::{monotonic, since_boot};
 #[doc(hidden)]
-pub use self::runtime::{Opaque, compiled_here};
+#[expect(deprecated, reason = "released names")]
+pub use self::runtime::{BoxFuture, BoxFuture as Opaque, compiled_here};
 pub use self::sequence::{
     Adaptive, BlockPolicy, LocalSequence, Sequence, SequenceBuilder, State, Statistics,
     TryNextError, Usage,

@@ -45,7 +45,7 @@ fn check(path: &Path, folder: &str, upward: &mut Vec<String>) -> io::Result<()> 
 #[test]
 fn no_import_points_up() {
     let mut upward = Vec::new();
-    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("../src")).unwrap() {
+    for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap() {
         let path = entry.unwrap().path();
         if path.is_dir() {
             check(&path, path.file_name().unwrap().to_str().unwrap(), &mut upward).unwrap();

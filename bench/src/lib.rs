@@ -1,6 +1,6 @@
 //! Measures how many ids a store gives through [`lamport_seq`], how fast, and what that costs it.
 //!
-//! `lseq bench` calls nothing else; `docs/benchmarks.md` says what each figure means and how to compare fairly.
+//! `lseq bench` calls nothing else; `docs/benchmarking.md` says what each figure means and how to compare fairly.
 //!
 //! A [`Plan`] measures each [`Mode`] with each number of clients, in several rounds. It does not take ids itself, but
 //! starts processes that do: of the same program, which is a [`Worker`] when it is told so by an argument.

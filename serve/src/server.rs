@@ -4,7 +4,7 @@ use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use lamport_seq::{Opaque, StoreHandle, compiled_here};
+use lamport_seq::{BoxFuture, StoreHandle};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
@@ -87,15 +87,15 @@ impl Server {
     /// not ready, takes no more connections, and ends each one between two requests, or after ten seconds.
     ///
     /// What is buffered in the end is burned, and logged.
-    pub fn run<'a>(self, stop: impl Future<Output = ()> + Send + 'a) -> Opaque<'a, ()> {
+    pub fn run<'a>(self, stop: impl Future<Output = ()> + Send + 'a) -> BoxFuture<'a, ()> {
         self.run_until(Box::pin(stop))
     }
 
-    fn run_until(self, stop: Opaque<'_, ()>) -> Opaque<'_, ()> {
-        compiled_here(self.serve(stop))
+    fn run_until(self, stop: BoxFuture<'_, ()>) -> BoxFuture<'_, ()> {
+        Box::pin(self.serve(stop))
     }
 
-    async fn serve(self, stop: Opaque<'_, ()>) {
+    async fn serve(self, stop: BoxFuture<'_, ()>) {
         let Self { shared, redis, postgres, http, threads, stage, stages } = self;
         let places = Arc::new(Semaphore::new(shared.options.connections));
         let mut listeners = JoinSet::new();

@@ -222,8 +222,12 @@ pub(crate) fn rounded(time: Duration) -> Duration {
 impl Error {
     /// The error of a question that has changed nothing, `waited` after it began.
     #[cfg(any(feature = "cassandra", feature = "sqlite"))]
-    pub(crate) fn of_question(location: Arc<str>, waited: Duration, source: StoreError) -> Self {
-        if source.is_passing() {
+    pub(crate) fn from_read_error(
+        location: Arc<str>,
+        waited: Duration,
+        source: StoreError,
+    ) -> Self {
+        if source.is_transient() {
             Self::Unavailable { location, waited, source: Some(source) }
         } else {
             Self::Refused { location, source }

@@ -57,7 +57,7 @@ impl StoreError {
     }
 
     /// Whether trying again may help.
-    pub(crate) fn is_passing(&self) -> bool {
+    pub(crate) fn is_transient(&self) -> bool {
         matches!(self.kind, StoreErrorKind::NotApplied | StoreErrorKind::Unknown)
     }
 

@@ -1,4 +1,4 @@
-//! The events of a history: one JSON object a line. docs/history.md describes them for people.
+//! The events of a history: one JSON object a line. docs/checking-histories.md describes them for people.
 //!
 //! An event is here only if a checker needs it. What can't be misjudged leaves no line: a call that gave no id,
 //! a read of the row, an opening that was refused.

@@ -2,7 +2,7 @@
 //!
 //! A [`Recorder`] writes an event for everything that decides which ids are given, and [`check()`] shows that none is
 //! given twice, that each was reserved by the generator that gave it, and all else that is promised; or names the lines
-//! that show otherwise. docs/history.md has the format, and what each checker can and can't see.
+//! that show otherwise. docs/checking-histories.md has the format, and what each checker can and can't see.
 //!
 //! # Example: a history is checked
 //!

@@ -36,8 +36,8 @@ impl Patience {
 
     /// Whether the caller waits for the end of this trouble.
     pub(super) fn outlasts(self, error: &Error) -> bool {
-        let is_passing = matches!(error, Error::Unavailable { .. } | Error::LeaseUnknown { .. });
-        matches!(self, Self::Endless) && is_passing
+        let is_transient = matches!(error, Error::Unavailable { .. } | Error::LeaseUnknown { .. });
+        matches!(self, Self::Endless) && is_transient
     }
 }
 

@@ -39,7 +39,7 @@ impl Contender {
             Ok(Swapped::Applied) => None,
             Ok(Swapped::NotApplied { .. }) => return Ok(Attempt::NotApplied(None)),
             Err(error) if error.kind() == StoreErrorKind::Unknown => Some(error),
-            Err(error) if error.is_passing() => return Ok(Attempt::NotApplied(Some(error))),
+            Err(error) if error.is_transient() => return Ok(Attempt::NotApplied(Some(error))),
             Err(source) => return Err(self.store.refused(source)),
         };
         // S3, S7: only the row tells whether this client holds the lease.

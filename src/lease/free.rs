@@ -35,7 +35,7 @@ pub(crate) async fn free(
             }
             // Perhaps by an earlier try of this call that got no answer.
             Ok(Swapped::NotApplied { .. }) => return Ok(trouble.is_some()),
-            Err(source) if source.is_passing() => trouble = Some(source),
+            Err(source) if source.is_transient() => trouble = Some(source),
             Err(source) => return Err(store.refused(source)),
         }
         if !backoff.wait(identity, deadline).await

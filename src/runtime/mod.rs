@@ -21,12 +21,12 @@ pub(crate) use self::deadline::{GRACE, TIMEOUT, deadline, end_of};
 pub(crate) use self::identity::{Entropy, Identity, OsEntropy, Tag};
 use crate::error::{Error, StoreError, StoreErrorKind};
 
-/// A future whose type says nothing of what it does.
-pub type Opaque<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
+/// A boxed, type-erased future.
+pub type BoxFuture<'a, T> = Pin<Box<dyn Future<Output = T> + Send + 'a>>;
 
-/// Has a future compiled where this is called. Any other is compiled by each program that waits for it, with all that it
-/// calls. Call it from a function that is neither `async` nor generic: those are compiled later themselves.
-pub fn compiled_here<'a, T>(future: impl Future<Output = T> + Send + 'a) -> Opaque<'a, T> {
+/// Boxes a future. Kept for compatibility with earlier releases.
+#[deprecated(note = "use `Box::pin`")]
+pub fn compiled_here<'a, T>(future: impl Future<Output = T> + Send + 'a) -> BoxFuture<'a, T> {
     Box::pin(future)
 }
 
@@ -42,7 +42,7 @@ where
     F: Future<Output: Send> + Send + 'static,
 {
     let (sender, receiver) = mpsc::sync_channel(1);
-    let future: Opaque<'static, ()> = Box::pin(async move {
+    let future: BoxFuture<'static, ()> = Box::pin(async move {
         // Without a receiver, the thread that waited has panicked.
         drop(sender.send(future.await));
     });
@@ -58,7 +58,7 @@ where
 /// If the operating system has no thread to give.
 pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) {
     // One type for all: the runtime's part takes long to compile for each.
-    let future: Opaque<'static, ()> = Box::pin(future);
+    let future: BoxFuture<'static, ()> = Box::pin(future);
     match Handle::try_current() {
         Ok(own) => own.spawn(future),
         Err(_) => background().spawn(future),
@@ -76,7 +76,7 @@ pub(crate) async fn detached<T: Send + 'static>(
     deadline: Instant,
     call: impl Future<Output = Result<T, Error>> + Send + 'static,
 ) -> Result<T, Error> {
-    let call: Opaque<'static, _> = Box::pin(call);
+    let call: BoxFuture<'static, _> = Box::pin(call);
     match timeout_at(deadline + GRACE, tokio::spawn(call)).await {
         Ok(Ok(answer)) => answer,
         Ok(Err(error)) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),

@@ -141,7 +141,7 @@ impl Connect {
         let began = tokio::time::Instant::now();
         let opening = SqliteStore::builder(path).timeout(self.timeout).create(self.create);
         // Only tables may have been made, and opening again finds them.
-        let failed = |source| Error::of_question(self.url.into(), began.elapsed(), source);
+        let failed = |source| Error::from_read_error(self.url.into(), began.elapsed(), source);
         Ok(StoreHandle::new(opening.open().await.map_err(failed)?))
     }
 

@@ -139,7 +139,7 @@ impl StoreHandle {
         loop {
             match tokio::time::timeout_at(deadline, question()).await {
                 Ok(Ok(answer)) => return Ok(answer),
-                Ok(Err(source)) if source.is_passing() => trouble = Some(source),
+                Ok(Err(source)) if source.is_transient() => trouble = Some(source),
                 Ok(Err(source)) => return Err(self.refused(source)),
                 // The deadline has passed.
                 Err(_) => {}

@@ -175,7 +175,7 @@ impl RecordQueue {
         let late = || StoreError::new(StoreErrorKind::Unknown, "no answer in time");
         let Err(error) = written.unwrap_or_else(|_| Err(late())) else { return };
         // An outage is told by those who wait for the store.
-        let is_refused = !error.is_passing();
+        let is_refused = !error.is_transient();
         let is_first = {
             let mut state = self.lock();
             state.lost += 1;

@@ -11,7 +11,7 @@ use lamport_seq::{
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::faulty::{FaultyStore, orders, tens};
+use test_support::faulty::{FaultyStore, orders, tens};
 
 #[tokio::test(start_paused = true)]
 async fn s6_a_sequence_that_lost_its_row_is_not_created_anew() {

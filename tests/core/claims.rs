@@ -6,10 +6,10 @@ use std::time::Duration;
 use lamport_seq::store::{Row, WriteTimes};
 use lamport_seq::testing::Entropy;
 use lamport_seq::{Catalog, Error, LamportTimestamp, StopCause, Verify};
-use lamport_seq_tests::{assert_distinct, take};
+use test_support::{assert_distinct, take};
 use uuid::Uuid;
 
-use crate::faulty::{Fault, FaultyStore, opened, orders, stored, tens};
+use test_support::faulty::{Fault, FaultyStore, opened, orders, stored, tens};
 
 #[tokio::test(start_paused = true)]
 async fn s1_an_applied_write_whose_answer_was_lost_is_used_once() {

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use lamport_seq::{Advance, Catalog, Error, Sequence};
 
-use crate::faulty::{Fault, FaultyStore, opened, tens};
 use crate::flight::paused;
+use test_support::faulty::{Fault, FaultyStore, opened, tens};
 
 const HOUR: Duration = Duration::from_secs(3600);
 

@@ -9,7 +9,7 @@ use lamport_seq::{
     Advance, Catalog, Definition, DefinitionBuilder, Error, IdRange, InvalidDefinition, Sequence,
     StoreHandle, TryNextError,
 };
-use lamport_seq_tests::Paper;
+use test_support::SharedBuffer;
 
 async fn open(definition: DefinitionBuilder, block_size: u64) -> Sequence {
     let store = StoreHandle::new(MemoryStore::new());
@@ -197,7 +197,7 @@ async fn a_sequence_that_is_taken_in_ranges_gives_them_to_its_end() {
 
 #[tokio::test]
 async fn a_range_of_two_reservations_is_recorded_as_the_parts_of_each() {
-    let (paper, time) = (Paper::default(), AtomicU64::new(1));
+    let (paper, time) = (SharedBuffer::default(), AtomicU64::new(1));
     let clock = move || time.fetch_add(1, Ordering::SeqCst);
     let recorder = Recorder::to_writer(paper.clone(), Process::current("a"), clock).unwrap();
     let store = StoreHandle::new(MemoryStore::new());

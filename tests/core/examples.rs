@@ -1,6 +1,6 @@
 //! The examples that need no server, run as they are.
 
-use lamport_seq_tests::run_example;
+use test_support::run_example;
 
 #[test]
 fn quick_start_gives_ten_orders() {

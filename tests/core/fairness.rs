@@ -8,7 +8,7 @@ use lamport_seq::{Definition, Sequence};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 
-use crate::faulty::{Fault, FaultyStore, opened, tens};
+use test_support::faulty::{Fault, FaultyStore, opened, tens};
 
 /// Calls `next_id` over and over in tasks of their own, without a pause.
 fn keep_asking(sequence: &Sequence, callers: usize) {

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use lamport_seq::{Catalog, Definition, Error, Sequence, State, TryNextError};
-use lamport_seq_tests::Paper;
+use test_support::SharedBuffer;
 use tokio::time::Instant;
 
-use crate::faulty::{Fault, FaultyStore, call_at_once, opened, tens};
+use test_support::faulty::{Fault, FaultyStore, call_at_once, opened, tens};
 
 #[tokio::test(start_paused = true)]
 async fn s11_a_thousand_callers_share_one_reservation() {
@@ -253,7 +253,7 @@ async fn many_tasks_and_runtimes_share_one_generator() {
 
 #[tokio::test(start_paused = true)]
 async fn s13_an_outage_is_one_log_line_at_its_start_and_one_at_its_end() {
-    let log = Paper::default();
+    let log = SharedBuffer::default();
     let _guard = log.listen();
     let (store, sequence) = opened().await;
     store.set_away(true);

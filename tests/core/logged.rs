@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lamport_seq::TryNextError;
 
-use crate::faulty::{Fault, FaultyStore, orders, tens};
+use test_support::faulty::{Fault, FaultyStore, orders, tens};
 
 /// Calls `on_event` whenever something is logged on this thread.
 fn listen(on_event: impl Fn() + Send + Sync + 'static) -> tracing::subscriber::DefaultGuard {
@@ -14,7 +14,7 @@ fn listen(on_event: impl Fn() + Send + Sync + 'static) -> tracing::subscriber::D
         on_event();
         std::io::sink()
     };
-    lamport_seq_tests::listen(tracing_subscriber::fmt().with_writer(writer).finish())
+    test_support::listen(tracing_subscriber::fmt().with_writer(writer).finish())
 }
 
 #[test]

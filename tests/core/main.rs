@@ -9,7 +9,6 @@ mod deadlines;
 mod edges;
 mod examples;
 mod fairness;
-mod faulty;
 mod flight;
 mod lease;
 mod logged;

@@ -8,7 +8,7 @@ use lamport_seq::{
 };
 use uuid::Uuid;
 
-use crate::faulty::{FaultyStore, opened, orders, stored, tens};
+use test_support::faulty::{FaultyStore, opened, orders, stored, tens};
 
 /// Uses up the first block, changes the row, and returns why the next call stopped.
 async fn stopped_by(tamper: impl FnOnce(Row) -> Option<Row>) -> StopCause {

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use lamport_seq::{Definition, Sequence};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder};
 
-use crate::faulty::{Fault, FaultyStore, tens};
+use test_support::faulty::{Fault, FaultyStore, tens};
 
 /// Runs `work` on a runtime of its own, and returns the metrics with their labels.
 fn told(work: impl AsyncFnOnce()) -> BTreeMap<String, DebugValue> {

@@ -2,7 +2,7 @@
 
 use lamport_seq::{Definition, Sequence};
 
-use crate::faulty::{FaultyStore, opened, stored, tens};
+use test_support::faulty::{FaultyStore, opened, stored, tens};
 
 #[tokio::test(start_paused = true)]
 async fn s14_ids_after_an_observation_lie_beyond_it() {

@@ -8,10 +8,10 @@ use lamport_seq::testing::simulation::Chance;
 use lamport_seq::{
     Advance, Catalog, Definition, Error, Explained, Fate, LamportTimestamp, Sequence, StoreHandle,
 };
-use lamport_seq_tests::Paper;
+use test_support::SharedBuffer;
 use tokio::time::Instant;
 
-use crate::faulty::{Fault, FaultyStore, Recorded, orders, tens};
+use test_support::faulty::{Fault, FaultyStore, Recorded, orders, tens};
 
 const SOON: Duration = Duration::from_secs(10);
 
@@ -114,7 +114,7 @@ async fn ids_that_came_twice_come_with_both_clients() {
     let handle = store.handle();
     let first = tens(&handle).await.unwrap();
     first.reserve(20).await.unwrap();
-    let row = crate::faulty::stored(&store).await;
+    let row = test_support::faulty::stored(&store).await;
     first.reserve(100).await.unwrap();
     store.memory.tamper(&orders(), Some(row));
     let other = store.handle();
@@ -171,7 +171,7 @@ async fn reservations_in_a_row_are_one_record() {
 async fn nobody_waits_for_a_record_and_one_line_tells_that_they_are_lost() {
     // An outage is told by those who wait for the store.
     for (fault, expected) in [(Recorded::Refused, 1), (Recorded::Hang, 0)] {
-        let log = Paper::default();
+        let log = SharedBuffer::default();
         let _guard = log.listen();
         let store = FaultyStore::new().recording(fault);
         let handle = store.handle();
@@ -281,7 +281,7 @@ async fn no_id_is_told_to_have_come_from_another_client() {
         let given = live(&store, &chance).await;
         let loses = seed % 2 == 1;
         tamper(&store, &chance, if loses { 150 } else { 0 });
-        let last = crate::faulty::stored(&store).await.timestamp.value;
+        let last = test_support::faulty::stored(&store).await.timestamp.value;
         for Explained { ids, fate, .. } in explain(&store, [1, last]).await {
             for id in ids {
                 let by = given.get(&id).map(u8::to_string);

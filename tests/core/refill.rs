@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::{Definition, Sequence, SequenceBuilder, TryNextError};
 use tokio::time::{Instant, sleep};
 
-use crate::faulty::{FaultyStore, call_at_once};
+use test_support::faulty::{FaultyStore, call_at_once};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -65,7 +65,7 @@ async fn ids_go_on_while_the_store_is_away_and_the_next_block_comes_when_it_is_b
 
 #[tokio::test(start_paused = true)]
 async fn nobody_notices_that_the_store_of_a_server_is_away_for_half_a_minute() {
-    let (store, ahead) = (FaultyStore::new(), lamport_seq_serve::Options::default().ahead);
+    let (store, ahead) = (FaultyStore::new(), 60 * SECOND);
     let sequence = open(&store).ahead(ahead).await.unwrap();
     for _ in 0..10 {
         take(&sequence, 50, 47 * SECOND).await;

@@ -25,9 +25,9 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, SequenceBuilder, StoreHandle};
-use lamport_seq_tests::take;
+use test_support::take;
 
-use crate::faulty::{FaultyStore, call_at_once, orders, stored};
+use test_support::faulty::{FaultyStore, call_at_once, orders, stored};
 
 fn open(handle: &StoreHandle, block: u64) -> SequenceBuilder {
     Sequence::open(handle, orders()).block_size(block).create_if_missing(Definition::default())

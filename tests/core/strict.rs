@@ -7,7 +7,7 @@ use lamport_seq::{Definition, Error, Sequence, SequenceBuilder, StoreHandle, Try
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::faulty::{FaultyStore, call_at_once, orders, stored};
+use test_support::faulty::{FaultyStore, call_at_once, orders, stored};
 
 fn strict(handle: &StoreHandle) -> SequenceBuilder {
     let definition = Definition::builder().strict(true).build().unwrap();

@@ -10,11 +10,11 @@ use lamport_seq::testing::{Entropy, MemoryStore};
 use lamport_seq::{
     Advance, Catalog, Definition, Error, IdRange, Sequence, SequenceName, StoreHandle,
 };
-use lamport_seq_tests::Paper;
+use test_support::SharedBuffer;
 use uuid::Uuid;
 
 /// A recorder whose clock is the number of times it was looked at.
-fn recorder(paper: &Paper) -> Recorder {
+fn recorder(paper: &SharedBuffer) -> Recorder {
     let time = AtomicU64::new(1);
     let process = Process { run: Uuid::from_u128(1), ..Process::current("a") };
     let clock = move || time.fetch_add(1, Ordering::SeqCst);
@@ -43,7 +43,7 @@ async fn stored(store: &MemoryStore) -> Row {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn generators_in_many_tasks_record_a_clean_history() {
-    let (paper, store) = (Paper::default(), MemoryStore::new());
+    let (paper, store) = (SharedBuffer::default(), MemoryStore::new());
     let recorder = recorder(&paper);
     let handles = [StoreHandle::new(store.clone()), StoreHandle::new(store.clone())];
     let mut tasks = Vec::new();
@@ -91,7 +91,7 @@ async fn generators_in_many_tasks_record_a_clean_history() {
 /// A backup is restored under live generators: two that know better stop, a new one goes on.
 #[tokio::test(start_paused = true)]
 async fn a_restore_is_an_epoch_and_explains_the_stop() {
-    let (paper, store) = (Paper::default(), MemoryStore::new());
+    let (paper, store) = (SharedBuffer::default(), MemoryStore::new());
     let recorder = recorder(&paper);
     let handle = StoreHandle::new(store.clone());
     let (one, other) =
@@ -122,7 +122,7 @@ async fn a_restore_is_an_epoch_and_explains_the_stop() {
 
 #[tokio::test(start_paused = true)]
 async fn a_row_that_is_deleted_stops_and_is_explained() {
-    let (paper, store) = (Paper::default(), MemoryStore::new());
+    let (paper, store) = (SharedBuffer::default(), MemoryStore::new());
     let recorder = recorder(&paper);
     let handle = StoreHandle::new(store.clone());
     let sequence = open(&handle, &recorder).await.unwrap();
@@ -139,7 +139,7 @@ async fn a_row_that_is_deleted_stops_and_is_explained() {
 /// An operator makes room with `lseq alter`, which records nothing.
 #[tokio::test(start_paused = true)]
 async fn s10_who_goes_on_beyond_the_old_bounds_records_the_new_ones() {
-    let (paper, store) = (Paper::default(), MemoryStore::new());
+    let (paper, store) = (SharedBuffer::default(), MemoryStore::new());
     let (recorder, handle) = (recorder(&paper), StoreHandle::new(store.clone()));
     let small = Definition::builder().max_value(10).build().unwrap();
     let orders = Sequence::open(&handle, "orders").create_if_missing(small).record(&recorder);
@@ -169,7 +169,7 @@ impl Entropy for Counter {
 #[tokio::test(start_paused = true)]
 async fn the_same_run_twice_gives_the_same_bytes() {
     let run = async || {
-        let (paper, handle) = (Paper::default(), StoreHandle::new(MemoryStore::new()));
+        let (paper, handle) = (SharedBuffer::default(), StoreHandle::new(MemoryStore::new()));
         let recorder = recorder(&paper);
         let sequence = Sequence::open(&handle, "orders")
             .block_size(3)

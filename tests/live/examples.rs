@@ -1,7 +1,7 @@
 //! The examples that need a cluster, run as they are.
 
 use crate::support::{Keyspace, contact_points};
-use lamport_seq_tests::run_example;
+use test_support::run_example;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::Catalog;
-use lamport_seq_tests::{assert_distinct, take};
 use scylla_cql::Consistency;
 use scylla_cql::frame::response::error::{DbError, WriteType};
 use scylla_proxy::{Reaction, RequestReaction, ResponseFrame, ResponseReaction, ResponseRule};
+use test_support::{assert_distinct, take};
 
 use crate::support::{Keyspace, REQUEST_TIMEOUT, tens};
 use crate::wire::{TAG, Wire, is_answer};

@@ -9,8 +9,8 @@ use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::statement::prepared::PreparedStatement;
 use lamport_seq::store::cql::scylla::statement::{Consistency, SerialConsistency};
 use lamport_seq::{Definition, IdRange, LamportTimestamp};
-use lamport_seq_tests::assert_distinct;
 use scylla_proxy::{Reaction, RequestReaction};
+use test_support::assert_distinct;
 use uuid::Uuid;
 
 use crate::support::{Keyspace, tens};

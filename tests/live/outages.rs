@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use lamport_seq::{Catalog, State, StoreHandle};
-use lamport_seq_tests::{Fault, Paper};
+use test_support::{Fault, SharedBuffer};
 
 use crate::support::{Keyspace, REQUEST_TIMEOUT, contact_points, first_replica, tens};
 
@@ -66,7 +66,7 @@ async fn live_nodes_s13_a_client_starts_with_a_node_paused() {
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_nodes_s13_a_minute_without_the_cluster_costs_callers_their_deadlines_and_nothing_else()
  {
-    let log = Paper::default();
+    let log = SharedBuffer::default();
     let keyspace = Keyspace::shared().await;
     let store = keyspace.connect().await;
     let timeout = Duration::from_secs(5);

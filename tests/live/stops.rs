@@ -1,7 +1,7 @@
 //! Rows that are not what they must be, on a real cluster: S4 to S7.
 
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, StopCause, TryNextError};
-use lamport_seq_tests::Fault;
+use test_support::Fault;
 
 use crate::support::{Keyspace, first_replica, tens};
 

@@ -8,7 +8,7 @@ use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::{CqlOptions, CqlStore, Replication, Schema};
 use lamport_seq::{Definition, Sequence, SequenceBuilder, SequenceName, StoreHandle};
-use lamport_seq_tests::tidies_up;
+use test_support::tidies_up;
 use tokio::runtime::Runtime;
 use tokio::sync::{Mutex, MutexGuard};
 
@@ -41,7 +41,7 @@ pub(crate) async fn run(store: &CqlStore, cql: &str) {
 
 /// The nodes' addresses.
 pub(crate) fn contact_points() -> Vec<String> {
-    lamport_seq_tests::contact_points().split(',').map(str::to_owned).collect()
+    test_support::contact_points().split(',').map(str::to_owned).collect()
 }
 
 /// How many tests use the keyspace that they share.

@@ -154,5 +154,5 @@ impl Store for Broken {
         })
     }
 
-    lamport_seq_tests::sequences_of!(self => self.memory);
+    test_support::sequences_of!(self => self.memory);
 }

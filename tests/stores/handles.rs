@@ -54,5 +54,5 @@ impl<S: Store> Store for Handles<S> {
         self.next().list_leases(after, limit, deadline)
     }
 
-    lamport_seq_tests::sequences_of!(self => self.next());
+    test_support::sequences_of!(self => self.next());
 }

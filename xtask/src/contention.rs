@@ -12,7 +12,7 @@ const LIMIT: Duration = Duration::from_secs(60 * 60);
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-It is `lseq bench --mode naive,reserve --processes --block 1` on a release build; docs/benchmarks.md explains the table.
+It is `lseq bench --mode naive,reserve --processes --block 1` on a release build; docs/benchmarking.md explains the table.
 It runs on a three-node cluster, started and stopped here, or on the one that LSEQ_TEST_CASSANDRA names, where a keyspace
 `contention` stays behind.")]
 pub(crate) struct Options {

@@ -5,9 +5,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use lamport_seq::StoreHandle;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{StoreHandle, compiled_here};
 use tokio::task::{JoinSet, spawn_blocking};
 
 use super::report::{Answer, Report};
@@ -55,7 +55,7 @@ impl Worker {
     /// Measures for one turn, together with all other workers, and reports. From its start on this process ends when
     /// the one that has started it does.
     pub fn measure(&self, target: Target) -> impl Future<Output = Result<(), Error>> + Send {
-        compiled_here(async move {
+        Box::pin(async move {
             let clients = open(&self.turn, target).await?;
             say(&Answer::Ready)?;
             spawn_blocking(next_line).await.map_err(io::Error::from)??;

@@ -11,7 +11,6 @@ mod sequences;
 use std::error::Error as _;
 use std::time::{Duration, SystemTime};
 
-use lamport_seq::compiled_here;
 use lamport_seq::store::cql::scylla::deserialize::row::DeserializeRow;
 use lamport_seq::store::cql::{CqlStore, Replication};
 use lamport_seq::store::sqlite::SqliteStore;
@@ -73,7 +72,7 @@ pub fn examine(
     store: &StoreHandle,
     options: Options,
 ) -> impl Future<Output = Result<Report, Error>> + Send {
-    compiled_here(async move {
+    Box::pin(async move {
         let facts = if let Some(cluster) = store.downcast::<CqlStore>() {
             // Many questions are under way at once.
             Box::pin(of_cluster(cluster, options)).await?
@@ -102,7 +101,7 @@ pub fn before_use<'a>(
     planned: Option<&'a Replication>,
     timeout: Duration,
 ) -> impl Future<Output = Result<Vec<Finding>, Error>> + Send + 'a {
-    compiled_here(async move {
+    Box::pin(async move {
         let options = Options::default().timeout(timeout);
         let nodes = nodes::read(store, options).await;
         let keyspace = match planned {
@@ -168,10 +167,10 @@ where
     let deadline = options.deadline();
     loop {
         let answer = ask(deadline).await;
-        let is_passing = answer.as_ref().is_err_and(|error| {
+        let is_transient = answer.as_ref().is_err_and(|error| {
             matches!(error.kind(), StoreErrorKind::NotApplied | StoreErrorKind::Unknown)
         });
-        if !is_passing || Instant::now() + AGAIN >= deadline {
+        if !is_transient || Instant::now() + AGAIN >= deadline {
             return answer;
         }
         tokio::time::sleep(AGAIN).await;

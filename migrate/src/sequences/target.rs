@@ -7,7 +7,7 @@ use lamport_seq::store::cql::scylla::response::query_result::QueryRowsResult;
 use lamport_seq::store::cql::scylla::serialize::row::SerializeRow;
 use lamport_seq::store::cql::scylla::statement::{Consistency, Statement};
 use lamport_seq::store::cql::scylla::value::CqlValue;
-use lamport_seq::{Opaque, SequenceName, StoreHandle, compiled_here};
+use lamport_seq::{BoxFuture, SequenceName, StoreHandle};
 
 use super::Sequences;
 use super::each::each;
@@ -201,8 +201,8 @@ fn rows<'a>(
     session: &'a Session,
     statement: Statement,
     values: &'a (dyn SerializeRow + Sync),
-) -> Opaque<'a, Result<QueryRowsResult, String>> {
-    compiled_here(async move {
+) -> BoxFuture<'a, Result<QueryRowsResult, String>> {
+    Box::pin(async move {
         let answer = session.query_unpaged(statement, values).await.map_err(told)?;
         answer.into_rows_result().map_err(told)
     })

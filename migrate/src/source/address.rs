@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::str::FromStr as _;
 
-use lamport_seq::{compiled_here, text};
+use lamport_seq::text;
 use sqlx::mysql::MySqlConnectOptions;
 use sqlx::postgres::PgConnectOptions;
 
@@ -33,7 +33,7 @@ impl Source {
         url: &str,
         options: SourceOptions,
     ) -> impl Future<Output = Result<Self, Error>> + Send {
-        compiled_here(Self::open(url, options))
+        Box::pin(Self::open(url, options))
     }
 
     async fn open(url: &str, options: SourceOptions) -> Result<Self, Error> {

@@ -18,7 +18,7 @@ use std::fmt;
 use std::future::ready;
 use std::time::Duration;
 
-use lamport_seq::{Opaque, compiled_here};
+use lamport_seq::BoxFuture;
 
 use self::csv::Csv;
 #[cfg(fuzzing)]
@@ -113,13 +113,13 @@ macro_rules! ask {
 
 // The futures that ask a database are compiled here, with the three clients that they call.
 impl Source {
-    pub(crate) fn identity(&mut self) -> Opaque<'_, Result<Identity, Error>> {
-        compiled_here(async { ask!(self, database => database.identity().await) })
+    pub(crate) fn identity(&mut self) -> BoxFuture<'_, Result<Identity, Error>> {
+        Box::pin(async { ask!(self, database => database.identity().await) })
     }
 
     /// Every step begins with it.
-    pub(crate) fn survey(&mut self) -> Opaque<'_, Result<Survey, Error>> {
-        compiled_here(async {
+    pub(crate) fn survey(&mut self) -> BoxFuture<'_, Result<Survey, Error>> {
+        Box::pin(async {
             if !self.options.replica && ask!(self, database => database.is_replica().await)? {
                 let message =
                     "the source is a replica, and may be behind the server that gives the ids";
@@ -131,8 +131,11 @@ impl Source {
         })
     }
 
-    pub(crate) fn read<'a>(&'a mut self, supply: &'a Supply) -> Opaque<'a, Result<Reading, Error>> {
-        compiled_here(async { ask!(self, database => database.read(supply).await) })
+    pub(crate) fn read<'a>(
+        &'a mut self,
+        supply: &'a Supply,
+    ) -> BoxFuture<'a, Result<Reading, Error>> {
+        Box::pin(async { ask!(self, database => database.read(supply).await) })
     }
 
     pub(crate) fn statements<'a>(
@@ -140,10 +143,10 @@ impl Source {
         supply: &'a Supply,
         fence: Fence,
         limit: Limit,
-    ) -> Opaque<'a, Result<Vec<String>, Error>> {
-        compiled_here(async move {
-            ask!(self, database => database.statements(supply, fence, limit).await)
-        })
+    ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
+        Box::pin(
+            async move { ask!(self, database => database.statements(supply, fence, limit).await) },
+        )
     }
 
     /// Whether `limit` holds already. One that can't be set does not.
@@ -156,8 +159,8 @@ impl Source {
         &'a mut self,
         statements: &'a [String],
         lock_timeout: Duration,
-    ) -> Opaque<'a, Result<(), Error>> {
-        compiled_here(async move {
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
             ask!(self, database => database.run(statements, bounded(lock_timeout)).await)
         })
     }
@@ -171,8 +174,8 @@ impl Source {
         &'a mut self,
         statements: &'a [String],
         lock_timeout: Duration,
-    ) -> Opaque<'a, Result<(), Error>> {
-        compiled_here(async move {
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
             ask!(self, database => database.rehearse(statements, bounded(lock_timeout)).await)
         })
     }

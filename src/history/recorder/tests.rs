@@ -15,13 +15,13 @@ use crate::values::{IdRange, LamportTimestamp};
 
 /// A writer that a test can look into, with room for so many bytes.
 #[derive(Clone, Default)]
-struct Paper {
+struct SharedBuffer {
     written: Arc<Mutex<Vec<u8>>>,
     writes: Arc<AtomicUsize>,
     room: Option<usize>,
 }
 
-impl Write for Paper {
+impl Write for SharedBuffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let mut written = self.written.lock().unwrap();
         let room = self.room.map_or(bytes.len(), |room| room - written.len());
@@ -38,7 +38,7 @@ impl Write for Paper {
     }
 }
 
-impl Paper {
+impl SharedBuffer {
     fn text(&self) -> String {
         String::from_utf8(self.written.lock().unwrap().clone()).unwrap()
     }
@@ -49,7 +49,7 @@ fn process(client: &'static str) -> Process<'static> {
     Process { run, boot_id: "b".into(), time_namespace: "n".into(), ..Process::current(client) }
 }
 
-fn recorder(paper: &Paper) -> Recorder {
+fn recorder(paper: &SharedBuffer) -> Recorder {
     let time = AtomicU64::new(0);
     let clock = move || time.fetch_add(1, Ordering::Relaxed);
     Recorder::to_writer(paper.clone(), process("a"), clock).unwrap()
@@ -82,7 +82,7 @@ fn record(recorder: &Recorder) {
 /// This is the format as it is documented; a change of it is a new version.
 #[test]
 fn each_event_is_one_line() {
-    let paper = Paper::default();
+    let paper = SharedBuffer::default();
     record(&recorder(&paper));
     let attempt = r#""attempt":"00000000-0000-0000-0000-000000000007""#;
     let expected = [
@@ -118,7 +118,7 @@ fn each_event_is_one_line() {
 
 #[test]
 fn one_call_is_one_write() {
-    let paper = Paper::default();
+    let paper = SharedBuffer::default();
     let recorder = recorder(&paper);
     let own = recorder.open(1, "orders", &Definition::default(), 0, 0);
     let before = paper.writes.load(Ordering::Relaxed);
@@ -131,10 +131,10 @@ fn one_call_is_one_write() {
 /// A full disk ends the recording and nothing else; what is there is a history.
 #[test]
 fn a_write_that_fails_ends_the_history_and_not_the_ids() {
-    let whole = Paper::default();
+    let whole = SharedBuffer::default();
     record(&recorder(&whole));
     for room in [300, 301, 302, 500, whole.text().len() - 1] {
-        let paper = Paper { room: Some(room), ..Paper::default() };
+        let paper = SharedBuffer { room: Some(room), ..SharedBuffer::default() };
         let recorder = recorder(&paper);
         record(&recorder);
         assert_eq!(recorder.failure(), Some("no space left"));
@@ -162,7 +162,7 @@ fn the_end_of_a_history_is_logged_by_a_thread_that_holds_no_lock() {
     let (sender, loggers) = mpsc::channel();
     let log = tracing_subscriber::fmt().with_writer(move || Log(sender.clone())).finish();
     tracing::subscriber::set_global_default(log).unwrap();
-    record(&recorder(&Paper { room: Some(300), ..Paper::default() }));
+    record(&recorder(&SharedBuffer { room: Some(300), ..SharedBuffer::default() }));
     let first = loggers.recv_timeout(Duration::from_secs(20)).expect("nobody is told");
     // Other tests' are among them.
     let mut loggers = iter::once(first).chain(loggers.try_iter());

@@ -41,7 +41,6 @@ use super::{
     StoreErrorKind, StoreFuture, Swapped,
 };
 use crate::error::Error;
-use crate::runtime::compiled_here;
 use crate::store::lease::corrupt;
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -83,7 +82,7 @@ impl CqlStore {
     ///
     /// Dropping the future closes what was opened.
     pub fn connect(options: CqlOptions) -> impl Future<Output = Result<Self, Error>> + Send {
-        compiled_here(Self::open(options))
+        Box::pin(Self::open(options))
     }
 
     async fn open(options: CqlOptions) -> Result<Self, Error> {

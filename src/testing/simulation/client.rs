@@ -10,7 +10,7 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 use super::connection::SimulatedConnection;
-use super::paper::Paper;
+use super::paper::SharedBuffer;
 use super::world::World;
 use crate::error::Error;
 use crate::history::Recorder;
@@ -29,7 +29,7 @@ struct Opened {
 }
 
 /// Lives of one client, one after the other, until the world has healed.
-pub(super) async fn live(world: Arc<World>, name: String, paper: Paper) {
+pub(super) async fn live(world: Arc<World>, name: String, paper: SharedBuffer) {
     loop {
         let recorder = match paper.recorder(&name, world.chance.uuid(), &world.ticks) {
             Ok(recorder) => recorder,

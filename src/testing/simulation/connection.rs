@@ -9,7 +9,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::store::{Fate, REQUEST_TIMEOUT, Servers};
-use crate::runtime::{self, Opaque};
+use crate::runtime::{self, BoxFuture};
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Row, Store, StoreError, StoreErrorKind,
     StoreFuture, Swapped, WriteTimes,
@@ -77,7 +77,7 @@ impl SimulatedConnection {
         T: Send + 'static,
         F: Future<Output = Result<T, StoreError>> + Send + 'static,
     {
-        let work: Opaque<'static, _> = Box::pin(carry_out(self.0.servers.clone()));
+        let work: BoxFuture<'static, _> = Box::pin(carry_out(self.0.servers.clone()));
         Box::pin(async move {
             let answer = self.sent(deadline, work).await;
             let paused_until = self.state().paused_until;
@@ -99,7 +99,7 @@ impl SimulatedConnection {
     async fn sent<T: Send + 'static>(
         &self,
         deadline: Instant,
-        work: Opaque<'static, Result<T, StoreError>>,
+        work: BoxFuture<'static, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
         self.stand_if_dead().await;
         let Fate { request, answer, refused } = self.0.servers.fate();

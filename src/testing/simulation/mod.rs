@@ -45,7 +45,7 @@ use tokio::time::{Instant, timeout_at};
 pub use self::chance::Chance;
 pub use self::connection::SimulatedConnection;
 use self::operator::Operator;
-use self::paper::Paper;
+use self::paper::SharedBuffer;
 pub use self::store::{Faults, SimulatedStore};
 use self::world::World;
 use crate::history::{Options, Report, Source, check};
@@ -126,14 +126,16 @@ async fn finish(mut tasks: JoinSet<()>, end: Instant, tell: impl Fn(String)) {
     }
 }
 
-async fn simulate(seed: u64) -> (Vec<(String, Paper)>, Vec<String>, BTreeMap<&'static str, u64>) {
+async fn simulate(
+    seed: u64,
+) -> (Vec<(String, SharedBuffer)>, Vec<String>, BTreeMap<&'static str, u64>) {
     let chance = Chance::new(seed);
     let store = SimulatedStore::new(chance.clone());
     let sequences = (0..chance.number(1..=2)).map(|number| sequence(&chance, number)).collect();
     let lasts = chance.millis(5_000..=40_000);
     let world = Arc::new(World::new(chance.clone(), store, sequences, lasts));
 
-    let mut papers = vec![("operator".to_owned(), Paper::default())];
+    let mut papers = vec![("operator".to_owned(), SharedBuffer::default())];
     let recorder = papers[0].1.recorder("operator", chance.uuid(), &world.ticks);
     let recorder = match recorder {
         Ok(recorder) => recorder,
@@ -149,7 +151,7 @@ async fn simulate(seed: u64) -> (Vec<(String, Paper)>, Vec<String>, BTreeMap<&'s
     tasks.spawn(operator::weather(world.clone()));
     tasks.spawn(operator.work());
     for number in 1..=chance.number(1..=4) {
-        let (name, paper) = (format!("client{number}"), Paper::default());
+        let (name, paper) = (format!("client{number}"), SharedBuffer::default());
         papers.push((name.clone(), paper.clone()));
         tasks.spawn(client::live(world.clone(), name, paper));
     }

@@ -21,7 +21,7 @@ impl Ticks {
 
 /// What one process after another writes down in one place, as restarts of a client do in one file.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Paper(Arc<Mutex<Sheet>>);
+pub(super) struct SharedBuffer(Arc<Mutex<Sheet>>);
 
 #[derive(Debug, Default)]
 struct Sheet {
@@ -30,7 +30,7 @@ struct Sheet {
     ended: u64,
 }
 
-impl Paper {
+impl SharedBuffer {
     fn sheet(&self) -> MutexGuard<'_, Sheet> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -60,7 +60,7 @@ impl Paper {
 
 /// What one process writes with.
 struct Pen {
-    paper: Paper,
+    paper: SharedBuffer,
     of: u64,
 }
 

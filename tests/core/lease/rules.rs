@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lamport_seq::store::{LeaseChange, LeaseRow};
 use lamport_seq::{Catalog, Error, Fence, LeaseLoss};
-use lamport_seq_tests::assert_distinct;
+use test_support::assert_distinct;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 

@@ -223,5 +223,5 @@ impl Store for Wire {
         self.memory.list_leases(after, limit, deadline)
     }
 
-    lamport_seq_tests::sequences_of!(self => self.memory);
+    test_support::sequences_of!(self => self.memory);
 }

@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use lamport_seq::Error;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::store::{Change, Store, StoreErrorKind, Swapped};
-use lamport_seq_tests::Paper;
+use test_support::SharedBuffer;
 use tracing::Level;
 
 use super::{at, deadline, fresh, name};
@@ -142,7 +142,7 @@ async fn secured_the_password_is_in_no_log() {
     run(&admin, create).await;
     drop(admin);
 
-    let log = Paper::default();
+    let log = SharedBuffer::default();
     let _guard = log.listen_to(Level::TRACE);
     let options = encrypted().user("careful").password("s3cret");
     CqlStore::connect(options).await.unwrap();

@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use lamport_seq_tests::example;
+use test_support::example;
 
 use crate::support::{Keyspace, contact_points};
 

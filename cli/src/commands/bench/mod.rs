@@ -29,7 +29,7 @@ const BLOCK: u64 = 1 << 30;
 ///
 /// Every mode has a turn with every number of clients, and that in several rounds; what is shown are medians. It
 /// makes a sequence of its own and drops it in the end. All ids are checked: if one is given twice it exits with 1.
-/// docs/benchmarks.md says what each figure means and how to compare fairly.
+/// docs/benchmarking.md says what each figure means and how to compare fairly.
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct Args {

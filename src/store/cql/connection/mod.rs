@@ -55,7 +55,7 @@ pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
         Some(_) => failure,
         None => failure.with_hint("is the cluster up, and are host and port right?"),
     };
-    Err(Error::of_question(options.location().into(), began.elapsed(), failure))
+    Err(Error::from_read_error(options.location().into(), began.elapsed(), failure))
 }
 
 /// Fails if the preferred datacenter does not exist: the driver would say nothing.

@@ -348,7 +348,7 @@ impl CqlStore {
         let location = self.location.clone();
         match source.kind() {
             StoreErrorKind::Unknown => Error::Unknown { location, source },
-            _ => Error::of_question(location, began.elapsed(), source),
+            _ => Error::from_read_error(location, began.elapsed(), source),
         }
     }
 }

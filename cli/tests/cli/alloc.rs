@@ -1,0 +1,231 @@
+//! Ids on standard output: at the edges of a sequence, in every shape, and into a pipe that breaks.
+
+use std::io::{BufRead as _, BufReader};
+
+use insta::assert_snapshot;
+
+use crate::env::{TestEnv, full_disk, ids};
+
+#[test]
+fn ids_come_one_a_line() {
+    let env = TestEnv::embedded();
+    assert_snapshot!(env.run(&["alloc", "orders", "--create", "--count", "3"]), @"
+    1
+    2
+    3
+    ");
+    assert_snapshot!(env.run(&["alloc", "orders"]), @"4");
+    assert_snapshot!(env.run(&["alloc", "orders", "--count", "2", "--json"]), @r#"
+    {"id":5}
+    {"id":6}
+    "#);
+}
+
+#[test]
+fn a_range_is_one_line() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "evens", "--start", "2", "--increment", "2"]);
+    assert_snapshot!(env.run(&["alloc", "evens", "--range", "--count", "10"]), @"2 20 2");
+    assert_snapshot!(env.run(&["alloc", "evens", "--range", "--count", "10", "--json"]), @r#"{"sequence":"evens","first":22,"last":40,"increment":2,"count":10}"#);
+    env.done(&["create", "plain"]);
+    assert_snapshot!(env.run(&["alloc", "plain", "--range", "--count", "1000000"]), @"1 1000000");
+    assert_snapshot!(env.run(&["alloc", "plain", "--range"]), @"1000001 1000001");
+}
+
+#[test]
+fn the_last_bigint_is_an_id_and_nothing_comes_after_it() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "last", "--start", "9223372036854775804"]);
+    assert_snapshot!(env.run(&["alloc", "last", "--count", "10"]), @"
+    9223372036854775804
+    9223372036854775805
+    9223372036854775806
+    9223372036854775807
+    --- exit 1
+    error: only 4 of 10 ids were given
+    caused by: sequence `last` is exhausted: 0 ids are left before its end 9223372036854775807, 6 were asked for
+
+    hint: no bigint lies beyond its end: only a sequence of another name gives more ids, with bounds (`--min`, `--max`) that hold none of these
+    ");
+    assert_snapshot!(env.run(&["alloc", "last"]), @"
+    --- exit 1
+    error: sequence `last` is exhausted: 0 ids are left before its end 9223372036854775807, 1 were asked for
+
+    hint: no bigint lies beyond its end: only a sequence of another name gives more ids, with bounds (`--min`, `--max`) that hold none of these
+    ");
+}
+
+#[test]
+fn a_falling_sequence_ends_at_its_minimum() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "down", "--increment", "-1", "--start", "-1", "--min", "-3"]);
+    assert_snapshot!(env.run(&["alloc", "down", "--count", "9"]), @"
+    -1
+    -2
+    -3
+    --- exit 1
+    error: only 3 of 9 ids were given
+    caused by: sequence `down` is exhausted: 0 ids are left before its end -3, 6 were asked for
+
+    hint: `lseq alter --max N down` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    ");
+    env.done(&["create", "deep", "--increment", "-1"]);
+    assert_eq!(env.done(&["alloc", "deep", "--count", "3"]), "-1\n-2\n-3\n");
+    env.done(&["create", "floor", "--increment", "-1", "--start", "-9223372036854775806"]);
+    assert_snapshot!(env.run(&["alloc", "floor", "--count", "9"]), @"
+    -9223372036854775806
+    -9223372036854775807
+    -9223372036854775808
+    --- exit 1
+    error: only 3 of 9 ids were given
+    caused by: sequence `floor` is exhausted: 0 ids are left before its end -9223372036854775808, 6 were asked for
+
+    hint: no bigint lies beyond its end: only a sequence of another name gives more ids, with bounds (`--min`, `--max`) that hold none of these
+    ");
+}
+
+#[test]
+fn a_block_larger_than_what_is_left_gives_what_is_left() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "few", "--max", "3"]);
+    assert_snapshot!(env.run(&["alloc", "few", "--count", "9", "--block", "2"]), @"
+    1
+    2
+    3
+    --- exit 1
+    error: only 3 of 9 ids were given
+    caused by: sequence `few` is exhausted: 0 ids are left before its end 3, 2 were asked for
+
+    hint: `lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    ");
+}
+
+#[test]
+fn a_range_is_all_or_nothing() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "few", "--max", "3"]);
+    assert_snapshot!(env.run(&["alloc", "few", "--range", "--count", "4"]), @"
+    --- exit 1
+    error: sequence `few` is exhausted: 3 ids are left before its end 3, 4 were asked for
+
+    hint: `lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    ");
+    assert_snapshot!(env.run(&["alloc", "few", "--range", "--count", "3"]), @"1 3");
+    assert_snapshot!(env.run(&["alloc", "few", "--range", "--json"]), @r#"
+    --- exit 1
+    {"error":"sequence `few` is exhausted: 0 ids are left before its end 3, 1 were asked for","causes":[],"hint":"`lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those","exit":1}
+    "#);
+}
+
+#[test]
+fn it_reserves_exactly_what_it_prints() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    for (count, block) in [("10", "1"), ("10", "3"), ("10", "10"), ("10", "1000")] {
+        env.done(&["alloc", "orders", "--count", count, "--block", block]);
+    }
+    assert_eq!(env.done(&["alloc", "orders"]), "41\n");
+}
+
+#[test]
+fn large_shares_need_consent() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "small", "--max", "5000000"]);
+    assert_snapshot!(env.run(&["alloc", "small", "--count", "1000001", "--block", "10"]), @"
+    --- exit 1
+    error: sequence `small` has 5000000 ids left, and this would use 1000001 of them at once
+
+    hint: it can't be undone; say `--yes` (or set `max_jump`) if it is meant
+    ");
+    assert_snapshot!(env.run(&["alloc", "small", "--count", "1000001", "--range"]), @"
+    --- exit 1
+    error: sequence `small` has 5000000 ids left, and this would use 1000001 of them at once
+
+    hint: it can't be undone; say `--yes` (or set `max_jump`) if it is meant
+    ");
+    assert_eq!(
+        env.done(&["alloc", "small", "--count", "1000001", "--range", "--yes"]),
+        "1 1000001\n"
+    );
+    let rest = env.output(&["alloc", "small", "--count", "9000000", "--yes"]);
+    assert_eq!(rest.status.code(), Some(1));
+    assert!(ids(&rest.stdout).into_iter().eq(1_000_002..=5_000_000));
+}
+
+#[test]
+fn a_sequence_that_is_there_is_taken_as_it_is() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders", "--start", "5001"]);
+    assert_eq!(env.done(&["alloc", "orders", "--create"]), "5001\n");
+}
+
+#[test]
+fn without_the_sequence_there_is_a_hint() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "other"]);
+    assert_snapshot!(env.run(&["alloc", "o'brien"]), @r#"
+    --- exit 1
+    error: sequence `o'brien` does not exist in sqlite:[FOLDER]/ids.db
+
+    hint: `lseq create 'o'\''brien'` makes it, beginning at 1; if its rows have ids already, look for their sequence with `lseq list`, or begin beyond them with `--start N`
+    "#);
+    assert_snapshot!(env.run(&["alloc", "--", "-x"]), @r#"
+    --- exit 1
+    error: sequence `-x` does not exist in sqlite:[FOLDER]/ids.db
+
+    hint: `lseq create -- -x` makes it, beginning at 1; if its rows have ids already, look for their sequence with `lseq list`, or begin beyond them with `--start N`
+    "#);
+}
+
+#[test]
+fn a_reader_that_goes_away_ends_it_quietly() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    let mut child = env.spawn(&["alloc", "orders", "--count", "5000000", "--block", "100000"]);
+    let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
+    let read: Vec<String> = lines.by_ref().take(3).map(Result::unwrap).collect();
+    assert_eq!(read, ["1", "2", "3"]);
+    drop(lines);
+    let output = child.wait_with_output().unwrap();
+    assert_eq!(output.status.code(), Some(0));
+    assert_eq!(String::from_utf8_lossy(&output.stderr), "");
+    // What was in the pipe, and one block.
+    let next: i64 = env.done(&["alloc", "orders"]).trim().parse().unwrap();
+    assert!(next <= 200_001, "{next}");
+}
+
+#[test]
+fn a_disk_that_is_full_is_told() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    let Ok(full) = full_disk() else { return };
+    assert_snapshot!(env.run_into(full, &["alloc", "orders", "--count", "5"]), @"
+    --- exit 3
+    error: ids were reserved that can't be printed; they are burned
+    caused by: standard output can't be written
+    caused by: No space left on device (os error 28)
+
+    hint: make room, and run it again: the ids that come then are new
+    ");
+}
+
+#[test]
+fn many_ids_take_little_memory() {
+    let status = |pid: u32| std::fs::read_to_string(format!("/proc/{pid}/status"));
+    if status(std::process::id()).is_err() {
+        return;
+    }
+    let env = TestEnv::embedded();
+    let arguments = ["alloc", "orders", "--create", "--count", "10000000"];
+    let mut child = env.command(&arguments).stdout(std::process::Stdio::null()).spawn().unwrap();
+    let mut peak: u64 = 0;
+    while child.try_wait().unwrap().is_none() {
+        let text = status(child.id()).unwrap_or_default();
+        let line = text.lines().find_map(|line| line.strip_prefix("VmHWM:"));
+        let kib = line.and_then(|line| line.trim().trim_end_matches(" kB").parse().ok());
+        peak = peak.max(kib.unwrap_or(0));
+        std::thread::sleep(std::time::Duration::from_millis(5));
+    }
+    assert!(child.wait().unwrap().success());
+    assert!((1..40 * 1024).contains(&peak), "{peak} KiB");
+}

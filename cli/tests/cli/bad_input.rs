@@ -1,0 +1,268 @@
+//! Whatever is wrong is one clear line with a hint, in time, and nothing is half created.
+
+use std::time::{Duration, Instant};
+
+use insta::assert_snapshot;
+
+use crate::env::{TestEnv, exists};
+
+/// The end of a hint.
+const HELP: &str = "--help` says more";
+
+#[test]
+fn wrong_arguments() {
+    let env = TestEnv::embedded();
+    assert_snapshot!(env.run(&["alloc", "orders", "--cout", "3"]), @"
+    --- exit 2
+    error: unexpected argument '--cout' found
+
+    hint: a similar argument exists: '--count'
+    hint: usage is `lseq alloc --count <N> <NAME>`; `lseq alloc --help` says more
+    ");
+    assert_snapshot!(env.run(&["aloc", "orders"]), @"
+    --- exit 2
+    error: unrecognized subcommand 'aloc'
+
+    hint: a similar subcommand exists: 'alloc'
+    hint: usage is `lseq [OPTIONS] <COMMAND>`; `lseq --help` says more
+    ");
+    assert_snapshot!(env.run(&["man", "aloc"]), @"
+    --- exit 2
+    error: there is no subcommand `aloc`
+
+    hint: they are init, create, alloc, status, list, advance, alter, drop, check, explain, doctor, lease, bench, migrate, serve, completions, man
+    ");
+    assert_snapshot!(env.run(&["alloc", "orders", "--json", "--cout", "3"]), @r#"
+    --- exit 2
+    {"error":"unexpected argument '--cout' found","causes":[],"hint":"a similar argument exists: '--count'; usage is `lseq alloc --json --count <N> <NAME>`; `lseq alloc --help` says more","exit":2}
+    "#);
+}
+
+#[test]
+fn each_wrong_argument_is_named() {
+    let env = TestEnv::embedded();
+    let errors = env.misused(
+        HELP,
+        "alloc orders --count 0
+         alloc orders --count -1
+         alloc orders --count
+         alloc orders --block 9999999999
+         alloc orders --range --block 5
+         alloc
+         alloc orders invoices
+         advance orders
+         list --timeout 10
+         list --timeout 2h
+         list -q -v
+         list --limit 0
+         status orders --fail-above 101
+         completions dos
+         check",
+    );
+    assert_snapshot!(errors, @"
+    invalid value '0' for '--count <N>': write a whole number, at least 1
+    invalid value '-1' for '--count <N>': write a whole number, at least 1
+    a value is required for '--count <N>' but none was supplied
+    invalid value '9999999999' for '--block <N>': a block has at most 1073741824 ids
+    the argument '--range' cannot be used with '--block <N>'
+    the following required arguments were not provided: <NAME>
+    unexpected argument 'invoices' found
+    the following required arguments were not provided: --above <ID>
+    invalid value '10' for '--timeout <TIME>': write a time as in 500ms, 10s, 1m30s or 1h
+    invalid value '2h' for '--timeout <TIME>': a time lies between 1ms and 1h
+    the argument '--quiet' cannot be used with '--verbose...'
+    invalid value '0' for '--limit <N>': write a whole number, at least 1
+    invalid value '101' for '--fail-above <PERCENT>': a share is a number from 0 to 100
+    invalid value 'dos' for '<SHELL>' [possible values: bash, elvish, fish, powershell, zsh]
+    the following required arguments were not provided: <FILE>...
+    ");
+    let errors = env.misused(
+        HELP,
+        "init --replication 3
+         init --replication dc1=3,dc2
+         init --rf 0
+         create x --max 9223372036854775808
+         create x --max 9 --type int
+         create x --type long
+         alter few
+         alter few --type int --max 9",
+    );
+    assert_snapshot!(errors, @"
+    invalid value '3' for '--replication <DC=N,...>': write DATACENTER=N, as in dc1=3,dc2=3
+    invalid value 'dc1=3,dc2' for '--replication <DC=N,...>': replication `dc1=3,dc2`: write a number of replicas, as 3, or one for each datacenter, as dc1=3,dc2=3
+    invalid value '0' for '--rf <N>': write a whole number, at least 1
+    invalid value '9223372036854775808' for '--max <ID>': number too large to fit in target type
+    the argument '--max <ID>' cannot be used with '--type <TYPE>'
+    invalid value 'long' for '--type <TYPE>' [possible values: int, bigint, js]
+    the following required arguments were not provided: <--min <ID>|--max <ID>|--type <TYPE>>
+    the argument '--type <TYPE>' cannot be used with '--max <ID>'
+    ");
+    let errors = env.misused(
+        HELP,
+        "bench --mode fast
+         bench --clients 0
+         bench --clients 1,1001
+         bench --existing
+         lease run job
+         lease run job true
+         serve --redis 6379
+         serve --view orders_seq=orders
+         serve --tls-cert cert.pem",
+    );
+    assert_snapshot!(errors, @"
+    invalid value 'fast' for '--mode <MODE,...>' [possible values: buffered, local, strict, reserve, naive, memory, noop]
+    invalid value '0' for '--clients <N,...>': write a whole number, at least 1
+    invalid value '1001' for '--clients <N,...>': it can be 1000 at most
+    the following required arguments were not provided: <NAME>
+    the following required arguments were not provided: <COMMAND>...
+    unexpected argument 'true' found
+    invalid value '6379' for '--redis <ADDRESS>': write an IP address and a port, as in 127.0.0.1:7379 or [::]:7379
+    invalid value 'orders_seq=orders' for '--view <NAME=SEQUENCE:IDS>': write a name, its sequence and how many ids, as in orders_seq=orders:50
+    the following required arguments were not provided: --tls-key <FILE>
+    ");
+    assert!(!exists(&env.path("ids.db")));
+}
+
+#[test]
+fn wrong_names() {
+    let env = TestEnv::embedded();
+    let hint =
+        "any other name will do: 1 to 255 bytes of UTF-8 in form NFC, without control characters";
+    for (name, why) in [
+        ("", "is 1 to 255 bytes long; this one is empty"),
+        ("a\tb", "has no control characters; this one holds U+0009"),
+        (
+            "cafe\u{301}",
+            r#"is in Unicode form NFC; "cafe\u{301}" is not: two spellings would look the same"#,
+        ),
+        (&"x".repeat(256), "is 1 to 255 bytes long; this one has 256 bytes"),
+    ] {
+        env.refuses(2, &format!("error: a name {why}\n\nhint: {hint}\n"), &["create", name]);
+    }
+    assert_snapshot!(env.run(&["create", "-x"]), @"
+    --- exit 2
+    error: unexpected argument '-x' found
+
+    hint: to pass '-x' as a value, use '-- -x'
+    hint: usage is `lseq create [OPTIONS] <NAME>`; `lseq create --help` says more
+    ");
+    assert_snapshot!(env.run(&["status", "", "--json"]), @r#"
+    --- exit 2
+    {"error":"a name is 1 to 255 bytes long; this one is empty","causes":[],"hint":"any other name will do: 1 to 255 bytes of UTF-8 in form NFC, without control characters","exit":2}
+    "#);
+    assert!(!exists(&env.path("ids.db")));
+}
+
+#[test]
+fn wrong_stores() {
+    let env = TestEnv::bare();
+    env.write(
+        "text.db",
+        "this is no database, and long enough that it could be one ........................",
+    );
+    assert_snapshot!(env.run(&["list", "--store", "sqlite:."]), @"
+    --- exit 1
+    error: sqlite:. rejected the request
+    caused by: [FOLDER] is a folder
+
+    hint: name a file in it, as in `sqlite:[FOLDER]/ids.db`
+    ");
+    assert_snapshot!(env.run(&["list", "--store", "sqlite:absent.db"]), @"
+    --- exit 1
+    error: sqlite:absent.db rejected the request
+    caused by: [FOLDER]/absent.db does not exist
+
+    hint: is the path right? `lseq --store sqlite:absent.db init` makes the file, and so does creating a sequence
+    ");
+    assert_snapshot!(env.run(&["create", "x", "--store", "sqlite:absent/ids.db"]), @"
+    --- exit 1
+    error: sqlite:absent/ids.db rejected the request
+    caused by: the folder [FOLDER]/absent does not exist
+
+    hint: make it with `mkdir -p [FOLDER]/absent`
+    ");
+    assert_snapshot!(env.run(&["create", "x", "--store", "sqlite:text.db"]), @"
+    --- exit 1
+    error: sqlite:text.db rejected the request
+    caused by: [FOLDER]/text.db is not a SQLite database
+    caused by: Error code 26: file is not a database
+
+    hint: is the path right? if sequences were in this file, stop all clients and restore it from a backup, then move every sequence beyond each id ever given: `lseq --store sqlite:text.db advance NAME --above N`, for one that the backup lacks with `--recreate` and the flags that `lseq --store sqlite:text.db create` had
+    ");
+    let errors = env.misused(
+        "configuration file; --help shows how it is written",
+        "list --store postgres://host/ids
+         list --store ids.db
+         list --store sqlite:
+         create x --store sqlite://ids.db
+         list --store cassandra://127.0.0.1
+         list --store scylla://127.0.0.1/shop?datacentre=x",
+    );
+    assert_snapshot!(errors, @"
+    no store has the URL scheme `postgres:`; this build knows sqlite:FILE, cassandra://HOST/KEYSPACE and scylla://HOST/KEYSPACE
+    the store's URL begins with no scheme; this build knows sqlite:FILE, cassandra://HOST/KEYSPACE and scylla://HOST/KEYSPACE
+    the store's URL names no file; write sqlite:FILE
+    it is not clear which file sqlite://ids.db is; write sqlite:ids.db for one in this folder, or sqlite:/ids.db
+    the store URL names no keyspace: write cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]
+    parameter 1 of the store URL is not known: the known ones are dc, tls, ca, cert, key, prefix, request_timeout, map
+    ");
+    assert!(!exists(&env.path("absent.db")));
+}
+
+#[test]
+fn a_cluster_that_is_not_there() {
+    let env = TestEnv::bare();
+    let began = Instant::now();
+    assert_snapshot!(env.run(&["list", "--store", "cassandra://127.0.0.1:1/shop", "--timeout", "2s"]), @"
+    --- exit 4
+    error: cassandra://127.0.0.1:1/shop was not available for [TIME]
+    caused by: can't connect
+    caused by: connection refused
+
+    hint: is the cluster up, and are host and port right?
+    ");
+    assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
+    let absent = ["--store", "cassandra://127.0.0.1:1/shop", "--timeout", "1s"];
+    env.refuses(4, "\"exit\":4", &[&["list", "--json"], &absent[..]].concat());
+}
+
+#[test]
+fn a_cluster_that_says_nothing() {
+    let env = TestEnv::bare();
+    // Connections are taken by the system, and nobody ever answers.
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let url = format!("cassandra://{}/shop", silent.local_addr().unwrap());
+    for command in [&["list"][..], &["init"], &["alloc", "orders", "--create"]] {
+        let began = Instant::now();
+        env.refuses(4, "\n\nhint: ", &[command, &["--store", &url, "--timeout", "500ms"]].concat());
+        assert!(began.elapsed() < Duration::from_millis(1500), "{:?}", began.elapsed());
+    }
+}
+
+#[test]
+fn a_file_of_a_later_version() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    let later = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+    later.execute_batch("PRAGMA user_version = 2").unwrap();
+    drop(later);
+    assert_snapshot!(env.run(&["alloc", "orders"]), @"
+    --- exit 1
+    error: sqlite:ids.db rejected the request
+    caused by: [FOLDER]/ids.db has tables of format 2, and this version of lamport-seq knows format 1
+
+    hint: use the version of lamport-seq that made the file, or a later one
+    ");
+}
+
+#[test]
+fn a_wrong_log_filter() {
+    let env = TestEnv::embedded().with("RUST_LOG", "lamport_seq=loud");
+    assert_snapshot!(env.run(&["list"]), @r#"
+    --- exit 2
+    error: RUST_LOG does not say what to log
+    caused by: error parsing level filter: expected one of "off", "error", "warn", "info", "debug", "trace", or a number 0-5
+
+    hint: write a level, or module=level, as in RUST_LOG=lamport_seq=debug
+    "#);
+}

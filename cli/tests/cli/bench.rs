@@ -1,0 +1,240 @@
+//! `lseq bench`: what it says and refuses, not how fast anything is.
+
+use std::time::{Duration, Instant};
+
+use insta::assert_snapshot;
+use serde_json::Value;
+
+use crate::env::{TestEnv, finish, without_reader};
+
+/// Short turns, one round.
+const BRIEF: [&str; 6] = ["--warm-up", "100ms", "--duration", "300ms", "--repeat", "1"];
+
+/// The rows of a run, as objects.
+pub(crate) fn measure(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
+    let printed = env.done(&[&["bench", "--json"], arguments].concat());
+    printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+}
+
+fn bench(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
+    measure(env, &[&BRIEF[..], arguments].concat())
+}
+
+/// A figure of a row.
+pub(crate) fn figure(row: &Value, name: &str) -> f64 {
+    row[name].as_f64().unwrap_or_else(|| panic!("{name} in {row}"))
+}
+
+#[test]
+fn every_mode_has_a_turn_with_every_number_of_clients() {
+    let env = TestEnv::embedded();
+    let rows = bench(&env, &["--mode", "noop,memory,buffered,reserve", "--clients", "1,3"]);
+    let case = |row: &Value| format!("{} {}", row["mode"].as_str().unwrap(), row["clients"]);
+    let cases: Vec<String> = rows.iter().map(case).collect();
+    assert_eq!(cases[..4], ["noop 1", "memory 1", "buffered 1", "reserve 1"]);
+    assert_eq!(cases[4..], ["noop 3", "memory 3", "buffered 3", "reserve 3"]);
+    for row in &rows {
+        assert!(figure(row, "ids_per_second") > 0.0, "{row}");
+        assert!(figure(row, "p50_ns") <= figure(row, "max_ns"), "{row}");
+        assert_eq!(row["unknown"], 0, "{row}");
+        assert_eq!(row["turns"].as_array().unwrap().len(), 1);
+        let needs_a_store = row["mode"] != "noop";
+        assert_eq!(figure(row, "reservations_per_second") > 0.0, needs_a_store, "{row}");
+    }
+    let reserve = &rows[3];
+    assert_eq!(rows[0]["ratio_to_first_mode"], 1);
+    assert!(figure(reserve, "ratio_to_first_mode") < 1.0, "a file is slower than nothing");
+}
+
+#[test]
+fn clients_are_processes_or_tasks() {
+    let env = TestEnv::embedded();
+    let rows = bench(&env, &["--mode", "reserve", "--clients", "3", "--processes", "--block", "7"]);
+    let [row] = &rows[..] else { panic!("{rows:?}") };
+    let ids = figure(row, "ids_per_second") / figure(row, "reservations_per_second");
+    assert!((6.0..8.0).contains(&ids), "7 ids a reservation, but for those at the edges: {row}");
+    let status: Value = serde_json::from_str(&env.done(&["list", "--json"])).unwrap();
+    let used = status["value"].as_f64().unwrap();
+    assert!(used >= figure(row, "ids_per_second") * 0.3, "they all used this sequence: {status}");
+    assert_eq!(status["retired"], true);
+}
+
+#[test]
+fn blocks_grow_up_to_the_ceiling() {
+    let env = TestEnv::embedded();
+    let rows = bench(&env, &["--mode", "buffered", "--ceiling", "500"]);
+    let ids = figure(&rows[0], "ids_per_second") / figure(&rows[0], "reservations_per_second");
+    assert!((400.0..600.0).contains(&ids), "{ids} ids a reservation: {rows:?}");
+}
+
+#[test]
+fn a_rate_is_kept() {
+    let env = TestEnv::embedded();
+    let rows = bench(&env, &["--mode", "noop,buffered", "--rate", "2000", "--callers", "2"]);
+    for row in rows {
+        let due = figure(&row, "ids_per_second") * 0.3 + figure(&row, "late");
+        assert!((597.0..=603.0).contains(&due), "{row}");
+    }
+}
+
+#[test]
+fn a_rate_that_nobody_keeps_is_told_in_time() {
+    let env = TestEnv::embedded();
+    for row in bench(&env, &["--mode", "noop,reserve", "--rate", "1000000000"]) {
+        assert!(figure(&row, "ids_per_second") > 0.0 && figure(&row, "late") > 2e8, "{row}");
+        assert!(figure(&row, "p50_ns") > 1e8, "half of them waited for half of the time: {row}");
+    }
+}
+
+#[test]
+fn the_table_is_for_people() {
+    let env = TestEnv::embedded();
+    let shown = env.run(&[&["bench", "mine", "--mode", "noop,buffered"], &BRIEF[..]].concat());
+    let lines: Vec<&str> = shown.lines().collect();
+    let heading: Vec<&str> = lines[0].split_whitespace().collect();
+    assert_eq!(
+        heading.join(" "),
+        "MODE CLIENTS IDS/S SPREAD X NOOP RESERVED/S CONFLICTS UNKNOWN WAITS SLOWEST P50 P99 P99.9 MAX"
+    );
+    assert!(lines[1].starts_with("noop ") && lines[2].starts_with("buffered "), "{shown}");
+    assert_snapshot!(lines[3..].join("\n"), @"
+    --- exit 0
+    note: sequence mine was made for this and is dropped; its row stays, as that of every sequence
+    ");
+}
+
+#[test]
+fn the_page_needs_nothing_else() {
+    let env = TestEnv::embedded();
+    let arguments = ["--mode", "noop,buffered,reserve", "--clients", "1,2", "--html", "page.html"];
+    bench(&env, &arguments);
+    let page = std::fs::read_to_string(env.path("page.html")).unwrap();
+    assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"), "{page}");
+    assert_eq!(page.matches("<svg").count(), 3, "throughput, latency, block size");
+    assert_eq!(page.matches("<tr>").count(), 7, "a heading and six rows");
+    assert!(page.contains("--html page.html</code>") && page.contains("sqlite:"), "{page}");
+    for foreign in ["http", "src=", "href=", "url(", "NaN", "inf"] {
+        assert!(!page.contains(foreign), "{foreign}: {page}");
+    }
+    assert_snapshot!(env.run(&["bench", "--html", "absent/page.html"]), @"
+    --- exit 2
+    error: can't write absent/page.html
+    caused by: No such file or directory (os error 2)
+
+    hint: --html names a file in a folder that is there
+    ");
+}
+
+/// After minutes of measuring, the name that it was to have ended the command.
+#[test]
+#[cfg(target_os = "linux")]
+fn a_page_can_have_a_name_that_is_not_utf_8() {
+    use std::os::unix::ffi::OsStrExt as _;
+    let env = TestEnv::bare();
+    let name = std::ffi::OsStr::from_bytes(b"caf\xe9.html");
+    let mut lseq = env.command(&[&["bench", "--mode", "noop"], &BRIEF[..]].concat());
+    let output = lseq.arg("--html").arg(name).output().unwrap();
+    assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+    let page = std::fs::read_to_string(env.path("").join(name)).unwrap();
+    assert!(page.contains("--html caf\u{fffd}.html</code>"), "{page}");
+}
+
+#[test]
+fn the_page_is_written_though_nobody_reads_the_table() {
+    let env = TestEnv::bare();
+    let arguments = ["bench", "--mode", "noop", "--html", "page.html"];
+    assert_eq!(env.run_into(without_reader(), &[&arguments[..], &BRIEF].concat()), "");
+    let page = std::fs::read_to_string(env.path("page.html")).unwrap();
+    assert!(page.ends_with("</html>\n"), "{page}");
+}
+
+#[test]
+fn nothing_is_left_but_a_dropped_sequence() {
+    let env = TestEnv::embedded();
+    bench(&env, &["mine", "--mode", "buffered"]);
+    for command in ["alloc", "bench"] {
+        env.refuses(1, "it was dropped", &[command, "mine"]);
+    }
+}
+
+/// The first of two sequences stayed behind when the second one could not be made.
+#[test]
+fn nothing_is_left_in_use_if_not_all_can_be_made() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "mine-strict"]);
+    let why = "sequence `mine-strict` exists already";
+    env.refuses(1, why, &["bench", "mine", "--mode", "buffered,strict"]);
+    let status: Value = serde_json::from_str(&env.done(&["status", "mine", "--json"])).unwrap();
+    assert_eq!(status["retired"], true);
+}
+
+#[test]
+fn a_sequence_that_is_there_is_used_up_only_with_consent() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders", "--increment", "-5"]);
+    assert_snapshot!(env.run(&["bench", "orders"]), @"
+    --- exit 1
+    error: sequence `orders` exists already in sqlite:[FOLDER]/ids.db
+
+    hint: without a name it makes a sequence of its own; with --existing it uses up the ids of this one, millions a second
+    ");
+    assert_eq!(env.done(&["alloc", "orders"]), "-1\n");
+    let rows = bench(&env, &["orders", "--existing", "--mode", "reserve,buffered"]);
+    assert!(figure(&rows[0], "ids_per_second") > 0.0);
+    env.done(&["alloc", "orders"]);
+    assert_snapshot!(env.run(&["bench", "orders", "--existing", "--mode", "strict"]), @"
+    --- exit 2
+    error: mode strict can't be measured on sequence `orders`
+
+    hint: without --existing it makes a sequence that suits it
+    ");
+    env.refuses(1, "sequence `absent` does not exist", &["bench", "absent", "--existing"]);
+}
+
+#[test]
+fn what_can_not_be_measured_is_refused_before_anything_is_done() {
+    let env = TestEnv::embedded();
+    assert_snapshot!(env.run(&["bench", "--mode", "naive"]), @"
+    --- exit 2
+    error: mode naive is a loop on a cluster's driver, and this store is a file
+
+    hint: name a cluster, as in --store cassandra://HOST/KEYSPACE, or leave this mode out
+    ");
+    assert_snapshot!(env.run(&["bench", "--clients", "101", "--callers", "1,100"]), @"
+    --- exit 2
+    error: more than 10000 callers in all can't be measured
+
+    hint: there are --clients times --callers of them
+    ");
+    assert!(!crate::env::exists(&env.path("ids.db")));
+}
+
+#[test]
+fn an_error_of_a_measuring_process_is_told_as_its_own() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "few", "--max", "10"]);
+    let arguments = ["bench", "few", "--existing", "--mode", "reserve"];
+    assert_snapshot!(env.run(&[&arguments, &BRIEF[..]].concat()), @"
+    --- exit 1
+    error: sequence `few` is exhausted: 0 ids are left before its end 10, 1 were asked for
+
+    hint: `lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    ");
+}
+
+#[test]
+fn measuring_processes_end_with_the_command() {
+    let env = TestEnv::embedded();
+    let arguments = ["bench", "--mode", "reserve", "--clients", "2", "--processes"];
+    let mut child = env.spawn(&[&arguments[..], &["--duration", "10m"]].concat());
+    crate::env::wait_until("reservations", || {
+        let listed = env.output(&["list", "--json"]).stdout;
+        let status = serde_json::from_slice::<Value>(&listed);
+        status.is_ok_and(|status| status["value"].as_i64() > Some(0))
+    });
+    child.kill().unwrap();
+    // They hold the other end of its standard error, so that this returns when the last has gone.
+    let began = Instant::now();
+    finish(child);
+    assert!(began.elapsed() < Duration::from_secs(60));
+}

@@ -1,0 +1,76 @@
+//! Does word for word what a finding says.
+
+use std::process::Command;
+
+use serde_json::Value;
+use test_support::cluster;
+
+use crate::env::TestEnv;
+use crate::live::{Live, plain};
+
+/// What `lseq doctor` finds: a JSON object each.
+pub(super) fn findings(env: &TestEnv) -> Vec<Value> {
+    let output = env.output(&["doctor", "--json"]);
+    let text = String::from_utf8(output.stdout).unwrap();
+    let mut lines: Vec<Value> =
+        text.lines().map(|line| serde_json::from_str(line).expect(line)).collect();
+    let verdict = lines.pop().unwrap_or_else(|| {
+        panic!("no verdict: {}", String::from_utf8_lossy(&output.stderr));
+    });
+    let is_bad = ["danger", "outage"].iter().any(|level| verdict[*level] != 0);
+    assert_eq!(output.status.code(), Some(i32::from(is_bad)), "{text}");
+    lines
+}
+
+/// Those of one check.
+pub(super) fn of(findings: &[Value], id: &str) -> Vec<Value> {
+    findings.iter().filter(|finding| finding["id"] == id).cloned().collect()
+}
+
+pub(super) fn texts(list: &Value) -> Vec<String> {
+    let list = list.as_array().unwrap().iter();
+    list.map(|text| text.as_str().unwrap().to_owned()).collect()
+}
+
+/// The number of the node with this address.
+fn number(node: &str) -> &str {
+    node.rsplit('.').next().unwrap()
+}
+
+pub(super) fn heal(live: &Live, findings: &[Value]) {
+    assert!(!findings.is_empty(), "there is something to mend");
+    for finding in findings {
+        let lines = texts(&finding["mend"]);
+        assert!(!lines.is_empty(), "{finding}");
+        for line in lines {
+            carry_out(live, finding, &line);
+        }
+    }
+}
+
+#[track_caller]
+pub(super) fn nodetool(node: &str, arguments: &str) {
+    let mut tool = cluster();
+    tool.args(["nodetool", node]).args(arguments.split(' '));
+    let output = tool.output().unwrap();
+    assert!(output.status.success(), "{tool:?}: {}", String::from_utf8_lossy(&output.stderr));
+}
+
+fn carry_out(live: &Live, finding: &Value, step: &str) {
+    if let Some(arguments) = step.strip_prefix("nodetool ") {
+        let named = texts(&finding["nodes"]);
+        let all = crate::live::contact_points().split(',').map(str::to_owned).collect();
+        // Without a name it is for every node.
+        for node in if named.is_empty() { all } else { named } {
+            nodetool(number(&node), arguments);
+        }
+    } else if step.starts_with("lseq ") {
+        let mut shell = Command::new("/bin/sh");
+        shell.args(["-c", step]);
+        let folder = std::path::Path::new(crate::env::LSEQ).parent().unwrap();
+        let output = live.env.at_home(shell).env("PATH", folder).output().unwrap();
+        assert!(output.status.success(), "{step}: {}", String::from_utf8_lossy(&output.stderr));
+    } else {
+        plain(&[step.to_owned()]).unwrap();
+    }
+}

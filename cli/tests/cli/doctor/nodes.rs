@@ -1,0 +1,115 @@
+//! Tests that change nodes, or stop them: they have the cluster for themselves.
+
+use std::time::Duration;
+
+use serde_json::Value;
+use test_support::Fault;
+
+use super::healing::{findings, heal, of};
+use super::node::Node;
+use crate::env::wait_until;
+use crate::live::{Live, contact_points};
+
+/// Of each finding of these checks, that it names this node alone.
+#[track_caller]
+fn names(found: &[Value], ids: &[&str], node: &str) {
+    for id in ids {
+        let of_id = of(found, id);
+        assert_eq!(of_id.len(), 1, "{id}: {found:#?}");
+        assert_eq!(of_id[0]["nodes"], serde_json::json!([node]));
+    }
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_long_files_doctor_heals_a_node() {
+    let node = Node::find(3);
+    let live = Live::ready();
+    live.env.done(&["create", "orders"]);
+    for line in [
+        "commitlog_sync: periodic",
+        "commitlog_sync_period: 10000ms",
+        "commit_failure_policy: ignore",
+        "paxos_variant: v1",
+        "skip_paxos_repair_on_topology_change: true",
+        "write_request_timeout: 5000ms",
+        "write_consistency_levels_disallowed: [QUORUM]",
+    ] {
+        node.set(line);
+    }
+    assert!(node.restart().is_err(), "the cluster is not as promised");
+    let contact_points = contact_points();
+    let address = contact_points.rsplit(',').next().unwrap();
+    let found = findings(&live.env);
+    let by_settings = ["commitlog-periodic", "disk-errors-ignored", "paxos-v1", "paxos-repair-off"];
+    names(&found, &by_settings, address);
+    names(&found, &["slow-server", "consistency-refused"], address);
+    live.env.refuses(1, "", &["doctor", "-q"]);
+
+    for finding in &found {
+        node.obey(finding);
+    }
+    // Which levels may be refused is for a person to say.
+    node.delete("write_consistency_levels_disallowed");
+    node.restart().unwrap();
+    let of_paxos = of(&found, "paxos-v1").remove(0);
+    let repair = serde_json::json!({ "nodes": [], "mend": [of_paxos["mend"][1]] });
+    heal(&live, &[repair]);
+    let shown = live.env.run(&["doctor", "-q", "--accept", "slow-server"]);
+    assert_eq!(shown, "");
+
+    node.set("paxos_variant: v2_without_linearizable_reads");
+    assert!(node.restart().is_err());
+    names(&findings(&live.env), &["paxos-lax-reads"], address);
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_long_files_doctor_names_a_clock_that_is_ahead() {
+    let node = Node::find(3);
+    let live = Live::ready();
+    let folders = std::fs::read_dir("/usr/lib").unwrap().flatten();
+    let library = folders.map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"));
+    let library = library.into_iter().find(|library| library.exists());
+    let library = library.expect("libfaketime, which `cargo xtask cluster prepare` installs");
+    node.write(
+        "environment",
+        &format!(
+            "LD_PRELOAD={}\nFAKETIME_TIMESTAMP_FILE={}\nFAKETIME_CACHE_DURATION=1\n\
+             FAKETIME_DONT_FAKE_MONOTONIC=1\nFAKETIME_FORCE_MONOTONIC_FIX=0\n\
+             JDK_JAVA_OPTIONS=-Dcassandra.settings.internode_timeout=false\n",
+            library.display(),
+            node.path("clock")
+        ),
+    );
+    node.write("clock", "+0\n");
+    node.restart().unwrap();
+    assert_eq!(of(&findings(&live.env), "clocks"), Vec::<Value>::new());
+    node.write("clock", "+5\n");
+    // It looks at the file once a second.
+    std::thread::sleep(Duration::from_secs(3));
+    let found = of(&findings(&live.env), "clocks").remove(0);
+    let problem = found["problem"].as_str().unwrap();
+    assert!(problem.contains(" is 5.0 s ahead of the others"), "{problem}");
+    assert!(problem.contains(contact_points().rsplit(',').next().unwrap()), "{problem}");
+    assert_eq!(found["level"], "outage");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_long_doctor_names_a_node_that_is_away() {
+    let live = Live::ready();
+    live.env.done(&["create", "orders"]);
+    let away = Fault::kill(2);
+    let found = findings(&live.env);
+    let contact_points = contact_points();
+    let address = contact_points.split(',').nth(1).unwrap();
+    names(&found, &["node-away"], address);
+    let problem = of(&found, "node-away")[0]["problem"].to_string();
+    assert!(problem.contains("if another one goes, no ids come"), "{problem}");
+    names(&found, &["commitlog-periodic", "replica-behind"], address);
+    // Ids are reserved without it, and it lacks them until it is told.
+    live.env.done(&["alloc", "orders", "--count", "50", "--block", "1"]);
+    drop(away);
+    wait_until("the node has what it missed", || findings(&live.env).is_empty());
+}

@@ -1,0 +1,145 @@
+//! Each test makes a keyspace sick in one way, and does what the finding says.
+
+use serde_json::Value;
+
+use super::healing::{findings, heal, of, texts};
+use crate::live::{Live, plain};
+
+/// A keyspace with one sequence that has given some ids.
+fn with_orders() -> Live {
+    let live = Live::ready();
+    live.env.done(&["create", "orders"]);
+    live.env.done(&["alloc", "orders", "--count", "10", "--range"]);
+    live
+}
+
+impl Live {
+    /// Runs statements that hold `{k}` for the keyspace.
+    fn plain(&self, statements: &[&str]) {
+        let keyspace = format!("\"{}\"", self.keyspace());
+        let statements: Vec<_> =
+            statements.iter().map(|cql| cql.replace("{k}", &keyspace)).collect();
+        plain(&statements).unwrap();
+    }
+
+    fn replicate(&self, how: &str) {
+        self.plain(&[&format!("ALTER KEYSPACE {{k}} WITH replication = {how}")]);
+    }
+
+    /// That there is a finding, and that doing what it says ends it.
+    #[track_caller]
+    fn is_healed_of(&self, id: &str) {
+        heal(self, &self.finds(id));
+        let found = findings(&self.env);
+        assert_eq!(of(&found, id), Vec::<Value>::new());
+        self.env.done(&["alloc", "orders"]);
+    }
+
+    #[track_caller]
+    fn finds(&self, id: &str) -> Vec<Value> {
+        let found = findings(&self.env);
+        let of_id = of(&found, id);
+        assert!(!of_id.is_empty(), "no {id}: {found:#?}");
+        of_id
+    }
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_heals_a_keyspace_with_one_replica() {
+    let live = with_orders();
+    live.replicate("{'class': 'NetworkTopologyStrategy', 'dc1': 1}");
+    live.is_healed_of("one-replica");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_heals_a_keyspace_that_knows_no_datacenters() {
+    let live = with_orders();
+    live.replicate("{'class': 'SimpleStrategy', 'replication_factor': 3}");
+    live.is_healed_of("simple-strategy");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_heals_what_a_keyspace_forgets() {
+    let live = with_orders();
+    live.plain(&["ALTER KEYSPACE {k} WITH durable_writes = false"]);
+    live.is_healed_of("durable-writes");
+    live.plain(&["ALTER TABLE {k}.counters WITH gc_grace_seconds = 3600"]);
+    live.is_healed_of("short-memory");
+    live.replicate("{'class': 'NetworkTopologyStrategy', 'dc1': 4}");
+    assert_eq!(live.finds("too-few-nodes")[0]["how"], "add 1 node to datacenter dc1");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_heals_rows() {
+    let live = with_orders();
+    live.plain(&["DELETE FROM {k}.sequences WHERE name = 'orders'"]);
+    live.is_healed_of("unborn-row");
+    live.plain(&["UPDATE {k}.counters USING TTL 500 SET max_value = 9223372036854775807 WHERE name = 'orders'"]);
+    live.is_healed_of("expiring-row");
+}
+
+/// What is left where a replica has come back with the data of a minute ago, and the same ids were given once more.
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_finds_replicas_that_two_clients_have_moved_to_one_value() {
+    let live = Live::new();
+    live.env.done(&["init", "--rf", "1", "-q"]);
+    let written = |using: &str, node: &str| {
+        format!(
+            "INSERT INTO {{k}}.counters (name, value, node) VALUES ('orders', 50, {node}) {using}"
+        )
+    };
+    live.plain(&[
+        &written("", "00000000-0000-8000-8000-000000000001"),
+        "ALTER KEYSPACE {k} WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 3}",
+        // The first replica has something newer.
+        &written("USING TIMESTAMP 1", "00000000-0000-8000-8000-000000000002"),
+    ]);
+    let found = live.finds("two-histories");
+    assert_eq!(found[0]["sequences"], serde_json::json!(["orders"]));
+    assert_eq!(texts(&found[0]["nodes"]).len(), 2);
+}
+
+/// What a person has to decide is told, and can't be carried out word for word.
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_finds_rows_that_were_written_by_hand() {
+    let live = with_orders();
+    live.plain(&["UPDATE {k}.counters SET value = 5 WHERE name = 'orders'"]);
+    assert_eq!(live.finds("plain-write")[0]["sequences"], serde_json::json!(["orders"]));
+    // Both halves at once: only what the replicas remember of transactions tells.
+    live.plain(&["UPDATE {k}.counters SET value = 7, node = uuid() WHERE name = 'orders'"]);
+    assert_eq!(live.finds("plain-write")[0]["sequences"], serde_json::json!(["orders"]));
+    live.finds("other-writers");
+    live.plain(&["UPDATE {k}.counters SET value = null WHERE name = 'orders'"]);
+    live.finds("corrupt-row");
+    live.plain(&[
+        "DELETE FROM {k}.counters WHERE name = 'orders'",
+        "UPDATE {k}.sequences SET created_at = '2026-01-01' WHERE name = 'orders'",
+    ]);
+    live.finds("missing-row");
+    live.env.done(&["advance", "orders", "--above", "500", "--recreate"]);
+    assert_eq!(of(&findings(&live.env), "missing-row"), Vec::<Value>::new());
+
+    live.env.done(&["create", "small", "--max", "100"]);
+    live.env.done(&["alloc", "small", "--count", "90", "--range"]);
+    live.finds("exhaustion");
+    live.env.done(&["alter", "small", "--max", "1000000"]);
+    assert_eq!(of(&findings(&live.env), "exhaustion"), Vec::<Value>::new());
+    live.plain(&[
+        "UPDATE {k}.counters USING TIMESTAMP 4102444800000000 SET value = 90 WHERE name = 'small'",
+    ]);
+    live.finds("future-write");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_needs_a_keyspace() {
+    let live = Live::new();
+    live.env.refuses(1, "there is no keyspace", &["doctor"]);
+    live.env.refuses(1, "lseq init --rf 3", &["doctor"]);
+}

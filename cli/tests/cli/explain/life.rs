@@ -1,0 +1,158 @@
+//! Ids of a file, from their reservation to the question where they are.
+
+use insta::assert_snapshot;
+use rustix::process::Signal;
+
+use super::{explained, fates, shown};
+use crate::env::TestEnv;
+
+#[test]
+fn an_id_is_told_with_its_client_and_its_time() {
+    let env = TestEnv::embedded();
+    env.done(&["alloc", "orders", "--create", "--count", "3"]);
+    assert_snapshot!(shown(&env, &["explain", "orders", "2"]), @"2: given by [CLIENT], [AT] (UTC)");
+    assert_snapshot!(shown(&env, &["explain", "orders", "4"]), @"4: not reserved yet");
+    assert_snapshot!(shown(&env, &["explain", "orders", "0"]), @"
+    --- exit 1
+    error: 0 is no id of orders
+
+    hint: `lseq status orders` shows where it starts and how it counts
+    ");
+    assert_snapshot!(shown(&env, &["explain", "orders", "-5", "0"]), @"
+    --- exit 1
+    error: no id of orders lies between -5 and 0
+
+    hint: `lseq status orders` shows where it starts and how it counts
+    ");
+    assert_snapshot!(shown(&env, &["explain", "orders", "1", "3"]), @"3 ids, all were given");
+    env.refuses(1, "sequence `invoices` does not exist", &["explain", "invoices", "1"]);
+}
+
+#[test]
+fn a_falling_sequence_is_told_in_its_direction() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "down", "--increment", "-5"]);
+    env.done(&["alloc", "down", "--count", "4"]);
+    let (lines, code) = explained(&env, &["down", "-3", "-30", "--used", "-"], &[-1, -11]);
+    assert_eq!(fates(&lines), [(-6, -6, "given"), (-16, -16, "given"), (-21, -26, "not-reserved")]);
+    assert_eq!(code, Some(0), "the last ones are still to come");
+}
+
+/// Somebody has numbered by hand.
+#[test]
+fn ids_in_use_that_are_still_to_come_are_told_first() {
+    let env = TestEnv::embedded();
+    env.done(&["alloc", "orders", "--create", "--count", "3"]);
+    env.write("used", "1\n3\n5\n");
+    assert_snapshot!(shown(&env, &["explain", "orders", "1", "6", "--used", "used"]), @"
+    IDS     COUNT  WHAT BECAME OF THEM (UTC)
+    5           1  IN USE, and not reserved yet: they will come again, unless `lseq advance --above` skips them
+    2           1  given by [CLIENT], [AT]: the application has not kept it
+    4           1  not reserved yet
+    6           1  not reserved yet
+    6 ids, 3 missing; 1 without a reason
+    --- exit 1
+    ");
+}
+
+/// wpovernight/woocommerce-pdf-invoices-packing-slips#1131: credit notes use the same sequence.
+#[test]
+fn what_another_program_took_is_no_gap() {
+    let env = TestEnv::embedded();
+    env.done(&["alloc", "invoices", "--create", "--count", "5"]);
+    env.done(&["alloc", "invoices", "--count", "2"]);
+    env.done(&["advance", "invoices", "--above", "10"]);
+    env.done(&["alloc", "invoices", "--count", "2"]);
+    env.write("used", "\u{feff}number\r\n1\r\n2\r\n3\r\n4\r\n5\r\n11\r\n12\r\n");
+    let shown = shown(&env, &["explain", "invoices", "1", "12", "--used", "used"]);
+    assert_snapshot!(shown, @"
+    IDS       COUNT  WHAT BECAME OF THEM (UTC)
+    6..7          2  given by [CLIENT], [AT]: the application has not kept it
+    8..10         3  skipped: [CLIENT] was told to go on beyond them, [AT]
+    12 ids, 5 missing: each has a reason
+    ");
+}
+
+#[test]
+fn an_application_that_has_what_was_never_given_is_told_so() {
+    let env = TestEnv::embedded();
+    env.done(&["alloc", "orders", "--create", "--count", "3"]);
+    env.done(&["advance", "orders", "--above", "10"]);
+    let (lines, code) = explained(&env, &["orders", "1", "10", "--used", "-"], &[1, 2, 3, 7]);
+    assert_eq!(fates(&lines), [(7, 7, "passed"), (4, 6, "passed"), (8, 10, "passed")]);
+    assert_eq!((&lines[0]["used"], code), (&true.into(), Some(1)));
+    assert_eq!(lines[3]["unexplained"], 1);
+}
+
+/// A file of the first release has no table of records, and gives ids as before.
+#[test]
+fn an_older_file_has_records_from_now_on() {
+    let env = TestEnv::embedded();
+    std::fs::write(env.path("ids.db"), include_bytes!("../released/ids.db")).unwrap();
+    let listed = env.done(&["list", "--json"]);
+    let first: serde_json::Value = serde_json::from_str(listed.lines().next().unwrap()).unwrap();
+    let name = first["sequence"].as_str().unwrap();
+    let before = first["value"].as_i64().unwrap();
+    let id: i64 = env.done(&["alloc", name]).trim().parse().unwrap();
+    let (lines, code) = explained(&env, &[name, &before.to_string(), &id.to_string()], &[]);
+    assert_eq!((fates(&lines)[0].2, code), ("unrecorded", Some(1)));
+    assert_eq!(fates(&explained(&env, &[name, &id.to_string()], &[]).0), [(id, id, "given")]);
+}
+
+/// Records that can't be written hold up no id.
+#[test]
+fn ids_come_though_the_table_of_records_is_another_one() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+    file.execute_batch("DROP TABLE IF EXISTS reservations; CREATE TABLE reservations (x TEXT);")
+        .unwrap();
+    assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "1\n2\n");
+}
+
+/// One client is killed in the middle of its block, another one ends cleanly, and a third one gives ids that the
+/// application does not keep. Each missing id has one reason, and the counts add up.
+#[cfg(unix)]
+pub(super) fn ends_of_clients(env: &TestEnv) {
+    use crate::serve::Served;
+
+    let [killed, ended] = [(); 2].map(|()| Served::start(env, &["--linger", "1ms"]));
+    let [mut client, mut other] = [killed.client(), ended.client()];
+    let mut used: Vec<i64> = (0..37).map(|_| client.id()).collect();
+    used.extend((0..20).map(|_| other.id()));
+    let [first, second] = [killed.process(), ended.process()];
+    for (server, signal) in [(killed, Signal::KILL), (ended, Signal::TERM)] {
+        server.signal(signal);
+        server.ended();
+    }
+    let allocated = env.done(&["alloc", "orders", "--count", "10"]);
+    let last: i64 = allocated.lines().last().unwrap().parse().unwrap();
+    used.extend(allocated.lines().take(7).map(|id| id.parse::<i64>().unwrap()));
+
+    let all = ["orders", "1", &last.to_string(), "--used", "-"];
+    let (lines, code) = explained(env, &all, &used);
+    assert_eq!(code, Some(0), "{lines:#?}");
+    let (verdict, parts) = lines.split_last().unwrap();
+    let count = |part: &serde_json::Value| part["count"].as_i64().unwrap();
+    let missing = last - i64::try_from(used.len()).unwrap();
+    assert_eq!(parts.iter().map(count).sum::<i64>(), missing, "{lines:#?}");
+    assert_eq!((&verdict["ids"], &verdict["listed"]), (&last.into(), &missing.into()));
+    assert_eq!(verdict["unexplained"], 0);
+    let of = |fate: &str| parts.iter().filter(|part| part["fate"] == fate).collect::<Vec<_>>();
+    let is_by = |part: &serde_json::Value, process: u32| {
+        let client = part["clients"][0]["client"].as_str().unwrap();
+        client.contains(&format!("(process {process}, lseq)"))
+    };
+    let (silent, closed, given) = (of("silent"), of("closed"), of("given"));
+    assert!(!silent.is_empty() && silent.iter().all(|part| is_by(part, first)), "{lines:#?}");
+    assert!(!closed.is_empty() && closed.iter().all(|part| is_by(part, second)), "{lines:#?}");
+    assert_eq!(given.iter().map(|part| count(part)).sum::<i64>(), 3, "{lines:#?}");
+    assert_eq!(silent.len() + closed.len() + given.len(), parts.len(), "{lines:#?}");
+}
+
+/// pingcap/tidb#5264, dotnet/efcore#8252: ids jump after a restart.
+#[cfg(unix)]
+#[test]
+fn each_missing_id_has_one_reason_and_the_counts_add_up() {
+    ends_of_clients(&TestEnv::embedded());
+}

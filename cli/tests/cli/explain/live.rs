@@ -1,0 +1,28 @@
+//! On a real cluster.
+
+use super::{explained, fates};
+use crate::live::{Live, plain};
+
+#[cfg(unix)]
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_explain_has_a_reason_for_each_missing_id() {
+    super::life::ends_of_clients(&Live::ready().env);
+}
+
+/// An installation of an earlier version.
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_explain_without_its_table_ids_come_as_before() {
+    let live = Live::ready();
+    live.env.done(&["create", "orders"]);
+    plain(&[format!("DROP TABLE \"{}\".reservations", live.keyspace())]).unwrap();
+    assert_eq!(live.env.done(&["alloc", "orders", "--count", "2"]), "1\n2\n");
+    live.env.refuses(1, "`lseq init`", &["explain", "orders", "2"]);
+    live.env.done(&["init"]);
+    assert_eq!(live.env.done(&["alloc", "orders"]), "3\n");
+    let (lines, code) = explained(&live.env, &["orders", "1", "3"], &[]);
+    assert_eq!((fates(&lines), code), (vec![(1, 2, "unrecorded")], Some(1)));
+    let (lines, _) = explained(&live.env, &["orders", "3"], &[]);
+    assert_eq!(fates(&lines), [(3, 3, "given")]);
+}

@@ -1,0 +1,48 @@
+//! A replica that forgets what it has acknowledged, and the question who has the ids that came twice.
+
+use std::path::Path;
+use std::process::Command;
+
+use test_support::{Fault, cluster};
+
+use super::{explained, fates};
+use crate::live::Live;
+
+fn copy(from: &Path, to: &Path) {
+    let status = Command::new("cp").arg("-a").args([from, to]).status().unwrap();
+    assert!(status.success(), "{status}");
+}
+
+/// A machine comes back with the disk that it had before, as from a snapshot.
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_long_files_explain_names_both_clients_of_ids_that_came_twice() {
+    let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
+    let data = workspace.join("target/cassandra/n3/data");
+    let live = Live::ready();
+    live.env.done(&["alloc", "orders", "--create", "--count", "20", "--range"]);
+    let snapshot = live.env.path("snapshot");
+    let node = Fault::kill(3);
+    copy(&data, &snapshot);
+    drop(node);
+
+    let allocate = || live.env.done(&["alloc", "orders", "--count", "100", "--range"]);
+    let away = Fault::kill(1);
+    assert_eq!(allocate(), "21 120\n");
+    let restored = Fault::kill(3);
+    std::fs::remove_dir_all(&data).unwrap();
+    copy(&snapshot, &data);
+    drop(restored);
+    let away_too = Fault::kill(2);
+    drop(away);
+    assert_eq!(allocate(), "21 120\n", "nobody left remembers");
+    drop(away_too);
+
+    let repair = ["nodetool", "1", "repair", "--full", live.keyspace()];
+    assert!(cluster().args(repair).status().unwrap().success());
+    let (lines, code) = explained(&live.env, &["orders", "1", "121"], &[]);
+    assert_eq!((fates(&lines)[0], code), ((21, 120, "twice"), Some(1)), "{lines:#?}");
+    let clients = lines[0]["clients"].as_array().unwrap();
+    assert_eq!(clients.len(), 2, "{clients:?}");
+    assert_ne!(clients[0]["client"], clients[1]["client"]);
+}

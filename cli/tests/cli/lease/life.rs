@@ -1,0 +1,113 @@
+//! `lseq lease status`, `list` and `break`.
+
+use insta::assert_snapshot;
+use rustix::process::Signal;
+use serde_json::Value;
+
+use super::{Host, LONG, ready};
+use crate::env::TestEnv;
+
+/// Without what differs from run to run: who and when.
+fn shown(env: &TestEnv, arguments: &[&str]) -> String {
+    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
+    let text = env.run(arguments).replace(&format!("{}, ", host.trim()), "[HOST], ");
+    let mut shown = String::new();
+    for piece in text.split_inclusive(|c: char| !c.is_ascii_digit()) {
+        let number = piece.trim_end_matches(|c: char| !c.is_ascii_digit());
+        let rest = &piece[number.len()..];
+        shown += if number.len() > 2 { "[N]" } else { number };
+        shown += rest;
+    }
+    let lines = shown.lines().map(|line| match line.strip_suffix(" s ago") {
+        Some(before) => format!("{} [N] s ago\n", before.trim_end_matches(|c| c != ' ').trim_end()),
+        None => format!("{line}\n"),
+    });
+    let mut shown: String = lines.collect();
+    // Columns are as wide as what stands in them.
+    while shown.contains("   ") {
+        shown = shown.replace("   ", "  ");
+    }
+    shown
+}
+
+#[test]
+fn a_lease_is_shown_while_it_is_held_and_after_it() {
+    let env = ready();
+    assert_snapshot!(shown(&env, &["lease", "status", "job"]), @"
+    lease  job
+    state  free
+    ");
+    assert_snapshot!(shown(&env, &["lease", "status", "job", "--json"]), @r#"{"lease":"job","state":"free","holder":null,"fencing_token":null,"ttl_ms":null,"renewed_ms":null}"#);
+    assert_snapshot!(shown(&env, &["lease", "list"]), @"");
+    let holder = Host::started(&env, "a", &LONG, "echo $$ > $0; sleep 600");
+    assert_snapshot!(shown(&env, &["lease", "status", "job"]), @"
+    lease  job
+    state  held
+    holder  [HOST], process [N]
+    fencing token  [N]
+    ttl  [N]s
+    last renewal [N] s ago
+    ");
+    assert_snapshot!(shown(&env, &["lease", "status", "job", "--json"]), @r#"{"lease":"job","state":"held","holder":"[HOST], process [N]","fencing_token":[N],"ttl_ms":[N],"renewed_ms":[N]}"#);
+    env.done(&["lease", "run", "other/1", "--", "true"]);
+    assert_snapshot!(shown(&env, &["lease", "list"]), @"
+    STATE  TOKEN  HOLDER  NAME
+    held  [N]  [HOST], process [N]  job
+    free  [N]  -  other/1
+    ");
+    assert_snapshot!(shown(&env, &["lease", "list", "--prefix", "other/"]), @"
+    STATE  TOKEN  HOLDER  NAME
+    free  [N]  -  other/1
+    ");
+    holder.signal(Signal::TERM);
+    holder.ended();
+    assert_snapshot!(shown(&env, &["lease", "status", "job"]), @"
+    lease  job
+    state  free
+    last holder  [HOST], process [N]
+    fencing token  [N]
+    released [N] s ago
+    ");
+    let listed = env.done(&["lease", "list", "--json"]);
+    let names: Vec<Value> = listed
+        .lines()
+        .map(|line| serde_json::from_str::<Value>(line).unwrap()["lease"].clone())
+        .collect();
+    assert_eq!(names, ["job", "other/1"]);
+}
+
+#[test]
+fn only_a_lease_that_is_held_can_be_broken_and_only_with_consent() {
+    let env = ready();
+    assert_snapshot!(shown(&env, &["lease", "break", "job"]), @"
+    --- exit 0
+    note: nobody holds it: nothing was changed
+    ");
+    assert_snapshot!(shown(&env, &["lease", "break", "job", "--yes"]), @"
+    --- exit 0
+    note: nobody holds it any more: nothing was changed
+    ");
+    let holder = Host::started(&env, "a", &LONG, "echo $$ > $0; sleep 600");
+    assert_snapshot!(shown(&env, &["lease", "break", "job"]), @"
+    --- exit 1
+    error: breaking lease `job` lets another one begin while [HOST], process [N] may still work
+
+    hint: `lseq lease break --yes job` does it
+    ");
+    assert_snapshot!(shown(&env, &["lease", "break", "job", "--yes"]), @"freed job, which [HOST], process [N] held");
+    // The next one needn't wait for the old holder to notice.
+    assert_eq!(env.run(&["lease", "run", "job", "--no-wait", "--", "true"]), "");
+    holder.signal(Signal::TERM);
+    holder.ended();
+}
+
+/// A lease and a sequence of one name don't meet.
+#[test]
+fn a_sequence_of_the_same_name_is_another_thing() {
+    let env = ready();
+    assert_eq!(env.done(&["alloc", "job", "--create"]), "1\n");
+    env.done(&["lease", "run", "job", "--", "true"]);
+    assert_eq!(env.done(&["alloc", "job"]), "2\n");
+    assert_eq!(env.done(&["list", "--json"]).lines().count(), 1);
+    assert_eq!(env.done(&["lease", "list", "--json"]).lines().count(), 1);
+}

@@ -1,0 +1,397 @@
+//! On a real Cassandra. `cargo xtask test` starts one and runs these; by hand:
+//! `LSEQ_TEST_CASSANDRA=127.0.0.1,127.0.0.2,127.0.0.3 cargo test --test cli -- --ignored live`.
+
+use std::process::{Child, Output};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use insta::assert_snapshot;
+use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
+use lamport_seq::store::cql::scylla::response::query_result::QueryResult;
+pub(crate) use test_support::contact_points;
+use test_support::{Fault, tidies_up};
+
+use crate::bench::{figure, measure};
+use crate::env::{TestEnv, assert_distinct, changing_the_schema, finish, ids, wait_until};
+
+/// The sizes of the blocks that eight processes reserve at once.
+const BLOCKS: [usize; 8] = [1, 7, 10, 33, 100, 128, 500, 1000];
+const RESERVATIONS: usize = 25;
+
+fn url(keyspace: &str) -> String {
+    format!("cassandra://{}/{keyspace}", contact_points())
+}
+
+/// A keyspace of the test's own, which is not there yet, and is dropped in the end.
+pub(crate) struct Live {
+    pub(crate) env: TestEnv,
+    keyspace: String,
+}
+
+impl Live {
+    pub(crate) fn new() -> Self {
+        let folder = TestEnv::bare();
+        // The capital makes every name one that is quoted.
+        let keyspace = format!("Cli_{}", folder.name());
+        Self { env: folder.with("LSEQ_STORE", &url(&keyspace)), keyspace }
+    }
+
+    /// With the tables in it.
+    pub(crate) fn ready() -> Self {
+        let live = Self::new();
+        live.env.done(&["init", "--rf", "3", "-q"]);
+        live
+    }
+
+    pub(crate) fn keyspace(&self) -> &str {
+        &self.keyspace
+    }
+
+    /// Another folder, for the same keyspace.
+    pub(crate) fn another_world(&self) -> TestEnv {
+        TestEnv::bare().with("LSEQ_STORE", &url(&self.keyspace))
+    }
+
+    fn run(&self, arguments: &[&str]) -> String {
+        let shown = self.env.run(arguments);
+        shown.replace(&self.keyspace, "[KEYSPACE]").replace(&contact_points(), "[HOSTS]")
+    }
+}
+
+/// Plain statements, which the command never sends.
+pub(crate) fn plain(statements: &[String]) -> Result<(), Box<dyn std::error::Error>> {
+    query(statements).map(drop)
+}
+
+/// All numbers that a query gives.
+pub(crate) fn column(select: String) -> Result<Vec<i64>, Box<dyn std::error::Error>> {
+    let rows = query(&[select])?.into_rows_result()?;
+    let ids = rows.rows::<(i64,)>()?.map(|row| row.map(|(id,)| id));
+    Ok(ids.collect::<Result<_, _>>()?)
+}
+
+/// What the last of these statements has given.
+pub(crate) fn query(statements: &[String]) -> Result<QueryResult, Box<dyn std::error::Error>> {
+    // A statement may change it.
+    let _alone = changing_the_schema();
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
+    let hosts: Vec<String> = contact_points().split(',').map(str::to_owned).collect();
+    runtime.block_on(async {
+        let session =
+            SessionBuilder::new().known_nodes(hosts).fetch_schema_metadata(false).build().await?;
+        let mut last = None;
+        for statement in statements {
+            last = Some(session.query_unpaged(statement.as_str(), ()).await?);
+        }
+        Ok(last.ok_or("no statement")?)
+    })
+}
+
+impl Drop for Live {
+    fn drop(&mut self) {
+        if tidies_up() {
+            // A keyspace that stays is in nobody's way, and a test may be failing already.
+            drop(plain(&[format!("DROP KEYSPACE IF EXISTS \"{}\"", self.keyspace)]));
+        }
+    }
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_a_table_that_was_made_by_hand_is_adopted() {
+    let live = Live::new();
+    let keyspace = format!("\"{}\"", live.keyspace);
+    plain(&[
+        format!(
+            "CREATE KEYSPACE {keyspace} WITH replication = \
+             {{'class': 'NetworkTopologyStrategy', 'replication_factor': 3}}"
+        ),
+        format!(
+            "CREATE TABLE {keyspace}.counters (name text PRIMARY KEY, node uuid, value bigint)"
+        ),
+        format!("INSERT INTO {keyspace}.counters (name, node, value) VALUES ('old', uuid(), 41)"),
+    ])
+    .unwrap();
+    live.env.refuses(1, "was made by hand", &["init"]);
+    live.env.refuses(1, "--adopt", &["init"]);
+    let adopted = live.run(&["init", "--adopt"]);
+    assert!(adopted.contains("--- exit 0\n") && adopted.contains("ALTER TABLE"), "{adopted}");
+    assert!(adopted.contains("must be the LAST id"), "it says what `value` must mean: {adopted}");
+    assert_eq!(live.env.done(&["alloc", "old", "--count", "2"]), "42\n43\n");
+    let twice = live.env.done(&["init", "--adopt"]);
+    assert!(!twice.contains("ALTER TABLE"), "{twice}");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_tables_are_made_once() {
+    let live = Live::new();
+    assert_snapshot!(live.run(&["list"]), @r#"
+    --- exit 1
+    error: cassandra://[HOSTS]/[KEYSPACE] rejected the request
+    caused by: there is no keyspace "[KEYSPACE]"
+
+    hint: `lseq init --rf 3` makes it, with three copies in each datacenter
+    "#);
+    let refused = live.run(&["init"]);
+    assert!(refused.starts_with("--- exit 2\nerror: how many replicas"), "{refused}");
+    let (_, rest) = refused.split_once("The cluster has ").unwrap();
+    let datacenter = rest.split(' ').next().unwrap();
+    assert!(rest.starts_with(&format!("{datacenter} (3 nodes): say `--rf N`")), "{refused}");
+    let elsewhere = ["init", "--replication", "nowhere=3"];
+    live.env.refuses(2, "there is no datacenter `nowhere`", &elsewhere);
+    live.env.refuses(2, "can't hold 4 replicas", &["init", "--rf", "4"]);
+    let dry = live.run(&["init", "--rf", "3", "--dry-run"]);
+    assert_snapshot!(dry.replace(datacenter, "[DATACENTER]"), @r#"
+    CREATE KEYSPACE IF NOT EXISTS "[KEYSPACE]"
+        WITH replication = {'class': 'NetworkTopologyStrategy', '[DATACENTER]': 3}
+        AND durable_writes = true;
+    CREATE TABLE IF NOT EXISTS "[KEYSPACE]".counters (
+        name text PRIMARY KEY,
+        node uuid,
+        value bigint,
+        created uuid,
+        start_value bigint,
+        increment_by bigint,
+        min_value bigint,
+        max_value bigint,
+        strict boolean,
+        retired boolean
+    ) WITH comment = 'Sequences of lamport-seq: written by lightweight transactions only'
+        AND default_time_to_live = 0
+        AND gc_grace_seconds = 864000;
+    CREATE TABLE IF NOT EXISTS "[KEYSPACE]".sequences (
+        name text PRIMARY KEY,
+        created uuid,
+        created_at timestamp
+    ) WITH comment = 'Births of the sequences of lamport-seq: never deleted'
+        AND default_time_to_live = 0
+        AND gc_grace_seconds = 864000;
+    CREATE TABLE IF NOT EXISTS "[KEYSPACE]".lseq_meta (
+        key text PRIMARY KEY,
+        value text
+    ) WITH comment = 'Format of the tables of lamport-seq'
+        AND default_time_to_live = 0
+        AND gc_grace_seconds = 864000;
+    CREATE TABLE IF NOT EXISTS "[KEYSPACE]".leases (
+        name text PRIMARY KEY,
+        fencing_token bigint,
+        node uuid,
+        renewal uuid,
+        ttl_ms int,
+        holder text
+    ) WITH comment = 'Leases of lamport-seq: written by lightweight transactions only'
+        AND default_time_to_live = 0
+        AND gc_grace_seconds = 864000;
+    CREATE TABLE IF NOT EXISTS "[KEYSPACE]".reservations (
+        name text,
+        day date,
+        last bigint,
+        attempt uuid,
+        kind text,
+        first bigint,
+        before_value bigint,
+        before_attempt uuid,
+        given bigint,
+        client text,
+        at timestamp,
+        PRIMARY KEY ((name, day), last, attempt, kind)
+    ) WITH comment = 'Who reserved which ids of lamport-seq, and when'
+        AND default_time_to_live = 7776000
+        AND gc_grace_seconds = 86400
+        AND compaction = {'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'DAYS', 'compaction_window_size': 3};
+    INSERT INTO "[KEYSPACE]".lseq_meta (key, value) VALUES ('format', '1') IF NOT EXISTS;
+    --- exit 0
+    note: nothing was changed: this was a dry run
+    "#);
+    live.env.refuses(1, "there is no keyspace", &["list"]);
+    let wet = live.run(&["init", "--replication", &format!("{datacenter}=3")]);
+    assert_eq!(wet, dry.replace("--- exit 0\nnote: nothing was changed: this was a dry run\n", ""));
+    assert_snapshot!(live.run(&["init"]), @"
+    --- exit 0
+    note: everything is there already: nothing was changed
+    ");
+    assert_snapshot!(live.run(&["init", "--rf", "3", "--json"]), @r#"
+    --- exit 0
+    {"note":"keyspace [KEYSPACE] is there already: its replication is left as it is"}
+    {"note":"everything is there already: nothing was changed"}
+    "#);
+    assert_snapshot!(live.run(&["list"]), @"");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_few_replicas_are_warned_of() {
+    let live = Live::new();
+    let shown = live.run(&["init", "--rf", "1", "--json", "--dry-run"]);
+    assert!(shown.contains("{\"warning\":\"1 replica in datacenter "), "{shown}");
+}
+
+/// Runs commands, a line each, on a cluster and on a file. What they say there, their own tests show.
+fn say_the_same_on_a_file(commands: &str) {
+    let (live, file) = (Live::ready(), TestEnv::embedded());
+    for command in commands.trim().lines() {
+        let words: Vec<&str> = command.split_whitespace().collect();
+        let on_a_file = file.run(&words);
+        let expected =
+            on_a_file.replace("sqlite:[FOLDER]/ids.db", "cassandra://[HOSTS]/[KEYSPACE]");
+        assert_eq!(live.run(&words), expected, "{command}");
+    }
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_a_sequence_lives_its_life() {
+    say_the_same_on_a_file(
+        "create o'brien --start 5001 --type int
+         create o'brien
+         alloc o'brien --count 3
+         alloc o'brien --count 10 --range
+         status o'brien
+         alloc naïve
+         alloc naïve --create
+         list --prefix o'
+         advance o'brien --above 9999 --dry-run
+         advance o'brien --above 9999
+         advance o'brien --above 7
+         alter o'brien --type bigint
+         alloc o'brien
+         drop o'brien
+         drop o'brien --yes
+         alloc o'brien
+         advance o'brien --above 20000 --recreate
+         alloc o'brien
+         advance lost --above 500 --recreate
+         alloc lost",
+    );
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_the_last_bigint_is_an_id() {
+    say_the_same_on_a_file(
+        "create last --start 9223372036854775804
+         alloc last --count 10
+         create down --increment -1 --min -3
+         alloc down --count 4 --block 2",
+    );
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_eight_processes_share_one_sequence() {
+    let live = Live::ready();
+    live.env.done(&["create", "s"]);
+    let outputs = join(crowd(&live));
+    let mut all = succeeded(&outputs);
+    all.sort_unstable();
+    let total = i64::try_from(BLOCKS.iter().sum::<usize>() * RESERVATIONS).unwrap();
+    assert!(all.into_iter().eq(1..=total), "no id twice, and none left out");
+    let status = live.env.done(&["status", "s", "--json"]);
+    assert!(status.contains(&format!("\"value\":{total},")), "{status}");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_nodes_eight_processes_go_on_while_a_node_is_killed() {
+    let live = Live::ready();
+    live.env.done(&["create", "s"]);
+    let threads = crowd(&live);
+    let total: usize = BLOCKS.iter().sum::<usize>() * RESERVATIONS;
+    wait_for(&live, total / 2);
+    let node = Fault::kill(2);
+    std::thread::sleep(Duration::from_secs(5));
+    drop(node);
+    let all = succeeded(&join(threads));
+    assert_eq!(all.len(), total);
+    assert_distinct(all);
+}
+
+/// Waits until that many ids have been reserved.
+fn wait_for(live: &Live, reserved: usize) {
+    let value = || {
+        let status = live.env.done(&["status", "s", "--json"]);
+        let (_, rest) = status.split_once("\"value\":").unwrap();
+        rest.split(',').next().unwrap().parse::<usize>().unwrap()
+    };
+    wait_until("ids", || value() >= reserved);
+}
+
+/// Starts eight processes at once that reserve blocks of eight sizes. How long their turns take is the machine's affair.
+fn crowd(live: &Live) -> Vec<JoinHandle<Output>> {
+    let spawn = |block: &usize| {
+        let (count, block) = ((block * RESERVATIONS).to_string(), block.to_string());
+        let options = ["--count", &count, "--block", &block, "--timeout", "2m"];
+        live.env.spawn(&[&["alloc", "s"], &options[..]].concat())
+    };
+    let children: Vec<Child> = BLOCKS.iter().map(spawn).collect();
+    let read = |child: Child| std::thread::spawn(move || finish(child));
+    children.into_iter().map(read).collect()
+}
+
+fn join(threads: Vec<JoinHandle<Output>>) -> Vec<Output> {
+    threads.into_iter().map(|thread| thread.join().unwrap()).collect()
+}
+
+/// The ids of all of them, none of which has failed.
+fn succeeded(outputs: &[Output]) -> Vec<i64> {
+    let mut all = Vec::new();
+    for (output, block) in outputs.iter().zip(BLOCKS) {
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert_eq!((output.status.code(), &*errors), (Some(0), ""), "block {block}");
+        let given = ids(&output.stdout);
+        assert_eq!(given.len(), block * RESERVATIONS, "block {block}");
+        all.extend(given);
+    }
+    all
+}
+
+/// What a URL says of TLS for nodes that want to see a client's certificate.
+pub(crate) fn encrypted(ca: &str) -> String {
+    let folder = std::env::var("LSEQ_TEST_TLS_DIR").expect("LSEQ_TEST_TLS_DIR: certificates");
+    format!("tls=true&ca={folder}/{ca}&cert={folder}/client.pem&key={folder}/client-key.pem")
+}
+
+#[test]
+#[ignore = "secured: needs a Cassandra with password and TLS"]
+fn secured_the_secret_is_in_no_output() {
+    let host = std::env::var("LSEQ_TEST_SECURED").expect("LSEQ_TEST_SECURED is a secured node");
+    let url = |ca: &str| format!("cassandra://cassandra@{host}/absent?{}", encrypted(ca));
+    let secret = "correct horse battery staple";
+    let wrong = TestEnv::bare().with("LSEQ_STORE", &url("ca.pem")).with("LSEQ_PASSWORD", secret);
+    wrong.write("secret", secret);
+    wrong.write("lseq.toml", &format!("password = \"{secret}\""));
+    let refused = wrong.run(&["list", "-vvv"]);
+    assert!(refused.contains("--- exit 1\n") && refused.contains("login refused"), "{refused}");
+    let by_file = wrong.without("LSEQ_PASSWORD").with("LSEQ_PASSWORD_FILE", "secret");
+    let shown_by_file = by_file.run(&["list", "-vvv"]);
+    let by_config = by_file.without("LSEQ_PASSWORD_FILE");
+    let shown_by_config = by_config.run(&["list", "-vvv", "--config", "lseq.toml"]);
+    for shown in [refused, shown_by_file, shown_by_config] {
+        assert!(shown.contains("login refused"), "{shown}");
+        assert!(!shown.contains(secret), "{shown}");
+    }
+    let right =
+        TestEnv::bare().with("LSEQ_STORE", &url("ca.pem")).with("LSEQ_PASSWORD", "cassandra");
+    let shown = right.run(&["list"]);
+    assert!(shown.contains("caused by:") && !shown.contains("login"), "{shown}");
+    let other =
+        TestEnv::bare().with("LSEQ_STORE", &url("other-ca.pem")).with("LSEQ_PASSWORD", "cassandra");
+    let shown = other.run(&["list"]);
+    assert!(!shown.contains("login") && shown != right.run(&["list"]), "{shown}");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_the_naive_loop_is_measured_beside_reservations() {
+    let live = Live::ready();
+    let how = ["--clients", "4", "--processes", "--duration", "4s", "--repeat", "1"];
+    let rows = measure(&live.env, &[&["--mode", "naive,reserve"], &how[..]].concat());
+    assert_eq!(rows.len(), 2);
+    for (row, mode) in rows.iter().zip(["naive", "reserve"]) {
+        assert_eq!(row["mode"], mode);
+        // That no id came twice on either side, the command itself has checked.
+        assert!(figure(row, "ids_per_second") > 0.0, "{row}");
+        assert!(figure(row, "reservations_per_second") > 0.0, "{row}");
+    }
+}

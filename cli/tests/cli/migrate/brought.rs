@@ -1,0 +1,332 @@
+//! Tables that count by themselves take rows that want an id until the cut-over, and rows that bring one of the new side from then on.
+
+use std::sync::atomic::{AtomicBool, Ordering};
+
+use super::server::{Database, Session};
+use super::{CUTOVER, FENCE, SEED, VERIFY, shop};
+use crate::env::{TestEnv, assert_distinct};
+
+/// What a row without an id is told once the table is closed.
+const REFUSED: &str = "lseq migrate: no ids are given here any more";
+/// What a row beyond the line is told before that.
+const TOO_EARLY: &str = "comes in here: see `lseq migrate cutover`";
+
+fn refused(result: Result<(), String>, told: &str, sql: &str) {
+    let error = result.expect_err(sql);
+    assert!(error.contains(told), "{sql}: {error}");
+}
+
+/// With a counter of its own and without: SQLite then goes on from the largest row.
+#[test]
+fn sqlite_takes_rows_that_want_an_id_and_then_rows_that_bring_one() {
+    for counter in ["AUTOINCREMENT", ""] {
+        let env = shop(&format!(
+            "CREATE TABLE orders (id INTEGER PRIMARY KEY {counter}, x UNIQUE); INSERT INTO orders VALUES (10, 0)"
+        ));
+        env.plan_and_fence("5");
+        let run = |sql: &str| {
+            let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+            source.execute_batch(sql).map_err(|error| error.to_string())
+        };
+        assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "16\n17\n");
+        refused(run("INSERT INTO orders VALUES (16, 2)"), TOO_EARLY, "brought before the cut-over");
+        run("INSERT INTO orders (x) VALUES (1)").unwrap();
+        env.done(&CUTOVER);
+        run("INSERT INTO orders VALUES (16, 2)").unwrap();
+        for sql in [
+            "INSERT INTO orders (x) VALUES (3)",
+            "INSERT INTO orders VALUES (NULL, 3)",
+            "INSERT OR IGNORE INTO orders (x) VALUES (3)",
+            "REPLACE INTO orders (x) VALUES (3)",
+            "INSERT INTO orders (x) VALUES (3) ON CONFLICT DO NOTHING",
+            "INSERT INTO orders VALUES (17, 3), (NULL, 4)",
+            "INSERT INTO orders SELECT NULL, x + 100 FROM orders",
+        ] {
+            refused(run(sql), REFUSED, sql);
+        }
+        run("REPLACE INTO orders VALUES (10, 5); INSERT INTO orders VALUES (16, 6) ON CONFLICT DO UPDATE SET x = 6").unwrap();
+        env.done(&VERIFY);
+        env.done(&SEED);
+        run("INSERT INTO orders VALUES (18, 18)").unwrap();
+        // Nobody has reserved it.
+        env.refuses(1, "orders: the source has come to 18", &VERIFY);
+        run("DELETE FROM orders WHERE id = 18").unwrap();
+        run("INSERT INTO orders VALUES (17, 7); DELETE FROM orders WHERE id <> 10").unwrap();
+        refused(run("INSERT INTO orders (x) VALUES (8)"), REFUSED, "its last rows are gone");
+        env.done(&VERIFY);
+        env.done(&FENCE);
+    }
+}
+
+/// Its triggers go along, with their old names.
+#[test]
+fn a_sqlite_table_with_another_name_keeps_its_fence() {
+    let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+    env.plan_and_fence("5");
+    super::change(&env, "ALTER TABLE orders RENAME TO sales");
+    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    env.write("plan.toml", &plan.replace("\"orders\", \"id\"", "\"sales\", \"id\""));
+    env.done(&VERIFY);
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    let given =
+        (0..9).take_while(|_| source.execute("INSERT INTO sales DEFAULT VALUES", ()).is_ok());
+    assert_eq!(given.count(), 5);
+}
+
+#[test]
+#[ignore = "sources: needs a MariaDB and a MySQL"]
+fn sources_mariadb_and_mysql_take_rows_that_want_an_id_and_then_rows_that_bring_one() {
+    for database in Database::mariadb_and_mysql() {
+        let env = &database.env;
+        database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int UNIQUE); INSERT INTO orders VALUES (10, 0)");
+        env.plan_and_fence("5");
+        assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "16\n17\n");
+        let mut session = database.session();
+        refused(
+            session.run("INSERT INTO orders VALUES (16, 2)"),
+            TOO_EARLY,
+            "brought before the cut-over",
+        );
+        // That has left the table's counter where it was.
+        session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
+        env.done(&CUTOVER);
+        session.run("INSERT INTO orders VALUES (16, 2), (12, 12)").unwrap();
+        // Beside the database's folder, which has to be empty in the end.
+        let file = format!("../{}.txt", database.name());
+        session.run(&format!("CREATE TABLE more (id int, x int); INSERT INTO more VALUES (18, 18), (0, 19); SELECT * FROM more INTO OUTFILE '{file}'")).unwrap();
+        let load = format!("LOAD DATA INFILE '{file}' INTO TABLE orders");
+        for sql in [
+            "INSERT INTO orders (x) VALUES (3)",
+            "INSERT INTO orders VALUES (NULL, 3)",
+            "INSERT INTO orders VALUES (0, 3)",
+            "INSERT INTO orders VALUES (DEFAULT, 3)",
+            "INSERT IGNORE INTO orders (x) VALUES (3)",
+            "INSERT IGNORE INTO orders (x) VALUES (2)",
+            "REPLACE INTO orders (x) VALUES (3)",
+            "INSERT INTO orders (x) VALUES (3) ON DUPLICATE KEY UPDATE x = 4",
+            "INSERT INTO orders VALUES (17, 3), (NULL, 4)",
+            "INSERT INTO orders SELECT NULL, x + 100 FROM orders",
+            "INSERT INTO orders SELECT * FROM more",
+            &load,
+            "SET SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO'; INSERT INTO orders (x) VALUES (3)",
+        ] {
+            refused(session.run(sql), REFUSED, sql);
+        }
+        session.run("REPLACE INTO orders VALUES (10, 5); INSERT INTO orders VALUES (16, 2) ON DUPLICATE KEY UPDATE x = 6").unwrap();
+        assert_eq!(
+            session.ids("SELECT CAST(id AS SIGNED) FROM orders ORDER BY id"),
+            [10, 11, 12, 16]
+        );
+        env.done(&VERIFY);
+        session.run("INSERT INTO orders VALUES (18, 18)").unwrap();
+        // Nobody has reserved it.
+        env.refuses(1, "orders: the source has come to 18", &VERIFY);
+        session.run("DELETE FROM orders WHERE id = 18").unwrap();
+        env.done(&VERIFY);
+        env.done(&FENCE);
+    }
+}
+
+/// The table's own rows would get the ids that others are bringing: an upsert changes the other row then, and `IGNORE` loses its own.
+#[test]
+#[ignore = "sources: needs a MariaDB and a MySQL"]
+fn sources_no_row_is_lost_or_changed_while_others_bring_their_ids() {
+    for database in Database::mariadb_and_mysql() {
+        let env = &database.env;
+        database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int)");
+        env.plan_and_fence("5");
+        let new = crate::env::ids(env.done(&["alloc", "orders", "--count", "500"]).as_bytes());
+        let is_over = AtomicBool::new(false);
+        let refusals = std::thread::scope(|scope| {
+            let (own, is_over) = (database.session(), &is_over);
+            let writer = scope.spawn(move || {
+                let (mut own, mut refusals) = (own, 0);
+                while !is_over.load(Ordering::Relaxed) {
+                    for sql in [
+                        "INSERT INTO orders (x) VALUES (-1) ON DUPLICATE KEY UPDATE x = -1",
+                        "INSERT IGNORE INTO orders (x) VALUES (-2)",
+                    ] {
+                        refusals += i32::from(own.run(sql).is_err());
+                    }
+                }
+                refusals
+            });
+            env.done(&[&CUTOVER[..], &["--in-use"]].concat());
+            let mut session = database.session();
+            for id in &new {
+                session.run(&format!("INSERT INTO orders VALUES ({id}, {id})")).unwrap();
+            }
+            is_over.store(true, Ordering::Relaxed);
+            writer.join().unwrap()
+        });
+        assert!(refusals > 100, "{refusals}");
+        let changed = "SELECT count(*) FROM orders WHERE id > 5 AND x <> id";
+        assert_eq!(database.session().ids(changed), [0]);
+    }
+}
+
+/// What the application's own triggers do on the way is no id that the row has brought.
+#[test]
+#[ignore = "sources: needs a MariaDB and a MySQL"]
+fn sources_a_trigger_in_mariadb_or_mysql_can_not_make_an_id_of_the_new_side() {
+    for database in Database::mariadb_and_mysql() {
+        let env = &database.env;
+        database.run(
+            "CREATE TABLE counters (next bigint); INSERT INTO counters VALUES (11);
+             CREATE TABLE orders (id bigint AUTO_INCREMENT PRIMARY KEY, x int); INSERT INTO orders VALUES (10, 0);
+             CREATE TABLE copies (id bigint AUTO_INCREMENT PRIMARY KEY);
+             CREATE TRIGGER copied AFTER INSERT ON orders FOR EACH ROW INSERT INTO copies VALUES (NEW.id);
+             CREATE TRIGGER counted BEFORE INSERT ON orders FOR EACH ROW BEGIN
+                 IF NEW.x = 1 THEN SET NEW.id = (SELECT next FROM counters); UPDATE counters SET next = next + 1; END IF; END",
+        );
+        env.run(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
+        let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+        assert!(plan.contains("\"orders\", \"id\"]], fence = \"table\" }"), "{plan}");
+        let accepted = "\"copies\", \"id\"]], accepted = \"they follow orders\" }";
+        env.write("plan.toml", &plan.replacen("\"copies\", \"id\"]] }", accepted, 1));
+        env.seed_and_fence();
+        env.done(&["alloc", "copies", "--count", "30"]);
+        // One that comes later sees a row later.
+        database.run("CREATE TRIGGER doubled BEFORE INSERT ON orders FOR EACH ROW IF NEW.x = 2 THEN SET NEW.id = 30; END IF");
+        let mut session = database.session();
+        for _ in 11..=15 {
+            session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
+        }
+        refused(
+            session.run("INSERT INTO orders (x) VALUES (1)"),
+            TOO_EARLY,
+            "from a table of counters",
+        );
+        refused(
+            session.run("INSERT INTO orders (x) VALUES (2)"),
+            TOO_EARLY,
+            "from a later trigger",
+        );
+        refused(
+            session.run("INSERT INTO orders (x) VALUES (0)"),
+            TOO_EARLY,
+            "from the table's own counter",
+        );
+        let first = "CREATE TRIGGER early BEFORE INSERT ON orders FOR EACH ROW PRECEDES counted SET NEW.id = 40";
+        database.run(first);
+        refused(
+            session.run("INSERT INTO orders (x) VALUES (0)"),
+            TOO_EARLY,
+            "from a trigger that came first",
+        );
+        env.done(&CUTOVER);
+        for x in 0..=2 {
+            refused(
+                session.run(&format!("INSERT INTO orders (x) VALUES ({x})")),
+                TOO_EARLY,
+                "closed",
+            );
+        }
+        env.done(&VERIFY);
+    }
+}
+
+/// By the application itself, or by a trigger that changes the id of a row that is in.
+#[test]
+fn sqlite_moves_no_row_beyond_the_line() {
+    let env = shop(
+        "CREATE TABLE orders (id INTEGER PRIMARY KEY, x); INSERT INTO orders VALUES (10, 0);
+         CREATE TRIGGER scattered AFTER INSERT ON orders WHEN NEW.x = 7 BEGIN UPDATE orders SET id = id * 7 WHERE id = NEW.id; END",
+    );
+    env.plan_and_fence("5");
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    source
+        .execute_batch(
+            "INSERT INTO orders (x) VALUES (1); UPDATE orders SET id = 12, x = 2 WHERE id = 11",
+        )
+        .unwrap();
+    for sql in ["INSERT INTO orders (x) VALUES (7)", "UPDATE orders SET id = 16 WHERE id = 12"] {
+        let told = source.execute_batch(sql).unwrap_err().to_string();
+        assert!(told.contains("lseq migrate: no row gets an id beyond 15 here"), "{sql}: {told}");
+    }
+    env.done(&VERIFY);
+    // As an earlier release has fenced it.
+    source.execute_batch("DROP TRIGGER lseq_moves_15_orders").unwrap();
+    env.refuses(1, "fence it", &VERIFY);
+}
+
+/// An instance of the first release asks the table, and the new side once that fails.
+fn first_release(session: &mut Session, env: &TestEnv) -> i64 {
+    match session.run("INSERT INTO orders (x) VALUES (1)") {
+        Ok(()) => session.ids("SELECT CAST(LAST_INSERT_ID() AS SIGNED)")[0],
+        Err(told) => {
+            assert!(told.contains(REFUSED), "{told}");
+            second_release(session, env)
+        }
+    }
+}
+
+/// An instance of the second release asks the new side alone.
+fn second_release(session: &mut Session, env: &TestEnv) -> i64 {
+    let id = env.done(&["alloc", "orders"]).trim().parse().unwrap();
+    session.run(&format!("INSERT INTO orders VALUES ({id}, 2)")).unwrap();
+    id
+}
+
+/// In two releases with the cut-over between them, no request fails.
+#[test]
+#[ignore = "sources: needs a MariaDB and a MySQL"]
+fn sources_a_rolling_deployment_loses_no_row() {
+    for database in Database::mariadb_and_mysql() {
+        database.run("CREATE TABLE orders (id bigint AUTO_INCREMENT PRIMARY KEY, x int); INSERT INTO orders VALUES (10, 0)");
+        let env = &database.env;
+        env.plan_and_seed("100000");
+        env.done(&FENCE);
+        let is_deployed = AtomicBool::new(false);
+        let sessions = [database.session(), database.session(), database.session()];
+        let ids: Vec<Vec<i64>> = std::thread::scope(|scope| {
+            let old = sessions.map(|mut session| {
+                let is_deployed = &is_deployed;
+                scope.spawn(move || {
+                    let (mut ids, mut after) = (Vec::new(), 0);
+                    while after < 5 {
+                        after += i32::from(is_deployed.load(Ordering::Relaxed));
+                        ids.push(first_release(&mut session, env));
+                    }
+                    ids
+                })
+            });
+            let cutover = ["migrate", "cutover", "plan.toml", "--measure", "200ms", "--execute"];
+            env.refuses(1, "more ids within", &cutover);
+            env.done(&[&cutover[..], &["--in-use", "--only", "orders"]].concat());
+            let mut session = database.session();
+            let new = (0..5).map(|_| second_release(&mut session, env)).collect();
+            is_deployed.store(true, Ordering::Relaxed);
+            old.into_iter().map(|old| old.join().unwrap()).chain([new]).collect()
+        });
+        let (all, line) = (ids.concat(), 100_010);
+        assert!(ids[0].first().unwrap() <= &line && ids[0].last().unwrap() > &line, "{ids:?}");
+        let count = database.session().ids("SELECT COUNT(*) FROM orders")[0];
+        assert_eq!(usize::try_from(count).unwrap(), all.len() + 1);
+        assert_distinct(all);
+        env.done(&VERIFY);
+    }
+}
+
+/// The first release refused every new row beyond the line, and none that was moved there.
+#[test]
+#[ignore = "sources: needs a MariaDB and a MySQL"]
+fn sources_a_fence_of_the_first_release_is_set_anew() {
+    for database in Database::mariadb_and_mysql() {
+        let env = &database.env;
+        database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int); INSERT INTO orders VALUES (10, 0)");
+        env.plan_and_seed("5");
+        env.refuses(1, "", &VERIFY);
+        database.run(
+            "CREATE TRIGGER lseq_fence_15_orders AFTER INSERT ON orders FOR EACH ROW IF NEW.`id` > 15 THEN SIGNAL SQLSTATE '45000' \
+             SET MESSAGE_TEXT = 'lseq migrate: ids beyond 15 are not given here any more'; END IF",
+        );
+        env.refuses(1, "fence it", &VERIFY);
+        env.done(&FENCE);
+        env.done(&VERIFY);
+        assert!(env.done(&FENCE).contains("fenced already"));
+        env.done(&CUTOVER);
+        assert_eq!(env.done(&["alloc", "orders"]), "16\n");
+        database.run("INSERT INTO orders VALUES (16, 1)");
+    }
+}

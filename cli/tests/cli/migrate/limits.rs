@@ -1,0 +1,377 @@
+//! `fence`, `watch`, `cutover` and `rollback` on a file.
+
+use insta::assert_snapshot;
+
+use super::{CUTOVER, FENCE, ROLLBACK, SEED, VERIFY, change, shop};
+use crate::env::TestEnv;
+
+/// What the application does, and whether it got through.
+fn insert(env: &TestEnv, table: &str) -> Result<i64, String> {
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    let inserted = source.execute(&format!("INSERT INTO {table} DEFAULT VALUES"), ());
+    inserted.map(|_| source.last_insert_rowid()).map_err(|error| error.to_string())
+}
+
+fn seeded(head_room: &str) -> TestEnv {
+    let env = shop(
+        "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO orders VALUES (5000);
+         CREATE TABLE \"old \"\"items\" (id INTEGER PRIMARY KEY); INSERT INTO \"old \"\"items\" VALUES (70);",
+    );
+    env.plan_and_seed(head_room);
+    env
+}
+
+#[test]
+fn the_source_stops_at_the_fence() {
+    let env = seeded("3");
+    assert_snapshot!(env.run(&VERIFY), @r#"
+    --- exit 1
+    error: old "items: nothing keeps the source from the ids of the new side: fence it
+    error: orders: nothing keeps the source from the ids of the new side: fence it
+    error: not right: 2
+
+    hint: docs/migration.md says how to go on
+    "#);
+    assert_snapshot!(env.run(&["migrate", "fence", "plan.toml", "--measure", "1ms"]), @r#"
+    -- old "items: 3 ids are left, and the source stands still
+    .bail on
+    BEGIN IMMEDIATE;
+    SELECT CASE WHEN EXISTS (SELECT 1 FROM "old ""items" WHERE "id" > 73) THEN json_extract('{}', 'ids beyond 73 are there already') END;
+    CREATE TRIGGER "lseq_fence_73_old ""items" AFTER INSERT ON "old ""items" WHEN NEW."id" > 73 BEGIN SELECT RAISE(ABORT, 'lseq migrate: no id beyond 73 comes in here: see `lseq migrate cutover`'); END;
+    CREATE TRIGGER "lseq_moves_73_old ""items" BEFORE UPDATE ON "old ""items" WHEN NEW."id" > 73 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: no row gets an id beyond 73 here: insert it with one of its sequence'); END;
+    COMMIT;
+    -- orders: 3 ids are left, and the source stands still
+    .bail on
+    BEGIN IMMEDIATE;
+    SELECT CASE WHEN EXISTS (SELECT 1 FROM "orders" WHERE "id" > 5003) THEN json_extract('{}', 'ids beyond 5003 are there already') END;
+    SELECT CASE WHEN (SELECT seq FROM sqlite_sequence WHERE name = 'orders') > 5003 THEN json_extract('{}', 'ids beyond 5003 were given already') END;
+    CREATE TRIGGER "lseq_fence_5003_orders" AFTER INSERT ON "orders" WHEN NEW."id" > 5003 BEGIN SELECT RAISE(ABORT, 'lseq migrate: no id beyond 5003 comes in here: see `lseq migrate cutover`'); END;
+    CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: no row gets an id beyond 5003 here: insert it with one of its sequence'); END;
+    COMMIT;
+    --- exit 0
+    note: each statement waits for whoever writes to the file, up to the lock timeout; at the limit an INSERT without an id fails with SQLITE_CONSTRAINT_TRIGGER, and a message that names lseq migrate
+    note: nothing was changed: this was a dry run, and --execute does it
+    "#);
+    let first = env.done(&FENCE);
+    assert!(first.contains("CREATE TRIGGER"), "{first}");
+    assert_snapshot!(env.run(&FENCE), @r#"
+    -- old "items: fenced already, 3 ids are left, and the source stands still
+    -- orders: fenced already, 3 ids are left, and the source stands still
+    --- exit 0
+    note: each statement waits for whoever writes to the file, up to the lock timeout; at the limit an INSERT without an id fails with SQLITE_CONSTRAINT_TRIGGER, and a message that names lseq migrate
+    "#);
+    env.done(&VERIFY);
+    let given: Vec<i64> = (0..3).map(|_| insert(&env, "orders").unwrap()).collect();
+    assert_eq!(given, [5001, 5002, 5003]);
+    assert_eq!(env.done(&["alloc", "orders"]), "5004\n");
+    let refused = insert(&env, "orders").unwrap_err();
+    assert_eq!(
+        refused,
+        "lseq migrate: no id beyond 5003 comes in here: see `lseq migrate cutover`"
+    );
+    env.done(&VERIFY);
+}
+
+/// SQLite counts on in memory within a statement, also from rows that did not get in, and triggers of the application may insert
+/// and delete. Each of these gave an id of the new side.
+#[test]
+fn no_statement_gets_an_id_beyond_the_line() {
+    let users = "CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT, email UNIQUE); INSERT INTO users (email) VALUES ('a');";
+    let queue = "CREATE TRIGGER queue AFTER INSERT ON users BEGIN DELETE FROM users WHERE id = NEW.id; END;";
+    let many = "INSERT OR IGNORE INTO users (email) VALUES ('a'), ('a'), ('a'), ('a'), ('a'), ('a'), ('b')";
+    for (schema, insert) in [
+        (users.to_owned(), "INSERT OR IGNORE INTO users VALUES (7, 'a'), (NULL, 'c')"),
+        (users.to_owned(), "INSERT INTO users VALUES (7, 'a'), (NULL, 'c') ON CONFLICT DO NOTHING"),
+        (users.to_owned(), "INSERT OR IGNORE INTO users VALUES (6, 'a'), (NULL, 'c')"),
+        (users.to_owned(), many),
+        (
+            users.to_owned(),
+            "DELETE FROM sqlite_sequence; INSERT OR IGNORE INTO users VALUES (7, 'a'), (NULL, 'c')",
+        ),
+        (
+            format!("{users}{queue}"),
+            "INSERT INTO users (email) VALUES (1), (2), (3), (4), (5), (6), (7)",
+        ),
+    ] {
+        let env = shop(&schema);
+        env.done(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
+        env.done(&SEED);
+        env.done(&FENCE);
+        let line = env.done(&["alloc", "users"]).trim().parse::<i64>().unwrap() - 1;
+        let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+        let refused = source.execute_batch(insert).unwrap_err().to_string();
+        assert!(refused.contains(&format!("no id beyond {line} comes in here")), "{refused}");
+        env.done(&CUTOVER);
+        source.execute_batch("INSERT OR IGNORE INTO users VALUES (20, 'x')").unwrap();
+        source.execute_batch("INSERT OR IGNORE INTO users (email) VALUES ('y')").unwrap_err();
+        env.done(&ROLLBACK);
+        let left = "SELECT count(*) FROM sqlite_schema WHERE name LIKE 'lseq%'";
+        assert_eq!(source.query_row(left, (), |row| row.get::<_, i64>(0)), Ok(0));
+    }
+}
+
+/// The outer row could bring its id, and the inner one wants one of the table's own.
+#[test]
+fn a_table_that_feeds_itself_gives_no_id_of_the_new_side() {
+    let env = shop(
+        "CREATE TABLE users (id INTEGER PRIMARY KEY, email); INSERT INTO users (email) VALUES ('a');
+         CREATE TRIGGER pairs BEFORE INSERT ON users WHEN NEW.email <> 'x' BEGIN INSERT INTO users (email) VALUES ('x'); END;",
+    );
+    env.plan_and_fence("5");
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    let insert = |row: &str| source.execute_batch(&format!("INSERT INTO users {row}"));
+    let refused = (0..9).find_map(|_| insert("(email) VALUES (1)").err()).unwrap().to_string();
+    assert!(refused.contains("no id beyond 6 comes in here"), "{refused}");
+    assert!(env.done(&CUTOVER).contains("users: stays as it is, since the trigger pairs"));
+    insert("VALUES (7, 'x')").unwrap_err();
+}
+
+#[test]
+fn two_keys_of_one_table_have_a_fence_each() {
+    let env =
+        shop("CREATE TABLE u (x INT UNIQUE, y INT UNIQUE); INSERT INTO u VALUES (1, 1), (2, 2);");
+    env.plan_and_seed("5");
+    env.done(&FENCE);
+    env.done(&VERIFY);
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    for row in ["(8, 3)", "(3, 8)"] {
+        source.execute_batch(&format!("INSERT INTO u VALUES {row}")).unwrap_err();
+    }
+    env.done(&ROLLBACK);
+    source.execute_batch("INSERT INTO u VALUES (8, 8)").unwrap();
+}
+
+/// As SQLite's manual says to change a table: a new one, a copy, and the old name, perhaps in another case.
+#[test]
+fn a_table_that_was_made_anew_is_fenced_and_gone_back_with() {
+    let env = shop(
+        "CREATE TABLE Orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x); INSERT INTO Orders (x) VALUES (1), (2);",
+    );
+    env.plan_and_seed("5");
+    env.done(&FENCE);
+    let anew = "CREATE TABLE new (id INTEGER PRIMARY KEY AUTOINCREMENT, x, y); INSERT INTO new (id, x) SELECT id, x FROM Orders;
+        DROP TABLE Orders; ALTER TABLE new RENAME TO Orders;";
+    change(&env, anew);
+    env.refuses(1, "nothing keeps the source from the ids of the new side", &VERIFY);
+    env.done(&FENCE);
+    env.done(&VERIFY);
+    assert_eq!(env.done(&["alloc", "Orders", "--count", "2"]), "8\n9\n");
+    change(&env, &anew.replace("TO Orders", "TO orders"));
+    env.done(&ROLLBACK);
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    source.execute_batch("INSERT INTO orders (x) VALUES (1)").unwrap();
+    assert!(source.last_insert_rowid() > 9);
+    let left = "SELECT count(*) FROM sqlite_schema WHERE name LIKE 'lseq%'";
+    assert_eq!(source.query_row(left, (), |row| row.get::<_, i64>(0)), Ok(0));
+}
+
+/// Its journal stays, and only whoever may write can take back what it left half done.
+#[test]
+fn a_file_that_a_killed_writer_has_left_is_read() {
+    let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x)");
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    let write = "PRAGMA cache_size = 1; PRAGMA cache_spill = 1; BEGIN IMMEDIATE;
+        WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
+        INSERT INTO orders (x) SELECT hex(randomblob(200)) FROM n";
+    source.execute_batch(write).unwrap();
+    // As the disk is when the power goes.
+    for file in ["shop.db", "shop.db-journal"] {
+        std::fs::copy(env.path(file), env.path(&format!("left-{file}"))).unwrap();
+    }
+    drop(source);
+    for file in ["shop.db", "shop.db-journal"] {
+        std::fs::rename(env.path(&format!("left-{file}")), env.path(file)).unwrap();
+    }
+    let found = env.done(&["migrate", "discover", "--head-room", "5", "--json"]);
+    assert!(found.contains("\"furthest\":0"), "{found}");
+}
+
+#[test]
+fn two_operators_at_once_fence_each_table_once() {
+    let tables = (0..40).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
+    let env = shop(&tables.collect::<String>());
+    env.plan_and_seed("3");
+    env.three_at_once(&FENCE);
+    env.done(&VERIFY);
+}
+
+/// The sequence may have another name.
+#[test]
+fn a_fence_that_can_not_be_set_names_its_table() {
+    let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
+    env.done(&["migrate", "discover", "--head-room", "3", "-o", "plan.toml"]);
+    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    env.write("plan.toml", &plan.replace("\norders = {", "\nsales = {"));
+    env.done(&SEED);
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    source.execute_batch("BEGIN IMMEDIATE").unwrap();
+    let fence = [&FENCE[..6], &["--lock-timeout", "100ms"]].concat();
+    env.refuses(1, "sales: main.orders.id: the source is busy", &fence);
+    source.execute_batch("INSERT INTO orders VALUES (7); COMMIT").unwrap();
+    env.refuses(1, "sales: the source has come to 7 in main.orders.id, and", &FENCE);
+    source.execute_batch("ALTER TABLE orders RENAME TO others").unwrap();
+    env.refuses(1, "sales: main.orders.id: the source can't be read: no such table", &FENCE);
+}
+
+#[test]
+fn a_source_that_comes_near_is_told_of() {
+    let env = seeded("3");
+    assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--measure", "1ms"]), @r#"
+    old "items: the source is at 70, 3 ids are left, and the source stands still
+    orders: the source is at 5000, 3 ids are left, and the source stands still
+    "#);
+    for _ in 0..3 {
+        insert(&env, "orders").unwrap();
+    }
+    assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--measure", "1ms"]), @r#"
+    old "items: the source is at 70, 3 ids are left, and the source stands still
+    orders: the source is at 5003, 0 ids are left, and the source stands still
+    --- exit 1
+    error: orders: 0 ids are left, and the source stands still
+    error: too near: 1
+
+    hint: cut over in time, or go back with `lseq migrate rollback` and carry out a new plan: its starts lie further on
+    "#);
+    assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--measure", "1ms", "--json", "-q"]), @r#"
+    {"sequence":"old \"items","furthest":70,"left":3,"per_day":0.0,"days_left":null}
+    {"sequence":"orders","furthest":5003,"left":0,"per_day":0.0,"days_left":null}
+    --- exit 1
+    {"error":"orders: 0 ids are left, and the source stands still","causes":[],"hint":null,"exit":1}
+    {"error":"too near: 1","causes":[],"hint":"cut over in time, or go back with `lseq migrate rollback` and carry out a new plan: its starts lie further on","exit":1}
+    "#);
+}
+
+#[test]
+fn a_source_is_closed_only_when_nothing_is_open() {
+    let env = seeded("100000");
+    let cutover = ["migrate", "cutover", "plan.toml", "--measure", "500ms", "--execute"];
+    change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+    let mut running = env.spawn(&cutover);
+    while running.try_wait().unwrap().is_none() {
+        insert(&env, "orders").unwrap();
+        std::thread::sleep(std::time::Duration::from_millis(20));
+    }
+    let output = crate::env::finish(running);
+    let told = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(1));
+    assert!(told.contains("main.late.id: takes ids, and the plan does not know it"), "{told}");
+    assert!(told.contains("orders: the source has "), "{told}");
+    assert!(insert(&env, "orders").is_ok(), "nothing was closed");
+}
+
+/// Whether anything was changed, each table says for itself then.
+#[test]
+fn a_cut_over_that_has_begun_does_not_say_that_nothing_was_changed() {
+    let env = seeded("3");
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    source.execute_batch("BEGIN IMMEDIATE").unwrap();
+    assert_snapshot!(env.run(&[&CUTOVER[..6], &["--lock-timeout", "100ms"]].concat()), @r#"
+    --- exit 1
+    error: old "items: main.old "items.id: the source is busy: database is locked
+    error: orders: main.orders.id: the source is busy: database is locked
+    error: not closed: 2
+
+    hint: run it again when their cause is gone: what is closed stays closed
+    "#);
+}
+
+#[test]
+fn a_closed_source_gives_nothing_and_a_reopened_one_goes_on_beyond_the_new_side() {
+    let env = seeded("3");
+    assert_eq!(insert(&env, "orders"), Ok(5001));
+    assert_snapshot!(env.run(&CUTOVER), @r#"
+    -- old "items: the source stands still at 70
+    .bail on
+    BEGIN IMMEDIATE;
+    SELECT CASE WHEN EXISTS (SELECT 1 FROM "old ""items" WHERE "id" > 73) THEN json_extract('{}', 'ids beyond 73 are there already') END;
+    CREATE TRIGGER "lseq_closed_73_old ""items" BEFORE INSERT ON "old ""items" WHEN coalesce(NEW."id", 0) < 1 BEGIN SELECT RAISE(ABORT, 'lseq migrate: no ids are given here any more: insert the row with one of its sequence'); END;
+    CREATE TRIGGER "lseq_moves_73_old ""items" BEFORE UPDATE ON "old ""items" WHEN NEW."id" > 73 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: no row gets an id beyond 73 here: insert it with one of its sequence'); END;
+    COMMIT;
+    -- orders: the source stands still at 5001
+    .bail on
+    BEGIN IMMEDIATE;
+    SELECT CASE WHEN EXISTS (SELECT 1 FROM "orders" WHERE "id" > 5003) THEN json_extract('{}', 'ids beyond 5003 are there already') END;
+    SELECT CASE WHEN (SELECT seq FROM sqlite_sequence WHERE name = 'orders') > 5003 THEN json_extract('{}', 'ids beyond 5003 were given already') END;
+    CREATE TRIGGER "lseq_closed_5003_orders" BEFORE INSERT ON "orders" WHEN coalesce(NEW."id", 0) < 1 BEGIN SELECT RAISE(ABORT, 'lseq migrate: no ids are given here any more: insert the row with one of its sequence'); END;
+    CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: no row gets an id beyond 5003 here: insert it with one of its sequence'); END;
+    COMMIT;
+    --- exit 0
+    note: generators that run hold blocks beyond the source's ids, and may keep them
+    "#);
+    assert_snapshot!(env.run(&CUTOVER), @r#"
+    -- old "items: the source stands still at 70, closed already
+    -- orders: the source stands still at 5001, closed already
+    --- exit 0
+    note: generators that run hold blocks beyond the source's ids, and may keep them
+    "#);
+    assert!(insert(&env, "orders").is_err());
+    assert!(insert(&env, "\"old \"\"items\"").is_err());
+    env.done(&VERIFY);
+
+    assert_eq!(env.done(&["alloc", "orders"]), "5004\n");
+    assert_snapshot!(env.run(&["migrate", "rollback", "plan.toml"]), @r#"
+    -- old "items: the source goes on beyond 70
+    .bail on
+    BEGIN IMMEDIATE;
+    DROP TRIGGER "lseq_closed_73_old ""items";
+    DROP TRIGGER "lseq_moves_73_old ""items";
+    COMMIT;
+    -- orders: the source goes on beyond 5004
+    .bail on
+    BEGIN IMMEDIATE;
+    UPDATE sqlite_sequence SET seq = max(seq, 5004) WHERE name = 'orders';
+    INSERT INTO sqlite_sequence (name, seq) SELECT 'orders', 5004 WHERE NOT EXISTS (SELECT 1 FROM sqlite_sequence WHERE name = 'orders');
+    DROP TRIGGER "lseq_closed_5003_orders";
+    DROP TRIGGER "lseq_moves_5003_orders";
+    COMMIT;
+    --- exit 0
+    note: nothing was changed: this was a dry run, and --execute does it
+    "#);
+    assert_eq!(env.done(&["alloc", "orders"]), "5005\n", "a dry run drops nothing");
+    env.done(&ROLLBACK);
+    let reserved = env.done(&["status", "orders", "--json"]);
+    let reserved: serde_json::Value = serde_json::from_str(&reserved).unwrap();
+    assert_snapshot!(env.run(&ROLLBACK), @r#"
+    -- old "items: the source goes on beyond 70
+    -- orders: the source goes on beyond 5005
+    "#);
+    assert_eq!(insert(&env, "orders"), Ok(reserved["value"].as_i64().unwrap() + 1));
+    assert_eq!(insert(&env, "\"old \"\"items\""), Ok(71));
+    env.refuses(1, "it was dropped", &["alloc", "orders"]);
+
+    // And on with a new plan.
+    env.refuses(1, "discover again", &SEED);
+    std::fs::remove_file(env.path("plan.toml")).unwrap();
+    env.done(&["migrate", "discover", "--head-room", "1000", "-o", "plan.toml"]);
+    env.refuses(1, "If an earlier plan of this database did", &SEED);
+    env.done(&[&SEED[..], &["--adopt"]].concat());
+    let start = reserved["value"].as_i64().unwrap() + 1 + 1000 + 1;
+    assert_eq!(env.done(&["alloc", "orders"]), format!("{start}\n"));
+}
+
+/// The names of fences begin with one word, and those of the application may as well.
+#[test]
+fn triggers_of_the_application_stay_when_fences_come_and_go() {
+    let env = seeded("3");
+    change(
+        &env,
+        "CREATE TRIGGER lseq_fence_own AFTER INSERT ON orders BEGIN SELECT 1; END;
+         CREATE TRIGGER lseqXfence_7 AFTER INSERT ON orders BEGIN SELECT 1; END;",
+    );
+    env.done(&FENCE);
+    env.done(&ROLLBACK);
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    let sql = "SELECT group_concat(name) FROM sqlite_schema WHERE type = 'trigger'";
+    let left: String = source.query_row(sql, (), |row| row.get(0)).unwrap();
+    assert_eq!(left, "lseq_fence_own,lseqXfence_7");
+}
+
+#[test]
+fn tables_whose_long_names_begin_alike_are_fenced_both() {
+    let name = "x".repeat(60);
+    let env = shop(&format!(
+        "CREATE TABLE {name}1 (id INTEGER PRIMARY KEY); CREATE TABLE {name}2 (id INTEGER PRIMARY KEY);"
+    ));
+    env.done(&["migrate", "discover", "--head-room", "3", "-o", "plan.toml"]);
+    env.seed_and_fence();
+}

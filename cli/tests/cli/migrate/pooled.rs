@@ -1,0 +1,82 @@
+//! A PostgreSQL behind a PgBouncer that gives its few connections to everybody by turns, and a standby of it.
+
+use super::server::{Database, Session};
+use crate::env::wait_until;
+
+const PLAN: &str = "plan.toml";
+
+/// Replaces the source's URL. The password stays in its own variable.
+fn without_password(url: &str) -> String {
+    let (user, place) = url.split_once('@').unwrap();
+    format!("{}@{place}", user.rsplit_once(':').unwrap().0)
+}
+
+/// A setting that outlives a step meets the application in the next transaction on the same connection.
+#[test]
+#[ignore = "sources: needs a PostgreSQL and a PgBouncer"]
+fn sources_a_hundred_pooled_connections_write_after_every_step_that_reads() {
+    let database = Database::postgres();
+    let env = &database.env;
+    let pooled = database.through("LSEQ_TEST_PGBOUNCER");
+    database.run(
+        "CREATE TABLE orders (id serial PRIMARY KEY, x int); CREATE TABLE others (id int PRIMARY KEY)",
+    );
+    let mut application: Vec<Session> = (0..100).map(|_| Session::open(&pooled)).collect();
+    let source = without_password(&pooled);
+    env.done(&["init"]);
+    let steps: [&[&str]; 9] = [
+        &["discover", "-o", PLAN, "--measure", "1ms"],
+        &["seed", PLAN],
+        &["seed", PLAN, "--execute"],
+        &["fence", PLAN, "--measure", "1ms"],
+        &["fence", PLAN, "--measure", "1ms", "--execute"],
+        &["verify", PLAN],
+        &["watch", PLAN, "--measure", "1ms"],
+        &["cutover", PLAN, "--measure", "1ms"],
+        &["rollback", PLAN],
+    ];
+    for step in steps {
+        env.done(&[&["migrate"], step, &["--source", &source]].concat());
+        for session in &mut application {
+            let written = session.run("INSERT INTO orders (x) VALUES (1)");
+            assert_eq!(written, Ok(()), "after {step:?}");
+        }
+    }
+    let rows = database.session().ids("SELECT count(*) FROM orders");
+    assert_eq!(rows, [100 * i64::try_from(steps.len()).unwrap()]);
+    drop(application);
+    // The pool keeps its connections for a while.
+    database.run(
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()",
+    );
+}
+
+/// What it shows is older than what the other server has given, and seems to stand still.
+#[test]
+#[ignore = "sources: needs a PostgreSQL and a standby of it"]
+fn sources_a_standby_is_refused_unless_it_is_wanted() {
+    let database = Database::postgres();
+    let env = &database.env;
+    database.run("CREATE TABLE orders (id serial PRIMARY KEY)");
+    env.done(&["migrate", "discover", "--head-room", "10", "-o", PLAN]);
+    let standby = database.through("LSEQ_TEST_STANDBY");
+    let source = without_password(&standby);
+    let discover = ["migrate", "discover", "--head-room", "10", "--source", &source];
+    wait_until("the standby has the table", || {
+        let output = env.output(&[&discover[..], &["--replica"]].concat());
+        let plan = String::from_utf8(output.stdout).unwrap();
+        output.status.success() && plan.contains("public\", \"orders")
+    });
+    let steps: [&[&str]; 6] = [
+        &["discover"],
+        &["seed", PLAN, "--execute"],
+        &["verify", PLAN],
+        &["watch", PLAN],
+        &["fence", PLAN],
+        &["cutover", PLAN, "--execute"],
+    ];
+    for step in steps {
+        let arguments = [&["migrate"], step, &["--source", &source]].concat();
+        env.refuses(1, "the source is a replica", &arguments);
+    }
+}

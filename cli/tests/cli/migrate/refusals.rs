@@ -1,0 +1,184 @@
+//! Sources and plans that can't be used: named, with nothing changed and no password shown.
+
+use std::io::Write as _;
+use std::process::{Command, Stdio};
+
+use insta::assert_snapshot;
+
+use super::shop;
+use crate::env::{TestEnv, exists};
+
+#[test]
+fn a_source_that_is_none_is_refused() {
+    let env = TestEnv::embedded();
+    assert_snapshot!(env.run(&["migrate", "discover"]), @"
+    --- exit 2
+    error: no source is given
+
+    hint: --source or LSEQ_SOURCE names it: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
+    ");
+    assert_snapshot!(env.run(&["migrate", "discover", "--source", "oracle://shop"]), @"
+    --- exit 2
+    error: the source is of no kind that is known
+
+    hint: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
+    ");
+    assert_snapshot!(env.run(&["migrate", "discover", "--source", "sqlite:no.db"]), @"
+    --- exit 1
+    error: can't open the source sqlite:no.db
+    caused by: No such file or directory (os error 2)
+
+    hint: nothing was changed: sqlite:FILE names a file that is there
+    ");
+    assert_snapshot!(env.run(&["migrate", "discover", "--source", "mysql://root@127.0.0.1:1"]), @"
+    --- exit 2
+    error: the source's URL names no database
+
+    hint: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
+    ");
+    assert_snapshot!(env.run(&["migrate", "discover", "--source", "postgres://a@127.0.0.1:1/shop"]), @"
+    --- exit 4
+    error: the source can't be reached, or has gone
+    caused by: error communicating with database: Connection refused (os error 111)
+
+    hint: nothing was changed: is it up, and is its address right? --timeout waits longer
+    ");
+    env.write("text.db", "This is no database, and it is long enough to be seen as something else than an empty one.");
+    assert_snapshot!(env.run(&["migrate", "discover", "--source", "sqlite:text.db"]), @"
+    --- exit 1
+    error: the source can't be read
+    caused by: Error code 26: file is not a database
+    ");
+}
+
+#[test]
+fn a_password_in_the_url_is_refused_and_not_shown() {
+    let env = TestEnv::embedded();
+    for scheme in ["postgres", "postgresql", "mysql", "mariadb"] {
+        let url = format!("{scheme}://shop:5150515@127.0.0.1:1/shop");
+        for shown in [
+            env.run(&["migrate", "discover", "--source", &url]),
+            TestEnv::embedded().with("LSEQ_SOURCE", &url).run(&["migrate", "discover"]),
+        ] {
+            assert!(
+                shown.contains("--- exit 2\n") && shown.contains("holds a password"),
+                "{shown}"
+            );
+            assert!(!shown.contains("5150515"), "{shown}");
+        }
+    }
+}
+
+#[test]
+fn a_plan_that_is_none_is_refused() {
+    let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY)");
+    assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
+    --- exit 2
+    error: can't read the plan plan.toml
+    caused by: No such file or directory (os error 2)
+
+    hint: `lseq migrate discover -o FILE` writes one
+    ");
+    env.done(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
+    let good = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    env.write("plan.toml", &good.replace("start_value = 1000001", "start_value = 0"));
+    assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
+    --- exit 2
+    error: plan.toml: sequence `t`: start_value 0 is not between min_value 1 and max_value 9223372036854775807
+
+    hint: nothing was changed: mend the plan, or have a new one written by `lseq migrate discover`
+    ");
+    env.write("plan.toml", &good.replace("start_value", "start"));
+    assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
+    --- exit 2
+    error: plan.toml: line 16: unknown field `start`, expected one of `name`, `start_value`, `increment_by`, `min_value`, `max_value`, `furthest`, `counter`, `columns`, `fence`, `accepted`
+
+    hint: nothing was changed: mend the plan, or have a new one written by `lseq migrate discover`
+    ");
+    env.write("plan.toml", &good);
+    std::fs::copy(env.path("shop.db"), env.path("copy.db")).unwrap();
+    let other = ["migrate", "seed", "plan.toml", "--source", "sqlite:copy.db"];
+    assert_snapshot!(env.run(&other), @"
+    --- exit 1
+    error: the plan is for sqlite [FOLDER]/shop.db, and this source is sqlite [FOLDER]/copy.db
+
+    hint: nothing was changed; where the database has moved, put its new identity into the plan by hand
+    ");
+    assert!(!exists(&env.path("ids.db")), "no store was made");
+}
+
+/// Whoever opens a pipe waits for somebody who writes to it, however little patience there is.
+#[test]
+fn a_source_that_is_no_regular_file_is_refused_at_once() {
+    let env = TestEnv::embedded();
+    let made = Command::new("mkfifo").arg(env.path("pipe")).status().unwrap();
+    assert!(made.success());
+    for source in ["sqlite:pipe", "csv:pipe", "sqlite:.", "csv:."] {
+        let discover = ["migrate", "discover", "--source", source];
+        env.refuses(1, "caused by: it is no regular file\n\nhint: ", &discover);
+    }
+}
+
+#[test]
+fn a_list_whose_first_line_is_no_text_is_refused() {
+    let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
+    std::fs::write(env.path("columns.csv"), b"table,col\xffumn,type,max_id,counter\n").unwrap();
+    let why = "caused by: line 1 is not UTF-8: save the file as UTF-8\n";
+    env.refuses(1, why, &["migrate", "discover"]);
+}
+
+/// A folder that is not there is found before anything is watched for the plan.
+#[test]
+fn a_plan_without_a_place_is_refused_before_the_source_is_watched() {
+    let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY)");
+    let discover = ["migrate", "discover", "--measure", "1h", "-o", "plans/plan.toml"];
+    assert_snapshot!(env.run(&discover), @"
+    --- exit 1
+    error: can't write plans/plan.toml
+    caused by: No such file or directory (os error 2)
+
+    hint: nothing was written: -o names a new file in a folder that is there
+    ");
+}
+
+#[test]
+fn a_wrong_option_is_explained_by_the_step_that_has_it() {
+    let env = TestEnv::embedded();
+    assert_snapshot!(env.run(&["migrate", "discover", "--head-room", "-1"]), @"
+    --- exit 2
+    error: invalid value '-1' for '--head-room <N>': invalid digit found in string
+
+    hint: `lseq migrate discover --help` says more
+    ");
+    assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--days", "-1"]), @"
+    --- exit 2
+    error: invalid value '-1' for '--days <N>': -1 is not in 0..=4294967295
+
+    hint: `lseq migrate watch --help` says more
+    ");
+}
+
+/// The patience for a source is that for the store: it stands in the same file.
+#[test]
+fn a_source_is_waited_for_as_the_configuration_file_says() {
+    let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
+    let source = format!("postgres://shop@{}/shop", silent.local_addr().unwrap());
+    let env = TestEnv::embedded().with("LSEQ_SOURCE", &source);
+    env.write("lseq.toml", "timeout = '300ms'");
+    let output = env.output(&["migrate", "discover", "--config", "lseq.toml"]);
+    let errors = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(4), "{errors}");
+    assert!(errors.starts_with("error: the source has not answered for 300ms\n"), "{errors}");
+}
+
+/// As `--config <(...)`: a second look would find nothing there, and take the file in the user's folder for the store.
+#[test]
+fn a_configuration_from_a_pipe_is_read_once() {
+    let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY)").without("LSEQ_STORE");
+    env.done(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
+    let seed = ["migrate", "seed", "plan.toml", "--execute", "--config", "/dev/stdin"];
+    let mut seed = env.command(&seed).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
+    seed.stdin.take().unwrap().write_all(b"store = 'sqlite:ids.db'").unwrap();
+    assert!(seed.wait().unwrap().success());
+    assert_eq!(env.done(&["alloc", "t", "--store", "sqlite:ids.db"]), "6\n");
+}

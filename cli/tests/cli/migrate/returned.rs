@@ -1,0 +1,71 @@
+//! What a PostgreSQL had before its fence comes back with `rollback`.
+
+use super::server::Database;
+use super::{CUTOVER, FENCE, ROLLBACK};
+use crate::env::{assert_distinct, ids};
+
+/// End, whether it cycles, last value, whether that was given, and the length of the comment.
+const STATE: &str = "SELECT unnest(ARRAY[seqmax, seqcycle::int, last_value, is_called::int, \
+    coalesce(length(obj_description(seqrelid)), 0)]) FROM pg_sequence, orders_id_seq \
+    WHERE seqrelid = 'orders_id_seq'::regclass";
+
+#[test]
+#[ignore = "sources: needs a PostgreSQL"]
+fn sources_a_counter_gets_its_own_bound_back_and_stays_where_it_is_if_nothing_was_given() {
+    let database = Database::postgres();
+    let env = &database.env;
+    database.run(
+        "CREATE TABLE orders (id bigserial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES (1), (2), (3);
+         INSERT INTO orders VALUES (70); ALTER SEQUENCE orders_id_seq MAXVALUE 2000000000 CYCLE;
+         COMMENT ON SEQUENCE orders_id_seq IS 'it''s ours'",
+    );
+    let mut session = database.session();
+    let before = session.ids(STATE);
+    assert_eq!(before, [2_000_000_000, 1, 3, 1, 9]);
+    env.plan_and_seed("1000");
+    env.done(&FENCE);
+    assert_eq!(session.ids(STATE)[..3], [1070, 0, 3]);
+    env.done(&CUTOVER);
+    session.run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
+    env.done(&ROLLBACK);
+    assert_eq!(session.ids(STATE), before);
+    assert!(!env.done(&ROLLBACK).contains("ALTER"), "once is enough");
+    session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
+}
+
+/// As old applications have them. Under MySQL's usual mode such a table can't be altered, and by then the sequence is dropped.
+#[test]
+#[ignore = "sources: needs a MariaDB and a MySQL"]
+fn sources_a_table_with_dates_that_are_not_allowed_any_more_goes_back() {
+    for database in Database::mariadb_and_mysql() {
+        database.run(
+            "SET SESSION sql_mode = ''; CREATE TABLE posts (id int AUTO_INCREMENT PRIMARY KEY, x int, d datetime NOT NULL DEFAULT '0000-00-00 00:00:00')",
+        );
+        let env = &database.env;
+        env.plan_and_fence("5");
+        assert_eq!(env.done(&["alloc", "posts"]), "6\n");
+        env.done(&ROLLBACK);
+        database.run("SET SESSION sql_mode = ''; INSERT INTO posts (x) VALUES (1)");
+    }
+}
+
+/// Ids that fall from two billion: the bound that they start at is further on in every later plan.
+#[test]
+#[ignore = "sources: needs a PostgreSQL"]
+fn sources_a_falling_sequence_is_seeded_again_after_the_way_back() {
+    let database = Database::postgres();
+    let env = &database.env;
+    database.run(
+        "CREATE SEQUENCE s INCREMENT -1 MINVALUE 1 MAXVALUE 2000000000 START 2000000000;
+         CREATE TABLE orders (id int PRIMARY KEY DEFAULT nextval('s'), x int); INSERT INTO orders (x) VALUES (1)",
+    );
+    env.plan_and_fence("10");
+    assert_eq!(env.done(&["alloc", "orders"]), "1999999989\n");
+    env.done(&ROLLBACK);
+    std::fs::remove_file(env.path("plan.toml")).unwrap();
+    env.plan_and_fence("10");
+    let mut given = ids(env.done(&["alloc", "orders", "--count", "20"]).as_bytes());
+    given.extend(database.session().ids("INSERT INTO orders (x) VALUES (1) RETURNING id::bigint"));
+    given.push(1_999_999_989);
+    assert_distinct(given);
+}

@@ -1,0 +1,260 @@
+//! `lseq migrate seed` and `verify`.
+
+use insta::assert_snapshot;
+
+use super::{FENCE, ROLLBACK, SEED, VERIFY, change, shop};
+use crate::env::TestEnv;
+
+const TABLES: &str = "
+CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO orders VALUES (5000);
+CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO items VALUES (70);";
+
+/// The shop, its plan, and a store that is ready.
+fn planned(sql: &str) -> TestEnv {
+    let env = shop(sql);
+    env.done(&["migrate", "discover", "--head-room", "1000", "-o", "plan.toml"]);
+    env.done(&["init"]);
+    env
+}
+
+#[test]
+fn sequences_go_on_beyond_the_source() {
+    let env = planned(TABLES);
+    assert_snapshot!(env.run(&VERIFY), @"
+    --- exit 1
+    error: items: it was not seeded
+    error: orders: it was not seeded
+    error: not right: 2
+
+    hint: docs/migration.md says how to go on
+    ");
+    assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
+    items: would be created, starts at 1071; the source is at 70, 0 more than in the plan, 1000 are left
+    orders: would be created, starts at 6001; the source is at 5000, 0 more than in the plan, 1000 are left
+    --- exit 0
+    note: nothing was changed: this was a dry run, and --execute does it
+    ");
+    assert_eq!(env.done(&["list"]), "", "a dry run creates nothing");
+    change(&env, "INSERT INTO orders VALUES (5042)");
+    assert_snapshot!(env.run(&SEED), @"
+    items: created, starts at 1071; the source is at 70, 0 more than in the plan, 1000 are left
+    orders: created, starts at 6001; the source is at 5042, 42 more than in the plan, 958 are left
+    ");
+    assert_snapshot!(env.run(&["migrate", "seed", "plan.toml", "--execute", "--json"]), @r#"
+    {"sequence":"items","change":"none","start_value":1071,"furthest":70,"moved":0,"dry_run":false}
+    {"sequence":"orders","change":"none","start_value":6001,"furthest":5042,"moved":42,"dry_run":false}
+    "#);
+    assert_snapshot!(env.run(&VERIFY), @"
+    --- exit 1
+    error: items: nothing keeps the source from the ids of the new side: fence it
+    error: orders: nothing keeps the source from the ids of the new side: fence it
+    error: not right: 2
+
+    hint: docs/migration.md says how to go on
+    ");
+    assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "6001\n6002\n");
+    assert_eq!(env.done(&["alloc", "items"]), "1071\n");
+}
+
+/// pgloader#1598: one column was left out, and nobody was told.
+#[test]
+fn one_that_fails_is_named_and_the_others_are_done() {
+    let env = planned(TABLES);
+    change(&env, "INSERT INTO orders VALUES (7000)");
+    assert_snapshot!(env.run(&SEED), @r#"
+    items: created, starts at 1071; the source is at 70, 0 more than in the plan, 1000 are left
+    --- exit 1
+    error: orders: the source has come to 7000 in main.orders.id, and the new side starts at 6001: an id may be there twice; if its ids are another table's, name it in `ignored`, and if not, discover again
+    error: not seeded: 1
+
+    hint: mend what the errors say and run it again: what is done stays done
+    "#);
+    assert_snapshot!(env.run(&VERIFY), @"
+    --- exit 1
+    error: items: nothing keeps the source from the ids of the new side: fence it
+    error: orders: it was not seeded
+    error: not right: 2
+
+    hint: docs/migration.md says how to go on
+    ");
+    assert_eq!(env.done(&["alloc", "items"]), "1071\n");
+}
+
+/// cockroach#21354: a counter that is behind its data starts again at 1.
+#[test]
+fn a_sequence_that_is_behind_and_was_used_is_refused() {
+    let env = planned(TABLES);
+    env.done(&["create", "orders"]);
+    assert_eq!(env.done(&["alloc", "orders"]), "1\n");
+    assert_snapshot!(env.run(&VERIFY), @"
+    --- exit 1
+    error: items: it was not seeded
+    error: orders: it stands at 1, and must start at 6001: seed it
+    error: not right: 2
+
+    hint: docs/migration.md says how to go on
+    ");
+    env.refuses(1, "orders: it is there, and may have given ids from 1 to 1", &SEED);
+}
+
+#[test]
+fn a_sequence_that_has_given_nothing_is_only_raised() {
+    let env = planned(TABLES);
+    env.done(&["create", "orders"]);
+    env.done(&SEED);
+    assert_eq!(env.done(&["alloc", "orders"]), "6001\n");
+    env.done(&["advance", "orders", "--above", "9000"]);
+    env.done(&SEED);
+    assert_eq!(env.done(&["alloc", "orders"]), "9001\n", "it never goes back");
+    env.done(&FENCE);
+    env.done(&VERIFY);
+}
+
+/// A definition that can give ids which the column can't hold, or that goes the other way, is not the column's.
+#[test]
+fn a_sequence_of_another_kind_is_not_taken_for_the_columns() {
+    let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
+    env.write(
+        "columns.csv",
+        "table,column,type,max_id,counter\norders,id,int,41,\nitems,id,int,41,\n",
+    );
+    env.done(&["migrate", "discover", "--head-room", "0", "-o", "plan.toml"]);
+    env.done(&["create", "orders"]);
+    env.done(&["create", "items", "--increment", "-1"]);
+    assert_snapshot!(env.run(&SEED), @"
+    --- exit 1
+    error: items: sequence `items` is defined as start -1 increment -1 min -9223372036854775808 max -1, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N items` widens its bounds, if nobody else gives the ids beyond; otherwise open it as it is stored
+    error: orders: sequence `orders` is defined as start 1 increment 1 min 1 max 9223372036854775807, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N orders` widens its bounds, if nobody else gives the ids beyond; otherwise open it as it is stored
+    error: not seeded: 2
+
+    hint: mend what the errors say and run it again: what is done stays done
+    ");
+}
+
+/// The last id of an int column is its last, and is given.
+#[test]
+fn an_int_column_ends_where_it_must() {
+    let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
+    env.write("columns.csv", "table,column,type,max_id,counter\norders,id,int,2147483644,\n");
+    env.plan_and_seed("1");
+    assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "2147483646\n2147483647\n");
+    env.refuses(1, "is exhausted", &["alloc", "orders"]);
+}
+
+/// Both sequences would give the same ids, and `verify` looks at one of them.
+#[test]
+fn a_sequence_that_was_seeded_keeps_its_name() {
+    let env = planned(TABLES);
+    env.done(&SEED);
+    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let renamed = plan.replacen("\norders = {", "\npurchases = {", 1);
+    assert_ne!(plan, renamed);
+    env.write("plan.toml", &renamed);
+    env.refuses(1, "purchases: `orders` was seeded for main.orders.id", &SEED);
+    // Also where its table has another name by now.
+    let moved = renamed.replace(r#"columns = [["main", "orders""#, r#"columns = [["main", "buys""#);
+    assert_ne!(renamed, moved);
+    change(&env, "ALTER TABLE orders RENAME TO buys");
+    env.write("plan.toml", &moved);
+    env.refuses(1, "purchases: this plan was seeded with `orders`", &SEED);
+    assert!(!env.done(&["list"]).contains("purchases"));
+    env.write("plan.toml", &moved.replace("\npurchases = {", "\norders = {"));
+    env.done(&SEED);
+}
+
+/// The source would go on with the ids of one table up to the line of the other.
+#[test]
+fn a_column_keeps_the_sequence_that_it_was_seeded_with() {
+    let env = planned(TABLES);
+    env.done(&SEED);
+    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let (items, orders) =
+        (r#"columns = [["main", "items", "id"]]"#, r#"columns = [["main", "orders", "id"]]"#);
+    let swapped = plan.replace(items, "?").replace(orders, items).replace('?', orders);
+    // One line is deleted, and its column goes to the other.
+    let both = r#"columns = [["main", "orders", "id"], ["main", "items", "id"]]"#;
+    let (before, after) = plan.split_once("\nitems = {").unwrap();
+    let merged = format!("{before}\n{}", after.split_once('\n').unwrap().1).replace(orders, both);
+    for edited in [swapped, merged] {
+        assert_ne!(plan, edited);
+        env.write("plan.toml", &edited);
+        for step in [&SEED[..], &FENCE, &VERIFY, &ROLLBACK] {
+            env.refuses(1, "orders: `items` was seeded for main.items.id", step);
+        }
+    }
+    env.write("plan.toml", &plan);
+    env.done(&FENCE);
+    env.done(&VERIFY);
+}
+
+/// As an editor replaces a number everywhere: what `seed` has noted is not among them.
+#[test]
+fn a_start_that_is_edited_everywhere_moves_no_line() {
+    let env = planned(TABLES);
+    env.done(&SEED);
+    env.done(&["alloc", "orders", "--count", "3"]);
+    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    env.write("plan.toml", &plan.replace("6001", "6002"));
+    env.refuses(1, "orders: it is there, and may have given ids from 6001 to 6", &SEED);
+    env.refuses(1, "orders: it was seeded to start at 6001, and the plan was edited since", &FENCE);
+    env.refuses(1, "orders: it was seeded to start at 6001", &VERIFY);
+}
+
+#[test]
+fn a_column_that_the_plan_does_not_know_is_found() {
+    let env = planned(TABLES);
+    env.done(&SEED);
+    change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
+    env.refuses(1, "main.late.id: takes ids, and the plan does not know it", &VERIFY);
+    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    env.write("plan.toml", &plan.replace("ignored = []", "ignored = [\"main.late.id\"]"));
+    env.done(&FENCE);
+    env.done(&VERIFY);
+}
+
+#[test]
+fn two_operators_at_once_seed_each_sequence_once() {
+    let tables = (0..40).map(|table| {
+        format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t{table} VALUES ({table});")
+    });
+    let env = planned(&tables.collect::<String>());
+    let seed = ["migrate", "seed", "plan.toml", "--execute", "--timeout", "60s"];
+    env.three_at_once(&seed);
+    env.done(&FENCE);
+    env.done(&VERIFY);
+    assert_eq!(env.done(&["alloc", "t7"]), "1008\n");
+}
+
+/// What was dropped on the way back is brought back by whoever is first, and the others go on from there.
+#[test]
+fn two_operators_at_once_bring_back_what_was_dropped() {
+    let tables = (0..40)
+        .map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT);"));
+    let env = planned(&tables.collect::<String>());
+    for head_room in ["2000", "3000"] {
+        env.done(&SEED);
+        env.done(&["alloc", "t7"]);
+        env.done(&ROLLBACK);
+        std::fs::remove_file(env.path("plan.toml")).unwrap();
+        env.done(&["migrate", "discover", "--head-room", head_room, "-o", "plan.toml"]);
+        let seed = [&SEED[..], &["--timeout", "60s"]].concat();
+        env.three_at_once(&seed);
+        env.done(&FENCE);
+        env.done(&VERIFY);
+    }
+}
+
+#[test]
+fn a_seeding_that_is_killed_is_finished_by_the_next() {
+    let tables = (0..200).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
+    let env = planned(&tables.collect::<String>());
+    let seed = ["migrate", "seed", "plan.toml", "--execute", "--timeout", "60s"];
+    let mut killed = env.spawn(&seed);
+    crate::env::wait_until("a sequence is there", || !env.done(&["list"]).is_empty());
+    killed.kill().unwrap();
+    killed.wait().unwrap();
+    env.done(&seed);
+    env.done(&FENCE);
+    env.done(&VERIFY);
+    assert_eq!(env.done(&["list", "--json"]).lines().count(), 200);
+}

@@ -1,0 +1,259 @@
+//! Rows whose ids come by way of triggers, and from other tables.
+
+use super::server::Database;
+use super::{CUTOVER, ROLLBACK, VERIFY, change, shop};
+use crate::env::TestEnv;
+
+/// The plan of a source that is fenced.
+fn fenced(env: &TestEnv) -> String {
+    env.plan_and_fence("5");
+    std::fs::read_to_string(env.path("plan.toml")).unwrap()
+}
+
+fn run(env: &TestEnv, sql: &str) -> Result<(), String> {
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    source.execute_batch(sql).map_err(|error| error.to_string())
+}
+
+/// A payment brings about an invoice, whose id is the largest one and 1.
+#[test]
+fn an_id_that_a_trigger_makes_does_not_pass_the_line() {
+    let env = shop(
+        "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, paid); INSERT INTO orders (paid) VALUES (0);
+         CREATE TABLE invoices (id INTEGER PRIMARY KEY AUTOINCREMENT, orders);
+         CREATE TRIGGER bill AFTER UPDATE OF paid ON orders BEGIN
+             INSERT INTO invoices (id, orders) VALUES ((SELECT coalesce(max(id), 0) + 1 FROM invoices), NEW.id); END",
+    );
+    assert!(fenced(&env).contains("the trigger bill may set its ids"));
+    assert_eq!(env.done(&["alloc", "invoices", "--count", "2"]), "6\n7\n");
+    for _ in 1..=5 {
+        run(&env, "UPDATE orders SET paid = 1").unwrap();
+    }
+    let told = run(&env, "UPDATE orders SET paid = 1").unwrap_err();
+    assert!(told.contains("no id beyond 5 comes in here"), "{told}");
+    env.done(&VERIFY);
+}
+
+/// SQLite knows the key by other names as well, and a statement may have several rows.
+#[test]
+fn a_trigger_that_hides_the_id_is_found_all_the_same() {
+    for (does, says) in [
+        ("(rowid, x) SELECT max(id) + 1, 1 FROM orders", "bill may set its ids"),
+        (
+            "(id, x) SELECT NULL, 1 UNION ALL SELECT max(id) + 1, 1 FROM orders",
+            "gets ids by the trigger bill",
+        ),
+        (
+            "(id, x) SELECT next, 1 FROM (SELECT max(id) + 1 AS next FROM orders)",
+            "gets ids by the trigger bill",
+        ),
+        ("(id, x) VALUES (NEW.id, 1)", "gets ids by the trigger bill"),
+    ] {
+        let env = shop(&format!(
+            "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x); CREATE TABLE carts (id INT, x);
+             CREATE TRIGGER bill AFTER INSERT ON carts BEGIN INSERT INTO orders {does}; END"
+        ));
+        let discovered = env.run(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
+        let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+        assert!(plan.contains(says) && plan.contains("\norders = {"), "{plan}");
+        if says.starts_with("gets") {
+            assert!(discovered.contains("--- exit 1"), "{discovered}");
+            env.done(&super::SEED);
+            env.done(&super::FENCE);
+            env.refuses(1, "main.orders.id: gets ids by the trigger bill", &VERIFY);
+            let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+            let fenced = plan.replacen(
+                "\"orders\", \"id\"]] }",
+                "\"orders\", \"id\"]], fence = \"table\" }",
+                1,
+            );
+            env.write("plan.toml", &fenced);
+        }
+        env.seed_and_fence();
+    }
+}
+
+/// A row that is deleted goes on elsewhere, with the id that it had.
+#[test]
+fn an_archive_takes_whatever_ids_its_table_has() {
+    let env = shop(
+        "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x); INSERT INTO orders VALUES (5000, 1);
+         CREATE TABLE archive (id INTEGER PRIMARY KEY AUTOINCREMENT, x);
+         CREATE TRIGGER keep AFTER DELETE ON orders BEGIN INSERT INTO archive VALUES (OLD.id, OLD.x); END",
+    );
+    let plan = fenced(&env);
+    assert!(
+        plan.contains("and need no sequence: main.archive.id\n") && !plan.contains("archive = ")
+    );
+    assert_eq!(env.done(&["alloc", "orders"]), "5006\n");
+    env.done(&CUTOVER);
+    run(&env, "INSERT INTO orders VALUES (5006, 2); DELETE FROM orders").unwrap();
+    env.done(&VERIFY);
+}
+
+/// An audit trail, which nobody but the trigger writes to: every change of an order would fail if it were closed.
+const AUDITED: &str = "CREATE TABLE orders (id {} PRIMARY KEY, x int); CREATE TABLE audit (id {} PRIMARY KEY, x int);";
+
+fn stays_open(env: &TestEnv, mut run: impl FnMut(&str) -> Result<(), String>) {
+    env.plan_and_fence("5");
+    let closed = env.done(&CUTOVER);
+    assert!(
+        closed.contains("audit: stays as it is, since the trigger trail fills its table"),
+        "{closed}"
+    );
+    let id: i64 = env.done(&["alloc", "orders"]).trim().parse().unwrap();
+    run(&format!("INSERT INTO orders VALUES ({id}, 1)")).unwrap();
+    run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
+    run("UPDATE orders SET x = 2").unwrap();
+    env.done(&VERIFY);
+    // One table goes back by itself.
+    env.done(&[&ROLLBACK[..], &["--only", "audit"]].concat());
+    for _ in 0..9 {
+        run("UPDATE orders SET x = 1").unwrap();
+    }
+    env.refuses(1, "audit: it was dropped", &VERIFY);
+    env.refuses(
+        2,
+        "the plan has no sequence `orders2`",
+        &[&ROLLBACK[..], &["--only", "orders2"]].concat(),
+    );
+    env.done(&["alloc", "orders"]);
+}
+
+#[test]
+fn what_a_trigger_fills_is_not_closed() {
+    let trail = "CREATE TRIGGER trail AFTER UPDATE ON orders BEGIN INSERT INTO audit (x) VALUES (NEW.x); END";
+    let env = shop(&(AUDITED.replace("{}", "INTEGER") + trail));
+    stays_open(&env, |sql| run(&env, sql));
+}
+
+#[test]
+#[ignore = "sources: needs a MariaDB, a MySQL and a PostgreSQL"]
+fn sources_what_a_trigger_fills_is_not_closed() {
+    let trail = "CREATE TRIGGER trail AFTER UPDATE ON orders FOR EACH ROW INSERT INTO audit (x) VALUES (NEW.x)";
+    for database in Database::mariadb_and_mysql() {
+        database.run(&(AUDITED.replace("{}", "int AUTO_INCREMENT") + trail));
+        let mut session = database.session();
+        stays_open(&database.env, |sql| session.run(sql));
+    }
+    let trail = "CREATE FUNCTION trail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit (x) VALUES (NEW.x); RETURN NEW; END';
+        CREATE TRIGGER trail AFTER UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION trail()";
+    let database = Database::postgres();
+    database.run(&(AUDITED.replace("{} PRIMARY", "serial PRIMARY") + trail));
+    let mut session = database.session();
+    stays_open(&database.env, |sql| session.run(sql));
+}
+
+/// The number of a row stands in a table of counters, which nothing moves on the way back.
+#[test]
+fn whoever_numbers_rows_by_a_trigger_has_to_see_to_its_counter() {
+    let env = shop(
+        "CREATE TABLE counters (last); INSERT INTO counters VALUES (0);
+         CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x);
+         CREATE TRIGGER number AFTER INSERT ON orders BEGIN
+             UPDATE counters SET last = last + 1; UPDATE orders SET id = (SELECT last FROM counters) WHERE id = NEW.id; END;
+         INSERT INTO orders (x) VALUES (1)",
+    );
+    fenced(&env);
+    assert_eq!(env.done(&["alloc", "orders"]), "7\n");
+    env.refuses(1, "orders: its ids are not a counter's values", &ROLLBACK);
+}
+
+/// An ORM writes `id = VALUES(id)` into each upsert: the row that is there gets the id that was made for the new one.
+#[test]
+#[ignore = "sources: needs a MariaDB and a MySQL"]
+fn sources_an_upsert_in_mariadb_moves_no_row_beyond_the_line() {
+    for database in Database::mariadb_and_mysql() {
+        database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, mail varchar(9) UNIQUE); INSERT INTO orders VALUES (1, 'a')");
+        fenced(&database.env);
+        let mut session = database.session();
+        let upsert =
+            "INSERT INTO orders VALUES (DEFAULT, 'a') ON DUPLICATE KEY UPDATE id = VALUES(id)";
+        let refused = (0..9).find_map(|_| session.run(upsert).err()).unwrap();
+        assert!(refused.contains("no row gets an id beyond 6 here"), "{refused}");
+        assert_eq!(session.ids("SELECT id FROM orders"), [6]);
+        database.env.done(&VERIFY);
+    }
+}
+
+/// A trigger refuses some rows with a text that has an apostrophe in it, and numbers the others. MySQL's catalogue shows such texts without
+/// what keeps them from ending there, and MariaDB's in another spelling.
+#[test]
+#[ignore = "sources: needs a MariaDB and a MySQL"]
+fn sources_an_apostrophe_in_a_trigger_hides_nothing_behind_it() {
+    for database in Database::mariadb_and_mysql() {
+        database.run(
+            r"CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int);
+               CREATE TRIGGER number BEFORE INSERT ON orders FOR EACH ROW BEGIN
+                   IF NEW.x < 0 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'x can''t be negative'; END IF;
+                   SET NEW.id = (SELECT COALESCE(MAX(id), 0) + 1 FROM orders); END;
+               CREATE TABLE invoices (id int AUTO_INCREMENT PRIMARY KEY, why varchar(50));
+               CREATE PROCEDURE bill() BEGIN # It's for an order.
+                   INSERT INTO invoices (why, id) SELECT '5\' wide, \\', COALESCE(MAX(id), 0) + 1 FROM invoices; END;
+               CREATE TRIGGER bills AFTER INSERT ON orders FOR EACH ROW CALL bill();
+               CREATE TABLE files (id int AUTO_INCREMENT PRIMARY KEY, path varchar(50)); SET SESSION sql_mode = 'NO_BACKSLASH_ESCAPES';
+               CREATE TRIGGER file BEFORE INSERT ON files FOR EACH ROW SET NEW.path = 'C:\', NEW.id = UUID_SHORT() % 1000",
+        );
+        let plan = fenced(&database.env);
+        for trigger in ["number", "bill", "file"] {
+            assert!(plan.contains(&format!("the trigger {trigger} may set its ids")), "{plan}");
+        }
+    }
+}
+
+/// What an `UPDATE` cuts off a period becomes a row of its own, with an id that its insert seems to bring.
+#[test]
+#[ignore = "sources: needs a MariaDB"]
+fn sources_a_period_that_is_split_gets_no_id_beyond_the_line() {
+    let database = Database::mariadb();
+    database.run(
+        "CREATE TABLE rents (id int AUTO_INCREMENT PRIMARY KEY, x int, s date, e date, PERIOD FOR p (s, e));
+         INSERT INTO rents VALUES (1, 1, '2020-01-01', '2021-01-01')",
+    );
+    fenced(&database.env);
+    let mut session = database.session();
+    let split = |day: u8| {
+        format!(
+            "UPDATE rents FOR PORTION OF p FROM '2020-02-{day}' TO '2020-02-{}' SET x = {day}",
+            day + 1
+        )
+    };
+    assert!((10..20).any(|day| session.run(&split(day)).is_err()));
+    assert_eq!(session.ids("SELECT count(*) FROM rents WHERE id > 6"), [0]);
+    database.env.done(&VERIFY);
+}
+
+/// The server keeps a row if a trigger has caught the error that refused it.
+#[test]
+#[ignore = "sources: needs a MariaDB and a MySQL"]
+fn sources_a_trigger_that_catches_errors_is_named() {
+    for database in Database::mariadb_and_mysql() {
+        database.run(
+        "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int);
+         CREATE TABLE log (id int AUTO_INCREMENT PRIMARY KEY, x int);
+         CREATE TRIGGER note AFTER INSERT ON orders FOR EACH ROW BEGIN
+             DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; INSERT INTO log (x) VALUES (NEW.x); END",
+    );
+        let env = &database.env;
+        env.plan_and_seed("5");
+        env.refuses(1, "log: note catches errors, and by it rows may come into log", &super::FENCE);
+        env.refuses(1, "log: note catches errors, and by it rows may come into log", &VERIFY);
+        let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+        let accepted = plan.replace(
+            "\"log\", \"id\"]] }\n",
+            "\"log\", \"id\"]], accepted = \"it is gone by then\" }\n",
+        );
+        assert_ne!(plan, accepted);
+        env.write("plan.toml", &accepted);
+        env.seed_and_fence();
+    }
+}
+
+#[test]
+fn a_key_that_refers_to_a_table_that_is_gone_counts_by_itself() {
+    let env = shop(
+        "CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT REFERENCES users__old (id))",
+    );
+    change(&env, "PRAGMA foreign_keys = OFF; INSERT INTO users DEFAULT VALUES");
+    assert!(fenced(&env).contains("users = {"));
+}

@@ -1,0 +1,107 @@
+//! Logs, names that can't be seen, and output that can't be written.
+
+use insta::assert_snapshot;
+
+use crate::env::{TestEnv, full_disk, without_reader};
+
+#[test]
+fn logs_go_to_standard_error_as_told() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    for arguments in [&["alloc", "orders"][..], &["alloc", "orders", "-q"]] {
+        let output = env.output(arguments);
+        assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{arguments:?}");
+    }
+    let output = env.output(&["alloc", "orders", "-vvv"]);
+    assert_eq!(output.stdout, b"3\n");
+    // RUST_LOG wins, over -v and -q alike.
+    let env = env.with("RUST_LOG", "off");
+    let output = env.output(&["alloc", "orders", "-vvv"]);
+    assert_eq!(String::from_utf8_lossy(&output.stderr), "");
+}
+
+#[test]
+fn logs_are_json_where_everything_is() {
+    let absent = ["--store", "cassandra://127.0.0.1:1/shop", "--timeout", "300ms"];
+    let output = TestEnv::bare().output(&[&["list", "--json", "-vvv"][..], &absent].concat());
+    let lines = String::from_utf8(output.stderr).unwrap();
+    assert!(lines.lines().count() > 1, "something is logged: {lines}");
+    for line in lines.lines() {
+        let object: serde_json::Value = serde_json::from_str(line).unwrap();
+        let is_log = object["level"].is_string() && object["message"].is_string();
+        assert!(is_log || object["error"].is_string(), "{line}");
+    }
+}
+
+/// `orders` and another name that looks like it could not be told apart.
+#[test]
+fn what_can_not_be_seen_in_a_name_is_escaped_for_people_and_left_to_json() {
+    let env = TestEnv::embedded();
+    for name in ["one", "other", "naïve o'brien", "two  blanks"] {
+        env.done(&["create", name]);
+    }
+    env.rename("one", "or\u{200b}ders");
+    env.rename("other", "a\u{202e}b");
+    assert_snapshot!(env.run(&["list"]), @r"
+                   VALUE            REMAINING      USED  STATE    NAME
+                       0  9223372036854775807       0 %  -        a\u{202e}b
+                       0  9223372036854775807       0 %  -        naïve o'brien
+                       0  9223372036854775807       0 %  -        or\u{200b}ders
+                       0  9223372036854775807       0 %  -        two  blanks
+    ");
+    assert_snapshot!(env.run(&["create", "a\u{202e}b"]), @r"
+    --- exit 1
+    error: sequence `a\u{202e}b` exists already in sqlite:[FOLDER]/ids.db
+
+    hint: `lseq status $'a\u202eb'` shows it; `--if-not-exists` accepts an equal one
+    ");
+    let shown = env.run(&["status", "or\u{200b}ders"]);
+    assert!(shown.contains("sequence     or\\u{200b}ders\n"), "{shown}");
+    let shown = env.run(&["status", "two  blanks there"]);
+    assert!(shown.contains("error: sequence `two  blanks there` does not exist"), "{shown}");
+    let shown = env.run(&["al\u{202e}loc"]);
+    assert!(shown.contains(r"error: unrecognized subcommand 'al\u{202e}loc'"), "{shown}");
+    let shown = env.run(&["status", "or\u{200b}ders", "--json"]);
+    assert!(shown.contains("\"sequence\":\"or\u{200b}ders\""), "{shown}");
+}
+
+/// What was only shown is not done.
+#[test]
+fn a_dry_run_on_a_full_disk_has_done_nothing_and_does_not_say_otherwise() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    for (arguments, exit, message) in [
+        (&["advance", "orders", "--above", "9", "--dry-run"][..], 1, "standard output can't be"),
+        (&["advance", "orders", "--above", "9"], 3, "what was asked for is done, but standard"),
+        (&["init", "--dry-run", "--store", "sqlite:new.db"], 1, "standard output can't be"),
+        (&["init", "--store", "sqlite:new.db"], 3, "what was asked for is done, but standard"),
+    ] {
+        let Ok(full) = full_disk() else { return };
+        let shown = env.run_into(full, arguments);
+        let expected = format!("--- exit {exit}\nerror: {message}");
+        assert!(shown.starts_with(&expected), "{arguments:?}: {shown}");
+    }
+}
+
+/// A cron job that pipes it into a filter must not take too much for a success.
+#[test]
+fn a_share_that_is_too_large_is_told_though_nobody_reads_the_rest() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders", "--max", "10"]);
+    env.done(&["alloc", "orders", "--count", "6"]);
+    let fail_above =
+        |share| env.run_into(without_reader(), &["status", "orders", "--fail-above", share]);
+    assert!(fail_above("50").starts_with("--- exit 1\nerror: "));
+    assert_eq!(fail_above("70"), "");
+}
+
+#[test]
+fn help_on_a_full_disk_is_not_taken_for_shown() {
+    let env = TestEnv::embedded();
+    for arguments in [&["--help"][..], &["--version"], &["man"]] {
+        let Ok(full) = full_disk() else { return };
+        let shown = env.run_into(full, arguments);
+        let expected = "--- exit 1\nerror: standard output can't be written\n";
+        assert!(shown.starts_with(expected), "{arguments:?}: {shown}");
+    }
+}

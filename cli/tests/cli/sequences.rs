@@ -1,0 +1,433 @@
+//! What operators do: create, status, list, advance, alter, drop.
+
+use insta::assert_snapshot;
+
+use crate::env::{TestEnv, exists};
+
+#[test]
+fn a_file_is_made_once() {
+    let env = TestEnv::embedded();
+    assert_snapshot!(env.run(&["init", "--dry-run"]), @"would be created: [FOLDER]/ids.db");
+    assert!(!exists(&env.path("ids.db")));
+    assert_snapshot!(env.run(&["init"]), @"created: [FOLDER]/ids.db");
+    assert!(exists(&env.path("ids.db")));
+    assert_snapshot!(env.run(&["init", "--json"]), @r#"{"file":"[FOLDER]/ids.db","created":false}"#);
+    assert_snapshot!(env.run(&["init", "--rf", "3"]), @"
+    --- exit 2
+    error: a file has no replicas, and no table that was made by hand
+
+    hint: --rf, --replication and --adopt are for cassandra:// and scylla://
+    ");
+    assert_snapshot!(env.run(&["list"]), @"");
+}
+
+#[test]
+fn s15_ids_of_a_strict_sequence_are_reserved_as_they_are_asked_for() {
+    let env = TestEnv::embedded();
+    assert_snapshot!(env.run(&["create", "orders", "--strict", "--type", "int"]), @"created orders: start 1 increment 1 min 1 max 2147483647 strict");
+    assert_snapshot!(env.run(&["alloc", "orders", "--count", "2"]), @"
+    1
+    2
+    ");
+    assert_snapshot!(env.run(&["alloc", "orders", "--range", "--count", "3"]), @"3 5");
+    let lax = ["create", "orders", "--type", "int", "--if-not-exists"];
+    env.refuses(1, "max 2147483647 strict, not as start 1 increment 1 min 1", &lax);
+}
+
+/// Its callers rely on it, and would not be told that it no longer is.
+#[test]
+fn a_strict_sequence_that_has_lost_its_row_can_come_back_strict() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders", "--strict"]);
+    let tampered = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+    tampered.execute("DELETE FROM counters", ()).unwrap();
+    drop(tampered);
+    env.done(&["advance", "orders", "--above", "500", "--recreate", "--strict"]);
+    assert!(env.done(&["status", "orders", "--json"]).contains(r#""strict":true"#));
+}
+
+#[test]
+fn rows_that_are_no_sequences_are_shown() {
+    let env = TestEnv::embedded();
+    for name in ["a", "b", "c"] {
+        env.done(&["create", name]);
+    }
+    let tampered = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+    tampered.execute("UPDATE counters SET max_value = NULL WHERE name = 'b'", ()).unwrap();
+    tampered.execute("DELETE FROM counters WHERE name = 'c'", ()).unwrap();
+    drop(tampered);
+    assert_snapshot!(env.run(&["list"]), @"
+                   VALUE            REMAINING      USED  STATE    NAME
+                       0  9223372036854775807       0 %  -        a
+                       -                    -         -  corrupt  b: some columns of its definition are null, and some are not
+    --- exit 1
+    error: 1 sequence is corrupt
+
+    hint: something else has written their rows: find out what, and see docs/operations.md
+    ");
+    assert_snapshot!(env.run(&["list", "--json"]), @r#"
+    {"sequence":"a","value":0,"node":"00000000-0000-0000-0000-000000000000","tag":null,"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854775807,"used_percent":0.0}
+    {"sequence":"b","corrupt":"some columns of its definition are null, and some are not"}
+    --- exit 1
+    {"error":"1 sequence is corrupt","causes":[],"hint":"something else has written their rows: find out what, and see docs/operations.md","exit":1}
+    "#);
+    assert_snapshot!(env.run(&["status", "b"]), @"
+    --- exit 1
+    error: sequence `b` in sqlite:[FOLDER]/ids.db has stopped: its row is corrupt: the row of sequence `b` can't be used: some columns of its definition are null, and some are not; ids that were buffered are burned
+
+    hint: stop its clients, find out what wrote the row, and mend its columns by hand with a conditional update, `value` beyond every id ever given: no command touches a row that is not a sequence's (docs/protocol.md has the columns)
+    ");
+    assert_snapshot!(env.run(&["status", "c"]), @"
+    --- exit 1
+    error: sequence `c` in sqlite:[FOLDER]/ids.db has stopped: its row is missing (was it deleted, truncated, expired or not restored?); ids that were buffered are burned
+
+    hint: stop all clients (some may still give ids from memory), find the largest id in your data (the smallest of a falling sequence), then `lseq advance --above N --recreate c` with N beyond it and the flags that `lseq create` had, and restart the clients
+    ");
+    assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "1s"]), env.run(&["status", "c"]));
+    assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900", "--dry-run"]), @"
+    c: no row -> 500, next id 501, created anew: start 1 increment 1 min 1 max 900
+    --- exit 0
+    note: nothing was changed: this was a dry run
+    ");
+    assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900"]), @"
+    c: no row -> 500, next id 501, created anew: start 1 increment 1 min 1 max 900
+    --- exit 0
+    note: restart the clients that still run: they may give ids of the old one from memory
+    ");
+    assert_eq!(env.done(&["alloc", "c"]), "501\n");
+}
+
+/// As docs/operations.md says it.
+#[test]
+fn a_sequence_that_moves_to_another_store_goes_on_beyond_its_ids() {
+    let env = TestEnv::embedded();
+    env.done(&["alloc", "orders", "--create", "--count", "5"]);
+    let dropped = env.done(&["drop", "orders", "--yes"]);
+    let last = dropped.trim_end().strip_prefix("dropped orders at ").unwrap();
+    let anew = ["--store", "sqlite:new.db"];
+    env.done(&[&anew[..], &["advance", "orders", "--above", last, "--recreate"]].concat());
+    assert_eq!(env.done(&[&anew[..], &["alloc", "orders"]].concat()), "6\n");
+    env.refuses(1, "it was dropped", &["alloc", "orders", "--create"]);
+}
+
+#[test]
+fn a_sequence_is_created_once() {
+    let env = TestEnv::embedded();
+    assert_snapshot!(env.run(&["create", "orders", "--start", "5001", "--type", "int"]), @"created orders: start 5001 increment 1 min 1 max 2147483647");
+    assert_snapshot!(env.run(&["create", "orders"]), @"
+    --- exit 1
+    error: sequence `orders` exists already in sqlite:[FOLDER]/ids.db
+
+    hint: `lseq status orders` shows it; `--if-not-exists` accepts an equal one
+    ");
+    assert_snapshot!(env.run(&["create", "orders", "--start", "5001", "--type", "int", "--if-not-exists"]), @"found orders: start 5001 increment 1 min 1 max 2147483647");
+    assert_snapshot!(env.run(&["create", "orders", "--if-not-exists"]), @"
+    --- exit 1
+    error: sequence `orders` is defined as start 5001 increment 1 min 1 max 2147483647, not as start 1 increment 1 min 1 max 9223372036854775807
+
+    hint: a definition is immutable, but `lseq alter --max N orders` widens its bounds, if nobody else gives the ids beyond; otherwise open it as it is stored
+    ");
+    assert_snapshot!(env.run(&["create", "js", "--type", "js", "--json"]), @r#"{"sequence":"js","created":true,"start_value":1,"increment_by":1,"min_value":1,"max_value":9007199254740991,"strict":false}"#);
+}
+
+#[test]
+fn definitions_that_cannot_be_are_refused_in_words() {
+    let env = TestEnv::embedded();
+    let errors = env.misused(
+        "PostgreSQL's CREATE SEQUENCE: `lseq create --help`",
+        "create x --start -9223372036854775808 --min -9223372036854775808
+         create x --increment 0
+         create x --min 5 --max 5
+         create x --start 0",
+    );
+    assert_snapshot!(errors, @"
+    start_value -9223372036854775808 with increment_by 1 can't be stored: a new sequence's row holds start_value - increment_by, which is no bigint; start at least one increment later
+    increment_by must not be 0
+    min_value 5 must be less than max_value 5
+    start_value 0 is not between min_value 1 and max_value 9223372036854775807
+    ");
+    assert!(!exists(&env.path("ids.db")), "nothing is half created");
+}
+
+#[test]
+fn status_tells_all() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    assert_snapshot!(env.run(&["status", "orders"]), @"
+    sequence     orders
+    value        0
+    last writer  nobody yet
+    definition   start 1 increment 1 min 1 max 9223372036854775807
+    remaining    9223372036854775807
+    used         0 %
+    ");
+    env.done(&["alloc", "orders", "--count", "10"]);
+    assert_snapshot!(env.run(&["status", "orders"]), @"
+    sequence     orders
+    value        10
+    last writer  [TAG]
+    definition   start 1 increment 1 min 1 max 9223372036854775807
+    remaining    9223372036854775797
+    used         < 0.01 %
+    ");
+    assert_snapshot!(env.run(&["status", "orders", "--json"]), @r#"{"sequence":"orders","value":10,"node":"[UUID]","tag":"[TAG]","start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854775797,"used_percent":1.0842021724855044e-16}"#);
+    assert_snapshot!(env.run(&["status", "ordres"]), @r#"
+    --- exit 1
+    error: sequence `ordres` does not exist in sqlite:[FOLDER]/ids.db
+
+    hint: `lseq create ordres` makes it, beginning at 1; if its rows have ids already, look for their sequence with `lseq list`, or begin beyond them with `--start N`
+    "#);
+}
+
+#[test]
+fn a_sequence_that_runs_out_is_noticed() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "few", "--max", "10"]);
+    env.done(&["alloc", "few", "--count", "8"]);
+    env.done(&["status", "few", "--fail-above", "80"]);
+    assert_snapshot!(env.run(&["status", "few", "--fail-above", "79.9%"]), @"
+    sequence     few
+    value        8
+    last writer  [TAG]
+    definition   start 1 increment 1 min 1 max 10
+    remaining    2
+    used         80.00 %
+    --- exit 1
+    error: sequence `few` has used 80.00 % of its ids, 2 are left
+
+    hint: `lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    ");
+    env.done(&["alloc", "few"]);
+    assert_snapshot!(env.run(&["status", "few"]), @"
+    sequence     few
+    value        9
+    last writer  [TAG]
+    definition   start 1 increment 1 min 1 max 10
+    remaining    1
+    used         90.00 %
+    --- exit 0
+    warning: sequence `few` has used 90.00 % of its ids, 1 are left
+    ");
+    assert_snapshot!(env.run(&["status", "few", "--json"]), @r#"
+    {"sequence":"few","value":9,"node":"[UUID]","tag":"[TAG]","start_value":1,"increment_by":1,"min_value":1,"max_value":10,"strict":false,"defined":true,"retired":false,"remaining":1,"used_percent":90.0}
+    --- exit 0
+    {"warning":"sequence `few` has used 90.00 % of its ids, 1 are left"}
+    "#);
+    assert!(env.run(&["status", "few", "--quiet"]).ends_with("\nused         90.00 %\n"));
+    env.done(&["alloc", "few"]);
+    let used_up = "error: sequence `few` has used 100 % of its ids, 0 are left";
+    env.refuses(1, used_up, &["status", "few", "--fail-above", "99"]);
+}
+
+/// `lseq alter --max N` was advised, and no N was possible.
+#[test]
+fn a_sequence_at_the_end_of_bigint_is_not_advised_to_be_widened() {
+    let env = TestEnv::embedded();
+    for (name, increment, last) in [("up", "1", i64::MAX), ("down", "-1", i64::MIN)] {
+        let start = (last - last.signum()).to_string();
+        env.done(&["create", name, "--increment", increment, "--start", &start]);
+        env.done(&["alloc", name, "--count", "2"]);
+        let shown = env.run(&["status", name, "--fail-above", "80"]);
+        assert!(shown.contains("hint: no bigint lies beyond its end"), "{shown}");
+        let found = env.run(&["doctor"]);
+        assert!(found.contains("no bigint lies beyond its end: go on under a new name"), "{found}");
+    }
+}
+
+#[test]
+fn names_are_told_apart_byte_by_byte() {
+    let env = TestEnv::embedded();
+    let names =
+        ["Orders", "orders", "o'brien", "a\"b", "naïve", "two words", "`seq`", "-x", "日本"];
+    for (index, name) in names.iter().enumerate() {
+        let start = (index * 1000 + 1).to_string();
+        env.done(&["create", "--start", &start, "--", name]);
+    }
+    for (index, name) in names.iter().enumerate() {
+        assert_eq!(env.done(&["alloc", "--", name]), format!("{}\n", index * 1000 + 1), "{name}");
+    }
+    assert_snapshot!(env.run(&["list"]), @r#"
+                   VALUE            REMAINING      USED  STATE    NAME
+                    7001  9223372036854768806  < 0.01 %  -        -x
+                       1  9223372036854775806  < 0.01 %  -        Orders
+                    6001  9223372036854769806  < 0.01 %  -        `seq`
+                    3001  9223372036854772806  < 0.01 %  -        a"b
+                    4001  9223372036854771806  < 0.01 %  -        naïve
+                    2001  9223372036854773806  < 0.01 %  -        o'brien
+                    1001  9223372036854774806  < 0.01 %  -        orders
+                    5001  9223372036854770806  < 0.01 %  -        two words
+                    8001  9223372036854767806  < 0.01 %  -        日本
+    "#);
+    assert_snapshot!(env.run(&["list", "--prefix", "o", "--json"]), @r#"
+    {"sequence":"o'brien","value":2001,"node":"[UUID]","tag":"[TAG]","start_value":2001,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854773806,"used_percent":1.0842021724855047e-17}
+    {"sequence":"orders","value":1001,"node":"[UUID]","tag":"[TAG]","start_value":1001,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854774806,"used_percent":1.0842021724855046e-17}
+    "#);
+}
+
+#[test]
+fn a_list_is_as_long_as_it_is_told() {
+    let env = TestEnv::embedded();
+    assert_snapshot!(env.run(&["list"]), @"
+    --- exit 1
+    error: sqlite:ids.db rejected the request
+    caused by: [FOLDER]/ids.db does not exist
+
+    hint: is the path right? `lseq init` makes the file, and so does creating a sequence
+    ");
+    env.done(&["create", "a1"]);
+    env.done(&["create", "b1", "--max", "9"]);
+    env.done(&["create", "b2"]);
+    env.done(&["alloc", "b1", "--count", "9"]);
+    env.done(&["drop", "b2", "--yes"]);
+    assert_snapshot!(env.run(&["list"]), @"
+                   VALUE            REMAINING      USED  STATE    NAME
+                       0  9223372036854775807       0 %  -        a1
+                       9                    0     100 %  -        b1
+                       0  9223372036854775807       0 %  dropped  b2
+    ");
+    assert_snapshot!(env.run(&["list", "--prefix", "b", "--limit", "1"]), @"
+                   VALUE            REMAINING      USED  STATE    NAME
+                       9                    0     100 %  -        b1
+    ");
+    assert_snapshot!(env.run(&["list", "--prefix", "z"]), @"");
+}
+
+#[test]
+fn advance_only_goes_forward() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders", "--increment", "10"]);
+    assert_snapshot!(env.run(&["advance", "orders", "--above", "55", "--dry-run"]), @"
+    orders: -9 -> 51, next id 61
+    --- exit 0
+    note: nothing was changed: this was a dry run
+    ");
+    assert_snapshot!(env.run(&["advance", "orders", "--above", "55"]), @"
+    orders: -9 -> 51, next id 61
+    --- exit 0
+    note: ids that running clients have buffered may be lower; restart those that must not give them
+    ");
+    assert_snapshot!(env.run(&["advance", "orders", "--above", "7", "--json"]), @r#"
+    {"sequence":"orders","before":51,"after":51,"next":61,"changed":false,"recreated":false,"dry_run":false,"start_value":1,"increment_by":10,"min_value":1,"max_value":9223372036854775807,"strict":false}
+    --- exit 0
+    {"note":"it was there already: nothing was changed"}
+    "#);
+    assert_eq!(env.done(&["alloc", "orders"]), "61\n");
+    assert_snapshot!(env.run(&["advance", "orders", "--above", "5000000000000000000"]), @"
+    --- exit 1
+    error: sequence `orders` has 922337203685477574 ids left, and this would use 499999999999999993 of them at once
+
+    hint: it can't be undone; say `--yes` (or set `max_jump`) if it is meant
+    ");
+    assert_snapshot!(env.run(&["advance", "orders", "--above", "5000000000000000000", "--yes", "-q"]), @"orders: 61 -> 4999999999999999991, next id 5000000000000000001");
+    assert_snapshot!(env.run(&["advance", "orders", "--above", "60", "--max", "5"]), @"
+    --- exit 2
+    error: a definition goes with --recreate only
+
+    hint: `lseq alter` widens the bounds of a sequence that is there
+    ");
+    env.done(&["create", "down", "--increment", "-1"]);
+    assert_snapshot!(env.run(&["advance", "down", "--above", "-5", "--json"]), @r#"
+    {"sequence":"down","before":0,"after":-5,"next":-6,"changed":true,"recreated":false,"dry_run":false,"start_value":-1,"increment_by":-1,"min_value":-9223372036854775808,"max_value":-1,"strict":false}
+    --- exit 0
+    {"note":"ids that running clients have buffered may be lower; restart those that must not give them"}
+    "#);
+}
+
+#[test]
+fn bounds_only_widen() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "few", "--max", "3"]);
+    env.done(&["alloc", "few", "--count", "3"]);
+    assert_snapshot!(env.run(&["alter", "few", "--max", "4"]), @"few: start 1 increment 1 min 1 max 3 -> start 1 increment 1 min 1 max 4");
+    assert_eq!(env.done(&["alloc", "few"]), "4\n");
+    assert_snapshot!(env.run(&["alter", "few", "--max", "3"]), @"
+    --- exit 1
+    error: the bounds of sequence `few` can only be widened: they are start 1 increment 1 min 1 max 4
+
+    hint: bounds only ever move outward; a sequence of another name can have others
+    ");
+    assert_snapshot!(env.run(&["alter", "few", "--type", "int", "--json"]), @r#"{"sequence":"few","before":{"start_value":1,"increment_by":1,"min_value":1,"max_value":4,"strict":false},"after":{"start_value":1,"increment_by":1,"min_value":1,"max_value":2147483647,"strict":false},"changed":true}"#);
+    assert_snapshot!(env.run(&["alter", "few", "--type", "int"]), @"
+    few: start 1 increment 1 min 1 max 2147483647 -> start 1 increment 1 min 1 max 2147483647
+    --- exit 0
+    note: it was so already: nothing was changed
+    ");
+    assert_snapshot!(env.run(&["alter", "few", "--min", "-5"]), @"few: start 1 increment 1 min 1 max 2147483647 -> start 1 increment 1 min -5 max 2147483647");
+    env.done(&["create", "down", "--increment", "-1", "--min", "-9"]);
+    assert_snapshot!(env.run(&["alter", "down", "--type", "bigint"]), @"down: start -1 increment -1 min -9 max -1 -> start -1 increment -1 min -9223372036854775808 max -1");
+}
+
+#[test]
+fn a_dropped_name_comes_back_only_beyond_its_old_value() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "o'brien"]);
+    env.done(&["alloc", "o'brien", "--count", "100"]);
+    assert_snapshot!(env.run(&["drop", "o'brien"]), @r"
+    --- exit 1
+    error: dropping sequence `o'brien` stops all its clients, and brings its name back only beyond 100
+
+    hint: `lseq drop --yes 'o'\''brien'` does it
+    ");
+    assert_snapshot!(env.run(&["drop", "o'brien", "--yes"]), @"dropped o'brien at 100");
+    let dropped = env.run(&["alloc", "o'brien"]);
+    assert_snapshot!(dropped, @r"
+    --- exit 1
+    error: sequence `o'brien` in sqlite:[FOLDER]/ids.db has stopped: it was dropped; ids that were buffered are burned
+
+    hint: leave it so if it has moved to another store, or `lseq migrate rollback` has dropped it: another database gives its ids, until a new migration. Otherwise it comes back beyond its old value: `lseq advance --above N --recreate 'o'\''brien'` with N beyond every id ever given
+    ");
+    for refused in [&["drop", "--yes"][..], &["create"], &["advance", "--above", "50"]] {
+        assert_eq!(env.run(&[refused, &["o'brien"]].concat()), dropped);
+    }
+    assert_snapshot!(env.run(&["status", "o'brien"]), @"
+    sequence     o'brien
+    value        100
+    last writer  [TAG]
+    definition   start 1 increment 1 min 1 max 9223372036854775807
+    remaining    9223372036854775707
+    used         < 0.01 %
+    state        dropped
+    ");
+    assert_snapshot!(env.run(&["advance", "o'brien", "--above", "50", "--recreate"]), @"
+    o'brien: 100 -> 100, next id 101, created anew: start 1 increment 1 min 1 max 9223372036854775807
+    --- exit 0
+    note: restart the clients that still run: they may give ids of the old one from memory
+    ");
+    assert_eq!(env.done(&["alloc", "o'brien"]), "101\n");
+    env.refuses(1, "sequence `nobody` does not exist", &["drop", "nobody", "--yes"]);
+}
+
+/// As after the loss of the whole file: `lseq create` would give its first ids again.
+#[test]
+fn a_sequence_that_is_not_known_at_all_can_come_back_beyond_its_ids() {
+    let env = TestEnv::embedded();
+    let mend = ["advance", "--above", "500", "--recreate", "--increment", "10", "orders"];
+    env.refuses(1, "ids.db does not exist", &[&mend[..], &["--dry-run"]].concat());
+    assert!(!exists(&env.path("ids.db")));
+    assert_snapshot!(env.run(&mend), @"
+    orders: no row -> 491, next id 501, created anew: start 1 increment 10 min 1 max 9223372036854775807
+    --- exit 0
+    note: restart the clients that still run: they may give ids of the old one from memory
+    ");
+    assert_eq!(env.done(&["alloc", "orders"]), "501\n");
+    env.refuses(1, "`x` does not exist", &["advance", "--above", "500", "x"]);
+    env.done(&["advance", "--above", "500", "--recreate", "x", "--dry-run"]);
+    env.refuses(1, "`x` does not exist", &["status", "x"]);
+}
+
+/// What the hint says must not end in another refusal.
+#[test]
+fn a_sequence_that_was_dropped_is_not_offered_to_be_dropped_again() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    env.done(&["alloc", "orders", "--count", "7"]);
+    env.done(&["drop", "orders", "--yes"]);
+    assert_snapshot!(env.run(&["drop", "orders"]), @"
+    --- exit 1
+    error: sequence `orders` was dropped before, at 7
+
+    hint: nothing was changed; `lseq advance --above 7 --recreate orders` brings it back
+    ");
+    env.done(&["advance", "--above", "7", "--recreate", "orders"]);
+    assert_eq!(env.done(&["alloc", "orders"]), "8\n");
+}

@@ -1,0 +1,39 @@
+//! What docs/serve.md shows to operators. `cargo xtask clients` runs its examples for programs.
+
+use std::process::Command;
+
+use super::Served;
+use super::start_and_stop;
+use crate::env::TestEnv;
+
+const PAGE: &str = include_str!("../../../../docs/serve.md");
+
+#[test]
+#[ignore = "live: needs a PostgreSQL server"]
+fn live_a_column_takes_its_default_from_the_server() {
+    let database = crate::migrate::server::Database::postgres();
+    let served = Served::start(&database.env, &[]);
+    database.run("CREATE TABLE orders (id bigint PRIMARY KEY)");
+    let (_, rest) = PAGE.split_once("```sql\n").unwrap();
+    let (code, _) = rest.split_once("```").unwrap();
+    database.run(&served.at_its_ports(code));
+    let insert = "INSERT INTO orders VALUES (DEFAULT), (DEFAULT) RETURNING id";
+    assert_eq!(database.session().ids(insert), [1, 2]);
+}
+
+#[test]
+fn the_servers_of_the_page_start() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    env.write("serve-password", "secret\n");
+    let certificate = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=localhost \
+        -keyout key.pem -out cert.pem";
+    let openssl = Command::new("openssl")
+        .args(certificate.split_whitespace())
+        .current_dir(env.path(""))
+        .output();
+    assert!(openssl.unwrap().status.success());
+    let servers = PAGE.lines().filter_map(|line| line.strip_prefix("lseq "));
+    let count = servers.map(|options| start_and_stop(&env, options.split(' '))).count();
+    assert_eq!(count, 2);
+}

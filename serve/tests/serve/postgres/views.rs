@@ -1,0 +1,138 @@
+//! Block views, for ORMs that ask once for many ids and count on by themselves.
+
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{Catalog, Definition, StoreHandle};
+use lamport_seq_serve::{Answers, Options, Server, View};
+
+use super::client::Client;
+use super::start;
+use crate::Running;
+use test_support::faulty::FaultyStore;
+
+fn view(name: &str, answers: Answers) -> View {
+    let [name, sequence] = [name, "orders"].map(|name| name.parse().unwrap());
+    View { name, sequence, block: 50, answers }
+}
+
+#[tokio::test]
+async fn a_block_view_gives_whole_blocks_and_says_so() {
+    let views = vec![
+        view("orders_seq", Answers::Last),
+        view("orders_lo", Answers::First),
+        view("orders_ids", Answers::Either),
+    ];
+    let running = Running::start(Options { views, ..Options::default() }).await;
+    let mut hibernate = Client::connect(running.postgres).await;
+    let mut other = Client::connect(running.postgres).await;
+    // Each answer, and the ids that it stands for.
+    let mut given = Vec::new();
+    for _ in 0..20 {
+        let next = |name: &str| format!("select nextval('{name}')");
+        let number = |answer: &[String]| answer[1][2..].parse::<i64>().unwrap();
+        let last = number(&hibernate.query(&next("orders_seq")).await);
+        given.extend(last - 49..=last);
+        given.push(number(&other.query(&next("orders")).await));
+        let first = number(&other.query(&next("orders_lo")).await);
+        given.extend(first..first + 50);
+        // Whether a program counts up to it or goes on from it, the ids are its own.
+        let either = number(&other.query(&next("orders_ids")).await);
+        given.extend(either - 49..either + 50);
+    }
+    assert!(given.is_sorted_by(|a, b| a < b), "no id twice, none below the start: {given:?}");
+    assert!(given[0] >= 1);
+    let text = "select sequence_name, increment from information_schema.sequences";
+    let expected = ["D orders|1", "D orders_ids|50", "D orders_lo|50", "D orders_seq|50"];
+    assert_eq!(other.query(text).await[1..5], expected);
+    let chosen =
+        format!("{text} where sequence_schema = 'public' and sequence_name = 'orders_seq'");
+    assert_eq!(other.query(&chosen).await[1..3], ["D orders_seq|50", "C SELECT 1"]);
+    assert_eq!(other.query(&format!("{text} where increment > 1")).await[0], "E 42601");
+    running.stop().await;
+}
+
+#[tokio::test]
+async fn several_blocks_are_several_answers() {
+    let views = vec![view("orders_seq", Answers::Last)];
+    let (running, mut client) =
+        start(Options { views, ids_per_call: 100, ..Options::default() }).await;
+    let blocks = |count| format!("select nextval('orders_seq') from generate_series(1, {count})");
+    assert_eq!(client.query(&blocks(3)).await[0], "E 54000");
+    assert_eq!(client.query(&blocks(2)).await[1..3], ["D 50", "D 100"]);
+    assert_eq!(client.query("select currval('orders_seq')").await[1], "D 100");
+    running.stop().await;
+}
+
+/// `orders` had given 60 ids, and its view of `invoices` gave them again.
+#[tokio::test]
+async fn a_view_that_has_the_name_of_a_sequence_is_refused_before_anything_listens() {
+    let store = StoreHandle::new(MemoryStore::new());
+    let catalog = Catalog::new(&store);
+    for name in ["orders", "invoices"] {
+        catalog.create(name, Definition::default()).await.unwrap();
+    }
+    let options = || Options {
+        postgres: "127.0.0.1:0".parse().ok(),
+        views: vec![View {
+            sequence: "invoices".parse().unwrap(),
+            ..view("orders", Answers::Last)
+        }],
+        ..Options::default()
+    };
+    let refused = Server::bind(store.clone(), options()).await.err().unwrap().to_string();
+    assert!(refused.starts_with("`orders` is a sequence"), "{refused}");
+    assert_eq!(catalog.get("invoices").await.unwrap().timestamp.value, 0);
+    catalog.drop("orders").await.unwrap();
+    Server::bind(store, options()).await.unwrap();
+}
+
+#[tokio::test]
+async fn a_view_that_could_not_be_checked_at_the_start_is_checked_before_it_gives_an_id() {
+    let store = FaultyStore::new();
+    let handle = StoreHandle::new(store.clone());
+    let catalog = Catalog::new(&handle);
+    for name in ["orders", "invoices"] {
+        catalog.create(name, Definition::default()).await.unwrap();
+    }
+    let views = vec![view("invoices", Answers::Last), view("orders_seq", Answers::Last)];
+    let wait = std::time::Duration::from_secs(1);
+    let free = "127.0.0.1:0".parse().ok();
+    let options = Options { postgres: free, views, wait, ..Options::default() };
+    store.set_away(true);
+    let server = Server::bind(handle.clone(), options).await.unwrap();
+    store.set_away(false);
+    let address = server.postgres().unwrap();
+    let server = tokio::spawn(server.run(std::future::pending()));
+    let mut client = Client::connect(address).await;
+    assert_eq!(client.query("select nextval('invoices')").await[0], "E XX001");
+    assert_eq!(client.query("select nextval('orders_seq')").await[1], "D 50");
+    server.abort();
+}
+
+/// A program that is told -11 counts on with -10, and those ids were given before.
+#[tokio::test]
+async fn a_block_of_a_sequence_that_does_not_go_on_by_1_is_refused_and_takes_no_id() {
+    let debts = |name, block, answers| View {
+        sequence: "debts".parse().unwrap(),
+        block,
+        ..view(name, answers)
+    };
+    let views = vec![
+        debts("first", 50, Answers::First),
+        debts("last", 50, Answers::Last),
+        debts("either", 50, Answers::Either),
+        debts("single", 1, Answers::First),
+    ];
+    let (running, mut client) = start(Options { views, ..Options::default() }).await;
+    let falling = Definition::builder().increment_by(-1).build().unwrap();
+    Catalog::new(&running.store).create("debts", falling).await.unwrap();
+    for name in ["first", "last", "either"] {
+        for blocks in ["", " from generate_series(1, 2)"] {
+            let refused = client.query(&format!("select nextval('{name}'){blocks}")).await;
+            assert_eq!(refused[0], "E 54000", "{name}{blocks}");
+        }
+    }
+    let reserved = Catalog::new(&running.store).get("debts").await.unwrap().timestamp.value;
+    assert_eq!(reserved, 0);
+    assert_eq!(client.query("select nextval('single')").await[1], "D -1");
+    running.stop().await;
+}
