@@ -3,35 +3,35 @@
 /// The sign of an increment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Direction {
-    Rising,
-    Falling,
+    Ascending,
+    Descending,
 }
 
 impl Direction {
     pub(crate) fn of(increment_by: i64) -> Self {
-        if increment_by < 0 { Self::Falling } else { Self::Rising }
+        if increment_by < 0 { Self::Descending } else { Self::Ascending }
     }
 
     /// The increment of a sequence that leaves nothing out.
     pub(crate) fn unit(self) -> i64 {
         match self {
-            Self::Rising => 1,
-            Self::Falling => -1,
+            Self::Ascending => 1,
+            Self::Descending => -1,
         }
     }
 
     /// The bigint that comes before all ids.
     pub(crate) fn before_all(self) -> i64 {
         match self {
-            Self::Rising => i64::MIN,
-            Self::Falling => i64::MAX,
+            Self::Ascending => i64::MIN,
+            Self::Descending => i64::MAX,
         }
     }
 
     pub(crate) fn furthest(self, a: i64, b: i64) -> i64 {
         match self {
-            Self::Rising => a.max(b),
-            Self::Falling => a.min(b),
+            Self::Ascending => a.max(b),
+            Self::Descending => a.min(b),
         }
     }
 
@@ -47,8 +47,8 @@ impl Direction {
     /// The id that comes `ids` after `from`; the last bigint if there is none.
     pub(crate) fn after(self, from: i64, ids: u64) -> i64 {
         match self {
-            Self::Rising => from.saturating_add_unsigned(ids),
-            Self::Falling => from.saturating_sub_unsigned(ids),
+            Self::Ascending => from.saturating_add_unsigned(ids),
+            Self::Descending => from.saturating_sub_unsigned(ids),
         }
     }
 
@@ -79,8 +79,8 @@ mod tests {
 
     #[test]
     fn the_edges_hold() {
-        assert_eq!(Direction::Rising.after(i64::MAX, 1), i64::MAX);
-        assert_eq!(Direction::Falling.after(i64::MIN, 1), i64::MIN);
-        assert_eq!(Direction::Rising.distance(i64::MIN, i64::MAX), u64::MAX);
+        assert_eq!(Direction::Ascending.after(i64::MAX, 1), i64::MAX);
+        assert_eq!(Direction::Descending.after(i64::MIN, 1), i64::MIN);
+        assert_eq!(Direction::Ascending.distance(i64::MIN, i64::MAX), u64::MAX);
     }
 }

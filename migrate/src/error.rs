@@ -97,7 +97,7 @@ impl Problem {
     }
 
     /// What the store says of a sequence.
-    pub(crate) fn of_store(what: &dyn fmt::Display, error: &lamport_seq::Error) -> Self {
+    pub(crate) fn from_store(what: &dyn fmt::Display, error: &lamport_seq::Error) -> Self {
         let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
         let is_unknown = error.is_unknown();
         Self { is_unknown, ..Self::new(what, format!("{error}{hint}")) }

@@ -19,7 +19,7 @@ impl Plan {
         &mut self,
         added: &[Planned],
         remarks: &[Vec<String>],
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<(), Error> {
         if added.is_empty() {
             return Ok(());
@@ -36,7 +36,7 @@ impl Plan {
                 && plan.sequences.len() == all.len()
                 && all.iter().all(|planned| plan.sequences.contains(planned))
         };
-        self.rewrite(edit, str::to_owned, is_right, patience).map_err(|problem| {
+        self.rewrite(edit, str::to_owned, is_right, timeout).map_err(|problem| {
             let file = self.file.display();
             Error::refused(format!("can't add to {file}: {problem}"))
                 .with_hint("nothing was changed: let [sequences] be its last table but for [seeded], and run it again")
@@ -52,9 +52,9 @@ impl Plan {
         own: impl FnOnce(&str) -> String,
         seeded: impl FnOnce(&str) -> String,
         is_right: impl FnOnce(&Self) -> bool,
-        patience: Duration,
+        timeout: Duration,
     ) -> Result<(), String> {
-        let found = text::read(&self.file, LARGEST, patience).map_err(|error| error.to_string())?;
+        let found = text::read(&self.file, LARGEST, timeout).map_err(|error| error.to_string())?;
         let (people, machine) = found.split_at(found.find(HEADING).unwrap_or(found.len()));
         let machine = seeded(machine);
         let gap = if machine.is_empty() { "\n" } else { "\n\n" };

@@ -14,7 +14,7 @@ use lamport_seq::{Definition, SequenceName, text};
 
 pub(crate) use self::file::render;
 pub(crate) use self::review::Review;
-pub(crate) use self::seeded::{Home, Seeded};
+pub(crate) use self::seeded::{SeedRecord, Seeded};
 pub(crate) use self::whole::create;
 use crate::direction::Direction;
 use crate::error::Error;
@@ -144,13 +144,13 @@ impl Plan {
         Self { source, scope, sequences, file: PathBuf::new(), seeded: None }
     }
 
-    /// Reads a plan from a file, or from a pipe that comes to its end within `patience`.
+    /// Reads a plan from a file, or from a pipe that comes to its end within `timeout`.
     ///
     /// # Errors
     ///
     /// [`Invalid`](crate::ErrorKind::Invalid): it can't be read, or contradicts itself. Nothing was changed.
-    pub fn read(file: &Path, patience: Duration) -> Result<Self, Error> {
-        let text = text::read(file, LARGEST, patience).map_err(|error| {
+    pub fn read(file: &Path, timeout: Duration) -> Result<Self, Error> {
+        let text = text::read(file, LARGEST, timeout).map_err(|error| {
             Error::invalid(format!("can't read the plan {}", file.display()))
                 .with_source(error)
                 .with_hint("`lseq migrate discover -o FILE` writes one")

@@ -19,13 +19,13 @@ pub(crate) struct Seeded {
     pub(crate) store: String,
     /// By their names. One that is missing was never seeded to its end.
     #[serde(default)]
-    pub(crate) sequences: BTreeMap<String, Home>,
+    pub(crate) sequences: BTreeMap<String, SeedRecord>,
 }
 
 /// One sequence of one store, from one line on.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
-pub(crate) struct Home {
+pub(crate) struct SeedRecord {
     /// The identity that it was created with, which no other sequence has anywhere; empty while it is being created or brought back.
     pub(crate) identity: String,
     /// The last id that the plan left to the source when it was seeded. No line of the plan has this number: an editor that replaces
@@ -38,7 +38,7 @@ pub(crate) struct Home {
     pub(crate) supply: Vec<Vec<String>>,
 }
 
-impl Home {
+impl SeedRecord {
     /// That of a sequence as it is planned now.
     pub(crate) fn new(planned: &Planned, identity: String) -> Self {
         let supply = planned.supply.paths().map(<[_]>::to_vec).collect();
@@ -65,7 +65,7 @@ impl Home {
 
 impl Plan {
     /// Where a sequence lives that was seeded to the end.
-    pub(crate) fn home(&self, planned: &Planned) -> Option<&Home> {
+    pub(crate) fn seed_record(&self, planned: &Planned) -> Option<&SeedRecord> {
         self.noted(planned).filter(|home| !home.identity.is_empty())
     }
 
@@ -74,7 +74,8 @@ impl Plan {
     pub(crate) fn has_begun(&self, planned: &Planned, value: i64) -> bool {
         let start = planned.definition.start_value();
         let is_beyond = !planned.direction().is_beyond(planned.last_of_source(), value);
-        let is_noted = |home: &Home| home.identity.is_empty() && home.start(planned) == Some(start);
+        let is_noted =
+            |home: &SeedRecord| home.identity.is_empty() && home.start(planned) == Some(start);
         is_beyond && self.noted(planned).is_some_and(is_noted)
     }
 
@@ -89,20 +90,20 @@ impl Plan {
     }
 
     /// What it has seeded, and has no line for any more.
-    pub(crate) fn without_line(&self) -> impl Iterator<Item = (&str, &Home)> {
+    pub(crate) fn without_line(&self) -> impl Iterator<Item = (&str, &SeedRecord)> {
         let planned: BTreeSet<&str> =
             self.sequences.iter().map(|planned| planned.name.as_str()).collect();
         let seeded = self.seeded.iter().flat_map(|seeded| &seeded.sequences);
         seeded.map(|(name, home)| (&**name, home)).filter(move |(name, _)| !planned.contains(name))
     }
 
-    fn noted(&self, planned: &Planned) -> Option<&Home> {
+    fn noted(&self, planned: &Planned) -> Option<&SeedRecord> {
         self.seeded.as_ref()?.sequences.get(planned.name.as_str())
     }
 
     /// Where the plan had its start when it seeded the sequence that has this identity.
     pub(crate) fn start_of(&self, planned: &Planned, identity: &str) -> Option<i64> {
-        self.home(planned).filter(|home| home.identity == identity)?.start(planned)
+        self.seed_record(planned).filter(|home| home.identity == identity)?.start(planned)
     }
 
     /// Refuses a sequence for what this plan has seeded another one for: the two would give the same ids.
@@ -134,14 +135,18 @@ impl Plan {
 
     /// Refuses a sequence that is another than `seed` has left there for this very line. `found` is the identity of the
     /// one that the store has, if it has one.
-    pub(crate) fn check_home(&self, planned: &Planned, found: Option<&str>) -> Result<(), String> {
+    pub(crate) fn check_seed_record(
+        &self,
+        planned: &Planned,
+        found: Option<&str>,
+    ) -> Result<(), String> {
         let Some(seeded) = &self.seeded else {
             return Err(
                 "the plan was not seeded: seed it, into the store that gives its ids".to_owned()
             );
         };
         let store = &seeded.store;
-        let home = self.home(planned).and_then(|home| Some((home, home.start(planned)?)));
+        let home = self.seed_record(planned).and_then(|home| Some((home, home.start(planned)?)));
         match (home, found) {
             (None, _) => Err("it was not seeded to the end: seed it again".to_owned()),
             (Some(_), None) => {
@@ -159,7 +164,7 @@ impl Plan {
     }
 
     /// Writes down where the sequences live, and touches nothing else in the file.
-    pub(crate) fn note(&mut self, seeded: Seeded, patience: Duration) -> Result<(), Error> {
+    pub(crate) fn note(&mut self, seeded: Seeded, timeout: Duration) -> Result<(), Error> {
         if self.seeded.as_ref() == Some(&seeded) {
             return Ok(());
         }
@@ -168,7 +173,7 @@ impl Plan {
                 && plan.sequences == self.sequences
                 && plan.seeded.as_ref() == Some(&seeded)
         };
-        self.rewrite(edit::renew, |_| render(&seeded), is_right, patience).map_err(|problem| {
+        self.rewrite(edit::renew, |_| render(&seeded), is_right, timeout).map_err(|problem| {
             let file = self.file.display();
             Error::refused(format!("can't note in {file} where its sequences live: {problem}"))
                 .with_hint("no source was changed; make the plan a file that can be written, and seed it again")
@@ -178,8 +183,8 @@ impl Plan {
     }
 
     /// Takes over what another run has noted meanwhile. Whether it has.
-    pub(crate) fn refresh(&mut self, patience: Duration) -> bool {
-        match Self::read(&self.file, patience) {
+    pub(crate) fn refresh(&mut self, timeout: Duration) -> bool {
+        match Self::read(&self.file, timeout) {
             Ok(plan) if plan.seeded != self.seeded => {
                 self.seeded = plan.seeded;
                 true
@@ -192,7 +197,7 @@ impl Plan {
 fn render(seeded: &Seeded) -> String {
     let mut text =
         format!("{HEADING}\n[seeded]\nstore = {}\n\n[seeded.sequences]\n", value(&seeded.store));
-    for (name, Home { identity, last_of_source, start_value, supply }) in &seeded.sequences {
+    for (name, SeedRecord { identity, last_of_source, start_value, supply }) in &seeded.sequences {
         let (name, identity, supply) = (value(name), value(identity), value(supply));
         let last = last_of_source.map(|last| format!(", last_of_source = {last}"));
         let start = start_value.map(|start| format!(", start_value = {start}"));

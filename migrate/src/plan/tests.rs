@@ -130,7 +130,7 @@ fn a_plan_of_many_tables_is_checked_at_once() {
     ));
     let plan = plan.unwrap();
     for planned in &plan.sequences {
-        plan.check_home(planned, Some("7")).unwrap();
+        plan.check_seed_record(planned, Some("7")).unwrap();
     }
     assert_eq!(plan.without_line().count(), 0);
 }

@@ -1,18 +1,18 @@
 //! The new side: the sequences of a plan, in the store that gives their ids.
 
-mod each;
-mod home;
-mod known;
+mod concurrent;
+mod ownership;
 mod place;
+mod stored;
 mod target;
 
 use lamport_seq::{Catalog, Error, StoreHandle};
 
-use self::each::{each, is_away};
-pub(crate) use self::home::check;
-pub(crate) use self::known::{Known, is_unused};
+use self::concurrent::{each, is_away};
+pub(crate) use self::ownership::check;
 pub use self::place::Placed;
 pub(crate) use self::place::{Before, Consent, Put, fits};
+pub(crate) use self::stored::{StoredSequence, is_unused};
 pub use self::target::{Target, Targeted, verify_targets};
 use crate::plan::Planned;
 use crate::source::{Progress, SourceOptions};
@@ -25,9 +25,9 @@ pub(crate) struct Sequences {
 }
 
 /// What the store said of a sequence; `None` if it was not asked, since it had ceased to answer.
-pub(crate) type Answer = Option<Result<Known, Error>>;
+pub(crate) type Lookup = Option<Result<StoredSequence, Error>>;
 
-pub(crate) const NOT_ASKED: &str = "not looked at, since the store does not answer";
+pub(crate) const STORE_UNAVAILABLE: &str = "not looked at, since the store does not answer";
 
 impl Sequences {
     pub(crate) fn new(store: &StoreHandle, options: &SourceOptions) -> Self {
@@ -39,14 +39,14 @@ impl Sequences {
     }
 
     /// What the store has of each sequence.
-    pub(crate) async fn look(
+    pub(crate) async fn lookup(
         &self,
         planned: impl ExactSizeIterator<Item = &Planned>,
-    ) -> Vec<Answer> {
+    ) -> Vec<Lookup> {
         let (catalog, total) = (self.catalog(), planned.len());
         let call = |planned: &Planned| {
             let (catalog, name) = (catalog.clone(), planned.name.clone());
-            async move { Known::get(&catalog, &name).await }
+            async move { StoredSequence::get(&catalog, &name).await }
         };
         each(planned, call, is_away, |done| self.progress("sequences", done, total)).await
     }
@@ -56,6 +56,6 @@ impl Sequences {
     }
 }
 
-pub(crate) fn known(answer: &Answer) -> Option<&Known> {
+pub(crate) fn known(answer: &Lookup) -> Option<&StoredSequence> {
     answer.as_ref()?.as_ref().ok()
 }

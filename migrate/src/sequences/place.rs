@@ -2,8 +2,8 @@
 
 use lamport_seq::{Advance, Catalog, Definition, Error, SequenceInfo, StopCause};
 
-use super::each::{each, is_away};
-use super::{Known, Sequences};
+use super::concurrent::{each, is_away};
+use super::{Sequences, StoredSequence};
 use crate::plan::Planned;
 
 /// What became of a sequence, or would.
@@ -23,7 +23,7 @@ pub enum Placed {
 }
 
 /// What became of a sequence, with what is known of it where this call has made it.
-pub(crate) type Put = (Placed, Option<Known>);
+pub(crate) type Put = (Placed, Option<StoredSequence>);
 
 /// What a store was seen to have of a sequence.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -113,10 +113,10 @@ async fn place(
 }
 
 /// `None`: there is one, of whatever definition.
-async fn create(catalog: &Catalog, planned: &Planned) -> Result<Option<Known>, Error> {
+async fn create(catalog: &Catalog, planned: &Planned) -> Result<Option<StoredSequence>, Error> {
     match catalog.create(&planned.name, planned.definition).await {
         Err(Error::AlreadyExists { .. }) => Ok(None),
-        created => Ok(Some(Known::from(created?))),
+        created => Ok(Some(StoredSequence::from(created?))),
     }
 }
 

@@ -10,7 +10,7 @@ use lamport_seq::store::cql::scylla::value::CqlValue;
 use lamport_seq::{BoxFuture, SequenceName, StoreHandle};
 
 use super::Sequences;
-use super::each::each;
+use super::concurrent::each;
 use crate::direction::Direction;
 use crate::error::Problem;
 use crate::plan::Plan;
@@ -94,7 +94,7 @@ impl Sequences {
         let furthest = furthest.map_err(|problem| Problem::new(name, problem))?;
         // Read after the table: it only goes on.
         let info = self.catalog().get(name).await;
-        let value = info.map_err(|error| Problem::of_store(name, &error))?.timestamp.value;
+        let value = info.map_err(|error| Problem::from_store(name, &error))?.timestamp.value;
         if let Some(furthest) = furthest.filter(|id| direction.is_beyond(*id, value)) {
             let problem =
                 format!("its table holds id {furthest}, and only ids up to {value} were reserved");

@@ -6,14 +6,14 @@ use super::{Limit, Reading};
 use crate::supply::Fence;
 
 /// In the place of the last id where any may be in the table before it is closed: the operator answers for them.
-pub(crate) const NO_LINE: i64 = i64::MAX;
+pub(crate) const NO_BOUNDARY: i64 = i64::MAX;
 
 /// Begins the name of a trigger that refuses a row beyond the line before it is in: one that has brought its id would move the table's
 /// counter there, and the table could give none of its own any more.
 pub(super) const EARLY: &str = "lseq_early_";
 
 /// How many characters a name can have in MySQL.
-pub(super) const LONGEST: usize = 64;
+pub(super) const MAX_NAME_LEN: usize = 64;
 
 /// What follows where a table's ids are not its counter's values.
 pub(super) const REFUSES: &str =
@@ -32,14 +32,14 @@ pub(super) const BROUGHT: &str = "an application makes its ids, so that its tabl
 /// A table never takes both rows that bring an id of the new side and rows that want one of its own: the database would give the second
 /// kind ids that the first is just bringing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Refused {
+pub(super) enum Rejects {
     /// Those beyond the line, whatever has made their ids.
     Rows,
     /// Those that want an id.
     Ids,
 }
 
-impl Refused {
+impl Rejects {
     const ALL: [Self; 2] = [Self::Rows, Self::Ids];
 
     fn prefix(self) -> &'static str {
@@ -52,22 +52,22 @@ impl Refused {
 
 /// A trigger that refuses rows.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) struct Trigger {
+pub(super) struct FenceTrigger {
     pub(super) name: String,
-    pub(super) refused: Refused,
+    pub(super) refused: Rejects,
     /// The last id before the line.
     pub(super) last: i64,
 }
 
-impl Trigger {
-    fn new(table: &str, refused: Refused, last: i64) -> Self {
-        let name = short(&format!("{}{last}_{table}", refused.prefix()));
+impl FenceTrigger {
+    fn new(table: &str, refused: Rejects, last: i64) -> Self {
+        let name = truncate_name(&format!("{}{last}_{table}", refused.prefix()));
         Self { name, refused, last }
     }
 
     /// `None`: it is the application's.
     fn parse(name: &str) -> Option<Self> {
-        Refused::ALL.into_iter().find_map(|refused| {
+        Rejects::ALL.into_iter().find_map(|refused| {
             let last = name.strip_prefix(refused.prefix())?.split('_').next()?.parse().ok()?;
             Some(Self { name: name.to_owned(), refused, last })
         })
@@ -76,11 +76,11 @@ impl Trigger {
     /// What the application is told.
     pub(super) fn message(&self) -> String {
         match self.refused {
-            Refused::Rows => format!(
+            Rejects::Rows => format!(
                 "lseq migrate: no id beyond {} comes in here: see `lseq migrate cutover`",
                 self.last
             ),
-            Refused::Ids => {
+            Rejects::Ids => {
                 "lseq migrate: no ids are given here any more: insert the row with one of its sequence".to_owned()
             }
         }
@@ -89,20 +89,20 @@ impl Trigger {
 
 /// The triggers of a table that are ours.
 #[derive(Debug, Default)]
-pub(super) struct Triggers {
+pub(super) struct FenceTriggers {
     /// Those that refuse new rows.
-    refusing: Vec<Trigger>,
+    refusing: Vec<FenceTrigger>,
     /// What they need besides: the name of each, and the last id before its line.
     helpers: Vec<(String, i64)>,
 }
 
-impl Triggers {
+impl FenceTriggers {
     /// `names`: those of all that the table has.
     pub(super) fn new<'n>(names: impl Iterator<Item = &'n str>) -> Self {
         let mut triggers = Self::default();
         for name in names {
             let last = || name.strip_prefix("lseq_")?.split('_').nth(1)?.parse().ok();
-            match Trigger::parse(name) {
+            match FenceTrigger::parse(name) {
                 Some(trigger) => triggers.refusing.push(trigger),
                 None => triggers.helpers.extend(last().map(|last| (name.to_owned(), last))),
             }
@@ -122,8 +122,8 @@ impl Triggers {
 
     /// The line, where rows with ids beyond it are let in. None was there when the trigger came, so that all of them have
     /// brought theirs.
-    pub(super) fn open_beyond(&self) -> Option<i64> {
-        let open = self.refusing.iter().filter(|trigger| trigger.refused == Refused::Ids);
+    pub(super) fn closed_boundary(&self) -> Option<i64> {
+        let open = self.refusing.iter().filter(|trigger| trigger.refused == Rejects::Ids);
         open.map(|trigger| trigger.last).min()
     }
 }
@@ -131,7 +131,7 @@ impl Triggers {
 /// How a table stands.
 #[derive(Debug, Default)]
 pub(super) struct Table {
-    pub(super) triggers: Triggers,
+    pub(super) triggers: FenceTriggers,
     /// The last id that its counter has given; `None` if it has none.
     pub(super) counter: Option<i64>,
     /// The largest id in it.
@@ -146,9 +146,9 @@ pub(super) trait Dialect {
     fn check(&self, last: i64, line: Option<i64>) -> Vec<String>;
     /// Fails if the table's counter has gone beyond `last`.
     fn check_counter(&self, last: i64) -> String;
-    fn create(&self, trigger: &Trigger) -> Vec<String>;
+    fn create(&self, trigger: &FenceTrigger) -> Vec<String>;
     /// Whether a trigger that is there does what its name says, with the others that are ours.
-    fn is_whole(&self, trigger: &Trigger, all: &Triggers) -> bool;
+    fn is_intact(&self, trigger: &FenceTrigger, all: &FenceTriggers) -> bool;
     fn drop(&self, trigger: &str) -> String;
     /// Drops what has the name of the table's fence, and is not on the table, where that can be.
     fn clean(&self) -> Vec<String> {
@@ -165,7 +165,7 @@ impl Table {
     pub(super) fn reading(&self) -> Reading {
         let counter = match (self.counter, self.triggers.last()) {
             // It gives no more ids, and its counter goes on with those that rows bring.
-            _ if self.triggers.open_beyond().is_some() => Some(self.own.unwrap_or(0)),
+            _ if self.triggers.closed_boundary().is_some() => Some(self.own.unwrap_or(0)),
             (Some(counter), Some(last)) => Some(counter.min(last)),
             (counter, _) => counter,
         };
@@ -183,33 +183,33 @@ impl Table {
         let (refused, last) = match (fence, limit) {
             (_, Limit::Reopen { last, line }) => return self.reopen(last, line, dialect),
             // What is closed stays so, also when its fence has to be set anew.
-            (Fence::Counter, Limit::Fence(last)) if self.triggers.open_beyond().is_some() => {
-                (Refused::Ids, last)
+            (Fence::Counter, Limit::Fence(last)) if self.triggers.closed_boundary().is_some() => {
+                (Rejects::Ids, last)
             }
-            (_, Limit::Fence(last)) => (Refused::Rows, last),
-            (Fence::Counter, Limit::Close(last)) => (Refused::Ids, last),
+            (_, Limit::Fence(last)) => (Rejects::Rows, last),
+            (Fence::Counter, Limit::Close(last)) => (Rejects::Ids, last),
             // It takes none beyond those that it has.
             (Fence::Table, Limit::Close(last)) => {
-                (Refused::Rows, last.min(self.largest.unwrap_or(0)))
+                (Rejects::Rows, last.min(self.largest.unwrap_or(0)))
             }
         };
-        let drop = |trigger: &Trigger| dialect.drop(&trigger.name);
-        let holds = |trigger: &Trigger| {
+        let drop = |trigger: &FenceTrigger| dialect.drop(&trigger.name);
+        let holds = |trigger: &FenceTrigger| {
             trigger.refused == refused
                 && trigger.last <= last
-                && dialect.is_whole(trigger, &self.triggers)
+                && dialect.is_intact(trigger, &self.triggers)
         };
         if self.triggers.refusing.iter().any(holds) {
             // A step that was killed may have left one that refuses what this one lets in.
             let others = self.triggers.refusing.iter().filter(|other| other.refused != refused);
             let early = self.triggers.helpers.iter().map(|(name, _)| name);
-            let early = early.filter(|name| refused == Refused::Ids && name.starts_with(EARLY));
+            let early = early.filter(|name| refused == Rejects::Ids && name.starts_with(EARLY));
             let left: Vec<String> =
                 others.map(drop).chain(early.map(|name| dialect.drop(name))).collect();
             return if left.is_empty() { left } else { dialect.alone(left) };
         }
-        let new = Trigger::new(table, refused, last);
-        let line = self.triggers.open_beyond().filter(|_| refused != Refused::Rows);
+        let new = FenceTrigger::new(table, refused, last);
+        let line = self.triggers.closed_boundary().filter(|_| refused != Rejects::Rows);
         let (same, old): (Vec<_>, Vec<_>) = self
             .triggers
             .refusing
@@ -236,7 +236,7 @@ impl Table {
         };
         let refusing = self.triggers.refusing.iter().map(|trigger| (&trigger.name, trigger.last));
         let helpers = self.triggers.helpers.iter().map(|(name, last)| (name, *last));
-        let own = refusing.chain(helpers).filter(|(_, own)| *own <= line || *own == NO_LINE);
+        let own = refusing.chain(helpers).filter(|(_, own)| *own <= line || *own == NO_BOUNDARY);
         statements.extend(own.map(|(name, _)| dialect.drop(name)));
         statements.extend(dialect.clean());
         if statements.is_empty() { statements } else { dialect.alone(statements) }
@@ -244,34 +244,34 @@ impl Table {
 }
 
 /// The name itself, or one that no other has, where it does not fit.
-pub(super) fn short(name: &str) -> String {
-    if name.chars().count() <= LONGEST {
+pub(super) fn truncate_name(name: &str) -> String {
+    if name.chars().count() <= MAX_NAME_LEN {
         return name.to_owned();
     }
     // Another release may end it in others.
     let mut hasher = DefaultHasher::new();
     name.hash(&mut hasher);
     let end = format!("_{:016x}", hasher.finish());
-    name.chars().take(LONGEST - end.len()).chain(end.chars()).collect()
+    name.chars().take(MAX_NAME_LEN - end.len()).chain(end.chars()).collect()
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
-    struct Words;
+    struct TestDialect;
 
-    impl Dialect for Words {
+    impl Dialect for TestDialect {
         fn check(&self, last: i64, line: Option<i64>) -> Vec<String> {
             vec![format!("check {last} {line:?}")]
         }
         fn check_counter(&self, last: i64) -> String {
             format!("check counter {last}")
         }
-        fn create(&self, trigger: &Trigger) -> Vec<String> {
+        fn create(&self, trigger: &FenceTrigger) -> Vec<String> {
             vec![format!("create {}", trigger.name)]
         }
-        fn is_whole(&self, _: &Trigger, _: &Triggers) -> bool {
+        fn is_intact(&self, _: &FenceTrigger, _: &FenceTriggers) -> bool {
             true
         }
         fn drop(&self, name: &str) -> String {
@@ -286,12 +286,12 @@ mod tests {
     }
 
     fn table(triggers: &[&str], counter: Option<i64>, largest: Option<i64>) -> Table {
-        let triggers = Triggers::new(triggers.iter().copied());
+        let triggers = FenceTriggers::new(triggers.iter().copied());
         Table { triggers, counter, largest, own: largest }
     }
 
     fn statements(table: &Table, limit: Limit) -> Vec<String> {
-        table.statements("t", Fence::Counter, limit, &Words)
+        table.statements("t", Fence::Counter, limit, &TestDialect)
     }
 
     #[test]
@@ -344,7 +344,7 @@ mod tests {
     fn a_table_that_lets_in_any_id_that_is_brought_is_no_fence_around_rows() {
         let closed = table(&["lseq_closed_50_t"], Some(60), Some(7));
         assert_eq!(
-            closed.statements("t", Fence::Table, Limit::Fence(50), &Words),
+            closed.statements("t", Fence::Table, Limit::Fence(50), &TestDialect),
             ["check 50 None", "create lseq_fence_50_t", "drop lseq_closed_50_t"]
         );
     }
@@ -358,15 +358,17 @@ mod tests {
 
     #[test]
     fn tables_with_long_names_have_fences_of_their_own() {
-        let long = |end: &str| Trigger::new(&("é".repeat(60) + end), Refused::Ids, i64::MIN).name;
+        let long =
+            |end: &str| FenceTrigger::new(&("é".repeat(60) + end), Rejects::Ids, i64::MIN).name;
         assert_ne!(long("a"), long("b"));
-        assert_eq!(long("a").chars().count(), LONGEST);
-        assert_eq!(Trigger::parse(&long("a")).unwrap().last, i64::MIN);
+        assert_eq!(long("a").chars().count(), MAX_NAME_LEN);
+        assert_eq!(FenceTrigger::parse(&long("a")).unwrap().last, i64::MIN);
     }
 
     #[test]
     fn a_table_that_takes_no_rows_is_closed_at_the_last_of_them() {
-        let close = |table: Table| table.statements("t", Fence::Table, Limit::Close(50), &Words);
+        let close =
+            |table: Table| table.statements("t", Fence::Table, Limit::Close(50), &TestDialect);
         assert_eq!(close(table(&[], None, Some(7)))[1], "create lseq_fence_7_t");
         assert_eq!(close(table(&["lseq_fence_7_t"], None, Some(7))), [""; 0]);
     }

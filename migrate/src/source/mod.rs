@@ -1,10 +1,9 @@
 //! The databases that people come from, behind one small trait.
 
-mod address;
+mod connection;
 mod csv;
 mod fence;
 mod file;
-mod link;
 mod mysql;
 mod options;
 mod pgpass;
@@ -12,6 +11,7 @@ mod postgres;
 mod sqlite;
 mod survey;
 mod triggers;
+mod url;
 mod written;
 
 use std::fmt;
@@ -23,7 +23,7 @@ use lamport_seq::BoxFuture;
 use self::csv::Csv;
 #[cfg(fuzzing)]
 pub(crate) use self::csv::problem_of_list;
-pub(crate) use self::fence::NO_LINE;
+pub(crate) use self::fence::NO_BOUNDARY;
 use self::mysql::MySql;
 use self::options::bounded;
 pub use self::options::{Progress, SourceOptions};

@@ -81,10 +81,10 @@ mod tests {
     #[test]
     fn the_larger_of_counter_and_columns_counts() {
         let furthest = |counter, stored, direction| Reading { counter, stored }.furthest(direction);
-        assert_eq!(furthest(Some(3), Some(2), Direction::Rising), 3);
-        assert_eq!(furthest(Some(3), Some(20), Direction::Rising), 20);
-        assert_eq!(furthest(Some(-3), Some(-20), Direction::Falling), -20);
-        assert_eq!(furthest(Some(999), None, Direction::Rising), 999);
-        assert_eq!(furthest(None, None, Direction::Rising), 0);
+        assert_eq!(furthest(Some(3), Some(2), Direction::Ascending), 3);
+        assert_eq!(furthest(Some(3), Some(20), Direction::Ascending), 20);
+        assert_eq!(furthest(Some(-3), Some(-20), Direction::Descending), -20);
+        assert_eq!(furthest(Some(999), None, Direction::Ascending), 999);
+        assert_eq!(furthest(None, None, Direction::Ascending), 0);
     }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::judge::{judge, missing};
-use super::limits::needed;
+use super::limits::pending_statements;
 use super::{Change, Measured, Report};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
@@ -66,7 +66,7 @@ pub async fn cutover(
     }
     let survey = plan.survey(source).await?;
     let mut open = missing(plan, &survey);
-    open.extend(Sequences::new(store, &source.options).forgotten(plan).await);
+    open.extend(Sequences::new(store, &source.options).orphaned(plan).await);
     let advice = if source.limits_counters() {
         ""
     } else {
@@ -80,7 +80,7 @@ pub async fn cutover(
         // One that can't be closed keeps all others open.
         let (filler, last) = (filler(planned, &survey), planned.last_of_source());
         let limit = if filler.is_some() { Limit::Fence(last) } else { Limit::Close(last) };
-        let can_close = needed(source, planned, limit).await;
+        let can_close = pending_statements(source, planned, limit).await;
         let checked = judged.and_then(|(_, Measured { moved, furthest, over, .. })| {
             can_close.map_err(|error| error.in_one_line())?;
             match moved {

@@ -9,7 +9,7 @@ use lamport_seq::SequenceName;
 
 use super::Measured;
 use super::judge::{unknown, unread};
-use super::pace::measure;
+use super::measure::measure;
 use super::propose::{join, names, propose};
 use crate::error::Error;
 use crate::plan::{Plan, Planned, Review, Scope, create, render};

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use lamport_seq::{Error as StoreError, StoreHandle};
 
-use super::pace::{Measured, measure_plan};
+use super::measure::{Measured, measure_plan};
 use crate::error::{Error, ErrorKind, Problem};
 use crate::plan::{Plan, Planned};
-use crate::sequences::{Answer, Known, NOT_ASKED, Sequences, fits};
+use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, fits};
 use crate::source::{Found, Source, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
@@ -118,13 +118,13 @@ pub(super) async fn judge<'p>(
     over: Duration,
 ) -> Result<Vec<(&'p Planned, Judged)>, Error> {
     let readings = measure_plan(source, &plan.sequences, over).await?;
-    let answers = Sequences::new(store, &source.options).look(plan.sequences.iter()).await;
+    let answers = Sequences::new(store, &source.options).lookup(plan.sequences.iter()).await;
     let judged = plan.sequences.iter().zip(readings).zip(answers);
     let judged = judged.map(|((planned, measured), answer)| {
         let judged = measured.map_err(|error| unread(planned, error)).and_then(|measured| {
             let value = value(plan, planned, answer)?;
             // The store was read after the source: what a row has brought from there was reserved by then.
-            let measured = measured.of_source(source, planned, value);
+            let measured = measured.without_target_ids(source, planned, value);
             planned
                 .clear(measured.furthest)
                 .map_err(|problem| problem + ", after `lseq migrate rollback`")?;
@@ -154,16 +154,16 @@ pub(super) fn check_bounds(planned: &Planned, survey: &Survey) -> Result<(), Str
 }
 
 /// The value of one sequence, if it is as it must be.
-fn value(plan: &Plan, planned: &Planned, answer: Answer) -> Result<i64, String> {
-    let Known { info, identity } = match answer {
+fn value(plan: &Plan, planned: &Planned, answer: Lookup) -> Result<i64, String> {
+    let StoredSequence { info, identity } = match answer {
         Some(Ok(known)) => known,
-        Some(Err(StoreError::NotFound { .. })) if plan.home(planned).is_some() => {
-            plan.check_home(planned, None)?;
+        Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => {
+            plan.check_seed_record(planned, None)?;
             return Err("it is not there".to_owned());
         }
         Some(Err(StoreError::NotFound { .. })) => return Err("it was not seeded".to_owned()),
         Some(Err(error)) => return Err(error.to_string()),
-        None => return Err(NOT_ASKED.to_owned()),
+        None => return Err(STORE_UNAVAILABLE.to_owned()),
     };
     let (direction, start) = (planned.direction(), planned.definition.start_value());
     let value = info.timestamp.value;
@@ -179,9 +179,9 @@ fn value(plan: &Plan, planned: &Planned, answer: Answer) -> Result<i64, String> 
         ));
     }
     let is_behind = direction.is_beyond(planned.last_of_source(), value);
-    match plan.check_home(planned, Some(&identity)) {
+    match plan.check_seed_record(planned, Some(&identity)) {
         // What was edited since it was seeded explains where it stands.
-        Err(problem) if plan.home(planned).is_some() => Err(problem),
+        Err(problem) if plan.seed_record(planned).is_some() => Err(problem),
         _ if is_behind => Err(format!("it stands at {value}, and must start at {start}: seed it")),
         checked => checked.map(|()| value),
     }

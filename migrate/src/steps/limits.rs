@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use crate::error::{Error, ErrorKind};
 use crate::plan::Planned;
-use crate::source::{Limit, NO_LINE, Source};
+use crate::source::{Limit, NO_BOUNDARY, Source};
 use crate::supply::Fence;
 
 /// Whether and how a step changes the source.
@@ -31,7 +31,7 @@ impl Change {
         planned: &Planned,
         limit: Limit,
     ) -> Result<Vec<String>, Error> {
-        let statements = needed(source, planned, limit).await?;
+        let statements = pending_statements(source, planned, limit).await?;
         if !self.execute || statements.is_empty() {
             return Ok(statements);
         }
@@ -39,7 +39,7 @@ impl Change {
             return Ok(statements);
         };
         // Another operator may have done the same meanwhile.
-        match needed(source, planned, limit).await {
+        match pending_statements(source, planned, limit).await {
             Ok(left) if left.is_empty() => Ok(left),
             _ => Err(error.about(&planned.supply)),
         }
@@ -47,7 +47,7 @@ impl Change {
 }
 
 /// The statements that bring `limit` about; none if it holds already, or if the operator answers for ids that can't be limited.
-pub(super) async fn needed(
+pub(super) async fn pending_statements(
     source: &mut Source,
     planned: &Planned,
     limit: Limit,
@@ -58,7 +58,7 @@ pub(super) async fn needed(
     // may be there.
     let limit = match limit {
         limit if !is_answered_for || source.limits_counters() => limit,
-        Limit::Close(_) => Limit::Close(NO_LINE),
+        Limit::Close(_) => Limit::Close(NO_BOUNDARY),
         _ => return Ok(Vec::new()),
     };
     let is_open = source.limits_counters()

@@ -6,7 +6,7 @@ use lamport_seq::text::is_hidden;
 use lamport_seq::{Definition, SequenceName};
 use unicode_normalization::UnicodeNormalization as _;
 
-use super::pace::Measured;
+use super::measure::Measured;
 use crate::plan::Planned;
 use crate::source::Found;
 use crate::supply::{Fence, Supply, dotted};

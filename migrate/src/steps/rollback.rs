@@ -6,7 +6,7 @@ use super::judge::changed;
 use super::{Change, Report};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
-use crate::sequences::{Known, Sequences, is_unused};
+use crate::sequences::{Sequences, StoredSequence, is_unused};
 use crate::source::{Limit, Source};
 use crate::supply::{Fence, dotted};
 
@@ -55,7 +55,7 @@ pub async fn rollback(
             Err(problem) => report.problems.push(problem),
         }
     }
-    report.problems.extend(sequences.forgotten(plan).await);
+    report.problems.extend(sequences.orphaned(plan).await);
     Ok(report)
 }
 
@@ -84,7 +84,7 @@ async fn one(
     }
     let info = if change.execute && !known.info.retired {
         let dropped = sequences.catalog().drop(name).await;
-        dropped.map_err(|error| Problem::of_store(name, &error))?
+        dropped.map_err(|error| Problem::from_store(name, &error))?
     } else {
         known.info
     };
@@ -143,14 +143,14 @@ async fn known(
     plan: &Plan,
     planned: &Planned,
     sequences: &Sequences,
-) -> Result<Option<Known>, Problem> {
-    let known = match Known::get(&sequences.catalog(), &planned.name).await {
+) -> Result<Option<StoredSequence>, Problem> {
+    let known = match StoredSequence::get(&sequences.catalog(), &planned.name).await {
         Err(StoreError::NotFound { .. }) if plan.is_untouched(planned) => return Ok(None),
         // That a store doesn't know it never shows that nothing was given: another one may have given ids.
         Err(StoreError::NotFound { .. }) => None,
-        known => Some(known.map_err(|error| Problem::of_store(&planned.name, &error))?),
+        known => Some(known.map_err(|error| Problem::from_store(&planned.name, &error))?),
     };
-    let is_own = known.as_ref().is_some_and(|Known { info, .. }| {
+    let is_own = known.as_ref().is_some_and(|StoredSequence { info, .. }| {
         // Another plan may have brought it back and dropped it since: the source goes on beyond all that it has given.
         let is_dropped = info.retired && plan.is_seeded_into(sequences.store.location());
         is_dropped || plan.has_begun(planned, info.timestamp.value)
@@ -158,7 +158,7 @@ async fn known(
     let refused = |problem: String| Problem::new(&planned.name, problem);
     if !is_own {
         let identity = known.as_ref().map(|known| &*known.identity);
-        plan.check_home(planned, identity).map_err(refused)?;
+        plan.check_seed_record(planned, identity).map_err(refused)?;
     }
     known.map(Some).ok_or_else(|| refused("it is not there".to_owned()))
 }

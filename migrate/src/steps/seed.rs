@@ -6,10 +6,10 @@ use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 
 use super::Report;
 use super::judge::check_bounds;
-use super::pace::{Measured, measure_plan};
+use super::measure::{Measured, measure_plan};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
-use crate::sequences::{Answer, Before, Consent, Placed, Sequences, check, known};
+use crate::sequences::{Before, Consent, Lookup, Placed, Sequences, check, known};
 use crate::source::{Source, Survey};
 
 /// How far the consent of [`seed()`] goes.
@@ -83,7 +83,7 @@ pub async fn seed(
         let name = &ready.planned.name;
         match answer {
             Some(Ok(put)) => placed.push((ready, put)),
-            Some(Err(error)) => report.problems.push(Problem::of_store(name, &error)),
+            Some(Err(error)) => report.problems.push(Problem::from_store(name, &error)),
             None => {
                 let problem = "not tried, since the store does not answer";
                 report.problems.push(Problem::new(name, problem));
@@ -106,7 +106,7 @@ struct Ready<'b> {
     planned: Planned,
     measured: Measured,
     /// What the store had of it before.
-    before: &'b Answer,
+    before: &'b Lookup,
 }
 
 /// The sequences that can be the plan's own, and whose line the source has not reached.
@@ -114,7 +114,7 @@ async fn ready<'b>(
     plan: &Plan,
     source: &mut Source,
     survey: &Survey,
-    before: &'b [Answer],
+    before: &'b [Lookup],
     adopt: bool,
     report: &mut Report<Seeded>,
 ) -> Result<Vec<Ready<'b>>, Error> {
@@ -126,7 +126,7 @@ async fn ready<'b>(
             known(answer).map_or(planned.last_of_source(), |known| known.info.timestamp.value);
         let checked = async {
             let measured = measured.map_err(|error| error.in_one_line())?;
-            let measured = measured.of_source(source, planned, reserved);
+            let measured = measured.without_target_ids(source, planned, reserved);
             planned.clear(measured.furthest)?;
             check_bounds(planned, survey)?;
             check(plan, planned, answer, measured.furthest, adopt, source).await?;

@@ -6,7 +6,7 @@ use lamport_seq::{SequenceName, StoreHandle};
 
 use super::Report;
 use super::judge::{judge, missing};
-use super::limits::needed;
+use super::limits::pending_statements;
 use crate::error::Error;
 use crate::plan::{Plan, Planned};
 use crate::sequences::Sequences;
@@ -44,7 +44,7 @@ pub async fn verify(
     for planned in &plan.sequences {
         fences.push(check_fence(planned, source).await);
     }
-    report.problems.extend(Sequences::new(store, &source.options).forgotten(plan).await);
+    report.problems.extend(Sequences::new(store, &source.options).orphaned(plan).await);
     let judged = judge(source, plan, store, Duration::ZERO).await?;
     for ((planned, judged), fence) in judged.into_iter().zip(fences) {
         let verified = judged.and_then(|(value, measured)| {
@@ -58,7 +58,7 @@ pub async fn verify(
 
 async fn check_fence(planned: &Planned, source: &mut Source) -> Result<(), String> {
     let limit = Limit::Fence(planned.last_of_source());
-    match needed(source, planned, limit).await {
+    match pending_statements(source, planned, limit).await {
         Ok(statements) if statements.is_empty() => Ok(()),
         // A table that refuses every row beyond the line does more than it has to, as the first release had it.
         Ok(_) if source.holds(&planned.supply, Fence::Table, limit).await => Ok(()),

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lamport_seq::SequenceName;
 
-use super::pace::measure_plan;
+use super::measure::measure_plan;
 use super::{Measured, Report};
 use crate::error::Error;
 use crate::plan::Plan;
@@ -42,8 +42,11 @@ pub async fn watch(
         let has_no_more = source.holds(&planned.supply, planned.fence, limit).await;
         let watched = measured.map_err(|error| error.in_one_line()).map(|measured| {
             // The store isn't asked, so that any id beyond the line counts as one that a row has brought from there.
-            let measured =
-                measured.of_source(source, planned, planned.direction().after(0, u64::MAX));
+            let measured = measured.without_target_ids(
+                source,
+                planned,
+                planned.direction().after(0, u64::MAX),
+            );
             let left = planned.left(measured.furthest);
             // A sequence object that has come to its fence gives nothing either.
             let is_closed = has_no_more && (left > 0 || !source.limits_counters());

@@ -1,12 +1,12 @@
 //! A list of columns in a CSV file, for databases that no client here speaks to.
 
-mod list;
+mod parse;
 
 use std::time::Duration;
 
 use lamport_seq::text;
 
-use self::list::Line;
+use self::parse::Line;
 use super::file::SourceFile;
 use super::{Catalogue, Found, Identity, Limit, Reading, Survey};
 use crate::error::Error;
@@ -38,7 +38,7 @@ impl Csv {
             Error::refused(format!("can't read the list {path}")).with_source(error)
         })?;
         if self.last.as_ref().is_none_or(|(last, _)| *last != text) {
-            let lines = list::parse(&text).map_err(|problem| {
+            let lines = parse::parse(&text).map_err(|problem| {
                 Error::refused(format!("{path}: {problem}")).with_hint(COLUMNS)
             })?;
             self.last = Some((text, lines));
@@ -108,7 +108,7 @@ impl Catalogue for Csv {
 /// What is wrong with a list, if anything is.
 #[cfg(fuzzing)]
 pub(crate) fn problem_of_list(text: &str) -> Option<String> {
-    list::parse(text).err()
+    parse::parse(text).err()
 }
 
 #[cfg(test)]

@@ -4,8 +4,8 @@ use sqlx::mysql::MySqlRow;
 
 use super::dialect::quoted;
 use crate::error::Error;
+use crate::source::connection::get;
 use crate::source::fence::{BROUGHT, CLOCK, REFUSES};
-use crate::source::link::get;
 use crate::source::{Found, Survey};
 use crate::supply::{Fence, Supply};
 

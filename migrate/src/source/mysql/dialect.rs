@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use crate::source::fence::{Dialect, EARLY, Refused, Trigger, Triggers, short};
+use crate::source::fence::{Dialect, EARLY, FenceTrigger, FenceTriggers, Rejects, truncate_name};
 use crate::supply::ColumnPath;
 
 /// Begins the name of a trigger that keeps rows from being moved beyond the line once they are in, as by an upsert that sets the id
@@ -10,7 +10,7 @@ use crate::supply::ColumnPath;
 const MOVES: &str = "lseq_moves_";
 
 /// A table, and its names as they stand in SQL.
-pub(super) struct Words {
+pub(super) struct MySqlDialect {
     /// Schema and table as they are.
     place: [String; 2],
     schema: String,
@@ -23,7 +23,7 @@ pub(super) struct Words {
     is_current: bool,
 }
 
-impl Words {
+impl MySqlDialect {
     /// `label`: what the names of its triggers end in. `is_current`: all of them look at the column.
     pub(super) fn new(path: &ColumnPath, label: String, is_current: bool) -> Self {
         let [schema, table, column] = path;
@@ -52,11 +52,11 @@ impl Words {
 
     /// The name of a trigger that belongs to the one at `last`.
     fn helper(&self, prefix: &str, last: i64) -> String {
-        short(&format!("{prefix}{last}_{}", self.path))
+        truncate_name(&format!("{prefix}{last}_{}", self.path))
     }
 }
 
-impl Dialect for Words {
+impl Dialect for MySqlDialect {
     fn check(&self, last: i64, line: Option<i64>) -> Vec<String> {
         let Self { table, column, .. } = self;
         let until = line.map(|line| format!(" AND {column} <= {line}")).unwrap_or_default();
@@ -78,7 +78,7 @@ impl Dialect for Words {
         )
     }
 
-    fn create(&self, trigger: &Trigger) -> Vec<String> {
+    fn create(&self, trigger: &FenceTrigger) -> Vec<String> {
         let (column, last) = (&self.column, trigger.last);
         let (is_beyond, message) = (format!("NEW.{column} > {last}"), trigger.message());
         let moves = self.trigger(
@@ -88,22 +88,22 @@ impl Dialect for Words {
             &format!("lseq migrate: no row gets an id beyond {last} here: insert it with one of its sequence"),
         );
         match trigger.refused {
-            Refused::Rows => vec![
+            Rejects::Rows => vec![
                 self.trigger(&self.helper(EARLY, last), "BEFORE INSERT", &is_beyond, &message),
                 moves,
                 // Before the row is in, it has no id of the table's own yet.
                 self.trigger(&trigger.name, "AFTER INSERT", &is_beyond, &message),
             ],
             // Once the table has given it an id, the row could meet another one: an upsert would change that, and `IGNORE` lose its own.
-            Refused::Ids => {
+            Rejects::Ids => {
                 let wants_one = format!("COALESCE(NEW.{column}, 0) < 1");
                 vec![moves, self.trigger(&trigger.name, "BEFORE INSERT", &wants_one, &message)]
             }
         }
     }
 
-    fn is_whole(&self, trigger: &Trigger, all: &Triggers) -> bool {
-        let is_early = trigger.refused == Refused::Ids || all.has_helper(EARLY, trigger.last);
+    fn is_intact(&self, trigger: &FenceTrigger, all: &FenceTriggers) -> bool {
+        let is_early = trigger.refused == Rejects::Ids || all.has_helper(EARLY, trigger.last);
         self.is_current && is_early && all.has_helper(MOVES, trigger.last)
     }
 

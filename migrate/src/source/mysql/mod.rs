@@ -13,14 +13,14 @@ use sqlx::MySql as Engine;
 use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 
 use self::dialect::quoted;
-use super::link::{Link, first, get};
+use super::connection::{Connection, first, get};
 use super::triggers::{Trigger, hides_refusals};
 use super::{Catalogue, Identity, Limit, Reading, Survey, bigint};
 use crate::error::{Error, ErrorKind};
 use crate::supply::{ColumnPath, Fence, Supply};
 
 pub(super) struct MySql {
-    link: Link<Engine>,
+    connection: Connection<Engine>,
     database: String,
     is_mariadb: bool,
     timeout: Duration,
@@ -39,13 +39,14 @@ impl MySql {
         options: &MySqlConnectOptions,
         timeout: Duration,
     ) -> Result<Self, Error> {
-        let mut link: Link<Engine> = Link::connect(options, timeout).await?;
-        let row =
-            link.row("SELECT CAST(DATABASE() AS CHAR), CAST(VERSION() AS CHAR)".to_owned()).await?;
+        let mut connection: Connection<Engine> = Connection::connect(options, timeout).await?;
+        let row = connection
+            .row("SELECT CAST(DATABASE() AS CHAR), CAST(VERSION() AS CHAR)".to_owned())
+            .await?;
         let version: String = get(&row, 1)?;
         let is_mariadb = version.contains("MariaDB");
         Ok(Self {
-            link,
+            connection,
             database: get(&row, 0)?,
             is_mariadb,
             timeout,
@@ -61,7 +62,7 @@ impl MySql {
         if self.is_mariadb {
             let seconds = self.timeout.as_secs_f64();
             let sql = format!("SET STATEMENT max_statement_time = {seconds:.3} FOR {sql}");
-            return self.link.rows(sql).await;
+            return self.connection.rows(sql).await;
         }
         // MySQL shows counters that are a day old unless it is told not to.
         let settings = [
@@ -69,7 +70,7 @@ impl MySql {
             Setting("max_execution_time", self.timeout.as_millis()),
         ];
         self.set(&settings).await?;
-        let rows = self.link.rows(sql.to_owned()).await;
+        let rows = self.connection.rows(sql.to_owned()).await;
         self.put_back(&settings).await?;
         rows
     }
@@ -81,14 +82,14 @@ impl MySql {
     async fn set(&mut self, settings: &[Setting]) -> Result<(), Error> {
         for Setting(name, value) in settings {
             let keep = format!("SET @lseq_{name} = @@SESSION.{name}");
-            self.link.run(format!("{keep}; SET SESSION {name} = {value}")).await?;
+            self.connection.run(format!("{keep}; SET SESSION {name} = {value}")).await?;
         }
         Ok(())
     }
 
     async fn put_back(&mut self, settings: &[Setting]) -> Result<(), Error> {
         for Setting(name, _) in settings {
-            self.link.run(format!("SET SESSION {name} = @lseq_{name}")).await?;
+            self.connection.run(format!("SET SESSION {name} = @lseq_{name}")).await?;
         }
         Ok(())
     }
@@ -114,9 +115,9 @@ impl MySql {
     }
 
     /// Each statement commits by itself; the lock keeps the application from seeing what is half done.
-    async fn change(&mut self, statements: &[String], patience: Duration) -> Result<(), Error> {
+    async fn change(&mut self, statements: &[String], timeout: Duration) -> Result<(), Error> {
         for (done, statement) in statements.iter().enumerate() {
-            let Err(error) = self.link.change(statement.clone(), patience).await else {
+            let Err(error) = self.connection.change(statement.clone(), timeout).await else {
                 continue;
             };
             if statement.starts_with("SELECT") && error.kind() == ErrorKind::Refused {
@@ -148,7 +149,7 @@ impl Catalogue for MySql {
         let sql =
             "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('server_uuid', 'hostname', 'port')";
         let (mut uuid, mut host, mut port) = (None, String::new(), String::new());
-        for row in self.link.rows(sql.to_owned()).await? {
+        for row in self.connection.rows(sql.to_owned()).await? {
             match get::<_, String>(&row, 0)?.as_str() {
                 "server_uuid" => uuid = Some(get(&row, 1)?),
                 "hostname" => host = get(&row, 1)?,
@@ -160,20 +161,21 @@ impl Catalogue for MySql {
     }
 
     async fn is_replica(&mut self) -> Result<bool, Error> {
-        let row = self.link.row("SELECT CAST(@@GLOBAL.read_only AS CHAR)".to_owned()).await?;
+        let row = self.connection.row("SELECT CAST(@@GLOBAL.read_only AS CHAR)".to_owned()).await?;
         if !["0", "OFF"].contains(&get::<_, String>(&row, 0)?.as_str()) {
             return Ok(true);
         }
         // The first is MariaDB's, the last that of MySQL before 8.0.22. They want a right that the user may not have.
         for sql in ["SHOW ALL SLAVES STATUS", "SHOW REPLICA STATUS", "SHOW SLAVE STATUS"] {
-            match self.link.rows(sql.to_owned()).await {
+            match self.connection.rows(sql.to_owned()).await {
                 Ok(rows) => return Ok(!rows.is_empty()),
                 Err(error) if error.kind() == ErrorKind::Refused => {}
                 Err(error) => return Err(error),
             }
         }
         // Anybody may read this one, which MySQL 8 does not have.
-        let running = self.link.rows("SHOW GLOBAL STATUS LIKE 'Slaves_running'".to_owned()).await?;
+        let running =
+            self.connection.rows("SHOW GLOBAL STATUS LIKE 'Slaves_running'".to_owned()).await?;
         let running = running.first().map(|row| get::<_, String>(row, 1)).transpose()?;
         Ok(running.is_some_and(|running| running != "0"))
     }
@@ -231,7 +233,7 @@ impl Catalogue for MySql {
         }
         self.set(&settings).await?;
         let done = self.change(statements, lock_timeout).await;
-        let unlocked = self.link.run("UNLOCK TABLES".to_owned()).await;
+        let unlocked = self.connection.run("UNLOCK TABLES".to_owned()).await;
         let put_back = self.put_back(&settings).await;
         done.and(unlocked).and(put_back)
     }

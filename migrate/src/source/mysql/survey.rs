@@ -8,7 +8,7 @@ use super::dialect::quoted;
 use super::rights::Rights;
 use crate::error::{Error, ErrorKind};
 use crate::source::Survey;
-use crate::source::link::get;
+use crate::source::connection::get;
 use crate::source::triggers::{Origin, Trigger, filler, origin, undecided};
 use crate::source::written::Sql;
 use crate::supply::Supply;
@@ -173,7 +173,7 @@ async fn hidden(
 ) -> Result<Vec<String>, Error> {
     let (mut hidden, database) = (Vec::new(), quoted(&source.database));
     let unknown = format!("SELECT 1 FROM {database}.`lseq: no such table`");
-    if source.link.refusal(unknown).await?.as_deref() == Some(DENIED) {
+    if source.connection.refusal(unknown).await?.as_deref() == Some(DENIED) {
         hidden.push(format!(
             "the user may not read the whole database, so tables may be missing here: GRANT SELECT, TRIGGER ON {database}.* to \
              it, or name the tables that this is about with --table"
@@ -206,7 +206,7 @@ async fn as_written(
         return Ok(found);
     }
     let show = format!("SHOW CREATE {kind} {}.{}", quoted(&source.database), quoted(name));
-    let row = source.link.row(show).await?;
+    let row = source.connection.row(show).await?;
     // An event has its time zone before its text.
     let text = if kind == "EVENT" { 3 } else { 2 };
     let (mode, mut whole): (String, String) = (get(&row, 1)?, get(&row, text)?);
@@ -217,7 +217,7 @@ async fn as_written(
 }
 
 async fn rights(source: &mut MySql) -> Result<Rights, Error> {
-    let grants = source.link.rows("SHOW GRANTS".to_owned()).await?;
+    let grants = source.connection.rows("SHOW GRANTS".to_owned()).await?;
     let grants = grants.iter().map(|row| get(row, 0)).collect::<Result<Vec<String>, _>>()?;
     Ok(Rights::new(grants.iter().map(String::as_str)))
 }

@@ -1,11 +1,11 @@
 //! How one table stands: its counter, its ids, and the triggers that see its rows.
 
 use super::MySql;
-use super::dialect::{Words, literal, quoted};
+use super::dialect::{MySqlDialect, literal, quoted};
 use crate::error::Error;
 use crate::source::bigint;
-use crate::source::fence::{Table, Triggers};
-use crate::source::link::get;
+use crate::source::connection::get;
+use crate::source::fence::{FenceTriggers, Table};
 use crate::supply::ColumnPath;
 
 /// A trigger of a fence.
@@ -21,17 +21,20 @@ impl Found {
 }
 
 impl MySql {
-    pub(super) async fn table(&mut self, path: &ColumnPath) -> Result<(Table, Words), Error> {
+    pub(super) async fn table(
+        &mut self,
+        path: &ColumnPath,
+    ) -> Result<(Table, MySqlDialect), Error> {
         let [schema, table, column] = path;
         let found = self.triggers_for(path).await?;
-        let triggers = Triggers::new(found.iter().map(|trigger| &*trigger.name));
+        let triggers = FenceTriggers::new(found.iter().map(|trigger| &*trigger.name));
         let largest = format!(
             "SELECT CAST(MAX({}) AS CHAR) FROM {}.{}",
             quoted(column),
             quoted(schema),
             quoted(table)
         );
-        let own = match triggers.open_beyond() {
+        let own = match triggers.closed_boundary() {
             Some(line) => format!("{largest} WHERE {} <= {line}", quoted(column)),
             None => largest.clone(),
         };
@@ -52,7 +55,7 @@ impl MySql {
         let counter = number(0)?.map(|next| next.saturating_sub(1));
         let state = Table { triggers, counter, largest: number(1)?, own: number(2)? };
         let is_current = found.iter().all(|trigger| trigger.is_about(column));
-        let words = Words::new(path, self.label(table, column), is_current);
+        let words = MySqlDialect::new(path, self.label(table, column), is_current);
         Ok((state, words))
     }
 

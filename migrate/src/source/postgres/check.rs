@@ -6,7 +6,7 @@ use crate::supply::ColumnPath;
 
 const PREFIX: &str = "lseq_fence_";
 /// How many bytes of a name PostgreSQL keeps.
-const LONGEST: usize = 63;
+const MAX_NAME_LEN: usize = 63;
 
 /// A constraint that looks at one column alone.
 pub(super) struct Constraint {
@@ -63,7 +63,7 @@ impl<'c> Checks<'c> {
         // One that does not hold may have the very name of the new one.
         let (whole, broken): (Vec<_>, Vec<_>) =
             own.partition(|constraint| constraint.last.is_some());
-        let sign = if direction == Direction::Rising { "<=" } else { ">=" };
+        let sign = if direction == Direction::Ascending { "<=" } else { ">=" };
         let create = format!(
             "ALTER TABLE {table} ADD CONSTRAINT {} CHECK ({} {sign} {last}) NOT VALID",
             quoted(&name(column, last)),
@@ -76,7 +76,7 @@ impl<'c> Checks<'c> {
 
 fn name(column: &str, last: i64) -> String {
     let mut name = format!("{PREFIX}{last}_{column}");
-    name.truncate(name.floor_char_boundary(LONGEST));
+    name.truncate(name.floor_char_boundary(MAX_NAME_LEN));
     name
 }
 
@@ -106,16 +106,16 @@ mod tests {
             )
         };
         let drop = "ALTER TABLE \"shop\".\"t\" DROP CONSTRAINT \"lseq_fence_50_id\"";
-        assert_eq!(statements(&[], Direction::Rising, Some(50)), [add(50, "<=")]);
-        assert_eq!(statements(&[], Direction::Falling, Some(-50)), [add(-50, ">=")]);
+        assert_eq!(statements(&[], Direction::Ascending, Some(50)), [add(50, "<=")]);
+        assert_eq!(statements(&[], Direction::Descending, Some(-50)), [add(-50, ">=")]);
         let fenced = [("lseq_fence_50_id", false), ("lseq_fence_mine", false), ("t_check", false)];
-        assert_eq!(statements(&fenced, Direction::Rising, Some(50)), [""; 0]);
-        assert_eq!(statements(&fenced, Direction::Rising, Some(80)), [""; 0]);
-        assert_eq!(statements(&fenced, Direction::Rising, Some(40)), [&add(40, "<="), drop]);
-        assert_eq!(statements(&fenced, Direction::Rising, None), [drop]);
+        assert_eq!(statements(&fenced, Direction::Ascending, Some(50)), [""; 0]);
+        assert_eq!(statements(&fenced, Direction::Ascending, Some(80)), [""; 0]);
+        assert_eq!(statements(&fenced, Direction::Ascending, Some(40)), [&add(40, "<="), drop]);
+        assert_eq!(statements(&fenced, Direction::Ascending, None), [drop]);
         let inherited = [("lseq_fence_50_id", true)];
-        assert_eq!(statements(&inherited, Direction::Rising, Some(50)), [""; 0]);
-        assert_eq!(statements(&inherited, Direction::Rising, None), [""; 0]);
+        assert_eq!(statements(&inherited, Direction::Ascending, Some(50)), [""; 0]);
+        assert_eq!(statements(&inherited, Direction::Ascending, None), [""; 0]);
     }
 
     /// Somebody has put another one in its place.
@@ -134,7 +134,8 @@ mod tests {
         }
         let column = ["shop".to_owned(), "t".to_owned(), "id".to_owned()];
         let broken = Constraint::new("lseq_fence_50_id".to_owned(), false, "CHECK ((id <= 5000))");
-        let statements = Checks::new(&column, vec![broken]).statements(Direction::Rising, Some(50));
+        let statements =
+            Checks::new(&column, vec![broken]).statements(Direction::Ascending, Some(50));
         assert!(
             statements[0].contains(" DROP ") && statements[1].contains(" ADD "),
             "{statements:?}"
@@ -144,7 +145,7 @@ mod tests {
     #[test]
     fn a_name_is_as_long_as_the_server_keeps_it() {
         let long = name(&"é".repeat(40), i64::MIN);
-        assert!((LONGEST - 1..=LONGEST).contains(&long.len()), "{long}");
+        assert!((MAX_NAME_LEN - 1..=MAX_NAME_LEN).contains(&long.len()), "{long}");
         assert_eq!(guarded(&long), Some(i64::MIN));
     }
 }

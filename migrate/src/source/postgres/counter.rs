@@ -17,7 +17,7 @@ pub(super) fn reach(last_value: i64, is_called: bool, increment: i64) -> i64 {
 /// The bound of a sequence that has none of its own.
 pub(super) fn end_of_type(kind: &str, direction: Direction) -> i64 {
     let (min, max) = bounds_of(kind).unwrap_or((i64::MIN, i64::MAX));
-    if direction == Direction::Rising { max } else { min }
+    if direction == Direction::Ascending { max } else { min }
 }
 
 /// A sequence as it stands.
@@ -115,7 +115,7 @@ impl State {
             statements.push(self.alter(path, self.bound.end));
         }
         if is_behind {
-            let furthest = if direction == Direction::Rising { "greatest" } else { "least" };
+            let furthest = if direction == Direction::Ascending { "greatest" } else { "least" };
             let path_text = literal(path);
             statements.push(format!(
                 "SELECT setval({path_text}, {furthest}(last_value, {last})) FROM {path}"
@@ -133,7 +133,7 @@ impl State {
     }
 
     fn word(&self) -> &'static str {
-        if self.direction() == Direction::Rising { "MAXVALUE" } else { "MINVALUE" }
+        if self.direction() == Direction::Ascending { "MAXVALUE" } else { "MINVALUE" }
     }
 
     fn alter(&self, path: &str, end: i64) -> String {

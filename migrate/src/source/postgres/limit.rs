@@ -5,7 +5,7 @@ use super::counter::{Bound, State, end_of_type};
 use super::{Postgres, counter_path, literal, path};
 use crate::direction::Direction;
 use crate::error::Error;
-use crate::source::link::get;
+use crate::source::connection::get;
 use crate::source::{Catalogue as _, Limit};
 use crate::supply::{ColumnPath, Fence, Supply};
 
@@ -18,7 +18,7 @@ impl Postgres {
         limit: Limit,
     ) -> Result<Vec<String>, Error> {
         let mut statements = Vec::new();
-        let mut direction = Direction::Rising;
+        let mut direction = Direction::Ascending;
         if fence == Fence::Table
             && supply.columns.is_empty()
             && !matches!(limit, Limit::Reopen { .. })

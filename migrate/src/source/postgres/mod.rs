@@ -10,13 +10,13 @@ use std::time::{Duration, Instant};
 use sqlx::Postgres as Engine;
 use sqlx::postgres::{PgConnectOptions, PgRow};
 
-use super::link::{Link, first, get};
+use super::connection::{Connection, first, get};
 use super::{Catalogue, Identity, Limit, Reading, Survey, bigint, quoted};
 use crate::error::Error;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
 pub(super) struct Postgres {
-    link: Link<Engine>,
+    connection: Connection<Engine>,
     timeout: Duration,
 }
 
@@ -27,7 +27,7 @@ impl Postgres {
     ) -> Result<Self, Error> {
         // PgBouncer refuses clients that set the last one. No digits behind a point are read here.
         let options = options.application_name("lseq migrate").extra_float_digits(None);
-        Ok(Self { link: Link::connect(&options, timeout).await?, timeout })
+        Ok(Self { connection: Connection::connect(&options, timeout).await?, timeout })
     }
 
     /// The rows of a query, in a transaction that is read only.
@@ -41,7 +41,7 @@ impl Postgres {
              SET LOCAL jit = off; SET LOCAL row_security = off; {sql}; COMMIT",
             self.timeout.as_millis()
         );
-        let rows = self.link.rows(sql).await;
+        let rows = self.connection.rows(sql).await;
         self.end(rows).await
     }
 
@@ -52,7 +52,7 @@ impl Postgres {
     /// Takes a transaction back that has failed. Where the connection itself is gone, the server does it.
     async fn end<T>(&mut self, done: Result<T, Error>) -> Result<T, Error> {
         if done.is_err() {
-            drop(self.link.run("ROLLBACK".to_owned()).await);
+            drop(self.connection.run("ROLLBACK".to_owned()).await);
         }
         done
     }
@@ -61,23 +61,23 @@ impl Postgres {
     async fn change(
         &mut self,
         statements: &[String],
-        patience: Duration,
+        timeout: Duration,
         end: &str,
     ) -> Result<(), Error> {
         let since = Instant::now();
-        let left = || patience.saturating_sub(since.elapsed()).as_millis().max(1);
+        let left = || timeout.saturating_sub(since.elapsed()).as_millis().max(1);
         // Should this process stand still between two statements, the server gives its locks free.
         let idle = "idle_in_transaction_session_timeout";
         let begin = format!("BEGIN READ WRITE; SET LOCAL {idle} = {}", left());
-        self.link.change(begin, patience).await?;
+        self.connection.change(begin, timeout).await?;
         for statement in statements {
             // The lock of a table with partitions is many.
             let left = left();
             let limits =
                 format!("SET LOCAL lock_timeout = {left}; SET LOCAL statement_timeout = {left}");
-            self.link.change(format!("{limits}; {statement}"), patience).await?;
+            self.connection.change(format!("{limits}; {statement}"), timeout).await?;
         }
-        self.link.change(end.to_owned(), patience).await
+        self.connection.change(end.to_owned(), timeout).await
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::source::fence::{Dialect, Refused, Trigger, Triggers, short};
+use crate::source::fence::{Dialect, FenceTrigger, FenceTriggers, Rejects, truncate_name};
 use crate::source::quoted;
 
 /// Begins the name of a trigger that keeps rows from being moved beyond the line once they are in, as by a trigger of the
@@ -10,7 +10,7 @@ use crate::source::quoted;
 const MOVES: &str = "lseq_moves_";
 
 /// A table, and its names.
-pub(super) struct Words {
+pub(super) struct SqliteDialect {
     pub(super) table: String,
     pub(super) column: String,
     /// What the names of its fence end in: the table's and, where that is not the row's own number, the column's.
@@ -24,10 +24,10 @@ pub(super) struct Words {
     pub(super) strays: Vec<String>,
 }
 
-impl Words {
+impl SqliteDialect {
     /// The name and the text of the trigger that refuses to move a row beyond `last`.
     fn moves(&self, last: i64) -> [String; 2] {
-        let name = short(&format!("{MOVES}{last}_{}", self.name));
+        let name = truncate_name(&format!("{MOVES}{last}_{}", self.name));
         let (table, column) = (quoted(&self.table), quoted(&self.column));
         let text = format!(
             "CREATE TRIGGER {} BEFORE UPDATE ON {table} WHEN NEW.{column} > {last} AND NEW.{column} IS NOT OLD.{column} \
@@ -42,13 +42,13 @@ impl Words {
 pub(super) fn belongs(name: &str, fenced: &str) -> bool {
     let is_own = |prefix: &str| {
         let last = name.strip_prefix(prefix).and_then(|rest| rest.split('_').next());
-        let own = last.map(|last| short(&format!("{prefix}{last}_{fenced}")));
+        let own = last.map(|last| truncate_name(&format!("{prefix}{last}_{fenced}")));
         own.is_some_and(|own| own.eq_ignore_ascii_case(name))
     };
     ["lseq_fence_", "lseq_closed_", MOVES].into_iter().any(is_own)
 }
 
-impl Dialect for Words {
+impl Dialect for SqliteDialect {
     fn check(&self, last: i64, line: Option<i64>) -> Vec<String> {
         if self.is_borrowed {
             return Vec::new();
@@ -70,16 +70,16 @@ impl Dialect for Words {
         )
     }
 
-    fn create(&self, trigger: &Trigger) -> Vec<String> {
+    fn create(&self, trigger: &FenceTrigger) -> Vec<String> {
         let (name, table, column) =
             (quoted(&trigger.name), quoted(&self.table), quoted(&self.column));
         let when = match trigger.refused {
-            Refused::Rows => {
+            Rejects::Rows => {
                 format!("AFTER INSERT ON {table} WHEN NEW.{column} > {}", trigger.last)
             }
             // Before a row is in, NEW has -1 where it has not brought an id. SQLite leaves that undefined, and has given no other
             // value in any release. What is no id of the new side counts as none, so that another value would refuse too much.
-            Refused::Ids => {
+            Rejects::Ids => {
                 format!("BEFORE INSERT ON {table} WHEN coalesce(NEW.{column}, 0) < 1")
             }
         };
@@ -93,7 +93,7 @@ impl Dialect for Words {
 
     /// A table that was given another name keeps its triggers, under names that tell of the old one. Earlier
     /// releases have set no trigger against moves: that is enough where the application has none that could move a row.
-    fn is_whole(&self, trigger: &Trigger, _: &Triggers) -> bool {
+    fn is_intact(&self, trigger: &FenceTrigger, _: &FenceTriggers) -> bool {
         let [name, moves] = self.moves(trigger.last);
         let may_move = |(name, text): (&String, &String)| {
             !name.starts_with("lseq_") && text.to_ascii_lowercase().contains("update")

@@ -7,8 +7,8 @@ use std::time::Duration;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension as _};
 
-use self::dialect::{Words, belongs};
-use super::fence::{BROUGHT, LONGEST, REFUSES, Table, Triggers};
+use self::dialect::{SqliteDialect, belongs};
+use super::fence::{BROUGHT, FenceTriggers, MAX_NAME_LEN, REFUSES, Table};
 use super::file::SourceFile;
 use super::triggers::{Origin, Trigger, filler, origin, undecided};
 use super::written::Sql;
@@ -145,7 +145,7 @@ impl Sqlite {
         Ok(found)
     }
 
-    fn words(&self, path: &ColumnPath) -> rusqlite::Result<Words> {
+    fn words(&self, path: &ColumnPath) -> rusqlite::Result<SqliteDialect> {
         let [_, table, column] = path;
         // A name is the same in any case, but not where SQLite keeps the table's counter.
         let sql =
@@ -170,7 +170,7 @@ impl Sqlite {
         let sql = format!(
             "SELECT name, tbl_name, sql FROM sqlite_schema \
              WHERE type = 'trigger' AND (tbl_name = ?1 COLLATE NOCASE OR (name LIKE 'lseq\\_%' ESCAPE '\\' \
-                 AND (length(name) >= {LONGEST} OR lower(substr(name, -length(?2))) = lower(?2))))"
+                 AND (length(name) >= {MAX_NAME_LEN} OR lower(substr(name, -length(?2))) = lower(?2))))"
         );
         let mut rows = self.connection.prepare(&sql)?;
         let mut rows = rows.query((&table, &name))?;
@@ -186,7 +186,7 @@ impl Sqlite {
             }
         }
         let is_borrowed = row.is_some_and(|row| row.lender.is_some());
-        Ok(Words { table, column, name, is_borrowed, triggers, strays })
+        Ok(SqliteDialect { table, column, name, is_borrowed, triggers, strays })
     }
 
     fn largest(&self, [_, table, column]: &ColumnPath) -> rusqlite::Result<Option<i64>> {
@@ -194,18 +194,13 @@ impl Sqlite {
         self.connection.query_row(&sql, (), |row| row.get(0))
     }
 
-    fn change(
-        &mut self,
-        statements: &[String],
-        patience: Duration,
-        end: &str,
-    ) -> Result<(), Error> {
+    fn change(&mut self, statements: &[String], timeout: Duration, end: &str) -> Result<(), Error> {
         if self.connection.is_readonly("main").map_err(failure)? {
             let access = OpenFlags::SQLITE_OPEN_READ_WRITE;
             self.connection = connect(&self.file, access, self.timeout)?;
         }
         let sql = format!("BEGIN IMMEDIATE; {}; {end}", statements.join("; "));
-        self.connection.busy_timeout(patience).map_err(failure)?;
+        self.connection.busy_timeout(timeout).map_err(failure)?;
         let done = self.connection.execute_batch(&sql);
         self.connection.busy_timeout(self.timeout).map_err(failure)?;
         if !self.connection.is_autocommit() {
@@ -214,9 +209,9 @@ impl Sqlite {
         done.map_err(|error| refusal("the source refuses, and nothing was changed", error))
     }
 
-    fn table(&self, words: &Words) -> rusqlite::Result<Table> {
-        let triggers = Triggers::new(words.triggers.keys().map(String::as_str));
-        let line = triggers.open_beyond().unwrap_or(i64::MAX);
+    fn table(&self, words: &SqliteDialect) -> rusqlite::Result<Table> {
+        let triggers = FenceTriggers::new(words.triggers.keys().map(String::as_str));
+        let line = triggers.closed_boundary().unwrap_or(i64::MAX);
         let (table, column) = (quoted(&words.table), quoted(&words.column));
         let sql = format!(
             "SELECT (SELECT max({column}) FROM {table}), \
@@ -379,9 +374,9 @@ impl Catalogue for Sqlite {
     }
 }
 
-fn connect(file: &SourceFile, access: OpenFlags, patience: Duration) -> Result<Connection, Error> {
+fn connect(file: &SourceFile, access: OpenFlags, timeout: Duration) -> Result<Connection, Error> {
     Connection::open_with_flags(&file.path, access | OpenFlags::SQLITE_OPEN_NO_MUTEX)
-        .and_then(|connection| connection.busy_timeout(patience).map(|()| connection))
+        .and_then(|connection| connection.busy_timeout(timeout).map(|()| connection))
         .map_err(failure)
 }
 
@@ -411,9 +406,9 @@ mod tests {
     fn one_connection_makes_all_changes_and_reads_them() {
         let file = std::env::temp_dir().join(format!("lseq-source-{}.db", std::process::id()));
         Connection::open(&file).unwrap().execute_batch("CREATE TABLE orders (id)").unwrap();
-        let patience = Duration::from_mins(1);
-        let mut source = Sqlite::open(file.to_str().unwrap(), patience).unwrap();
-        let mut change = |sql: &str| source.change(&[sql.to_owned()], patience, "COMMIT");
+        let timeout = Duration::from_mins(1);
+        let mut source = Sqlite::open(file.to_str().unwrap(), timeout).unwrap();
+        let mut change = |sql: &str| source.change(&[sql.to_owned()], timeout, "COMMIT");
         change("INSERT INTO orders VALUES (1)").unwrap();
         change("INSERT INTO invoices VALUES (1)").unwrap_err();
         change("INSERT INTO orders VALUES (2)").unwrap();

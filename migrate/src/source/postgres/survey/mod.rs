@@ -16,7 +16,7 @@ use super::Postgres;
 use super::counter::end_of_type;
 use crate::direction::Direction;
 use crate::error::Error;
-use crate::source::link::get;
+use crate::source::connection::get;
 use crate::source::triggers::undecided;
 use crate::source::written::Value;
 use crate::source::{Found, Survey};
@@ -213,7 +213,7 @@ impl Sequence {
     fn remarks(&self, bounds: (i64, i64)) -> Vec<String> {
         let mut remarks = Vec::new();
         let direction = Direction::of(self.increment_by);
-        let last = if direction == Direction::Rising { bounds.1 } else { bounds.0 };
+        let last = if direction == Direction::Ascending { bounds.1 } else { bounds.0 };
         if self.cycles {
             remarks.push(
                 "its counter starts again at its end: ids may have come twice already".to_owned(),

@@ -3,7 +3,7 @@
 use sqlx::postgres::PgRow;
 
 use crate::error::Error;
-use crate::source::link::get;
+use crate::source::connection::get;
 use crate::source::written::{Sql, Value, Written, leaves_id, value_of, words, written};
 use crate::supply::ColumnPath;
 

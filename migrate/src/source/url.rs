@@ -7,8 +7,8 @@ use lamport_seq::text;
 use sqlx::mysql::MySqlConnectOptions;
 use sqlx::postgres::PgConnectOptions;
 
+use super::connection::{WRONG_PASSWORD, failure};
 use super::csv::Csv;
-use super::link::{WRONG_PASSWORD, failure};
 use super::mysql::MySql;
 use super::pgpass;
 use super::postgres::Postgres;

@@ -4,8 +4,7 @@ use std::time::Duration;
 
 use sqlx::mysql::MySqlDatabaseError;
 use sqlx::{
-    AssertSqlSafe, ColumnIndex, ConnectOptions, Connection, Database, Decode, Executor, Row, Type,
-    raw_sql,
+    AssertSqlSafe, ColumnIndex, ConnectOptions, Database, Decode, Executor, Row, Type, raw_sql,
 };
 use tokio::time::timeout;
 
@@ -14,17 +13,17 @@ use crate::error::Error;
 /// How much longer than the server we wait: it ends a statement by itself, and says so.
 const GRACE: Duration = Duration::from_secs(5);
 
-pub(super) struct Link<D: Database> {
+pub(super) struct Connection<D: Database> {
     connection: D::Connection,
     timeout: Duration,
 }
 
-impl<D: Database> Link<D>
+impl<D: Database> Connection<D>
 where
     for<'c> &'c mut D::Connection: Executor<'c, Database = D>,
 {
     pub(super) async fn connect(
-        options: &<D::Connection as Connection>::Options,
+        options: &<D::Connection as sqlx::Connection>::Options,
         timeout: Duration,
     ) -> Result<Self, Error> {
         let connection = wait(timeout, options.connect()).await?;
@@ -37,10 +36,10 @@ where
         wait(self.timeout + GRACE, work).await.map(drop)
     }
 
-    /// The same for a statement that may wait for a lock for as long as `patience`.
-    pub(super) async fn change(&mut self, sql: String, patience: Duration) -> Result<(), Error> {
+    /// The same for a statement that may wait for a lock for as long as `timeout`.
+    pub(super) async fn change(&mut self, sql: String, timeout: Duration) -> Result<(), Error> {
         let work = raw_sql(AssertSqlSafe(sql)).execute(&mut self.connection);
-        wait(self.timeout.max(patience) + GRACE, work).await.map(drop)
+        wait(self.timeout.max(timeout) + GRACE, work).await.map(drop)
     }
 
     /// The same for a query.
@@ -73,13 +72,12 @@ pub(super) fn first<R>(rows: Vec<R>) -> Result<R, Error> {
 }
 
 /// A value of a row.
-pub(super) fn get<'r, R, T>(row: &'r R, index: usize) -> Result<T, Error>
+pub(super) fn get<'r, R, T>(row: &'r R, column: impl ColumnIndex<R>) -> Result<T, Error>
 where
     R: Row,
     T: Decode<'r, R::Database> + Type<R::Database>,
-    usize: ColumnIndex<R>,
 {
-    row.try_get(index).map_err(failure)
+    row.try_get(column).map_err(failure)
 }
 
 async fn wait<T>(

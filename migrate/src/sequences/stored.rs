@@ -5,12 +5,12 @@ use lamport_seq::{Catalog, Definition, Error, SequenceInfo, SequenceName};
 use crate::plan::Planned;
 
 #[derive(Clone, Debug)]
-pub(crate) struct Known {
+pub(crate) struct StoredSequence {
     pub(crate) info: SequenceInfo,
     pub(crate) identity: String,
 }
 
-impl Known {
+impl StoredSequence {
     pub(crate) async fn get(catalog: &Catalog, name: &SequenceName) -> Result<Self, Error> {
         catalog.get(name).await.map(Self::from)
     }
@@ -33,7 +33,7 @@ pub(crate) fn is_unused(info: &SequenceInfo) -> bool {
     info.timestamp.node.is_nil()
 }
 
-impl From<SequenceInfo> for Known {
+impl From<SequenceInfo> for StoredSequence {
     fn from(info: SequenceInfo) -> Self {
         // One that was adopted has no identity, and no plan has put it there.
         let identity = info.created.map(|created| created.to_string()).unwrap_or_default();

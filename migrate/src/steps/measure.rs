@@ -45,7 +45,7 @@ impl Measured {
 
     /// The same without what says nothing of the ids that the source makes: those that rows have brought from the new side,
     /// which has reserved them up to `value`, and those that the table refuses.
-    pub(super) fn of_source(self, source: &Source, planned: &Planned, value: i64) -> Self {
+    pub(super) fn without_target_ids(self, source: &Source, planned: &Planned, value: i64) -> Self {
         let (direction, line) = (planned.direction(), planned.last_of_source());
         let is_brought =
             |id: &i64| direction.is_beyond(*id, line) && !direction.is_beyond(*id, value);
@@ -157,7 +157,7 @@ mod tests {
             let reading =
                 |(counter, stored)| Reading { counter: Some(counter), stored: Some(stored) };
             let over = Duration::from_secs(1);
-            Measured::new(reading(earlier), reading(later), over, Direction::Rising).moved
+            Measured::new(reading(earlier), reading(later), over, Direction::Ascending).moved
         };
         assert_eq!(moved((10, 9000), (30, 9000)), 20, "a row by hand hides what the counter gives");
         assert_eq!(moved((9000, 10), (9000, 30)), 20, "rows come with ids of their own");
@@ -165,9 +165,9 @@ mod tests {
         assert_eq!(moved((9000, 10), (9001, 9001)), 1, "the counter was far ahead of the rows");
         let empty = Reading { counter: None, stored: None };
         let first = Reading { counter: None, stored: Some(-5) };
-        assert_eq!(Measured::new(empty, first, Duration::ZERO, Direction::Rising).moved, 1);
+        assert_eq!(Measured::new(empty, first, Duration::ZERO, Direction::Ascending).moved, 1);
         let far = Reading { counter: Some(9000), stored: None };
         let row = Reading { counter: Some(9003), stored: Some(9003) };
-        assert_eq!(Measured::new(far, row, Duration::ZERO, Direction::Rising).moved, 3);
+        assert_eq!(Measured::new(far, row, Duration::ZERO, Direction::Ascending).moved, 3);
     }
 }

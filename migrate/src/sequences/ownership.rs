@@ -5,31 +5,31 @@ use std::sync::Arc;
 
 use lamport_seq::{Error as StoreError, SequenceName};
 
-use super::known::{is_unused, starts_before};
 use super::place::is_missing;
-use super::{Answer, Known, NOT_ASKED, Placed, Put, Sequences, known};
+use super::stored::{is_unused, starts_before};
+use super::{Lookup, Placed, Put, STORE_UNAVAILABLE, Sequences, StoredSequence, known};
 use crate::error::{Error, Problem};
-use crate::plan::{Home, Plan, Planned, Seeded};
+use crate::plan::{Plan, Planned, SeedRecord, Seeded};
 use crate::source::{Limit, Source};
 
 /// How many sequences are listed at once to see that a plan's are not there.
 const FEW: u32 = 1000;
 
 /// A sequence that was placed, with what the store had of it before.
-pub(crate) type Settling<'p> = (&'p Planned, Option<&'p Known>, Put);
+pub(crate) type Settling<'p> = (&'p Planned, Option<&'p StoredSequence>, Put);
 
 impl Sequences {
     /// What the store has of the plan's sequences. Refuses any store but the one that the plan was seeded into.
-    pub(crate) async fn before(&self, plan: &Plan) -> Result<Vec<Answer>, Error> {
+    pub(crate) async fn before(&self, plan: &Plan) -> Result<Vec<Lookup>, Error> {
         let Some(seeded) = &plan.seeded else {
             if let Some(absent) = self.absent(plan).await {
                 return Ok(absent);
             }
-            return Ok(self.look(plan.sequences.iter()).await);
+            return Ok(self.lookup(plan.sequences.iter()).await);
         };
-        let answers = self.look(plan.sequences.iter()).await;
+        let answers = self.lookup(plan.sequences.iter()).await;
         let mut own = plan.sequences.iter().zip(&answers).filter_map(|(planned, answer)| {
-            Some(plan.home(planned)?.identity == known(answer)?.identity)
+            Some(plan.seed_record(planned)?.identity == known(answer)?.identity)
         });
         let location = self.store.location();
         // Its URL counts only as long as no sequence can tell.
@@ -51,7 +51,7 @@ impl Sequences {
 
     /// The same in a single question, where the store has few sequences and none of these. It misses one that is just being created,
     /// and one that has lost its row: creating it finds out.
-    async fn absent(&self, plan: &Plan) -> Option<Vec<Answer>> {
+    async fn absent(&self, plan: &Plan) -> Option<Vec<Lookup>> {
         let listed = self.catalog().list(None, FEW).await.ok()?;
         let names = listed.iter().map(|one| match one {
             Ok(info) => &info.name,
@@ -72,11 +72,11 @@ impl Sequences {
 
     /// Sequences that the plan has seeded, that still give ids, and that it has no line for any more: it would forget to keep the source
     /// from them.
-    pub(crate) async fn forgotten(&self, plan: &Plan) -> Vec<Problem> {
+    pub(crate) async fn orphaned(&self, plan: &Plan) -> Vec<Problem> {
         let mut problems = Vec::new();
         for (name, home) in plan.without_line() {
             let Ok(name) = SequenceName::new(name) else { continue };
-            match Known::get(&self.catalog(), &name).await {
+            match StoredSequence::get(&self.catalog(), &name).await {
                 Ok(known) if known.info.retired || !home.is(&known.identity) => {}
                 Ok(_) => problems.push(Problem::new(
                     &name,
@@ -84,7 +84,7 @@ impl Sequences {
                      sequence with `lseq drop`",
                 )),
                 Err(StoreError::NotFound { .. }) => {}
-                Err(error) => problems.push(Problem::of_store(&name, &error)),
+                Err(error) => problems.push(Problem::from_store(&name, &error)),
             }
         }
         problems
@@ -100,7 +100,7 @@ impl Sequences {
         let store = self.store.location().to_owned();
         let mut seeded = plan.seeded.clone().unwrap_or(Seeded { store, sequences: [].into() });
         for planned in new {
-            let home = Home::new(planned, String::new());
+            let home = SeedRecord::new(planned, String::new());
             seeded.sequences.insert(planned.name.as_str().to_owned(), home);
         }
         plan.note(seeded, self.options.timeout)
@@ -114,7 +114,7 @@ impl Sequences {
     ) -> Result<Vec<Problem>, Error> {
         // What this run has created needs no second look.
         let found: Vec<_> = placed.iter().filter(|(.., put)| put.1.is_none()).collect();
-        let mut answers = self.look(found.iter().map(|(planned, ..)| *planned)).await.into_iter();
+        let mut answers = self.lookup(found.iter().map(|(planned, ..)| *planned)).await.into_iter();
         let (mut homes, mut problems) = (BTreeMap::new(), Vec::new());
         for (planned, before, (placed, created)) in placed {
             let answer = match created {
@@ -126,7 +126,7 @@ impl Sequences {
                 Some(Err(error)) => {
                     Err(format!("it is in place, and can't be read again: {error}"))
                 }
-                None => Err(NOT_ASKED.to_owned()),
+                None => Err(STORE_UNAVAILABLE.to_owned()),
             };
             match checked {
                 Ok(home) => {
@@ -149,7 +149,7 @@ impl Sequences {
 pub(crate) async fn check(
     plan: &Plan,
     planned: &Planned,
-    answer: &Answer,
+    answer: &Lookup,
     furthest: i64,
     adopt: bool,
     source: &mut Source,
@@ -186,7 +186,7 @@ pub(crate) async fn check(
             }
             Ok(())
         }
-        Some(Err(StoreError::NotFound { .. })) if plan.home(planned).is_some() => Err(
+        Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => Err(
             "it was seeded, and this store does not have it any more: bring that store back, since nothing else knows \
              which ids it has given"
                 .to_owned(),
@@ -203,7 +203,7 @@ pub(crate) async fn check(
         // Bringing it back has a consent of its own.
         Some(Err(error)) if is_missing(error) => Ok(()),
         Some(Err(error)) => Err(error.to_string()),
-        None => Err(NOT_ASKED.to_owned()),
+        None => Err(STORE_UNAVAILABLE.to_owned()),
     }
 }
 
@@ -212,10 +212,10 @@ const BY_HAND: &str = "If its table was renamed, write the new names into the li
                        names begin with lseq_";
 
 /// Whether the sequence is this plan's, and where the plan has put it: somebody may have edited the file.
-fn is_own(plan: &Plan, planned: &Planned, known: &Known) -> bool {
+fn is_own(plan: &Plan, planned: &Planned, known: &StoredSequence) -> bool {
     let value = known.info.timestamp.value;
     let is_there = !planned.direction().is_beyond(planned.last_of_source(), value);
-    (is_there && plan.check_home(planned, Some(&known.identity)).is_ok())
+    (is_there && plan.check_seed_record(planned, Some(&known.identity)).is_ok())
         || plan.has_begun(planned, value)
 }
 
@@ -238,7 +238,7 @@ fn go_on(planned: &Planned, first: i64, furthest: i64) -> String {
 fn admit(
     plan: &Plan,
     planned: &Planned,
-    known: &Known,
+    known: &StoredSequence,
     furthest: i64,
     adopt: bool,
 ) -> Result<(), String> {
@@ -259,7 +259,7 @@ fn admit(
     }
     // One that was made by hand starts where every sequence does, unless somebody has thought of it.
     let is_free = is_dropped || first.unsigned_abs() == 1;
-    if is_free || adopt || plan.home(planned).is_some() {
+    if is_free || adopt || plan.seed_record(planned).is_some() {
         return Ok(());
     }
     Err(format!(
@@ -289,11 +289,11 @@ async fn is_at_line(planned: &Planned, source: &mut Source) -> bool {
 fn own(
     plan: &Plan,
     planned: &Planned,
-    before: Option<&Known>,
+    before: Option<&StoredSequence>,
     placed: Placed,
-    now: Known,
-) -> Result<Home, String> {
-    let is_own = plan.check_home(planned, Some(&now.identity)).is_ok();
+    now: StoredSequence,
+) -> Result<SeedRecord, String> {
+    let is_own = plan.check_seed_record(planned, Some(&now.identity)).is_ok();
     let found = match placed {
         Placed::Advanced { before, .. } => before,
         Placed::Created | Placed::Unchanged => now.info.timestamp.value,
@@ -306,5 +306,5 @@ fn own(
                 .to_owned(),
         );
     }
-    Ok(Home::new(planned, now.identity))
+    Ok(SeedRecord::new(planned, now.identity))
 }
