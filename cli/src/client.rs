@@ -8,9 +8,7 @@ use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use tokio::runtime::{Builder, Runtime};
 
-use crate::context::Context;
 use crate::failure::Failure;
-use crate::logging;
 use crate::settings::{self, Settings};
 
 /// What the driver takes as time to connect.
@@ -29,17 +27,7 @@ pub(crate) struct Runner {
 }
 
 impl Runner {
-    pub(crate) fn start(context: &Context, timeout: Duration) -> Result<Self, Failure> {
-        // A thread for the driver beside this one, which may be busy with printing.
-        Self::with_threads(context, timeout, 1)
-    }
-
-    pub(crate) fn with_threads(
-        context: &Context,
-        timeout: Duration,
-        threads: usize,
-    ) -> Result<Self, Failure> {
-        logging::start(logging::directives(context.verbose), context.printer)?;
+    pub(crate) fn new(timeout: Duration, threads: usize) -> Result<Self, Failure> {
         let runtime = Builder::new_multi_thread().worker_threads(threads).enable_all().build();
         let runtime = runtime.map_err(|error| {
             Failure::refused("can't start a thread")
@@ -66,7 +54,7 @@ impl Runner {
     }
 
     /// What is left of the time until the first answer.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn remaining(&self) -> Duration {
         let left = self.deadline.saturating_duration_since(Instant::now());
         left.max(Duration::from_millis(1))
     }
@@ -89,28 +77,19 @@ pub(crate) struct Client {
 }
 
 impl Client {
-    /// `create`: an embedded file is made if there is none.
-    pub(crate) fn connect(
-        context: &Context,
-        settings: Settings,
-        create: bool,
-    ) -> anyhow::Result<Self> {
-        Self::on(Runner::start(context, settings.patience())?, settings, create)
-    }
-
-    /// The same on a runner that runs already.
+    /// Connects on `runner`. With `create`, a missing SQLite file is created.
     pub(crate) fn on(runner: Runner, settings: Settings, create: bool) -> anyhow::Result<Self> {
         Ok(Self { store: store(&runner, &settings, create)?, settings, runner })
     }
 
     /// How long a step may take.
     pub(crate) fn timeout(&self) -> Duration {
-        self.settings.patience()
+        self.settings.timeout()
     }
 
     /// What connecting has left of the time for the first answer.
-    pub(crate) fn patience(&self) -> Duration {
-        self.runner.patience()
+    pub(crate) fn remaining(&self) -> Duration {
+        self.runner.remaining()
     }
 
     pub(crate) fn wait<F: IntoFuture>(&self, future: F) -> F::Output {
@@ -124,7 +103,7 @@ impl Client {
     }
 
     pub(crate) fn catalog(&self) -> Catalog {
-        Catalog::new(&self.store).timeout(self.patience())
+        Catalog::new(&self.store).timeout(self.remaining())
     }
 
     /// Creates a sequence that an option asks for, unless it is there, with whatever definition.
@@ -142,11 +121,11 @@ pub(crate) fn store(
     settings: &Settings,
     create: bool,
 ) -> anyhow::Result<StoreHandle> {
-    if let Some(folder) = &settings.folder {
+    if let Some(folder) = &settings.default_dir {
         settings::create_folder(folder)?;
     }
     // The file in the user's data folder has a name that nobody can have mistyped.
-    let create = create || settings.folder.is_some();
+    let create = create || settings.default_dir.is_some();
     let mut connect = StoreHandle::connect(&settings.url).timeout(runner.timeout).create(create);
     if let Some(password) = &settings.password {
         connect = connect.password(password);

@@ -1,4 +1,4 @@
-//! What every subcommand gets: the global options, and what they lead to.
+//! Resolves the global options. Flags override the environment, which overrides the config file.
 
 use std::cell::OnceCell;
 #[cfg(feature = "bench")]
@@ -6,47 +6,96 @@ use std::ffi::OsString;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::client::Client;
+use crate::client::{Client, Runner};
 use crate::config::Config;
 use crate::failure::Failure;
-use crate::input;
 use crate::printer::Printer;
 use crate::settings::{self, Settings};
+use crate::{input, logging};
 
-/// What the global options say.
+/// The global options, passed to every subcommand.
 pub(crate) struct Context {
     pub(crate) printer: Printer,
     pub(crate) store: Option<String>,
     pub(crate) config: Option<PathBuf>,
     pub(crate) timeout: Option<Duration>,
     pub(crate) verbose: u8,
-    /// What the configuration file says, once it was read.
+    /// The parsed configuration file. Cached because a pipe can be read only once.
     pub(crate) file: OnceCell<Config>,
 }
 
 impl Context {
-    /// Connects to a store that is there. Commands that need none start no runtime.
+    /// Connects to the store. Creates the default store if needed, but no other.
     pub(crate) fn connect(&self) -> anyhow::Result<Client> {
-        Client::connect(self, Settings::resolve(self)?, false)
+        self.connect_with(self.settings()?, false)
     }
 
-    /// As [`connect`](Self::connect), and makes an embedded file if there is none.
+    /// Connects to the store, creating the SQLite file if it is missing.
     pub(crate) fn connect_or_create(&self) -> anyhow::Result<Client> {
-        Client::connect(self, Settings::resolve(self)?, true)
+        self.connect_with(self.settings()?, true)
     }
 
-    /// As [`connect`](Self::connect), for commands that tell how things are: they don't even make the file in the user's
-    /// data folder. Otherwise cron, which has another environment, would hear that all is well with an empty one.
-    pub(crate) fn connect_to_look(&self) -> anyhow::Result<Client> {
-        Client::connect(self, self.settings_to_look()?, false)
+    /// Connects without creating anything, not even the default store. Otherwise a health check run
+    /// from cron without `LSEQ_STORE` would pass against a new, empty file.
+    pub(crate) fn connect_existing(&self) -> anyhow::Result<Client> {
+        self.connect_with(self.existing_settings()?, false)
     }
 
-    /// What such a command connects with.
-    pub(crate) fn settings_to_look(&self) -> Result<Settings, Failure> {
-        Ok(Settings { folder: None, ..Settings::resolve(self)? })
+    /// Connects using `settings`. With `create`, a missing SQLite file is created.
+    pub(crate) fn connect_with(&self, settings: Settings, create: bool) -> anyhow::Result<Client> {
+        Client::on(self.runner(settings.timeout())?, settings, create)
     }
 
-    /// What the configuration file says. It is read once: it may be a pipe.
+    /// Starts logging and a runtime with one worker thread, which keeps the driver running while
+    /// the main thread prints.
+    pub(crate) fn runner(&self, timeout: Duration) -> Result<Runner, Failure> {
+        self.threaded_runner(timeout, 1)
+    }
+
+    pub(crate) fn threaded_runner(
+        &self,
+        timeout: Duration,
+        threads: usize,
+    ) -> Result<Runner, Failure> {
+        logging::start(logging::directives(self.verbose), self.printer)?;
+        Runner::new(timeout, threads)
+    }
+
+    /// Resolves the connection settings, and prints a note if they select the default store.
+    pub(crate) fn settings(&self) -> Result<Settings, Failure> {
+        let settings = self.silent_settings()?;
+        if settings.default_dir.is_some() {
+            // Printed even with `--quiet`: using the wrong store by accident issues duplicates.
+            self.printer.important_note(&format!(
+                "no store is given, so this uses the file {}; \
+                 for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE",
+                settings.url.trim_start_matches("sqlite:")
+            ));
+        }
+        Ok(settings)
+    }
+
+    /// Resolves the connection settings without printing a note, for worker processes.
+    pub(crate) fn silent_settings(&self) -> Result<Settings, Failure> {
+        let config = self.file()?;
+        Settings::new(self.store_url()?, config, self.timeout.or(config.timeout))
+    }
+
+    /// Resolves connection settings that never create the default store.
+    pub(crate) fn existing_settings(&self) -> Result<Settings, Failure> {
+        Ok(Settings { default_dir: None, ..self.settings()? })
+    }
+
+    /// Returns the configured store URL, if any.
+    pub(crate) fn store_url(&self) -> Result<Option<String>, Failure> {
+        match self.store.as_deref() {
+            Some("") => Err(Failure::usage("--store is empty").hint(settings::URL_HINT)),
+            Some(url) => Ok(Some(url.to_owned())),
+            None => Ok(input::variable("LSEQ_STORE")?.or(self.file()?.store.clone())),
+        }
+    }
+
+    /// Returns the configuration file's contents, reading it on first use.
     pub(crate) fn file(&self) -> Result<&Config, Failure> {
         if let Some(config) = self.file.get() {
             return Ok(config);
@@ -62,17 +111,12 @@ impl Context {
         Ok(self.file.get_or_init(|| config))
     }
 
-    /// How long a step may take; `None`: the user has no wish.
-    pub(crate) fn timeout(&self) -> Result<Option<Duration>, Failure> {
-        Ok(self.timeout.or(self.file()?.timeout))
+    /// Returns the timeout for one operation.
+    pub(crate) fn timeout(&self) -> Result<Duration, Failure> {
+        Ok(self.timeout.or(self.file()?.timeout).unwrap_or(settings::TIMEOUT))
     }
 
-    /// How long a step may take, whether or not the user has a wish.
-    pub(crate) fn patience(&self) -> Result<Duration, Failure> {
-        Ok(self.timeout()?.unwrap_or(settings::TIMEOUT))
-    }
-
-    /// The same options for another process of this command.
+    /// Returns the global options as arguments for a worker process.
     #[cfg(feature = "bench")]
     pub(crate) fn arguments(&self) -> Vec<OsString> {
         let mut arguments = Vec::new();

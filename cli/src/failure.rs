@@ -45,20 +45,6 @@ impl Failure {
     }
 }
 
-/// An error that another process of this command has told.
-#[cfg(feature = "bench")]
-impl From<crate::report::Complaint> for Failure {
-    fn from(complaint: crate::report::Complaint) -> Self {
-        let crate::report::Complaint { exit, message, causes, hint } = complaint;
-        let told = |message: String, source: Option<Self>| {
-            let source: Option<Box<dyn Error + Send + Sync>> = source.map(Into::into);
-            Self { exit, message, hint: None, source }
-        };
-        let source = causes.into_iter().rfold(None, |source, cause| Some(told(cause, source)));
-        Self { hint, ..told(message, source) }
-    }
-}
-
 impl fmt::Display for Failure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.message)

@@ -33,7 +33,7 @@ impl Progress {
         progress
     }
 
-    pub(crate) fn tell(&mut self, done: u64, total: u64, message: impl Into<String>) {
+    pub(crate) fn update(&mut self, done: u64, total: u64, message: impl Into<String>) {
         if !self.wanted || self.began.elapsed() < SOON {
             return;
         }

@@ -26,7 +26,7 @@ pub(crate) fn report_as(
         // The reader has what it wanted.
         return Exit::Done;
     }
-    let Complaint { exit, message, causes, hint } = Complaint::of(error);
+    let Diagnostic { exit, message, causes, hint } = Diagnostic::of(error);
     let exit = own(exit);
     let hint = hint.map(|hint| on_the_same_store(&hint, context));
     let hints: Vec<String> = hint.into_iter().collect();
@@ -37,18 +37,31 @@ pub(crate) fn report_as(
 /// All that is to be said about an error.
 #[derive(Debug)]
 #[cfg_attr(feature = "bench", derive(serde::Deserialize, serde::Serialize))]
-pub(crate) struct Complaint {
+pub(crate) struct Diagnostic {
     pub(crate) exit: Exit,
     pub(crate) message: String,
     pub(crate) causes: Vec<String>,
     pub(crate) hint: Option<String>,
 }
 
-impl Complaint {
+impl Diagnostic {
     pub(crate) fn of(error: &anyhow::Error) -> Self {
         let mut messages = messages(error).into_iter();
         let message = messages.next().unwrap_or_default();
         Self { exit: exit_of(error), message, causes: messages.collect(), hint: hint_of(error) }
+    }
+}
+
+/// Rebuilds an error reported by a worker process.
+#[cfg(feature = "bench")]
+impl From<Diagnostic> for Failure {
+    fn from(Diagnostic { exit, message, causes, hint }: Diagnostic) -> Self {
+        let link = |message, source: Option<Self>| match source {
+            Some(source) => Self::new(exit, message).source(source),
+            None => Self::new(exit, message),
+        };
+        let source = causes.into_iter().rfold(None, |source, cause| Some(link(cause, source)));
+        hint.into_iter().fold(link(message, source), Self::hint)
     }
 }
 

@@ -1,4 +1,4 @@
-//! Which store, with which password and patience: option over environment over file.
+//! Which store, with which password and timeout: option over environment over file.
 
 use std::env;
 use std::fs::DirBuilder;
@@ -9,7 +9,6 @@ use lamport_seq::store::address;
 use lamport_seq::text;
 
 use crate::config::Config;
-use crate::context::Context;
 use crate::failure::Failure;
 use crate::input::{environment_password, path_variable, read_password, variable};
 use crate::secret;
@@ -24,27 +23,17 @@ pub(crate) struct Settings {
     /// `None`: the user has no wish.
     pub(crate) timeout: Option<Duration>,
     /// Where the embedded file is, if no store was named.
-    pub(crate) folder: Option<PathBuf>,
+    pub(crate) default_dir: Option<PathBuf>,
 }
 
 impl Settings {
-    /// Finds out which store is meant, and says so if none was named.
-    pub(crate) fn resolve(context: &Context) -> Result<Self, Failure> {
-        let settings = Self::find(context)?;
-        if settings.folder.is_some() {
-            // Also to whoever wants no notes: ids of another store than the one that is meant come again.
-            context.printer.important_note(&format!(
-                "no store is given, so this uses the file {}; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE",
-                settings.url.trim_start_matches("sqlite:")
-            ));
-        }
-        Ok(settings)
-    }
-
-    /// The same without a word, for a process that another one of this command has started.
-    pub(crate) fn find(context: &Context) -> Result<Self, Failure> {
-        let (config, timeout) = (context.file()?, context.timeout()?);
-        let Some(url) = Self::named(context)? else {
+    /// Validates `url` and loads the password. Without a URL, selects the default store.
+    pub(crate) fn new(
+        url: Option<String>,
+        config: &Config,
+        timeout: Option<Duration>,
+    ) -> Result<Self, Failure> {
+        let Some(url) = url else {
             nothing_means_a_store(config)?;
             return embedded(timeout);
         };
@@ -61,20 +50,11 @@ impl Settings {
         } else {
             password(config, timeout.unwrap_or(TIMEOUT))?
         };
-        Ok(Self { url, password, timeout, folder: None })
-    }
-
-    /// The URL that somebody has given, wherever he has.
-    pub(crate) fn named(context: &Context) -> Result<Option<String>, Failure> {
-        match context.store.clone() {
-            Some(url) if url.is_empty() => Err(Failure::usage("--store is empty").hint(URLS)),
-            Some(url) => Ok(Some(url)),
-            None => Ok(variable("LSEQ_STORE")?.or(context.file()?.store.clone())),
-        }
+        Ok(Self { url, password, timeout, default_dir: None })
     }
 
     /// How long a step may take.
-    pub(crate) fn patience(&self) -> Duration {
+    pub(crate) fn timeout(&self) -> Duration {
         self.timeout.unwrap_or(TIMEOUT)
     }
 }
@@ -84,34 +64,35 @@ fn nothing_means_a_store(config: &Config) -> Result<(), Failure> {
     if let Some(file) = &config.path {
         let message = format!("the configuration file {} names no store", file.display());
         return Err(
-            Failure::usage(message).hint(format!("write `store = \"URL\"` into it: {URLS}"))
+            Failure::usage(message).hint(format!("write `store = \"URL\"` into it: {URL_HINT}"))
         );
     }
     for name in ["LSEQ_PASSWORD", "LSEQ_PASSWORD_FILE"] {
         if env::var_os(name).is_some() {
             let message = format!("{name} is set, and no store is given");
-            return Err(Failure::usage(message).hint(format!("set LSEQ_STORE: {URLS}")));
+            return Err(Failure::usage(message).hint(format!("set LSEQ_STORE: {URL_HINT}")));
         }
     }
     Ok(())
 }
 
-const URLS: &str = "a store is sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE";
+pub(crate) const URL_HINT: &str =
+    "a store is sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE";
 /// An error about a URL says by itself what to write, but not where.
 pub(crate) const ORIGIN: &str =
     "it comes from --store, LSEQ_STORE or the configuration file; --help shows how it is written";
 const PASSWORDS: &str = "set LSEQ_PASSWORD, LSEQ_PASSWORD_FILE or `password` in the file named by --config, \
     and write cassandra://USER@HOST/KEYSPACE (any other @ is written %40)";
 
-fn password(config: &Config, patience: Duration) -> Result<Option<String>, Failure> {
-    if let Some(password) = environment_password("LSEQ_PASSWORD", patience)? {
+fn password(config: &Config, timeout: Duration) -> Result<Option<String>, Failure> {
+    if let Some(password) = environment_password("LSEQ_PASSWORD", timeout)? {
         return Ok(Some(password));
     }
     match &config.password_file {
         Some(file) => {
             let file =
                 text::path(file).map_err(|why| Failure::usage(format!("`password_file` {why}")))?;
-            read_password(&file, patience).map(Some)
+            read_password(&file, timeout).map(Some)
         }
         None => Ok(config.password.clone()),
     }
@@ -138,7 +119,7 @@ fn embedded(timeout: Option<Duration>) -> Result<Settings, Failure> {
     let Some(folder) = data.map(|data| data.join("lseq")) else {
         let message =
             "no store is given, and neither XDG_DATA_HOME nor HOME says where to keep a file";
-        return Err(Failure::usage(message).hint(URLS));
+        return Err(Failure::usage(message).hint(URL_HINT));
     };
     let file = folder.join("lseq.db");
     let Some(path) = file.to_str() else {
@@ -146,7 +127,7 @@ fn embedded(timeout: Option<Duration>) -> Result<Settings, Failure> {
         return Err(Failure::usage(message).hint(ELSEWHERE));
     };
     let url = format!("sqlite:{path}");
-    Ok(Settings { url, password: None, timeout, folder: Some(folder) })
+    Ok(Settings { url, password: None, timeout, default_dir: Some(folder) })
 }
 
 /// For this user alone, as the XDG base directory specification says.

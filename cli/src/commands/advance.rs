@@ -66,7 +66,7 @@ impl Args {
         });
         let object = definition::joined([object, definition::object(&definition)]);
         let text = format!("{name}: {before} -> {}, {next}{recreated}", advanced.after);
-        super::told(context.printer.answer(text, &object), !self.dry_run)?;
+        super::check_output(context.printer.answer(text, &object), !self.dry_run)?;
         context.printer.note(match (changed, self.dry_run) {
             (false, _) => "it was there already: nothing was changed",
             (true, true) => "nothing was changed: this was a dry run",

@@ -86,12 +86,12 @@ struct Job<'a> {
 impl Job<'_> {
     fn open_or_create(&self, name: &SequenceName) -> Result<Sequence, Error> {
         let client = &self.client;
-        match self.open(name, client.patience()) {
+        match self.open(name, client.remaining()) {
             Err(Error::NotFound { .. }) if self.args.create => {}
             opened => return opened,
         }
         client.create_if_missing(name)?;
-        self.open(name, client.patience())
+        self.open(name, client.remaining())
     }
 
     fn open(&self, name: &SequenceName, timeout: Duration) -> Result<Sequence, Error> {
@@ -138,7 +138,7 @@ impl Job<'_> {
             out.write(range).map_err(|error| burned(error.into()))?;
             let first = left == wanted;
             left = left.saturating_sub(range.len());
-            progress.tell(wanted - left, wanted, "ids");
+            progress.update(wanted - left, wanted, "ids");
             if left == 0 {
                 return Ok(());
             }

@@ -45,7 +45,7 @@ impl Args {
             "changed": changed,
         });
         let text = format!("{name}: {before} -> {after}");
-        super::told(context.printer.answer(text, &object), true)?;
+        super::check_output(context.printer.answer(text, &object), true)?;
         if !changed {
             context.printer.note("it was so already: nothing was changed");
         }

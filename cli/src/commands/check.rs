@@ -41,7 +41,7 @@ impl Args {
         let template = "{bar:32} {binary_bytes} of {binary_total_bytes}, {msg} events, {eta} left";
         let mut bar = Progress::new(printer, template);
         let mut advance =
-            |at: history::Progress| bar.tell(at.bytes, at.total, at.events.to_string());
+            |at: history::Progress| bar.update(at.bytes, at.total, at.events.to_string());
         let mut options = Options::default().progress(&mut advance);
         if self.allow_unexplained_stops {
             options = options.allow_unexplained_stops();
@@ -68,7 +68,7 @@ impl Args {
         let told = printer.answer(text(&report), &json!(report));
         let is_clean = report.is_clean();
         let found = if is_clean { "there is no violation" } else { "there are violations" };
-        super::judged(told, is_clean, found)
+        super::verdict(told, is_clean, found)
     }
 }
 

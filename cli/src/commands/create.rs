@@ -40,7 +40,7 @@ impl Args {
         let object = json!({ "sequence": name.as_str(), "created": created });
         let object = definition::joined([object, definition::object(&definition)]);
         let text = format!("{verb} {name}: {definition}");
-        super::told(context.printer.answer(text, &object), true)?;
+        super::check_output(context.printer.answer(text, &object), true)?;
         Ok(Exit::Done)
     }
 }

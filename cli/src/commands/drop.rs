@@ -29,7 +29,7 @@ impl Args {
             let info = client.wait(catalog.drop(&name))?;
             let object: Value = status::object(&info);
             let text = format!("dropped {name} at {}", info.timestamp.value);
-            super::told(context.printer.answer(text, &object), true)?;
+            super::check_output(context.printer.answer(text, &object), true)?;
             return Ok(Exit::Done);
         }
         let info = client.wait(catalog.get(&name))?;

@@ -9,7 +9,7 @@ use lamport_seq_doctor::before_use;
 use serde_json::json;
 
 use super::Context;
-use crate::client::{self, Client, Runner};
+use crate::client::{self, Runner};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
@@ -47,7 +47,7 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let settings = Settings::resolve(context)?;
+        let settings = context.settings()?;
         match settings.url.strip_prefix("sqlite:") {
             Some(path) => {
                 let path = PathBuf::from(path);
@@ -67,7 +67,7 @@ impl Args {
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         let was_there = path.exists();
         if was_there || !self.dry_run {
-            Client::connect(context, settings, true)?;
+            context.connect_with(settings, true)?;
         }
         let what = match (was_there, self.dry_run) {
             (true, _) => "there already",
@@ -77,13 +77,13 @@ impl Args {
         let created = !was_there && !self.dry_run;
         let object = json!({ "file": path.to_string_lossy(), "created": created });
         let text = format!("{what}: {}", path.display());
-        super::told(context.printer.answer(text, &object), !self.dry_run)
+        super::check_output(context.printer.answer(text, &object), !self.dry_run)
     }
 
     fn tables(self, context: &Context, settings: &Settings) -> anyhow::Result<()> {
-        let runner = Runner::start(context, settings.timeout.unwrap_or(TIMEOUT))?;
+        let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
         let store = client::cluster(&runner, settings)?;
-        let schema = runner.wait(Schema::inspect(&store, runner.patience()))?;
+        let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
         let replication = self.rf.as_ref().or(self.replication.as_ref());
         let plan = schema.plan(replication, self.adopt).map_err(|error| match error {
             Error::InvalidOption(message) => Failure::usage(message).hint(REPLICATION).into(),
@@ -113,12 +113,12 @@ impl Args {
         if self.dry_run {
             plan.statements().for_each(&mut print);
         } else {
-            let births = runner.wait(schema.apply(plan, runner.patience(), &mut print))?;
+            let births = runner.wait(schema.apply(plan, runner.remaining(), &mut print))?;
             if births > 0 {
                 printer.note(&format!("{births} sequences were adopted"));
             }
         }
-        super::told(outcome, !self.dry_run)?;
+        super::check_output(outcome, !self.dry_run)?;
         if plan.statements().next().is_none() {
             printer.note("everything is there already: nothing was changed");
         } else if self.dry_run {
@@ -139,7 +139,7 @@ fn warnings(
     // A cluster of one node needs no wish.
     let planned = replication.unwrap_or(&Replication::Everywhere(1));
     let planned = makes_keyspace.then_some(planned);
-    let findings = runner.wait(before_use(store, planned, runner.patience()))?;
+    let findings = runner.wait(before_use(store, planned, runner.remaining()))?;
     let mut warnings: Vec<_> = findings
         .into_iter()
         .map(|finding| one_line(&format!("{}\n{}", finding.problem, finding.how)))

@@ -97,7 +97,7 @@ pub(crate) fn run(command: Command, context: &Context) -> anyhow::Result<Exit> {
 }
 
 /// What became of printing the answer. Of a command that has changed something (`acts`), the error says that it is done.
-fn told(answer: Result<(), OutputError>, acts: bool) -> anyhow::Result<()> {
+fn check_output(answer: Result<(), OutputError>, acts: bool) -> anyhow::Result<()> {
     match answer {
         Err(error) if acts && !error.is_broken_pipe() => {
             let message = "what was asked for is done, but standard output can't be written";
@@ -109,7 +109,7 @@ fn told(answer: Result<(), OutputError>, acts: bool) -> anyhow::Result<()> {
 }
 
 /// The exit code is a verdict, also where what was `found` can't be printed: 1 is for a bad one alone.
-fn judged(printed: Result<(), OutputError>, is_good: bool, found: &str) -> anyhow::Result<Exit> {
+fn verdict(printed: Result<(), OutputError>, is_good: bool, found: &str) -> anyhow::Result<Exit> {
     let (exit, unprinted) =
         if is_good { (Exit::Done, Exit::Usage) } else { (Exit::Refused, Exit::Refused) };
     match printed {

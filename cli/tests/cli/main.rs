@@ -3,6 +3,7 @@
 
 mod alloc;
 mod bad_input;
+#[cfg(feature = "bench")]
 mod bench;
 mod check;
 mod crowd;
@@ -14,14 +15,16 @@ mod help;
 #[cfg(unix)]
 mod lease;
 mod live;
+#[cfg(feature = "migrate")]
 mod migrate;
+#[cfg(feature = "migrate")]
 mod on_duty;
 mod output;
 mod outside;
 mod readme;
 mod released;
 mod sequences;
-#[cfg(unix)]
+#[cfg(all(unix, feature = "serve"))]
 mod serve;
 mod settings;
 mod version;

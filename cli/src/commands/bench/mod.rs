@@ -19,8 +19,8 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
 use crate::progress::Progress;
-use crate::report::Complaint;
-use crate::settings::{self, Settings};
+use crate::report::Diagnostic;
+use crate::settings;
 
 /// The largest block that the library takes.
 const BLOCK: u64 = 1 << 30;
@@ -140,14 +140,14 @@ impl Args {
         if !self.mode.iter().any(|mode| mode.is_shared()) {
             return Ok(None);
         }
-        let settings = Settings::resolve(context)?;
+        let settings = context.settings()?;
         if self.mode.contains(&Mode::Naive) && settings.url.starts_with("sqlite:") {
             let message = "mode naive is a loop on a cluster's driver, and this store is a file";
             let hint =
                 "name a cluster, as in --store cassandra://HOST/KEYSPACE, or leave this mode out";
             return Err(Failure::usage(message).hint(hint).into());
         }
-        Client::connect(context, settings, !self.existing).map(Some)
+        context.connect_with(settings, !self.existing).map(Some)
     }
 
     fn subjects(&self, client: &Client, name: Option<SequenceName>) -> anyhow::Result<Subjects> {
@@ -174,7 +174,7 @@ fn measure(plan: &Plan, subjects: &mut Subjects, context: &Context) -> anyhow::R
     let mut watch = |at: lamport_seq_bench::Progress| {
         let (done, all) = (at.measured.as_secs(), plan.length().as_secs());
         let turn = format!("round {} of {}: {} x {}", at.round, plan.rounds, at.mode, at.clients);
-        bar.tell(done, all, turn);
+        bar.update(done, all, turn);
     };
     plan.run(subjects, &worker, &mut watch).map_err(explain)
 }
@@ -220,7 +220,7 @@ fn judge(outcome: &Outcome) -> Result<(), Failure> {
 fn explain(error: Error) -> anyhow::Error {
     let message = error.to_string();
     let failure = match error {
-        Error::Failed(complaint) => match serde_json::from_str::<Complaint>(&complaint) {
+        Error::Failed(complaint) => match serde_json::from_str::<Diagnostic>(&complaint) {
             Ok(complaint) => complaint.into(),
             Err(_) => Failure::refused(message),
         },

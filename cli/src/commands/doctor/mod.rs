@@ -91,11 +91,11 @@ impl Args {
         let has_failed = report.has(self.fail_on.into());
         let found =
             if has_failed { "there are findings" } else { "there is no finding that counts" };
-        super::judged(printed, !has_failed, found)
+        super::verdict(printed, !has_failed, found)
     }
 
     fn examine(&self, context: &Context) -> anyhow::Result<(String, Report)> {
-        let client = context.connect_to_look()?;
+        let client = context.connect_existing()?;
         let options = Options::default().timeout(client.timeout());
         let options = if self.all { options.all() } else { options };
         let report = client.wait(examine(&client.store, options))?;

@@ -55,7 +55,7 @@ impl Args {
         let ids = [self.id, self.last.unwrap_or(self.id)];
         // First: a bad list is refused before anything is sent, and a slow one keeps no connection waiting.
         let used = self.used.as_deref().map(|file| Used::read(file, ids, context)).transpose()?;
-        let client = context.connect_to_look()?;
+        let client = context.connect_existing()?;
         let explained = client.wait(client.catalog().explain(&name, ids))?;
         if explained.is_empty() {
             return Err(no_id(&name, self.id, self.last).into());

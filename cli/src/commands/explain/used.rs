@@ -28,7 +28,7 @@ impl Used {
             let read = io::stdin().lock().take(LARGEST + 1).read_to_end(&mut bytes);
             read.and_then(|_| Ok(text::saved(&bytes)?))
         } else {
-            text::read(file, LARGEST, context.patience()?)
+            text::read(file, LARGEST, context.timeout()?)
         };
         let refused = |problem: &str| Failure::usage(format!("{name}: {problem}")).hint(FORM);
         let text = text.map_err(|error| refused("it can't be read").source(error))?;

@@ -39,7 +39,10 @@ impl Args {
         match client.wait(catalog.break_lease(&name))? {
             Some(info) => {
                 let text = format!("freed {name}, which {} held", info.holder);
-                crate::commands::told(context.printer.answer(text, &status::object(&info)), true)?;
+                crate::commands::check_output(
+                    context.printer.answer(text, &status::object(&info)),
+                    true,
+                )?;
             }
             None => context.printer.note("nobody holds it any more: nothing was changed"),
         }

@@ -11,7 +11,6 @@ use crate::client::Client;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::settings::Settings;
 use crate::signals::Signals;
 use crate::{duration, report};
 
@@ -85,7 +84,7 @@ impl Args {
         let name = crate::commands::name(&self.name)?;
         let kill_after = self.kill_after()?;
         // cron does not see what a shell exports. Each host would have a lease, and a file, of its own.
-        if Settings::named(context)?.is_none() {
+        if context.store_url()?.is_none() {
             let message =
                 "no store is given, and a lease in a file of this host keeps no other host away";
             let hint = "write LSEQ_STORE=cassandra://HOST/KEYSPACE above the line in the crontab; for one host, LSEQ_STORE=sqlite:FILE";

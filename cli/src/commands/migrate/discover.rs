@@ -56,7 +56,7 @@ impl Args {
             check_free(file)?;
         }
         let mut plan = match &self.add_to {
-            Some(file) => Some(Plan::read(file, context.patience()?)?),
+            Some(file) => Some(Plan::read(file, context.timeout()?)?),
             None => None,
         };
         let (mut source, runner) = self.source.connect(context)?;

@@ -66,7 +66,7 @@ struct PlanArgs {
 impl PlanArgs {
     /// Reads the plan, and connects to its source.
     fn open(self, context: &Context) -> anyhow::Result<(Plan, Source, Runner)> {
-        let plan = Plan::read(&self.file, context.patience()?)?;
+        let plan = Plan::read(&self.file, context.timeout()?)?;
         let (mut source, runner) = self.source.connect(context)?;
         runner.wait(plan.check_source(&mut source))?;
         Ok((plan, source, runner))
@@ -75,7 +75,7 @@ impl PlanArgs {
     /// The same, and connects to the store that its sequences live in.
     fn open_both(self, context: &Context) -> anyhow::Result<(Plan, Source, Client)> {
         let (plan, source, runner) = self.open(context)?;
-        Ok((plan, source, Client::on(runner, context.settings_to_look()?, false)?))
+        Ok((plan, source, Client::on(runner, context.existing_settings()?, false)?))
     }
 }
 

@@ -5,7 +5,7 @@ use std::fmt::Display;
 use lamport_seq_migrate::Problem;
 use serde_json::Value;
 
-use crate::commands::told;
+use crate::commands::check_output;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
@@ -65,7 +65,7 @@ impl Outcome {
             let exit = if self.unknown { Exit::Unknown } else { Exit::Refused };
             return Err(Failure::new(exit, format!("{what}: {}", self.failed)).hint(hint).into());
         }
-        told(self.output, self.acts)?;
+        check_output(self.output, self.acts)?;
         Ok(Exit::Done)
     }
 }

@@ -7,7 +7,6 @@ use super::{Context, Outcome, PlanArgs};
 use crate::client::Client;
 use crate::exit::Exit;
 use crate::printer::Printer;
-use crate::settings::Settings;
 
 /// Create the sequences of a plan, or advance them to where it says
 ///
@@ -40,7 +39,7 @@ impl Args {
         let (mut plan, mut source, runner) = self.plan.open(context)?;
         // A plan that was seeded has its store.
         let may_create = self.execute && !plan.is_seeded();
-        let client = Client::on(runner, Settings::resolve(context)?, may_create)?;
+        let client = Client::on(runner, context.settings()?, may_create)?;
         let consent = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
         let report = client.wait(seed(&mut plan, &mut source, &client.store, consent))?;
         let mut outcome = Outcome::new(context.printer, self.execute);

@@ -31,7 +31,7 @@ pub(super) struct SourceArgs {
 
 impl SourceArgs {
     pub(super) fn connect(self, context: &Context) -> anyhow::Result<(Source, Runner)> {
-        let timeout = context.patience()?;
+        let timeout = context.timeout()?;
         let url = match self.source {
             Some(url) => url,
             None => input::variable("LSEQ_SOURCE")?.ok_or_else(|| {
@@ -48,7 +48,7 @@ impl SourceArgs {
         if let Some(password) = password(&url, timeout)? {
             options = options.password(password);
         }
-        let runner = Runner::start(context, timeout)?;
+        let runner = context.runner(timeout)?;
         let source = runner.wait(Source::connect(&url, options))?;
         Ok((source, runner))
     }
@@ -74,6 +74,6 @@ fn bar(printer: Printer) -> impl Fn(Progress) {
             return;
         }
         let bar = shown.get_or_insert_with(|| progress::Progress::of_count(printer));
-        bar.tell(done, total, unit);
+        bar.update(done, total, unit);
     }
 }

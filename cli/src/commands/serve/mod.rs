@@ -16,17 +16,16 @@ use self::announce::announce;
 pub(crate) use self::arguments::Args;
 use self::system::notify;
 use super::Context;
-use crate::client::{Client, Runner};
+use crate::client::Client;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::history::History;
 use crate::logging;
-use crate::settings::Settings;
 use crate::signals::Signals;
 
 impl Args {
     pub(super) fn run(&self, context: &Context) -> anyhow::Result<Exit> {
-        let patience = context.patience()?;
+        let patience = context.timeout()?;
         let file = Self::of_file(context.file()?)?;
         let mut options = self.options(&file, patience)?;
         options.check().map_err(explain)?;
@@ -41,10 +40,10 @@ impl Args {
         let usual = logging::directives(context.verbose.max(1));
         let log = if context.printer.is_quiet() { "error" } else { usual };
         logging::start(log, context.printer)?;
-        let runner = Runner::start(context, patience)?;
+        let runner = context.runner(patience)?;
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
-        let client = Client::on(runner, Settings::resolve(context)?, !created.is_empty())?;
+        let client = Client::on(runner, context.settings()?, !created.is_empty())?;
         let bound = client.wait(Server::bind(client.store.clone(), options.clone()));
         let server = bound.map_err(explain)?;
         created.iter().try_for_each(|name| client.create_if_missing(name))?;

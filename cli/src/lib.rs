@@ -1,0 +1,55 @@
+//! Implementation of the `lseq` command. This library exists for the binary and the fuzz targets,
+//! and has no stable API.
+
+mod args;
+mod client;
+mod commands;
+mod config;
+mod context;
+mod definition;
+mod duration;
+mod exit;
+mod failure;
+mod history;
+mod ids;
+mod input;
+mod listing;
+mod logging;
+mod printer;
+mod progress;
+mod report;
+mod secret;
+mod settings;
+#[cfg(unix)]
+mod signals;
+mod usage;
+
+use std::process::ExitCode;
+
+use clap::Parser;
+
+use crate::args::Cli;
+use crate::exit::Exit;
+
+/// Parses a configuration file and discards the result.
+#[cfg(fuzzing)]
+pub fn fuzz_configuration(text: &str) {
+    drop(config::Config::parse(text));
+}
+
+/// Runs `lseq` with the arguments of the current process.
+pub fn main() -> ExitCode {
+    let exit = match Cli::try_parse() {
+        Ok(cli) => run(cli),
+        Err(error) => usage::report(&error),
+    };
+    exit.into()
+}
+
+fn run(cli: Cli) -> Exit {
+    let context = cli.global.context();
+    match commands::run(cli.command, &context) {
+        Ok(exit) => exit,
+        Err(error) => report::report(&error, &context),
+    }
+}
