@@ -41,7 +41,7 @@ fn wrong_arguments() {
 #[test]
 fn each_wrong_argument_is_named() {
     let env = TestEnv::embedded();
-    let errors = env.misused(
+    let errors = env.usage_errors(
         HELP,
         "alloc orders --count 0
          alloc orders --count -1
@@ -76,7 +76,7 @@ fn each_wrong_argument_is_named() {
     invalid value 'dos' for '<SHELL>' [possible values: bash, elvish, fish, powershell, zsh]
     the following required arguments were not provided: <FILE>...
     ");
-    let errors = env.misused(
+    let errors = env.usage_errors(
         HELP,
         "init --replication 3
          init --replication dc1=3,dc2
@@ -97,7 +97,7 @@ fn each_wrong_argument_is_named() {
     the following required arguments were not provided: <--min <ID>|--max <ID>|--type <TYPE>>
     the argument '--type <TYPE>' cannot be used with '--max <ID>'
     ");
-    let errors = env.misused(
+    let errors = env.usage_errors(
         HELP,
         "bench --mode fast
          bench --clients 0
@@ -189,7 +189,7 @@ fn wrong_stores() {
 
     hint: is the path right? if sequences were in this file, stop all clients and restore it from a backup, then move every sequence beyond each id ever given: `lseq --store sqlite:text.db advance NAME --above N`, for one that the backup lacks with `--recreate` and the flags that `lseq --store sqlite:text.db create` had
     ");
-    let errors = env.misused(
+    let errors = env.usage_errors(
         "configuration file; --help shows how it is written",
         "list --store postgres://host/ids
          list --store ids.db

@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use insta::assert_snapshot;
 use serde_json::Value;
 
-use crate::env::{TestEnv, finish, without_reader};
+use crate::env::{TestEnv, closed_pipe, finish};
 
 /// Short turns, one round.
 const BRIEF: [&str; 6] = ["--warm-up", "100ms", "--duration", "300ms", "--repeat", "1"];
@@ -143,7 +143,7 @@ fn a_page_can_have_a_name_that_is_not_utf_8() {
 fn the_page_is_written_though_nobody_reads_the_table() {
     let env = TestEnv::bare();
     let arguments = ["bench", "--mode", "noop", "--html", "page.html"];
-    assert_eq!(env.run_into(without_reader(), &[&arguments[..], &BRIEF].concat()), "");
+    assert_eq!(env.run_into(closed_pipe(), &[&arguments[..], &BRIEF].concat()), "");
     let page = std::fs::read_to_string(env.path("page.html")).unwrap();
     assert!(page.ends_with("</html>\n"), "{page}");
 }

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use insta::assert_snapshot;
 
-use crate::env::{TestEnv, assert_distinct, finish, full_disk, ids, wait_until, without_reader};
+use crate::env::{TestEnv, assert_distinct, closed_pipe, finish, full_disk, ids, wait_until};
 
 /// A run of a process on a clock of the test's own, with one generator and a block of ten ids.
 fn run_of(client: &str, run: u32, old: i64) -> String {
@@ -74,7 +74,7 @@ fn a_violation_is_one_though_nobody_reads_of_it() {
     two_clients(&env);
     env.write("b.jsonl", &(run_of("web-2", 2, 0) + &give(2, 4)));
     for (files, expected) in [(&["a.jsonl", "b.jsonl"][..], "--- exit 1\n"), (&["a.jsonl"], "")] {
-        let shown = env.run_into(without_reader(), &[&["check"], files].concat());
+        let shown = env.run_into(closed_pipe(), &[&["check"], files].concat());
         assert_eq!(shown, expected);
     }
 }

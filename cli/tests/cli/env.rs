@@ -16,7 +16,7 @@ static SCHEMA: Mutex<()> = Mutex::new(());
 pub(crate) const LSEQ: &str = env!("CARGO_BIN_EXE_lseq");
 
 /// Held by who changes the schema of the cluster. Cassandra wants one change at a time: of two, a node may learn late.
-pub(crate) fn changing_the_schema() -> MutexGuard<'static, ()> {
+pub(crate) fn lock_schema() -> MutexGuard<'static, ()> {
     SCHEMA.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
@@ -68,18 +68,18 @@ impl TestEnv {
     pub(crate) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(LSEQ);
         command.args(arguments);
-        self.at_home(command)
+        self.isolate(command)
     }
 
     /// In the test's folder, with the test's environment.
-    pub(crate) fn at_home(&self, mut command: Command) -> Command {
+    pub(crate) fn isolate(&self, mut command: Command) -> Command {
         command.env_clear().current_dir(self.folder.path()).stdin(Stdio::null());
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command
     }
 
     pub(crate) fn output(&self, arguments: &[&str]) -> Output {
-        let _alone = (arguments.first() == Some(&"init")).then(changing_the_schema);
+        let _alone = (arguments.first() == Some(&"init")).then(lock_schema);
         self.command(arguments).output().unwrap()
     }
 
@@ -133,7 +133,7 @@ impl TestEnv {
 
     /// What is wrong with each of these commands, a line each. All end with exit code 2 and this hint.
     #[track_caller]
-    pub(crate) fn misused(&self, hint: &str, commands: &str) -> String {
+    pub(crate) fn usage_errors(&self, hint: &str, commands: &str) -> String {
         let mut errors = String::new();
         for command in commands.lines() {
             let shown = self.run(&command.split_whitespace().collect::<Vec<_>>());
@@ -159,7 +159,7 @@ impl TestEnv {
         let mut limited = Command::new("/bin/sh");
         limited.args(["-c", &format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$0\" \"$@\"")]);
         limited.arg(lseq.get_program()).args(lseq.get_args());
-        let output = self.at_home(limited).output().unwrap();
+        let output = self.isolate(limited).output().unwrap();
         let (given, errors) = (ids(&output.stdout), String::from_utf8(output.stderr).unwrap());
         assert_eq!(output.status.code(), Some(3), "{errors}");
         let errors = errors.replace(&format!("only {} of", given.len()), "only [N] of");
@@ -200,7 +200,7 @@ pub(crate) fn full_disk() -> std::io::Result<File> {
 }
 
 /// A pipe that nobody reads from.
-pub(crate) fn without_reader() -> PipeWriter {
+pub(crate) fn closed_pipe() -> PipeWriter {
     std::io::pipe().unwrap().1
 }
 

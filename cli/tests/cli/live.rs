@@ -12,7 +12,7 @@ pub(crate) use test_support::contact_points;
 use test_support::{Fault, tidies_up};
 
 use crate::bench::{figure, measure};
-use crate::env::{TestEnv, assert_distinct, changing_the_schema, finish, ids, wait_until};
+use crate::env::{TestEnv, assert_distinct, finish, ids, lock_schema, wait_until};
 
 /// The sizes of the blocks that eight processes reserve at once.
 const BLOCKS: [usize; 8] = [1, 7, 10, 33, 100, 128, 500, 1000];
@@ -73,7 +73,7 @@ pub(crate) fn column(select: String) -> Result<Vec<i64>, Box<dyn std::error::Err
 /// What the last of these statements has given.
 pub(crate) fn query(statements: &[String]) -> Result<QueryResult, Box<dyn std::error::Error>> {
     // A statement may change it.
-    let _alone = changing_the_schema();
+    let _alone = lock_schema();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let hosts: Vec<String> = contact_points().split(',').map(str::to_owned).collect();
     runtime.block_on(async {

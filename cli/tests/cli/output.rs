@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::env::{TestEnv, full_disk, without_reader};
+use crate::env::{TestEnv, closed_pipe, full_disk};
 
 #[test]
 fn logs_go_to_standard_error_as_told() {
@@ -90,7 +90,7 @@ fn a_share_that_is_too_large_is_told_though_nobody_reads_the_rest() {
     env.done(&["create", "orders", "--max", "10"]);
     env.done(&["alloc", "orders", "--count", "6"]);
     let fail_above =
-        |share| env.run_into(without_reader(), &["status", "orders", "--fail-above", share]);
+        |share| env.run_into(closed_pipe(), &["status", "orders", "--fail-above", share]);
     assert!(fail_above("50").starts_with("--- exit 1\nerror: "));
     assert_eq!(fail_above("70"), "");
 }

@@ -133,7 +133,7 @@ fn a_sequence_is_created_once() {
 #[test]
 fn definitions_that_cannot_be_are_refused_in_words() {
     let env = TestEnv::embedded();
-    let errors = env.misused(
+    let errors = env.usage_errors(
         "PostgreSQL's CREATE SEQUENCE: `lseq create --help`",
         "create x --start -9223372036854775808 --min -9223372036854775808
          create x --increment 0

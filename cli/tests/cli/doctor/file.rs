@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::env::{TestEnv, exists, full_disk, without_reader};
+use crate::env::{TestEnv, closed_pipe, exists, full_disk};
 
 /// With a sequence that is nearly used up.
 fn nearly_full() -> TestEnv {
@@ -49,7 +49,7 @@ fn a_finding_is_no_success() {
     "#);
     env.done(&["doctor", "-q", "--fail-on", "danger"]);
     // A reader that has gone changes nothing of it.
-    assert_eq!(env.run_into(without_reader(), &["doctor"]), "--- exit 1\n");
+    assert_eq!(env.run_into(closed_pipe(), &["doctor"]), "--- exit 1\n");
 }
 
 /// Homebrew/homebrew-brew-vulns#79: "found something" and "could not look" had one exit code.

@@ -68,7 +68,7 @@ fn carry_out(live: &Live, finding: &Value, step: &str) {
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", step]);
         let folder = std::path::Path::new(crate::env::LSEQ).parent().unwrap();
-        let output = live.env.at_home(shell).env("PATH", folder).output().unwrap();
+        let output = live.env.isolate(shell).env("PATH", folder).output().unwrap();
         assert!(output.status.success(), "{step}: {}", String::from_utf8_lossy(&output.stderr));
     } else {
         plain(&[step.to_owned()]).unwrap();

@@ -74,7 +74,7 @@ fn a_host_that_was_upgraded_while_it_waited_takes_over() {
     let mut waiting = Command::new(env.path("lseq"));
     waiting.args(["-q", "lease", "run", "job", "--", "sh", "-c", "echo $$ > $0", "b"]);
     let waiting =
-        env.at_home(waiting).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        env.isolate(waiting).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
     let second = Host { lseq: waiting, name: "b" };
     wait_until("it waits", || catches_signals(second.lseq.id()));
     std::fs::remove_file(env.path("lseq")).unwrap();

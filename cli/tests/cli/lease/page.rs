@@ -25,7 +25,7 @@ fn crontab(env: &TestEnv) -> Command {
     let command = command.replace("/usr/local/bin/report", "./report").replace("30s", "2s");
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", &command]);
-    let mut shell = env.at_home(shell);
+    let mut shell = env.isolate(shell);
     let folder = std::path::Path::new(crate::env::LSEQ).parent().unwrap();
     shell.env("PATH", format!("{}:/usr/bin:/bin", folder.display()));
     shell.stdout(Stdio::piped()).stderr(Stdio::piped());

@@ -222,7 +222,7 @@ fn what_a_killed_discovery_has_left_is_not_written_to() {
     let mut command = Command::new("sh");
     command.args(["-c", script, crate::env::LSEQ]).args(discover("second.toml"));
     command.args(["--table", "orders"]);
-    let output = env.at_home(command).output().unwrap();
+    let output = env.isolate(command).output().unwrap();
     assert!(output.status.success(), "{output:?}");
     assert_ne!(read(&env, "second.toml"), plan);
     assert_eq!(read(&env, "plan.toml"), plan);

@@ -46,7 +46,7 @@ fn application() {
 fn start(env: &TestEnv, table: &str) -> Child {
     let mut command = Command::new(std::env::current_exe().unwrap());
     command.args(["--exact", "migrate::life::application"]);
-    let mut command = env.at_home(command);
+    let mut command = env.isolate(command);
     command.env(TABLE, table).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
 }
 

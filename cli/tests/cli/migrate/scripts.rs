@@ -14,7 +14,7 @@ fn runs(env: &TestEnv, client: impl Fn() -> Command) {
     env.plan_and_seed("5");
     for step in ["fence", "cutover"] {
         let script = env.done(&["migrate", step, "plan.toml", "--measure", "1ms"]);
-        let mut client = env.at_home(client());
+        let mut client = env.isolate(client());
         client.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut running = client.spawn().expect("the client has to be installed");
         running.stdin.take().unwrap().write_all(script.as_bytes()).unwrap();

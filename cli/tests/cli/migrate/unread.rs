@@ -3,7 +3,7 @@
 use std::process::Stdio;
 
 use super::{FENCE, shop};
-use crate::env::{TestEnv, full_disk, without_reader};
+use crate::env::{TestEnv, closed_pipe, full_disk};
 
 const EXECUTE: [&[&str]; 3] = [
     &["fence", "plan.toml", "--measure", "1ms", "--execute"],
@@ -35,7 +35,7 @@ fn is_done(env: &TestEnv, step: &[&str]) -> bool {
 fn a_step_whose_reader_has_gone_is_done_to_its_end() {
     let env = seeded();
     for step in EXECUTE {
-        assert_eq!(run(&env, step, without_reader()), "", "{step:?}");
+        assert_eq!(run(&env, step, closed_pipe()), "", "{step:?}");
         assert!(is_done(&env, step), "{step:?}");
     }
 }
@@ -58,10 +58,10 @@ fn what_is_wrong_is_told_though_nobody_reads_what_is_right() {
     let env = seeded();
     env.done(&FENCE);
     env.done(&["drop", "c", "--yes"]);
-    let shown = run(&env, &["verify", "plan.toml"], without_reader());
+    let shown = run(&env, &["verify", "plan.toml"], closed_pipe());
     assert!(shown.starts_with("--- exit 1\nerror: c: it was dropped: "), "{shown}");
     let watch = ["watch", "plan.toml", "--measure", "1ms"];
     super::change(&env, "INSERT INTO c VALUES (9)");
-    let shown = run(&env, &watch, without_reader());
+    let shown = run(&env, &watch, closed_pipe());
     assert!(shown.starts_with("--- exit 1\nerror: c: 0 ids are left"), "{shown}");
 }
