@@ -7,7 +7,7 @@ use super::info::{Advance, Advanced, SequenceInfo};
 use crate::error::{Error, StopCause, invalid};
 use crate::protocol::{Plan, Protocol, Retry, soon};
 use crate::recording::MaybeRecorder;
-use crate::store::{Change, Note, RecordKind, Row};
+use crate::store::{Change, RecordFields, RecordKind, Row};
 use crate::values::{Definition, LamportTimestamp};
 
 /// One call about one sequence.
@@ -79,7 +79,7 @@ impl Call {
             }
             // `after` lies beyond `before`, so there is an id between them.
             let first = definition.ids_after(before, 1).map_or(after, |ids| ids.first());
-            let note = Note { kind: RecordKind::Advanced, first, given: before };
+            let note = RecordFields { kind: RecordKind::Advanced, first, given: before };
             Ok(Plan::Move { value: after, gives, note })
         };
         let ((advanced, row), _) = self.protocol.propose(plan, self.deadline).await?;
@@ -101,7 +101,7 @@ impl Call {
         let after = definition.align(definition.furthest(before, above)).unwrap_or(before);
         let after = definition.furthest(before, after);
         let ids = definition.remaining(before).saturating_sub(definition.remaining(after));
-        self.protocol.watermark.consent(definition, before, ids, advance.max_jump)?;
+        self.protocol.watermark.check_jump(definition, before, ids, advance.max_jump)?;
         Ok(after)
     }
 

@@ -36,7 +36,7 @@ impl Catalog {
     ) -> Result<Vec<Result<LeaseInfo, CorruptLease>>, Error> {
         let (identity, deadline) = self.begin().await?;
         let list = || self.store.store().list_leases(after, limit, deadline);
-        let listed = self.store.ask(&identity, deadline, list).await?;
+        let listed = self.store.retry_read(&identity, deadline, list).await?;
         Ok(listed.into_iter().map(lease::listed).collect())
     }
 
@@ -74,7 +74,7 @@ impl Catalog {
     ) -> Result<(Option<LeaseRow>, Identity, Instant), Error> {
         let (identity, deadline) = self.begin().await?;
         let read = || self.store.store().read_lease(name, deadline);
-        let found = self.store.ask(&identity, deadline, read).await?;
+        let found = self.store.retry_read(&identity, deadline, read).await?;
         Ok((found, identity, deadline))
     }
 }

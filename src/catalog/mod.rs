@@ -130,7 +130,7 @@ impl Catalog {
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
         let (identity, deadline) = self.begin().await?;
         let list = || self.store.store().list(after, limit, deadline);
-        let listed = self.store.ask(&identity, deadline, list).await?;
+        let listed = self.store.retry_read(&identity, deadline, list).await?;
         let info = |Listed { name, row }| match row.and_then(Row::checked) {
             Ok(row) => Ok(SequenceInfo::new(name, &row)),
             Err(problem) => Err(CorruptSequence { name, problem }),

@@ -92,7 +92,7 @@ impl Contender {
 
     /// Lets others have their turn, if a lease of this name was just released on this store handle.
     async fn stay_away(&self, name: &SequenceName, patience: Patience) {
-        let until = self.store.watch(name).away_until();
+        let until = self.store.watch(name).cooldown_end();
         while self.now() < until && !patience.is_over() {
             self.nap(until, patience).await;
         }

@@ -46,7 +46,7 @@ impl Contender {
         let until =
             Instant::now() + ttl.saturating_sub(self.now().saturating_sub(sent)).min(TIMEOUT);
         let read = || self.store.store().read_lease(&name, until);
-        let found = match (self.store.ask(&self.identity, until, read).await, doubt) {
+        let found = match (self.store.retry_read(&self.identity, until, read).await, doubt) {
             (Ok(found), None) => found,
             (Ok(Some(found)), Some(_)) if found.is_same_grant(&row) => Some(found),
             (Ok(_), Some(doubt)) => return Ok(Attempt::InDoubt(doubt)),
@@ -59,7 +59,7 @@ impl Contender {
         };
         match found {
             Some(found) if found.is_same_grant(&row) => {
-                drop(self.store.watch(&name).note(Some(found), self.now(), true));
+                drop(self.store.watch(&name).observe(Some(found), self.now(), true));
                 let lease = Lease::begin(Grant::new(self.store, name, self.identity, row, sent));
                 // An answer that comes after the deadline gives no lease.
                 let is_over = lease.remaining().is_zero();

@@ -9,7 +9,7 @@ use super::attempt::Attempt;
 use super::{Lease, timing};
 use crate::error::{Error, StoreError};
 use crate::runtime::{self, Backoff, Identity};
-use crate::store::{LeaseRow, Sighting, StoreHandle};
+use crate::store::{LeaseRow, LeaseObservation, StoreHandle};
 use crate::values::SequenceName;
 
 /// A client that wants leases, and how it wants them.
@@ -90,7 +90,7 @@ impl Contender {
         &self,
         target: &mut Target,
         deadline: Instant,
-    ) -> Result<Option<Sighting>, Error> {
+    ) -> Result<Option<LeaseObservation>, Error> {
         let (store, watch) = (self.store.store(), self.store.watch(&target.name));
         loop {
             let look = || {
@@ -100,8 +100,8 @@ impl Contender {
                     store.peek_lease(&target.name, deadline)
                 }
             };
-            let found = self.store.ask(&self.identity, deadline, look).await?;
-            if let Ok(known) = watch.note(found, self.now(), target.is_certain) {
+            let found = self.store.retry_read(&self.identity, deadline, look).await?;
+            if let Ok(known) = watch.observe(found, self.now(), target.is_certain) {
                 return Ok(known);
             }
             target.is_certain = true;
@@ -109,8 +109,8 @@ impl Contender {
     }
 
     /// The row, if the lease can be taken from it; otherwise its holder.
-    fn judge(&self, target: &mut Target, seen: Sighting) -> Result<LeaseRow, Holder> {
-        let Sighting { row, since } = seen;
+    fn judge(&self, target: &mut Target, seen: LeaseObservation) -> Result<LeaseRow, Holder> {
+        let LeaseObservation { row, since } = seen;
         let is_certain = std::mem::take(&mut target.is_certain);
         let is_own = target.in_doubt.iter().any(|(node, _)| *node == row.node);
         let mut holder = Holder { row, until: Duration::ZERO, is_certain };

@@ -30,7 +30,7 @@ pub(crate) async fn free(
         let change = LeaseChange::Free { fencing_token, node, row: row.clone() };
         match send(store, name, &change, deadline, deadline).await {
             Ok(Swapped::Applied) => {
-                drop(store.watch(name).note(Some(row), store.clock().elapsed(), true));
+                drop(store.watch(name).observe(Some(row), store.clock().elapsed(), true));
                 return Ok(true);
             }
             // Perhaps by an earlier try of this call that got no answer.

@@ -164,7 +164,7 @@ impl Grant {
         let (grant, worked_until) = (self.clone(), self.worked_until());
         let freeing = async move {
             let Self { store, identity, name, row, .. } = &*grant;
-            store.watch(name).stay_away(away_until);
+            store.watch(name).start_cooldown(away_until);
             free(store, identity, name, row, worked_until, deadline).await.map(drop)
         };
         Some((deadline, freeing))

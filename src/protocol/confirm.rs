@@ -21,9 +21,9 @@ impl Protocol {
         retry: &mut Retry,
     ) -> Result<(), Error> {
         retry.note_doubt("the write was applied, and the read that confirms it got no answer");
-        let sent = self.watermark.mark();
+        let sent = self.watermark.row();
         let found = self.read_unjudged(retry).await?;
-        let found = self.watermark.judge_applied(target, sent.as_ref(), found)?;
+        let found = self.watermark.check_confirmation(target, sent.as_ref(), found)?;
         Ok(self.check_write_times(&found)?)
     }
 

@@ -79,7 +79,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
-        let mut row = match self.watermark.mark() {
+        let mut row = match self.watermark.row() {
             Some(mark) => mark,
             None => self.read_row(&mut retry).await?,
         };
@@ -143,7 +143,7 @@ impl Protocol {
             Ok(Swapped::Applied) => {
                 self.outage.succeeded(&self.watermark);
                 // S1: the first of the two proofs. S4: an applied write raises the mark.
-                if !self.watermark.judge_written(row, row.changed(change))? {
+                if !self.watermark.check_write(row, row.changed(change))? {
                     retry.note_doubt(
                         "the write was applied, and the row was seen beyond it before the answer came",
                     );
@@ -202,9 +202,9 @@ impl Protocol {
 
     /// Reads the row until it answers or the deadline passes, and judges it (S4).
     async fn read_row(&self, retry: &mut Retry) -> Result<Row, Error> {
-        let sent = self.watermark.mark();
+        let sent = self.watermark.row();
         let found = self.read_unjudged(retry).await?;
-        let row = self.watermark.judge(sent.as_ref(), found)?;
+        let row = self.watermark.check_read(sent.as_ref(), found)?;
         self.turns.saw(row.timestamp.node, &self.identity);
         Ok(row)
     }
@@ -255,10 +255,10 @@ impl Protocol {
     /// Reads the row for a caller that knows nothing of it yet: `None` is an answer.
     pub(crate) async fn look(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let mut retry = Retry::until(deadline);
-        let sent = self.watermark.mark();
+        let sent = self.watermark.row();
         match self.read_unjudged(&mut retry).await? {
             None if sent.is_none() => Ok(None),
-            found => Ok(Some(self.watermark.judge(sent.as_ref(), found)?)),
+            found => Ok(Some(self.watermark.check_read(sent.as_ref(), found)?)),
         }
     }
 }

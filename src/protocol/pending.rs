@@ -1,13 +1,13 @@
 //! One attempt, and those who write down what becomes of it: a history, and the store's records.
 
 use crate::recording::PendingWrite;
-use crate::store::{Notes, Record, RecordKind, Row, Store, StoreErrorKind, StoreFuture, Swapped};
+use crate::store::{RecordWriter, Record, RecordKind, Row, Store, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::SequenceName;
 
 /// One attempt, until it ends.
 pub(super) struct Pending<'a> {
     history: PendingWrite,
-    notes: &'a Notes,
+    notes: &'a RecordWriter,
     /// `None`: the store keeps no records.
     record: Option<Record>,
     increment: i64,
@@ -20,7 +20,7 @@ pub(super) struct Pending<'a> {
 impl<'a> Pending<'a> {
     pub(super) fn new(
         history: PendingWrite,
-        notes: &'a Notes,
+        notes: &'a RecordWriter,
         record: Option<Record>,
         increment: i64,
     ) -> Self {

@@ -1,14 +1,14 @@
 //! What a caller asks of a sequence, and the new value of the row that follows from it.
 
 use crate::error::Error;
-use crate::store::{Note, RecordKind, Row, Watermark};
+use crate::store::{RecordFields, RecordKind, Row, Watermark};
 use crate::values::IdRange;
 
 /// What to write over a row, and what the caller gets for it.
 #[derive(Debug)]
 pub(crate) enum Plan<T> {
     /// Moves the value on.
-    Move { value: i64, gives: T, note: Note },
+    Move { value: i64, gives: T, note: RecordFields },
     /// Writes nothing (S4: a write that would not move the value is not made).
     Keep(T),
 }
@@ -43,10 +43,10 @@ impl Request {
         };
         // S12: what is skipped counts as well as what is taken.
         let ids = definition.remaining(value) - definition.remaining(range.last());
-        watermark.consent(&definition, value, ids, self.max_jump)?;
+        watermark.check_jump(&definition, value, ids, self.max_jump)?;
         let kind = if definition.is_strict() { RecordKind::Among } else { RecordKind::Reserved };
         let given = if self.is_given { range.last() } else { self.floor.unwrap_or(value) };
-        let note = Note { kind, first: range.first(), given };
+        let note = RecordFields { kind, first: range.first(), given };
         Ok(Plan::Move { value: range.last(), gives: range, note })
     }
 }

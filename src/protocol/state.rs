@@ -7,7 +7,7 @@ use super::outage::Outage;
 use super::turns::Turns;
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::Identity;
-use crate::store::{Notes, Row, Store, StoreHandle, Watermark};
+use crate::store::{RecordWriter, Row, Store, StoreHandle, Watermark};
 use crate::values::SequenceName;
 
 /// One client of one sequence: it carries out the protocol, one attempt at a time.
@@ -21,7 +21,7 @@ pub(crate) struct Protocol {
     pub(super) turns: Turns,
     pub(crate) counts: Counts,
     pub(crate) recording: Recording,
-    pub(crate) notes: Notes,
+    pub(crate) notes: RecordWriter,
     pub(super) warned_of_clocks: AtomicBool,
 }
 

@@ -203,7 +203,7 @@ impl Generator {
 
     /// The furthest row that was seen.
     pub(crate) fn mark(&self) -> Row {
-        self.protocol.watermark.mark().expect("opening a sequence reads its row")
+        self.protocol.watermark.row().expect("opening a sequence reads its row")
     }
 }
 

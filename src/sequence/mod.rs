@@ -333,7 +333,7 @@ impl Sequence {
     pub fn consent(&self, count: u64) -> Result<(), Error> {
         let (mark, max_jump) = (self.generator.mark(), self.generator.policy.max_jump);
         let watermark = &self.generator.protocol.watermark;
-        watermark.consent(&mark.definition(), mark.timestamp.value, count, max_jump)
+        watermark.check_jump(&mark.definition(), mark.timestamp.value, count, max_jump)
     }
 }
 

@@ -11,7 +11,7 @@ use tokio::time::{Instant, timeout};
 
 use super::by_name::ByName;
 use super::lease_watch::Watch;
-use super::notes::Notes;
+use super::record_writer::RecordWriter;
 use super::record_queue::RecordQueue;
 use super::watermark::Watermark;
 use super::{Store, StoreError, StoreFuture};
@@ -57,7 +57,7 @@ impl StoreHandle {
     }
 
     /// A handle on `store` that goes by the same clock as `other`.
-    pub(crate) fn like(other: Option<&Self>, store: impl Store) -> Self {
+    pub(crate) fn with_clock_of(other: Option<&Self>, store: impl Store) -> Self {
         let clock =
             other.map_or_else(|| Arc::new(OsClock) as Arc<dyn Clock>, |h| h.clock().clone());
         Self::on_clock(Arc::new(store), clock)
@@ -108,7 +108,7 @@ impl StoreHandle {
 
     /// Checks the store once per handle (S9, S16); a check that failed is made again.
     pub(crate) async fn check(&self, identity: &Identity, deadline: Instant) -> Result<(), Error> {
-        self.ask(identity, deadline, || Box::pin(self.check_once(deadline))).await
+        self.retry_read(identity, deadline, || Box::pin(self.check_once(deadline))).await
     }
 
     async fn check_once(&self, deadline: Instant) -> Result<(), StoreError> {
@@ -127,7 +127,7 @@ impl StoreHandle {
     }
 
     /// A question to the store as a whole, repeated until it answers or the deadline passes: it changes nothing.
-    pub(crate) async fn ask<'a, T>(
+    pub(crate) async fn retry_read<'a, T>(
         &'a self,
         identity: &Identity,
         deadline: Instant,
@@ -160,12 +160,12 @@ impl StoreHandle {
     }
 
     /// The one watermark of `name` on this handle (S5), and what writes records about it.
-    pub(crate) fn track(&self, name: &SequenceName) -> (Arc<Watermark>, Notes) {
+    pub(crate) fn track(&self, name: &SequenceName) -> (Arc<Watermark>, RecordWriter) {
         let mut watermarks = self.0.watermarks.lock().unwrap_or_else(PoisonError::into_inner);
         let new = || Watermark::new(name.clone(), self.location_arc().clone());
         let watermark = watermarks.of(name, new, Watermark::remembers);
-        let notes = Notes::new(self.0.records.clone(), watermark.clone());
-        (watermark, notes)
+        let record_writer = RecordWriter::new(self.0.records.clone(), watermark.clone());
+        (watermark, record_writer)
     }
 
     /// What this handle has seen of the lease `name`.

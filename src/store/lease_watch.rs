@@ -10,7 +10,7 @@ const OLD: Duration = Duration::from_secs(3600);
 
 /// A row of a lease, and since when it is known to have stood still.
 #[derive(Clone, Debug)]
-pub(crate) struct Sighting {
+pub(crate) struct LeaseObservation {
     pub(crate) row: LeaseRow,
     pub(crate) since: Duration,
 }
@@ -25,8 +25,8 @@ pub(crate) struct Watch(Mutex<Known>);
 
 #[derive(Debug, Default)]
 struct Known {
-    seen: Option<Sighting>,
-    away_until: Duration,
+    seen: Option<LeaseObservation>,
+    cooldown_end: Duration,
 }
 
 impl Watch {
@@ -38,12 +38,12 @@ impl Watch {
     ///
     /// A replica that lags must not restart the watch, or nobody ever takes over. Only a linearizable read (`is_certain`)
     /// does.
-    pub(crate) fn note(
+    pub(crate) fn observe(
         &self,
         found: Option<LeaseRow>,
         answered: Duration,
         is_certain: bool,
-    ) -> Result<Option<Sighting>, OtherRow> {
+    ) -> Result<Option<LeaseObservation>, OtherRow> {
         let mut known = self.lock();
         if let Some(seen) = &known.seen {
             if found.as_ref().is_some_and(|found| found.renewal == seen.row.renewal) {
@@ -54,22 +54,22 @@ impl Watch {
             }
         }
         // L4: from when the look was answered. The renewal may have been written after it was sent.
-        known.seen = found.map(|row| Sighting { row, since: answered });
+        known.seen = found.map(|row| LeaseObservation { row, since: answered });
         Ok(known.seen.clone())
     }
 
     /// Keeps callers of this handle from the lease until `until`, so that others get their turn.
-    pub(crate) fn stay_away(&self, until: Duration) {
-        self.lock().away_until = until;
+    pub(crate) fn start_cooldown(&self, until: Duration) {
+        self.lock().cooldown_end = until;
     }
 
-    pub(crate) fn away_until(&self) -> Duration {
-        self.lock().away_until
+    pub(crate) fn cooldown_end(&self) -> Duration {
+        self.lock().cooldown_end
     }
 
     /// Whether a holder is being watched.
     pub(super) fn is_on(&self, now: Duration) -> bool {
-        let is_held = |seen: &Sighting| !seen.row.is_free() && seen.since + OLD > now;
+        let is_held = |seen: &LeaseObservation| !seen.row.is_free() && seen.since + OLD > now;
         self.lock().seen.as_ref().is_some_and(is_held)
     }
 }
@@ -89,26 +89,26 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    fn since(noted: Result<Option<Sighting>, OtherRow>) -> Duration {
+    fn since(noted: Result<Option<LeaseObservation>, OtherRow>) -> Duration {
         noted.unwrap().unwrap().since
     }
 
     #[test]
     fn l4_a_row_is_watched_from_its_first_answer_and_a_renewal_begins_anew() {
         let watch = Watch::default();
-        assert_eq!(since(watch.note(Some(row(1, 1)), at(5), false)), at(5));
-        assert_eq!(since(watch.note(Some(row(1, 1)), at(7), false)), at(5));
-        assert_eq!(since(watch.note(Some(row(1, 2)), at(8), true)), at(8));
+        assert_eq!(since(watch.observe(Some(row(1, 1)), at(5), false)), at(5));
+        assert_eq!(since(watch.observe(Some(row(1, 1)), at(7), false)), at(5));
+        assert_eq!(since(watch.observe(Some(row(1, 2)), at(8), true)), at(8));
     }
 
     #[test]
     fn a_replica_that_lags_does_not_restart_the_watch() {
         let watch = Watch::default();
-        assert_eq!(since(watch.note(Some(row(1, 2)), at(5), false)), at(5));
+        assert_eq!(since(watch.observe(Some(row(1, 2)), at(5), false)), at(5));
         for shown in [Some(row(1, 1)), Some(row(2, 3)), None] {
-            assert!(watch.note(shown, at(6), false).is_err());
-            assert_eq!(since(watch.note(Some(row(1, 2)), at(7), true)), at(5));
+            assert!(watch.observe(shown, at(6), false).is_err());
+            assert_eq!(since(watch.observe(Some(row(1, 2)), at(7), true)), at(5));
         }
-        assert!(watch.note(None, at(9), true).unwrap().is_none());
+        assert!(watch.observe(None, at(9), true).unwrap().is_none());
     }
 }

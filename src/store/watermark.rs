@@ -65,8 +65,8 @@ impl Watermark {
         self.generation.0.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// The mark as it stands. Keep it when a read is sent, for [`judge`](Self::judge).
-    pub(crate) fn mark(&self) -> Option<Row> {
+    /// The mark as it stands. Keep it when a read is sent, for [`check_read`](Self::check_read).
+    pub(crate) fn row(&self) -> Option<Row> {
         self.lock().mark
     }
 
@@ -101,7 +101,7 @@ impl Watermark {
 
     /// S12: fails if `ids` ids after `value` are more than can be used up at once without consent, and more than
     /// `max_jump`.
-    pub(crate) fn consent(
+    pub(crate) fn check_jump(
         &self,
         definition: &Definition,
         value: i64,
@@ -122,7 +122,7 @@ impl Watermark {
 
     fn advise(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
         let (sequence, location) = (self.sequence.clone(), self.location.clone());
-        let definition = self.mark().map(|row| row.definition.unwrap_or_default());
+        let definition = self.row().map(|row| row.definition.unwrap_or_default());
         Arc::new(Stop { sequence, location, cause, advice, definition })
     }
 
@@ -159,7 +159,7 @@ impl Watermark {
     }
 
     /// S4: compares what a SERIAL read found with the mark as it stood when the read was sent, and raises the mark.
-    pub(crate) fn judge(&self, sent: Option<&Row>, found: Option<Row>) -> Result<Row, Arc<Stop>> {
+    pub(crate) fn check_read(&self, sent: Option<&Row>, found: Option<Row>) -> Result<Row, Arc<Stop>> {
         let Some(found) = found else {
             return Err(self.stop(StopCause::Missing));
         };
@@ -175,7 +175,7 @@ impl Watermark {
     }
 
     /// S7: judges what is read after `written` was applied; a row that is behind it was shadowed.
-    pub(crate) fn judge_applied(
+    pub(crate) fn check_confirmation(
         &self,
         written: LamportTimestamp,
         sent: Option<&Row>,
@@ -187,18 +187,18 @@ impl Watermark {
             let found = found.timestamp;
             return Err(self.stop(StopCause::Shadowed { written, found }));
         }
-        self.judge(sent, found)
+        self.check_read(sent, found)
     }
 
     /// The mark if it lies beyond `row`, otherwise `row`. If another generator has seen the row further on, a write over
     /// the old row could only be applied if the row went back (S4).
     pub(crate) fn latest(&self, row: Row) -> Row {
-        self.mark().map_or(row, |mark| further(row, mark))
+        self.row().map_or(row, |mark| further(row, mark))
     }
 
     /// S4: judges a write over `old` that was applied. `false`: another generator has already seen the row beyond `new`.
     /// Either the row has moved on since, or it was there before and went back. Nobody can tell which: read it again.
-    pub(crate) fn judge_written(&self, old: &Row, new: Row) -> Result<bool, Arc<Stop>> {
+    pub(crate) fn check_write(&self, old: &Row, new: Row) -> Result<bool, Arc<Stop>> {
         let is_beyond =
             |a: &Row, b: &Row| old.definition().is_beyond(a.timestamp.value, b.timestamp.value);
         let seen = {
@@ -273,10 +273,10 @@ mod tests {
     fn s4_a_read_is_compared_with_the_mark_of_when_it_was_sent() {
         let watermark = watermark();
         watermark.raise(row(100, 1));
-        let sent = watermark.mark();
+        let sent = watermark.row();
         watermark.raise(row(200, 2));
-        assert_eq!(watermark.judge(sent.as_ref(), Some(row(150, 3))).unwrap().timestamp.value, 150);
-        assert_eq!(watermark.mark().unwrap().timestamp.value, 200, "the mark never goes back");
+        assert_eq!(watermark.check_read(sent.as_ref(), Some(row(150, 3))).unwrap().timestamp.value, 150);
+        assert_eq!(watermark.row().unwrap().timestamp.value, 200, "the mark never goes back");
     }
 
     #[test]
@@ -307,11 +307,11 @@ mod tests {
         let watermark = watermark();
         let narrow = Definition::builder().int().build().unwrap();
         watermark.raise(Row { definition: Some(narrow), ..row(1, 1) });
-        let sent = watermark.mark();
-        watermark.judge(sent.as_ref(), Some(row(2, 2))).unwrap();
-        assert_eq!(watermark.mark().unwrap().definition().max_value(), i64::MAX);
+        let sent = watermark.row();
+        watermark.check_read(sent.as_ref(), Some(row(2, 2))).unwrap();
+        assert_eq!(watermark.row().unwrap().definition().max_value(), i64::MAX);
         let narrowed = Row { definition: Some(narrow), ..row(3, 3) };
-        let found = cause(watermark.judge(watermark.mark().as_ref(), Some(narrowed)));
+        let found = cause(watermark.check_read(watermark.row().as_ref(), Some(narrowed)));
         assert!(matches!(found, StopCause::Redefined { .. }), "{found:?}");
     }
 }

@@ -102,12 +102,12 @@ impl Catalog {
         let Some((grid, span)) = grid::Grid::of(&info, ids) else { return Ok(Vec::new()) };
         let (identity, deadline) = self.begin().await?;
         let reader = read::Reader { store: self.store.store().clone(), name, grid, span, deadline };
-        let found = self.store.ask(&identity, deadline, || Box::pin(reader.around())).await?;
+        let found = self.store.retry_read(&identity, deadline, || Box::pin(reader.around())).await?;
         let explained = judge::judge(&found, &grid, info.timestamp, span);
         if !explained.iter().any(|part| matches!(part.fate, Fate::Unrecorded(_))) {
             return Ok(explained);
         }
-        let found = self.store.ask(&identity, deadline, || Box::pin(reader.before(&found))).await?;
+        let found = self.store.retry_read(&identity, deadline, || Box::pin(reader.before(&found))).await?;
         Ok(judge::judge(&found, &grid, info.timestamp, span))
     }
 }

@@ -3,7 +3,7 @@
 use tokio::time::Instant;
 
 use crate::lease::timing;
-use crate::store::{LeaseChange, LeaseRow, Sighting, StoreError, StoreHandle, Swapped};
+use crate::store::{LeaseChange, LeaseRow, LeaseObservation, StoreError, StoreHandle, Swapped};
 use crate::values::SequenceName;
 
 /// One store, and what its handle has seen of the lease there.
@@ -26,10 +26,10 @@ impl Member {
         &self,
         name: &SequenceName,
         deadline: Instant,
-    ) -> Result<Option<Sighting>, StoreError> {
+    ) -> Result<Option<LeaseObservation>, StoreError> {
         let found = self.0.store().read_lease(name, deadline).await?;
         let answered = self.0.clock().elapsed();
-        Ok(self.0.watch(name).note(found, answered, true).unwrap_or_default())
+        Ok(self.0.watch(name).observe(found, answered, true).unwrap_or_default())
     }
 
     /// Carries out `change` here. `granted` is the lease that this client holds by now: where it is missing, it is taken
@@ -62,7 +62,7 @@ impl Member {
         deadline: Instant,
     ) -> Result<bool, StoreError> {
         let seen = self.look(name, deadline).await?;
-        if let Some(Sighting { row, since }) = &seen {
+        if let Some(LeaseObservation { row, since }) = &seen {
             let until = since.saturating_add(timing::watch(row.ttl()));
             if !row.is_free() && until > self.0.clock().elapsed() {
                 return Ok(false);

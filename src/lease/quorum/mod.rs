@@ -33,7 +33,7 @@ impl Lease {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         let quorum = Quorum { stores: stores.to_vec(), granted: Arc::default() };
-        Lease::acquire(&StoreHandle::like(stores.first(), quorum), name)
+        Lease::acquire(&StoreHandle::with_clock_of(stores.first(), quorum), name)
     }
 }
 

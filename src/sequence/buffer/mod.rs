@@ -8,7 +8,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 pub(crate) use self::blocks::Blocks;
 use self::dispenser::{Dispenser, Retracted};
-use crate::store::Notes;
+use crate::store::RecordWriter;
 use crate::values::{Definition, LamportTimestamp};
 
 /// Blocks under a lock, and a dispenser that hands out the first ids of them without it.
@@ -16,7 +16,7 @@ use crate::values::{Definition, LamportTimestamp};
 pub(crate) struct Buffer {
     dispenser: Dispenser,
     blocks: Mutex<Blocks>,
-    notes: Notes,
+    notes: RecordWriter,
 }
 
 /// All ids of the buffer, for one caller: no other takes an id meanwhile.
@@ -26,7 +26,7 @@ pub(crate) struct Buffer {
 pub(crate) struct BufferGuard<'a> {
     dispenser: &'a Dispenser,
     blocks: MutexGuard<'a, Blocks>,
-    notes: &'a Notes,
+    notes: &'a RecordWriter,
     allowed: Option<Allowed>,
 }
 
@@ -37,7 +37,7 @@ struct Allowed {
 }
 
 impl Buffer {
-    pub(crate) fn new(last: LamportTimestamp, definition: Definition, notes: Notes) -> Self {
+    pub(crate) fn new(last: LamportTimestamp, definition: Definition, notes: RecordWriter) -> Self {
         let dispenser = Dispenser::new(definition.increment_by());
         Self { dispenser, blocks: Mutex::new(Blocks::new(last, definition)), notes }
     }

@@ -9,14 +9,14 @@ use crate::values::{LamportTimestamp, Reservation};
 
 /// Writes records about one sequence. Cheap to clone.
 #[derive(Clone, Debug)]
-pub(crate) struct Notes {
+pub(crate) struct RecordWriter {
     queue: Arc<RecordQueue>,
     watermark: Arc<Watermark>,
 }
 
 /// What the record of a write says beside the row before and after it.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Note {
+pub(crate) struct RecordFields {
     pub(crate) kind: RecordKind,
     /// The first id that the write takes.
     pub(crate) first: i64,
@@ -24,7 +24,7 @@ pub(crate) struct Note {
     pub(crate) given: i64,
 }
 
-impl Notes {
+impl RecordWriter {
     pub(super) fn new(queue: Arc<RecordQueue>, watermark: Arc<Watermark>) -> Self {
         Self { queue, watermark }
     }
@@ -32,11 +32,11 @@ impl Notes {
     /// The record of a write that moves the row from `before` to `after`. `None`: the store keeps no records.
     pub(crate) fn draft(
         &self,
-        note: Note,
+        note: RecordFields,
         before: LamportTimestamp,
         after: LamportTimestamp,
     ) -> Option<Record> {
-        let Note { kind, first, given } = note;
+        let RecordFields { kind, first, given } = note;
         self.queue.is_on().then(|| Record {
             kind,
             first,
@@ -57,7 +57,7 @@ impl Notes {
     /// Writes that reserved ids were not given.
     pub(crate) fn write_unused(&self, kind: RecordKind, ids: Reservation, given: i64) {
         let Reservation { range, node } = ids;
-        let note = Note { kind, first: range.first(), given };
+        let note = RecordFields { kind, first: range.first(), given };
         let record = self.draft(note, given.into(), LamportTimestamp::new(range.last(), node));
         if let Some(record) = record {
             self.write(record, range.increment());
