@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::text;
 
 use super::seeded::HEADING;
-use super::{LARGEST, Plan, Planned, file, whole};
+use super::{MAX_PLAN_BYTES, Plan, Planned, file, whole};
 use crate::error::Error;
 
 /// What is written from now on is of version 2. It takes sequences also as version 1 has them.
@@ -54,7 +54,8 @@ impl Plan {
         is_right: impl FnOnce(&Self) -> bool,
         timeout: Duration,
     ) -> Result<(), String> {
-        let found = text::read(&self.file, LARGEST, timeout).map_err(|error| error.to_string())?;
+        let found =
+            text::read(&self.file, MAX_PLAN_BYTES, timeout).map_err(|error| error.to_string())?;
         let (people, machine) = found.split_at(found.find(HEADING).unwrap_or(found.len()));
         let machine = seeded(machine);
         let gap = if machine.is_empty() { "\n" } else { "\n\n" };

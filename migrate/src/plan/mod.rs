@@ -22,7 +22,7 @@ use crate::source::{Identity, Source, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
 /// Room for tens of thousands of sequences.
-const LARGEST: u64 = 64 * 1024 * 1024;
+const MAX_PLAN_BYTES: u64 = 64 * 1024 * 1024;
 
 /// A plan without contradictions: names and columns are there once, and every sequence starts beyond what the source
 /// had given when the plan was made.
@@ -74,7 +74,7 @@ impl Planned {
     }
 
     /// Refuses a source that has reached the new side's ids, or gone beyond its own last one.
-    pub(crate) fn clear(&self, furthest: i64) -> Result<(), String> {
+    pub(crate) fn check_boundary(&self, furthest: i64) -> Result<(), String> {
         let (start, last) = (self.definition.start_value(), self.last_of_source());
         let (direction, supply) = (self.direction(), &self.supply);
         if !direction.is_beyond(start, furthest) {
@@ -150,7 +150,7 @@ impl Plan {
     ///
     /// [`Invalid`](crate::ErrorKind::Invalid): it can't be read, or contradicts itself. Nothing was changed.
     pub fn read(file: &Path, timeout: Duration) -> Result<Self, Error> {
-        let text = text::read(file, LARGEST, timeout).map_err(|error| {
+        let text = text::read(file, MAX_PLAN_BYTES, timeout).map_err(|error| {
             Error::invalid(format!("can't read the plan {}", file.display()))
                 .with_source(error)
                 .with_hint("`lseq migrate discover -o FILE` writes one")

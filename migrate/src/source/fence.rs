@@ -15,18 +15,6 @@ pub(super) const EARLY: &str = "lseq_early_";
 /// How many characters a name can have in MySQL.
 pub(super) const MAX_NAME_LEN: usize = 64;
 
-/// What follows where a table's ids are not its counter's values.
-pub(super) const REFUSES: &str =
-    "so that its table has to refuse those of the new side, rows that bring one included";
-
-/// What follows a default whose values are not known.
-pub(super) const CLOCK: &str =
-    " (if they hold the time, set `start_value` beyond all that come until the cut-over)";
-
-/// What a person should know of a key that the database does not fill.
-pub(super) const BROUGHT: &str = "an application makes its ids, so that its table has to refuse those of the new side, rows that bring one included; \
-     ids of deleted rows above its largest are not known; if it needs no sequence, as where it repeats the ids of another table, name it in `ignored`";
-
 /// Which rows a trigger refuses.
 ///
 /// A table never takes both rows that bring an id of the new side and rows that want one of its own: the database would give the second

@@ -54,7 +54,7 @@ enum Database {
 /// What a source has to know and to do.
 ///
 /// Names are as the database keeps them, without quotes. Numbers that are no bigint are refused, never cut off.
-trait Catalogue {
+trait Catalog {
     /// What tells this database from any other. Cheap: it also shows that the source is still there.
     async fn identity(&mut self) -> Result<Identity, Error>;
 

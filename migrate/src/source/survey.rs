@@ -26,7 +26,7 @@ pub(crate) struct Found {
     /// What has to keep its ids from going beyond the line.
     pub(crate) fence: Fence,
     /// Whether rows bring their ids, as far as the catalogue tells: nothing in the database makes them.
-    pub(crate) is_brought: bool,
+    pub(crate) is_explicit: bool,
     /// What fits into the narrowest of its columns.
     pub(crate) bounds: (i64, i64),
     /// What a person should know before the plan is carried out.
@@ -47,7 +47,7 @@ impl Found {
 
     /// Whether an application may take its ids from `other`: a counter that no column asks.
     pub(crate) fn may_take_from(&self, other: &Self) -> bool {
-        self.is_brought && self.supply.counter.is_none() && other.supply.columns.is_empty()
+        self.is_explicit && self.supply.counter.is_none() && other.supply.columns.is_empty()
     }
 }
 
@@ -69,10 +69,22 @@ impl Reading {
     }
 
     /// Of two tables whose ids rise, what is further.
-    pub(super) fn or_further(self, other: Self) -> Self {
+    pub(super) fn max(self, other: Self) -> Self {
         Self { counter: self.counter.max(other.counter), stored: self.stored.max(other.stored) }
     }
 }
+
+/// What follows where a table's ids are not its counter's values.
+pub(super) const REFUSES: &str =
+    "so that its table has to refuse those of the new side, rows that bring one included";
+
+/// What follows a default whose values are not known.
+pub(super) const CLOCK: &str =
+    " (if they hold the time, set `start_value` beyond all that come until the cut-over)";
+
+/// What a person should know of a key that the database does not fill.
+pub(super) const BROUGHT: &str = "an application makes its ids, so that its table has to refuse those of the new side, rows that bring one included; \
+     ids of deleted rows above its largest are not known; if it needs no sequence, as where it repeats the ids of another table, name it in `ignored`";
 
 #[cfg(test)]
 mod tests {

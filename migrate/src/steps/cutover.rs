@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lamport_seq::{SequenceName, StoreHandle};
 
-use super::judge::{judge, missing};
+use super::checks::{check_entries, coverage_problems};
 use super::limits::pending_statements;
 use super::{Change, Measured, Report};
 use crate::error::{Error, Problem};
@@ -65,7 +65,7 @@ pub async fn cutover(
         ));
     }
     let survey = plan.survey(source).await?;
-    let mut open = missing(plan, &survey);
+    let mut open = coverage_problems(plan, &survey);
     open.extend(Sequences::new(store, &source.options).orphaned(plan).await);
     let advice = if source.limits_counters() {
         ""
@@ -73,7 +73,7 @@ pub async fn cutover(
         ": stop what writes to it, or, if that can bring its ids from now on, close it with `--in-use`"
     };
     let mut still = Vec::new();
-    for (planned, judged) in judge(source, plan, store, *over).await? {
+    for (planned, judged) in check_entries(source, plan, store, *over).await? {
         if !chosen.contains(&planned) {
             continue;
         }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use lamport_seq::SequenceName;
 
 use super::Measured;
-use super::judge::{unknown, unread};
+use super::checks::{unknown, unread};
 use super::measure::measure;
 use super::propose::{join, names, propose};
 use crate::error::Error;

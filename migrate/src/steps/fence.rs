@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lamport_seq::{SequenceName, StoreHandle};
 
-use super::judge::judge;
+use super::checks::check_entries;
 use super::{Change, Measured, Report};
 use crate::error::Error;
 use crate::plan::Plan;
@@ -41,7 +41,7 @@ pub async fn fence(
 ) -> Result<Report<Fenced>, Error> {
     plan.survey(source).await?;
     let mut report = Report::new();
-    for (planned, judged) in judge(source, plan, store, over).await? {
+    for (planned, judged) in check_entries(source, plan, store, over).await? {
         let fenced = async {
             let (_, measured) = judged?;
             let limit = Limit::Fence(planned.last_of_source());

@@ -1,9 +1,9 @@
 //! The steps of a migration, a file each.
 
+mod checks;
 mod cutover;
 mod discover;
 mod fence;
-mod judge;
 mod limits;
 mod measure;
 mod propose;

@@ -73,7 +73,7 @@ pub(super) fn join(found: Vec<Found>) -> Vec<Found> {
         };
         let Some(at) = alone.iter().position(is_own) else { continue };
         let other = alone.remove(at);
-        if own.is_brought {
+        if own.is_explicit {
             own.remarks = vec![format!(
                 "an application makes the ids of {table}.{column}, by its name from {}: while its table refuses those of the new side, rows that \
                  bring one are refused too; write `accepted = \"...\"` in the place of `fence` if nothing else makes ids there",

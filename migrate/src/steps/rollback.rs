@@ -2,7 +2,7 @@
 
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
-use super::judge::changed;
+use super::checks::entry_problem;
 use super::{Change, Report};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
@@ -46,7 +46,7 @@ pub async fn rollback(
     let mut report = Report::new();
     for planned in chosen {
         // It could move a counter that gives no ids here any more.
-        let returned = match changed(plan, planned, &survey) {
+        let returned = match entry_problem(plan, planned, &survey) {
             None => one(plan, planned, source, &sequences, change).await,
             Some(problem) => Err(problem),
         };

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 
 use super::Report;
-use super::judge::check_bounds;
+use super::checks::check_bounds;
 use super::measure::{Measured, measure_plan};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
@@ -127,7 +127,7 @@ async fn ready<'b>(
         let checked = async {
             let measured = measured.map_err(|error| error.in_one_line())?;
             let measured = measured.without_target_ids(source, planned, reserved);
-            planned.clear(measured.furthest)?;
+            planned.check_boundary(measured.furthest)?;
             check_bounds(planned, survey)?;
             check(plan, planned, answer, measured.furthest, adopt, source).await?;
             Ok::<_, String>(measured)

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::Report;
-use super::judge::{judge, missing};
+use super::checks::{check_entries, coverage_problems};
 use super::limits::pending_statements;
 use crate::error::Error;
 use crate::plan::{Plan, Planned};
@@ -38,14 +38,14 @@ pub async fn verify(
     store: &StoreHandle,
 ) -> Result<Report<Verified>, Error> {
     let survey = plan.survey(source).await?;
-    let mut report = Report { done: Vec::new(), problems: missing(plan, &survey) };
+    let mut report = Report { done: Vec::new(), problems: coverage_problems(plan, &survey) };
     // Before the ids are read: those that were made without a fence are seen then.
     let mut fences = Vec::with_capacity(plan.sequences.len());
     for planned in &plan.sequences {
         fences.push(check_fence(planned, source).await);
     }
     report.problems.extend(Sequences::new(store, &source.options).orphaned(plan).await);
-    let judged = judge(source, plan, store, Duration::ZERO).await?;
+    let judged = check_entries(source, plan, store, Duration::ZERO).await?;
     for ((planned, judged), fence) in judged.into_iter().zip(fences) {
         let verified = judged.and_then(|(value, measured)| {
             let furthest = measured.furthest;

@@ -1,29 +1,29 @@
 //! Moving off autoincrement, step by step.
 
-mod borrowed;
-mod brought;
 mod changed;
 mod cluster;
+mod derived_keys;
 mod discover;
+mod explicit_ids;
+mod id_origins;
 mod ids_first;
 mod killed;
 mod life;
 mod limits;
 mod mariadb;
-mod origins;
+mod output_errors;
 mod pooled;
 mod postgres;
+mod privileges;
 mod random;
 mod refusals;
 mod returned;
-mod rights;
 mod saved;
 mod scripts;
 mod seed;
 pub(crate) mod server;
 mod sides;
 mod triggers;
-mod unread;
 mod waits;
 mod walk;
 

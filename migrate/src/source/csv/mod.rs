@@ -8,7 +8,7 @@ use lamport_seq::text;
 
 use self::parse::Line;
 use super::file::SourceFile;
-use super::{Catalogue, Found, Identity, Limit, Reading, Survey};
+use super::{Catalog, Found, Identity, Limit, Reading, Survey};
 use crate::error::Error;
 use crate::supply::{Fence, Supply};
 
@@ -47,7 +47,7 @@ impl Csv {
     }
 }
 
-impl Catalogue for Csv {
+impl Catalog for Csv {
     async fn identity(&mut self) -> Result<Identity, Error> {
         Ok(self.file.identity.clone())
     }
@@ -58,7 +58,7 @@ impl Catalogue for Csv {
             supply: Supply::of([String::new(), line.table.clone(), line.column.clone()]),
             increment_by: 1,
             fence: Fence::Counter,
-            is_brought: false,
+            is_explicit: false,
             remarks: Vec::new(),
         });
         Ok(Survey { found: found.collect(), ..Survey::default() })
@@ -73,7 +73,7 @@ impl Catalogue for Csv {
             let line = line.ok_or_else(|| {
                 Error::refused(format!("{path} has no line for {table}.{column}"))
             })?;
-            reading = reading.or_further(Reading { counter: line.counter, stored: line.max_id });
+            reading = reading.max(Reading { counter: line.counter, stored: line.max_id });
         }
         Ok(reading)
     }

@@ -5,7 +5,7 @@ use sqlx::mysql::MySqlRow;
 use super::dialect::quoted;
 use crate::error::Error;
 use crate::source::connection::get;
-use crate::source::fence::{BROUGHT, CLOCK, REFUSES};
+use crate::source::survey::{BROUGHT, CLOCK, REFUSES};
 use crate::source::{Found, Survey};
 use crate::supply::{Fence, Supply};
 
@@ -95,14 +95,14 @@ impl Column {
         let default = self.default.as_ref().filter(|default| default.contains('('));
         let maker = maker
             .or_else(|| default.map(|default| format!("its ids are made by {default}{CLOCK}")));
-        let is_brought = maker.is_none() && !self.is_counted;
+        let is_explicit = maker.is_none() && !self.is_counted;
         let fence = if self.is_counted && maker.is_none() { Fence::Counter } else { Fence::Table };
         match maker {
             Some(maker) => remarks.push(format!("{path}: {maker}, {REFUSES}")),
             None if self.is_counted => {}
             None => remarks.push(format!("{path}: {BROUGHT}")),
         }
-        survey.found.push(Found { supply, increment_by: 1, fence, is_brought, bounds, remarks });
+        survey.found.push(Found { supply, increment_by: 1, fence, is_explicit, bounds, remarks });
     }
 }
 

@@ -15,7 +15,7 @@ use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 use self::dialect::quoted;
 use super::connection::{Connection, first, get};
 use super::triggers::{Trigger, hides_refusals};
-use super::{Catalogue, Identity, Limit, Reading, Survey, bigint};
+use super::{Catalog, Identity, Limit, Reading, Survey, bigint};
 use crate::error::{Error, ErrorKind};
 use crate::supply::{ColumnPath, Fence, Supply};
 
@@ -143,7 +143,7 @@ impl MySql {
 /// A session setting, and its value.
 struct Setting(&'static str, u128);
 
-impl Catalogue for MySql {
+impl Catalog for MySql {
     async fn identity(&mut self) -> Result<Identity, Error> {
         // MySQL has a name for each server; where there is none, host and port must do.
         let sql =
@@ -188,13 +188,13 @@ impl Catalogue for MySql {
         let mut reading = Reading::default();
         for column in &supply.columns {
             let (table, _) = self.table(column).await?;
-            reading = reading.or_further(table.reading());
+            reading = reading.max(table.reading());
             let [_, table, name] = column;
             if let Some(sequence) = self.asked.get(&(table.clone(), name.clone())).cloned() {
                 // What the server has taken for its cache counts as given.
                 let sql = format!("SELECT CAST(next_not_cached_value - 1 AS CHAR) FROM {sequence}");
                 let counter = Some(bigint(&get::<_, String>(&self.row(&sql).await?, 0)?)?);
-                reading = reading.or_further(Reading { counter, stored: None });
+                reading = reading.max(Reading { counter, stored: None });
             }
         }
         Ok(reading)

@@ -6,7 +6,7 @@ use super::{Postgres, counter_path, literal, path};
 use crate::direction::Direction;
 use crate::error::Error;
 use crate::source::connection::get;
-use crate::source::{Catalogue as _, Limit};
+use crate::source::{Catalog as _, Limit};
 use crate::supply::{ColumnPath, Fence, Supply};
 
 impl Postgres {

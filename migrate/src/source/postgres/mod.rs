@@ -11,7 +11,7 @@ use sqlx::Postgres as Engine;
 use sqlx::postgres::{PgConnectOptions, PgRow};
 
 use super::connection::{Connection, first, get};
-use super::{Catalogue, Identity, Limit, Reading, Survey, bigint, quoted};
+use super::{Catalog, Identity, Limit, Reading, Survey, bigint, quoted};
 use crate::error::Error;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
@@ -81,7 +81,7 @@ impl Postgres {
     }
 }
 
-impl Catalogue for Postgres {
+impl Catalog for Postgres {
     async fn identity(&mut self) -> Result<Identity, Error> {
         let sql = "SELECT (SELECT system_identifier::text FROM pg_control_system()) || '/' || current_database()";
         let row = self.row(sql).await?;

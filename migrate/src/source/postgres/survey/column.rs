@@ -6,7 +6,7 @@ use super::default::is_call;
 use super::trigger::Trigger;
 use crate::error::Error;
 use crate::source::connection::get;
-use crate::source::fence::{CLOCK, REFUSES};
+use crate::source::survey::{CLOCK, REFUSES};
 use crate::source::written::Value;
 use crate::source::{self, Found, quoted};
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply, dotted};
@@ -126,9 +126,9 @@ impl Column {
             "ids of deleted rows above its largest are not known; if it needs no sequence, as where it repeats the ids of another table, name it in `ignored`"
                 .to_owned(),
         );
-        let is_brought = matches!(self.maker, Some(Maker::Application));
+        let is_explicit = matches!(self.maker, Some(Maker::Application));
         let supply = Supply::of(self.path);
-        Some(Found { supply, increment_by: 1, fence: Fence::Table, is_brought, bounds, remarks })
+        Some(Found { supply, increment_by: 1, fence: Fence::Table, is_explicit, bounds, remarks })
     }
 }
 

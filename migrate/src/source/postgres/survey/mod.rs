@@ -204,7 +204,7 @@ impl Sequence {
             supply: Supply { counter: Some(self.path), columns },
             increment_by: self.increment_by,
             fence: if is_held { Fence::Counter } else { Fence::Table },
-            is_brought: false,
+            is_explicit: false,
             bounds,
             remarks,
         }

@@ -12,7 +12,7 @@ use crate::source::{Found, Source, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
 /// What takes ids in the source in a way that the plan does not know, or does not fence.
-pub(super) fn missing(plan: &Plan, survey: &Survey) -> Vec<Problem> {
+pub(super) fn coverage_problems(plan: &Plan, survey: &Survey) -> Vec<Problem> {
     let found = survey.found.iter().filter_map(|found| problem_of_found(plan, found));
     let unclear = survey.unclear.iter().filter_map(|unclear| problem_of_unclear(plan, unclear));
     let hidden = survey.hidden.iter().map(|problem| Problem::new(&plan.source, problem.clone()));
@@ -20,7 +20,7 @@ pub(super) fn missing(plan: &Plan, survey: &Survey) -> Vec<Problem> {
 }
 
 /// The same for the columns of one sequence.
-pub(super) fn changed(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
+pub(super) fn entry_problem(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
     let is_about =
         |supply: &Supply| supply.columns.iter().any(|own| planned.supply.columns.contains(own));
     let mut found = survey.found.iter().filter(|found| is_about(&found.supply));
@@ -55,12 +55,12 @@ fn problem_of_unclear(plan: &Plan, (supply, problem): &(Supply, String)) -> Opti
 
 /// What takes ids and is in no sequence of the plan, with what to write there.
 pub(super) fn unknown(plan: &Plan, found: &Found) -> Problem {
-    let changed = plan.sequences.iter().find_map(|planned| {
+    let entry_problem = plan.sequences.iter().find_map(|planned| {
         let problem = other_counter(planned, found)?;
         Some(Problem::new(&planned.name, problem))
     });
-    if let Some(changed) = changed {
-        return changed;
+    if let Some(entry_problem) = entry_problem {
+        return entry_problem;
     }
     let counter = found.supply.counter.as_ref();
     let is_fed =
@@ -111,7 +111,7 @@ fn holds_rows(planned: &Planned) -> bool {
 type Judged = Result<(i64, Measured), String>;
 
 /// Every sequence of the plan, with both its sides.
-pub(super) async fn judge<'p>(
+pub(super) async fn check_entries<'p>(
     source: &mut Source,
     plan: &'p Plan,
     store: &StoreHandle,
@@ -126,7 +126,7 @@ pub(super) async fn judge<'p>(
             // The store was read after the source: what a row has brought from there was reserved by then.
             let measured = measured.without_target_ids(source, planned, value);
             planned
-                .clear(measured.furthest)
+                .check_boundary(measured.furthest)
                 .map_err(|problem| problem + ", after `lseq migrate rollback`")?;
             Ok((value, measured))
         });
