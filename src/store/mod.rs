@@ -120,11 +120,13 @@ pub trait Store: Any + Send + Sync {
         row: &'a Row,
         deadline: Instant,
     ) -> Option<StoreFuture<'a, Swapped>> {
+        #[expect(deprecated, reason = "existing stores may implement only the old name")]
         self.bear(name, row, deadline)
     }
 
     /// The old name of [`create_at_once`](Self::create_at_once), for stores that implement it.
     #[doc(hidden)]
+    #[deprecated(note = "renamed to `create_at_once`")]
     fn bear<'a>(
         &'a self,
         name: &'a SequenceName,

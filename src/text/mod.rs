@@ -3,11 +3,13 @@
 //!
 //! For the library, for `lseq` and for the packages beside them. It is no part of the public API.
 
+mod duration;
 mod file;
 mod saved;
 mod value;
 mod visible;
 
+pub use self::duration::{InvalidDuration, duration};
 pub use self::file::{path, read};
 pub use self::saved::{NotText, saved, saved_like};
 pub use self::value::{NotAValue, password, value};

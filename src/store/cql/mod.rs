@@ -9,6 +9,8 @@ mod client;
 mod connection;
 mod failure;
 mod list;
+#[doc(hidden)]
+pub mod node_settings;
 mod operator;
 mod records;
 mod routing;

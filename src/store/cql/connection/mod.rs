@@ -8,12 +8,11 @@ mod tls;
 mod url;
 
 use std::collections::{BTreeSet, HashMap};
-use std::future::{Future, ready};
 use std::net::SocketAddr;
-use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
+use async_trait::async_trait;
 use scylla::client::SelfIdentity;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
@@ -141,19 +140,10 @@ fn encrypted(builder: SessionBuilder, options: &CqlOptions) -> Result<SessionBui
 /// Addresses of nodes behind forwarded ports. Other nodes are reached at their own address.
 struct Map(HashMap<SocketAddr, SocketAddr>);
 
-type Translated<'a> =
-    Pin<Box<dyn Future<Output = Result<SocketAddr, TranslationError>> + Send + 'a>>;
-
+#[async_trait]
 impl AddressTranslator for Map {
-    // The driver's trait is written with `async_trait`, and this is what that makes of it.
-    fn translate_address<'a, 'b, 'f>(&'a self, peer: &'b UntranslatedPeer<'_>) -> Translated<'f>
-    where
-        'a: 'f,
-        'b: 'f,
-        Self: 'f,
-    {
-        let private = peer.untranslated_address();
-        Box::pin(ready(Ok(self.public(private))))
+    async fn translate_address(&self, peer: &UntranslatedPeer) -> Result<SocketAddr, TranslationError> {
+        Ok(self.public(peer.untranslated_address()))
     }
 }
 

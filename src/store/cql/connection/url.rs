@@ -3,6 +3,8 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use percent_encoding::percent_decode_str;
+
 use super::options::CqlOptions;
 use crate::error::{Error, invalid};
 use crate::text;
@@ -21,7 +23,7 @@ impl CqlOptions {
     /// | `tls` | `false` | whether connections are encrypted; `true` needs `ca` |
     /// | `ca`, `cert`, `key` | none | PEM files: [`tls`](Self::tls) and [`client_certificate`](Self::client_certificate) |
     /// | `prefix` | none | [`prefix`](Self::prefix) |
-    /// | `request_timeout` | `3s` | [`request_timeout`](Self::request_timeout), in `s` or `ms` |
+    /// | `request_timeout` | `3s` | [`request_timeout`](Self::request_timeout), such as `500ms`, `2.5s` or `1m` |
     /// | `map` | none | [`map_address`](Self::map_address), `PRIVATE:PORT=PUBLIC:PORT,...` |
     ///
     /// User, keyspace and values may be percent-encoded. There is no place for a password: a URL ends in logs, in
@@ -163,16 +165,7 @@ fn boolean(value: &str) -> Result<bool, Error> {
 }
 
 fn duration(value: &str) -> Result<Duration, Error> {
-    let value = value.to_ascii_lowercase();
-    let parsed = match value.strip_suffix("ms") {
-        Some(number) => number.parse().ok().map(Duration::from_millis),
-        None => {
-            value.strip_suffix('s').and_then(|number| number.parse().ok()).map(Duration::from_secs)
-        }
-    };
-    parsed.ok_or_else(|| {
-        invalid("`request_timeout` in the store URL: write a number and a unit, as 3s or 500ms")
-    })
+    text::duration(value).map_err(|error| invalid(format!("`request_timeout` in the store URL: {error}")))
 }
 
 fn map(mut options: CqlOptions, value: &str) -> Result<CqlOptions, Error> {
@@ -193,28 +186,12 @@ fn map(mut options: CqlOptions, value: &str) -> Result<CqlOptions, Error> {
 
 /// Undoes percent-encoding. `+` stands for itself: this is no form.
 fn decode(text: &str, what: &str) -> Result<String, Error> {
-    let broken = || {
-        invalid(format!(
-            "{what} in the store URL is not percent-encoded UTF-8: a `%` is written %25"
-        ))
-    };
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let [first, tail @ ..] = rest {
-        if *first != b'%' {
-            bytes.push(*first);
-            rest = tail;
-            continue;
-        }
-        let [high, low, tail @ ..] = tail else {
-            return Err(broken());
-        };
-        let digit = |byte: u8| char::from(byte).to_digit(16);
-        let value = digit(*high).zip(digit(*low)).ok_or_else(broken)?;
-        bytes.push(u8::try_from(value.0 * 16 + value.1).map_err(|_| broken())?);
-        rest = tail;
+    // `percent_decode_str` passes malformed escapes through unchanged.
+    let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
+    match percent_decode_str(text).decode_utf8() {
+        Ok(decoded) if text.split('%').skip(1).all(is_escape) => Ok(decoded.into_owned()),
+        _ => Err(invalid(format!("{what} in the store URL is not percent-encoded UTF-8; write a literal `%` as %25"))),
     }
-    String::from_utf8(bytes).map_err(|_| broken())
 }
 
 #[cfg(test)]
@@ -272,6 +249,12 @@ mod tests {
         }
         let secured = "cassandra://db1/ids?tls=True&ca=/ca.pem";
         assert!(CqlOptions::from_url(secured).unwrap().tls.is_some());
+    }
+
+    #[test]
+    fn request_timeout_accepts_minutes() {
+        let options = CqlOptions::from_url("cassandra://db1/shop?request_timeout=1m").unwrap();
+        assert_eq!(options.request_timeout, Duration::from_secs(60));
     }
 
     proptest::proptest! {
@@ -353,7 +336,7 @@ mod tests {
             ("cassandra://db1/shop?tls=true&ca=x&cert=y", "belong together"),
             ("cassandra://db1/shop?cert=x&key=y", "needs TLS"),
             ("cassandra://db1/shop?prefix=1", "a letter first"),
-            ("cassandra://db1/shop?request_timeout=3", "3s or 500ms"),
+            ("cassandra://db1/shop?request_timeout=3", "a number and a unit"),
             ("cassandra://db1/shop?request_timeout=1ms", "between 100 ms and 5 min"),
             ("cassandra://db1/shop?map=a:1=b:2", "PRIVATE:PORT=PUBLIC:PORT"),
         ] {

@@ -11,16 +11,12 @@ use super::layout::Keyspace;
 use super::query::Query;
 use crate::store::cql::CqlStore;
 use crate::store::cql::client::Client;
+use crate::store::cql::node_settings::{self, COMMIT_LOG, PAXOS, Settings};
 use crate::store::cql::tables::{Tables, quoted};
 use crate::store::{StoreError, StoreErrorKind};
 
-type Settings = BTreeMap<String, String>;
-
 /// One Cassandra node, and its settings or why they can't be seen.
 pub(super) type Node = (String, Result<Settings, StoreError>);
-
-const COMMIT_LOG: &str = "commitlog_sync";
-const PAXOS: &str = "paxos_variant";
 
 /// The settings of every node that decide whether ids can come twice. None of ScyllaDB: it has one variant of Paxos, and
 /// synchronises its commit log for conditional writes whatever its settings are.
@@ -65,28 +61,24 @@ const FAULTS: [Fault; 4] = [
          all clients while you do that, or upgrade to 4.1 or later and set `paxos_variant: v2`",
     ),
     (
-        |settings| is(settings, PAXOS, "v1"),
+        |settings| settings.contains_key(PAXOS) && node_settings::uses_paxos_v1(settings),
         "`paxos_variant` is `v1`: ids can come twice when nodes are added, removed or replaced, and every reservation \
          costs two round trips more; in the cassandra.yaml of every node, set `paxos_variant: v2`, restart them one by \
          one, then run `nodetool repair --paxos-only`",
     ),
     (
-        |settings| settings.get(PAXOS).is_some_and(|found| found.contains("without_linearizable")),
+        node_settings::has_nonlinearizable_reads,
         "reads may miss the last write (`paxos_variant: ..._without_linearizable_...`), and ids can come twice; in \
          cassandra.yaml, set `paxos_variant: v2`, and restart the nodes one by one",
     ),
     // Cassandra does not start with a period and any other mode (`DatabaseDescriptor.applySimpleConfig`).
     (
-        |settings| is(settings, COMMIT_LOG, "periodic"),
+        node_settings::has_periodic_commit_log,
         "`commitlog_sync` is `periodic`: a node that loses power has forgotten up to 10 s of what it acknowledged, and \
          ids come twice; in cassandra.yaml, set `commitlog_sync: batch` and delete the line `commitlog_sync_period` \
          (older files: `commitlog_sync_period_in_ms`), or the node does not start; restart the nodes one by one",
     ),
 ];
-
-fn is(settings: &Settings, name: &str, value: &str) -> bool {
-    settings.get(name).is_some_and(|found| found == value)
-}
 
 /// Warnings about settings that are unsafe, and about nodes whose settings can't be seen: those may be anything.
 pub(super) fn of_settings(nodes: &[Node]) -> Vec<String> {
@@ -146,8 +138,7 @@ pub(super) fn of_keyspace(
     let mut replicas = BTreeMap::new();
     for (option, value) in keyspace.replication.iter().filter(|(option, _)| *option != "class") {
         let datacenter = if is_simple { datacenters.keys().next() } else { Some(option) };
-        // `3/1`: one of them is transient.
-        match value.split('/').next().and_then(|number| number.parse().ok()) {
+        match node_settings::replication_factor(value) {
             Some(number) => {
                 replicas.insert(datacenter.unwrap_or(option).clone(), number);
             }
