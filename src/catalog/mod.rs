@@ -4,6 +4,7 @@ mod call;
 mod explain;
 mod info;
 mod leases;
+mod missing;
 
 use std::fmt;
 use std::sync::Arc;

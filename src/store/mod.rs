@@ -167,6 +167,19 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Listed>>;
 
+    /// Lists the names that have a creation record, paged like [`list`](Self::list).
+    ///
+    /// Used only to report sequences whose row is missing. The default lists nothing.
+    fn list_creations<'a>(
+        &'a self,
+        after: Option<&'a SequenceName>,
+        limit: u32,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+let _ = (after, limit, deadline);
+Box::pin(std::future::ready(Ok(Vec::new())))
+}
+
     /// Where this store keeps records of reservations, for people who look for an id. `None`: it keeps none.
     fn records(&self) -> Option<&dyn Records> {
         None
@@ -260,7 +273,7 @@ impl Row {
     /// # Errors
     ///
     /// A value that no client writes: the ids after it would lie before the first one, perhaps out of bounds.
-    pub fn checked(self) -> Result<Self, String> {
+    pub fn validate(self) -> Result<Self, InvalidRow> {
         let value = self.timestamp.value;
         match self.definition {
             // A row without definition has no start of its own, and a dropped one gives no ids.
@@ -268,10 +281,15 @@ impl Row {
                 if !self.retired && definition.is_beyond(definition.initial_value(), value) =>
             {
                 let start = definition.start_value();
-                Err(format!("its value is {value}, and its ids begin with {start}"))
+                Err(InvalidRow::BeforeStart { value, start })
             }
             _ => Ok(self),
         }
+    }
+
+    /// Like [`validate`](Self::validate), but returns the error as text.
+    pub fn checked(self) -> Result<Self, String> {
+        self.validate().map_err(|error| error.to_string())
     }
 
     /// The definition, or what its absence means: one by one over all bigints (S10).
@@ -368,4 +386,28 @@ pub struct Listed {
     pub name: SequenceName,
     /// Its row, or what is wrong with it.
     pub row: Result<Row, String>,
+}
+
+impl Listed {
+    /// Returns the row if it could be decoded and passes [`Row::validate`].
+    pub fn validate(&self) -> Result<Row, InvalidRow> {
+        self.row.clone().map_err(InvalidRow::Undecodable)?.validate()
+    }
+}
+
+/// The reason a stored row cannot be used (S9).
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[non_exhaustive]
+pub enum InvalidRow {
+    /// The store could not decode the row's columns. Contains the store's description.
+    #[error("{0}")]
+    Undecodable(String),
+    /// The next ID would precede the sequence's first ID. No client writes such a value.
+    #[error("its value is {value}, but its IDs start at {start}")]
+    BeforeStart {
+        /// The stored value.
+        value: i64,
+        /// The sequence's first ID.
+        start: i64,
+    },
 }

@@ -6,7 +6,7 @@ use scylla::deserialize::row::DeserializeRow;
 use tokio::time::Instant;
 
 use super::client::Client;
-use super::rows::{Counter, Lease};
+use super::rows::{Counter, Creation, Lease};
 use super::statements::Action;
 use crate::store::{Listed, ListedLease, StoreError};
 use crate::values::SequenceName;
@@ -35,6 +35,19 @@ impl Listable for Counter {
 
     fn line(&self, name: SequenceName) -> Option<Listed> {
         Some(Listed { name, row: self.row() })
+    }
+}
+
+impl Listable for Creation {
+    type Line = SequenceName;
+    const PAGES: (Action, Action) = (Action::ListFirstCreations, Action::ListCreationsAfter);
+
+    fn name(&self) -> Option<&str> {
+        self.name.as_deref()
+    }
+
+    fn line(&self, name: SequenceName) -> Option<SequenceName> {
+        Some(name)
     }
 }
 

@@ -307,6 +307,15 @@ impl Store for CqlStore {
         Box::pin(list::list::<Counter>(&self.client, after, limit, deadline))
     }
 
+    fn list_creations<'a>(
+        &'a self,
+        after: Option<&'a SequenceName>,
+        limit: u32,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+Box::pin(list::list::<Creation>(&self.client, after, limit, deadline))
+}
+
     fn records(&self) -> Option<&dyn Records> {
         Some(self)
     }

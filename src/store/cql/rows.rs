@@ -146,6 +146,7 @@ impl Counter {
 row! {
     /// The one column `created` of `sequences`.
     Creation {
+        pub(super) name: String,
         pub(super) created: Uuid,
     }
 }

@@ -41,6 +41,8 @@ pub(super) enum Action {
     ReplaceCreation,
     ListFirst,
     ListAfter,
+    ListFirstCreations,
+    ListCreationsAfter,
     ReadFormat,
     WriteFormat,
     ReadLease,
@@ -79,6 +81,7 @@ impl Action {
             Self::ReadCreation => "reading the creation record",
             Self::WriteCreation | Self::ReplaceCreation => "writing the creation record",
             Self::ListFirst | Self::ListAfter => "listing the rows",
+Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation records",
             Self::ReadFormat => "reading the format of the tables",
             Self::WriteFormat => "writing the format of the tables",
             Self::ReadLease | Self::PeekLease => "reading the lease",
@@ -96,7 +99,7 @@ impl Action {
             Self::ReadCreation
             | Self::ConfirmNoCreation
             | Self::WriteCreation
-            | Self::ReplaceCreation => Tables::SEQUENCES,
+            | Self::ListFirstCreations | Self::ListCreationsAfter | Self::ReplaceCreation => Tables::SEQUENCES,
             Self::ReadFormat | Self::WriteFormat => Tables::META,
             Self::ReadLease
             | Self::PeekLease
@@ -162,6 +165,8 @@ impl Action {
             Self::ListAfter => {
                 format!("SELECT name, {COLUMNS} FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
+Self::ListFirstCreations => format!("SELECT name FROM {table} LIMIT ?"),
+Self::ListCreationsAfter => format!("SELECT name FROM {table} WHERE token(name) > token(?) LIMIT ?"),
             Self::ReadFormat => format!("SELECT value FROM {table} WHERE key = '{FORMAT_KEY}'"),
             Self::WriteFormat => format!(
                 "INSERT INTO {table} (key, value) VALUES ('{FORMAT_KEY}', '{FORMAT}') IF NOT EXISTS"

@@ -356,6 +356,16 @@ impl Store for SqliteStore {
         self.look(deadline, move |tables| tables::list(tables, after.as_ref(), limit))
     }
 
+    fn list_creations<'a>(
+        &'a self,
+        after: Option<&'a SequenceName>,
+        limit: u32,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+let after = after.cloned();
+self.look(deadline, move |tables| tables::list_table(tables, "sequences", "created", after.as_ref(), limit, |name, _| name))
+}
+
     fn records(&self) -> Option<&dyn Records> {
         Some(self)
     }

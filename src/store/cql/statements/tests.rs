@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 25] = [
+const ALL: [Action; 27] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -22,6 +22,8 @@ const ALL: [Action; 25] = [
     Action::ReplaceCreation,
     Action::ListFirst,
     Action::ListAfter,
+    Action::ListFirstCreations,
+    Action::ListCreationsAfter,
     Action::ReadFormat,
     Action::WriteFormat,
     Action::WriteRecord,
@@ -54,6 +56,8 @@ fn the_statements_are_these() {
         "UPDATE shop.sequences SET created = ? WHERE name = ? IF created = ?",
         "SELECT name, node, value, created, start_value, increment_by, min_value, max_value, strict, retired, WRITETIME(node) AS node_written, WRITETIME(value) AS value_written FROM shop.counters LIMIT ?",
         "SELECT name, node, value, created, start_value, increment_by, min_value, max_value, strict, retired, WRITETIME(node) AS node_written, WRITETIME(value) AS value_written FROM shop.counters WHERE token(name) > token(?) LIMIT ?",
+        "SELECT name FROM shop.sequences LIMIT ?",
+        "SELECT name FROM shop.sequences WHERE token(name) > token(?) LIMIT ?",
         "SELECT value FROM shop.lseq_meta WHERE key = 'format'",
         "INSERT INTO shop.lseq_meta (key, value) VALUES ('format', '1') IF NOT EXISTS",
         "INSERT INTO shop.reservations (name, day, last, attempt, kind, first, before_value, before_attempt, given, client, at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",

@@ -1,0 +1,61 @@
+//! Detection of sequences that have lost their row (S6).
+
+use std::collections::BTreeSet;
+
+use super::Catalog;
+use crate::error::Error;
+use crate::values::SequenceName;
+
+const PAGE_SIZE: u32 = 1000;
+
+impl Catalog {
+    /// Returns the sequences that have a creation record but no row, sorted by name.
+    ///
+    /// [`list`](Self::list) omits these sequences. Either the row was lost, or the creation was
+    /// interrupted or is still in progress. Use [`Advance::recreate`](super::Advance::recreate) to
+    /// restore one.
+    ///
+    /// This scans all sequences and holds their names in memory. The catalog's timeout applies to
+    /// each request. The result is empty if the store does not implement
+    /// [`list_creations`](crate::store::Store::list_creations).
+    pub async fn list_missing(&self) -> Result<Vec<SequenceName>, Error> {
+        // Creation records are scanned first, so a sequence created between the two scans is not a
+        // candidate.
+        let mut candidates = self.created_names().await?;
+        let mut after = None;
+        while !candidates.is_empty() {
+            let page = self.list(after.as_ref(), PAGE_SIZE).await?;
+            if page.is_empty() {
+                break;
+            }
+            for entry in page {
+                let name = entry.map_or_else(|corrupt| corrupt.name, |info| info.name);
+                candidates.remove(&name);
+                after = Some(name);
+            }
+        }
+        // A listing is not linearizable, so confirm each candidate.
+        let mut missing = Vec::new();
+        for name in candidates {
+            let (attempts, deadline) = self.begin().await?;
+            let read = || self.store.store().read(&name, deadline);
+            if self.store.retry_read(&attempts, deadline, read).await?.is_none() {
+                missing.push(name);
+            }
+        }
+        Ok(missing)
+    }
+
+    async fn created_names(&self) -> Result<BTreeSet<SequenceName>, Error> {
+        let mut names = BTreeSet::new();
+        let mut after = None;
+        loop {
+            let (attempts, deadline) = self.begin().await?;
+            let list = || self.store.store().list_creations(after.as_ref(), PAGE_SIZE, deadline);
+            let page = self.store.retry_read(&attempts, deadline, list).await?;
+            let Some(last) = page.last() else { return Ok(names) };
+            after = Some(last.clone());
+            names.extend(page);
+        }
+    }
+}
