@@ -2,6 +2,7 @@
 
 use std::fmt;
 use std::future::{Future, IntoFuture};
+use std::path::PathBuf;
 use std::pin::Pin;
 use std::time::Duration;
 
@@ -16,6 +17,7 @@ use crate::runtime::{self, TIMEOUT, deadline};
 pub struct Connect {
     url: String,
     password: Option<String>,
+    password_file: Option<PathBuf>,
     timeout: Duration,
     create: bool,
 }
@@ -67,7 +69,13 @@ impl StoreHandle {
     /// # }
     /// ```
     pub fn connect(url: impl Into<String>) -> Connect {
-        Connect { url: url.into(), password: None, timeout: TIMEOUT, create: true }
+        Connect {
+            url: url.into(),
+            password: None,
+            password_file: None,
+            timeout: TIMEOUT,
+            create: true,
+        }
     }
 }
 
@@ -75,6 +83,13 @@ impl Connect {
     /// The password of the user that the URL names. The default is none. A store that asks for none ignores it.
     pub fn password(mut self, password: impl Into<String>) -> Self {
         self.password = Some(password.into());
+        self
+    }
+
+    /// Reads the password from `file` for every new connection, so it can be rotated without a
+    /// restart. See `CqlOptions::password_file` for details. SQLite ignores it.
+    pub fn password_file(mut self, file: impl Into<PathBuf>) -> Self {
+        self.password_file = Some(file.into());
         self
     }
 
@@ -156,9 +171,8 @@ impl Connect {
 
         let timeout = self.timeout.clamp(Duration::from_millis(100), Duration::from_secs(300));
         let mut options = CqlOptions::from_url(&self.url)?.connect_timeout(timeout);
-        if let Some(password) = self.password {
-            options = options.password(password);
-        }
+        options.password = self.password;
+        options.password_file = self.password_file;
         Ok(StoreHandle::new(CqlStore::connect(options).await?))
     }
 

@@ -11,8 +11,8 @@ use tokio::time::{Instant, timeout};
 
 use super::by_name::ByName;
 use super::lease_watch::Watch;
-use super::record_writer::RecordWriter;
 use super::record_queue::RecordQueue;
+use super::record_writer::RecordWriter;
 use super::watermark::Watermark;
 use super::{Store, StoreError, StoreFuture};
 use crate::error::Error;

@@ -11,9 +11,9 @@ pub mod cql;
 mod handle;
 mod lease;
 mod lease_watch;
-mod record_writer;
 mod record;
 mod record_queue;
+mod record_writer;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;
 mod watermark;
@@ -32,9 +32,9 @@ pub use self::connect::Connect;
 pub use self::handle::StoreHandle;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 pub(crate) use self::lease_watch::LeaseObservation;
-pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub(crate) use self::record::day;
 pub use self::record::{Record, RecordKind, RecordPage, Records};
+pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub(crate) use self::watermark::Watermark;
 pub use crate::error::{StoreError, StoreErrorKind};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
@@ -176,9 +176,9 @@ pub trait Store: Any + Send + Sync {
         limit: u32,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
-let _ = (after, limit, deadline);
-Box::pin(std::future::ready(Ok(Vec::new())))
-}
+        let _ = (after, limit, deadline);
+        Box::pin(std::future::ready(Ok(Vec::new())))
+    }
 
     /// Where this store keeps records of reservations, for people who look for an id. `None`: it keeps none.
     fn records(&self) -> Option<&dyn Records> {

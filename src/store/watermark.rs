@@ -159,7 +159,11 @@ impl Watermark {
     }
 
     /// S4: compares what a SERIAL read found with the mark as it stood when the read was sent, and raises the mark.
-    pub(crate) fn check_read(&self, sent: Option<&Row>, found: Option<Row>) -> Result<Row, Arc<Stop>> {
+    pub(crate) fn check_read(
+        &self,
+        sent: Option<&Row>,
+        found: Option<Row>,
+    ) -> Result<Row, Arc<Stop>> {
         let Some(found) = found else {
             return Err(self.stop(StopCause::Missing));
         };
@@ -275,7 +279,10 @@ mod tests {
         watermark.raise(row(100, 1));
         let sent = watermark.row();
         watermark.raise(row(200, 2));
-        assert_eq!(watermark.check_read(sent.as_ref(), Some(row(150, 3))).unwrap().timestamp.value, 150);
+        assert_eq!(
+            watermark.check_read(sent.as_ref(), Some(row(150, 3))).unwrap().timestamp.value,
+            150
+        );
         assert_eq!(watermark.row().unwrap().timestamp.value, 200, "the mark never goes back");
     }
 

@@ -313,8 +313,8 @@ impl Store for CqlStore {
         limit: u32,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
-Box::pin(list::list::<Creation>(&self.client, after, limit, deadline))
-}
+        Box::pin(list::list::<Creation>(&self.client, after, limit, deadline))
+    }
 
     fn records(&self) -> Option<&dyn Records> {
         Some(self)

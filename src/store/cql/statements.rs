@@ -81,7 +81,7 @@ impl Action {
             Self::ReadCreation => "reading the creation record",
             Self::WriteCreation | Self::ReplaceCreation => "writing the creation record",
             Self::ListFirst | Self::ListAfter => "listing the rows",
-Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation records",
+            Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation records",
             Self::ReadFormat => "reading the format of the tables",
             Self::WriteFormat => "writing the format of the tables",
             Self::ReadLease | Self::PeekLease => "reading the lease",
@@ -99,7 +99,9 @@ Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation rec
             Self::ReadCreation
             | Self::ConfirmNoCreation
             | Self::WriteCreation
-            | Self::ListFirstCreations | Self::ListCreationsAfter | Self::ReplaceCreation => Tables::SEQUENCES,
+            | Self::ListFirstCreations
+            | Self::ListCreationsAfter
+            | Self::ReplaceCreation => Tables::SEQUENCES,
             Self::ReadFormat | Self::WriteFormat => Tables::META,
             Self::ReadLease
             | Self::PeekLease
@@ -165,8 +167,10 @@ Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation rec
             Self::ListAfter => {
                 format!("SELECT name, {COLUMNS} FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
-Self::ListFirstCreations => format!("SELECT name FROM {table} LIMIT ?"),
-Self::ListCreationsAfter => format!("SELECT name FROM {table} WHERE token(name) > token(?) LIMIT ?"),
+            Self::ListFirstCreations => format!("SELECT name FROM {table} LIMIT ?"),
+            Self::ListCreationsAfter => {
+                format!("SELECT name FROM {table} WHERE token(name) > token(?) LIMIT ?")
+            }
             Self::ReadFormat => format!("SELECT value FROM {table} WHERE key = '{FORMAT_KEY}'"),
             Self::WriteFormat => format!(
                 "INSERT INTO {table} (key, value) VALUES ('{FORMAT_KEY}', '{FORMAT}') IF NOT EXISTS"

@@ -362,9 +362,13 @@ impl Store for SqliteStore {
         limit: u32,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
-let after = after.cloned();
-self.look(deadline, move |tables| tables::list_table(tables, "sequences", "created", after.as_ref(), limit, |name, _| name))
-}
+        let after = after.cloned();
+        self.look(deadline, move |tables| {
+            tables::list_table(tables, "sequences", "created", after.as_ref(), limit, |name, _| {
+                name
+            })
+        })
+    }
 
     fn records(&self) -> Option<&dyn Records> {
         Some(self)

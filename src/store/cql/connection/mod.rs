@@ -1,8 +1,10 @@
 //! Connecting: from options to a session of the driver.
 
+mod auth;
 pub(super) mod host;
 pub(super) mod options;
 pub(super) mod reason;
+mod reload;
 #[cfg(feature = "tls")]
 mod tls;
 mod url;
@@ -36,9 +38,9 @@ const PATIENCE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_s
 /// Connects, within the options' time.
 pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
     options.check()?;
-    let builder = builder(options)?;
     let began = Instant::now();
-    let built = tokio::time::timeout(options.connect_timeout, builder.build()).await;
+    let builder = auth::configure(builder(options)?, options).await?;
+    let built = tokio::time::timeout_at(began + options.connect_timeout, builder.build()).await;
     let failure = match built {
         Ok(Ok(session)) => {
             datacenter_is_there(options, &session)?;
@@ -103,10 +105,6 @@ fn builder(options: &CqlOptions) -> Result<SessionBuilder, Error> {
     if let Some(datacenter) = &options.datacenter {
         builder = builder.prefer_datacenter(datacenter.clone());
     }
-    if let Some(user) = &options.user {
-        let password = options.password.clone().unwrap_or_default();
-        builder = builder.user(user, password);
-    }
     if !options.addresses.is_empty() {
         builder = builder.address_translator(Arc::new(Map(options.addresses.clone())));
     }
@@ -142,7 +140,10 @@ struct Map(HashMap<SocketAddr, SocketAddr>);
 
 #[async_trait]
 impl AddressTranslator for Map {
-    async fn translate_address(&self, peer: &UntranslatedPeer) -> Result<SocketAddr, TranslationError> {
+    async fn translate_address(
+        &self,
+        peer: &UntranslatedPeer,
+    ) -> Result<SocketAddr, TranslationError> {
         Ok(self.public(peer.untranslated_address()))
     }
 }

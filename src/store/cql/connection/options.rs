@@ -40,6 +40,7 @@ pub struct CqlOptions {
     pub(crate) prefix: String,
     pub(crate) user: Option<String>,
     pub(crate) password: Option<String>,
+    pub(crate) password_file: Option<PathBuf>,
     pub(crate) datacenter: Option<String>,
     pub(crate) tls: Option<TlsFiles>,
     pub(crate) addresses: HashMap<SocketAddr, SocketAddr>,
@@ -71,6 +72,7 @@ impl CqlOptions {
             prefix: String::new(),
             user: None,
             password: None,
+            password_file: None,
             datacenter: None,
             tls: None,
             addresses: HashMap::new(),
@@ -88,6 +90,17 @@ impl CqlOptions {
     /// The user's password. It appears in no error, log or [`Debug`] output. Without a user it is not used.
     pub fn password(mut self, password: impl Into<String>) -> Self {
         self.password = Some(password.into());
+        self
+    }
+
+    /// Reads the password from `file` for every new connection, so it can be rotated without a
+    /// restart. The file must contain exactly one non-blank line. A pipe is never read twice.
+    ///
+    /// If the file is unreadable or invalid, the last good password is used and the reason is
+    /// logged once. [`password`](Self::password), if also set, is the initial last good password;
+    /// otherwise the file must be valid when connecting.
+    pub fn password_file(mut self, file: impl Into<PathBuf>) -> Self {
+        self.password_file = Some(file.into());
         self
     }
 
@@ -212,6 +225,7 @@ impl fmt::Debug for CqlOptions {
             .field("location", &self.location())
             .field("user", &self.user)
             .field("password", &self.password.as_ref().map(|_| "***"))
+            .field("password_file", &self.password_file)
             .field("datacenter", &self.datacenter)
             .field("tls", &self.tls)
             .field("addresses", &self.addresses)

@@ -1,14 +1,17 @@
 //! Encrypted connections, with rustls and the aws-lc-rs provider named here so that no other crate decides it.
 
-use std::io;
 use std::path::Path;
 use std::sync::Arc;
+use std::{fmt, io};
 
+use rustls::client::ResolvesClientCert;
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
-use rustls::{CertificateError, ClientConfig, RootCertStore};
+use rustls::sign::CertifiedKey;
+use rustls::{CertificateError, ClientConfig, RootCertStore, SignatureScheme};
 
 use super::options::TlsFiles;
+use super::reload::Reloading;
 use crate::error::{Error, invalid};
 
 /// What the driver needs to encrypt: the authorities of the cluster, and perhaps a certificate to show.
@@ -24,11 +27,50 @@ pub(super) fn config(files: &TlsFiles) -> Result<Arc<ClientConfig>, Error> {
         .with_root_certificates(roots);
     let config = match &files.identity {
         None => builder.with_no_client_auth(),
-        Some((certificate, key)) => builder
-            .with_client_auth_cert(certificates("cert", certificate)?, private_key(key)?)
-            .map_err(|error| unusable("cert", certificate, &error))?,
+        Some((certificate, key)) => {
+            builder.with_client_cert_resolver(Arc::new(ClientCertificate::load(certificate, key)?))
+        }
     };
     Ok(Arc::new(config))
+}
+
+/// A client certificate and key that are reloaded for every full handshake.
+struct ClientCertificate(Reloading<Arc<CertifiedKey>>);
+
+impl ClientCertificate {
+    fn load(certificate: &Path, key: &Path) -> Result<Self, Error> {
+        let (certificate, key) = (certificate.to_owned(), key.to_owned());
+        let files = vec![certificate.clone(), key.clone()];
+        let provider = rustls::crypto::aws_lc_rs::default_provider();
+        let load = move || {
+            // This also rejects a mismatched pair, as seen halfway through a rotation.
+            CertifiedKey::from_der(
+                certificates("cert", &certificate)?,
+                private_key(&key)?,
+                &provider,
+            )
+            .map(Arc::new)
+            .map_err(|error| unusable("cert", &certificate, &error))
+        };
+        Reloading::new("store client certificate", load()?, files, load).map(Self)
+    }
+}
+
+impl ResolvesClientCert for ClientCertificate {
+    // rustls has no asynchronous hook here, so this blocks for a bounded time.
+    fn resolve(&self, _: &[&[u8]], _: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
+        Some(self.0.current())
+    }
+
+    fn has_certs(&self) -> bool {
+        true
+    }
+}
+
+impl fmt::Debug for ClientCertificate {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("ClientCertificate").finish_non_exhaustive()
+    }
 }
 
 fn certificates(what: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {

@@ -165,7 +165,8 @@ fn boolean(value: &str) -> Result<bool, Error> {
 }
 
 fn duration(value: &str) -> Result<Duration, Error> {
-    text::duration(value).map_err(|error| invalid(format!("`request_timeout` in the store URL: {error}")))
+    text::duration(value)
+        .map_err(|error| invalid(format!("`request_timeout` in the store URL: {error}")))
 }
 
 fn map(mut options: CqlOptions, value: &str) -> Result<CqlOptions, Error> {
@@ -190,7 +191,9 @@ fn decode(text: &str, what: &str) -> Result<String, Error> {
     let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
     match percent_decode_str(text).decode_utf8() {
         Ok(decoded) if text.split('%').skip(1).all(is_escape) => Ok(decoded.into_owned()),
-        _ => Err(invalid(format!("{what} in the store URL is not percent-encoded UTF-8; write a literal `%` as %25"))),
+        _ => Err(invalid(format!(
+            "{what} in the store URL is not percent-encoded UTF-8; write a literal `%` as %25"
+        ))),
     }
 }
 
