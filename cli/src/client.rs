@@ -130,6 +130,9 @@ pub(crate) fn store(
     if let Some(password) = &settings.password {
         connect = connect.password(password);
     }
+    if let Some(file) = &settings.password_file {
+        connect = connect.password_file(file);
+    }
     runner.wait(connect).map_err(explain)
 }
 
@@ -139,6 +142,9 @@ pub(crate) fn cluster(runner: &Runner, settings: &Settings) -> anyhow::Result<Cq
     options = options.connect_timeout(runner.timeout.clamp(CONNECT.0, CONNECT.1));
     if let Some(password) = &settings.password {
         options = options.password(password);
+    }
+    if let Some(file) = &settings.password_file {
+        options = options.password_file(file);
     }
     runner.wait(CqlStore::connect(options)).map_err(explain)
 }

@@ -20,6 +20,8 @@ pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 pub(crate) struct Settings {
     pub(crate) url: String,
     pub(crate) password: Option<String>,
+    /// The file that `password` came from. The store reads it again for every new connection.
+    pub(crate) password_file: Option<PathBuf>,
     /// `None`: the user has no wish.
     pub(crate) timeout: Option<Duration>,
     /// Where the embedded file is, if no store was named.
@@ -45,12 +47,12 @@ impl Settings {
         }
         let url = address(&url).map_err(|why| Failure::usage(why.to_string()).hint(ORIGIN))?;
         // A file has no password, and one that is meant for a cluster does no harm.
-        let password = if url.starts_with("sqlite:") {
-            None
+        let (password, password_file) = if url.starts_with("sqlite:") {
+            (None, None)
         } else {
             password(config, timeout.unwrap_or(TIMEOUT))?
         };
-        Ok(Self { url, password, timeout, default_dir: None })
+        Ok(Self { url, password, password_file, timeout, default_dir: None })
     }
 
     /// How long a step may take.
@@ -84,17 +86,21 @@ pub(crate) const ORIGIN: &str =
 const PASSWORDS: &str = "set LSEQ_PASSWORD, LSEQ_PASSWORD_FILE or `password` in the file named by --config, \
     and write cassandra://USER@HOST/KEYSPACE (any other @ is written %40)";
 
-fn password(config: &Config, timeout: Duration) -> Result<Option<String>, Failure> {
+/// Returns the store password, and its file if it came from one.
+fn password(
+    config: &Config,
+    timeout: Duration,
+) -> Result<(Option<String>, Option<PathBuf>), Failure> {
     if let Some(password) = environment_password("LSEQ_PASSWORD", timeout)? {
-        return Ok(Some(password));
+        return Ok((Some(password), path_variable("LSEQ_PASSWORD_FILE")?));
     }
     match &config.password_file {
         Some(file) => {
             let file =
                 text::path(file).map_err(|why| Failure::usage(format!("`password_file` {why}")))?;
-            read_password(&file, timeout).map(Some)
+            Ok((Some(read_password(&file, timeout)?), Some(file)))
         }
-        None => Ok(config.password.clone()),
+        None => Ok((config.password.clone(), None)),
     }
 }
 
@@ -127,7 +133,7 @@ fn embedded(timeout: Option<Duration>) -> Result<Settings, Failure> {
         return Err(Failure::usage(message).hint(ELSEWHERE));
     };
     let url = format!("sqlite:{path}");
-    Ok(Settings { url, password: None, timeout, default_dir: Some(folder) })
+    Ok(Settings { url, password: None, password_file: None, timeout, default_dir: Some(folder) })
 }
 
 /// For this user alone, as the XDG base directory specification says.

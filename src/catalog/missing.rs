@@ -53,8 +53,8 @@ impl Catalog {
             let (attempts, deadline) = self.begin().await?;
             let list = || self.store.store().list_creations(after.as_ref(), PAGE_SIZE, deadline);
             let page = self.store.retry_read(&attempts, deadline, list).await?;
-            let Some(last) = page.last() else { return Ok(names) };
-            after = Some(last.clone());
+            let Some(end) = page.last() else { return Ok(names) };
+            after = Some(end.clone());
             names.extend(page);
         }
     }

@@ -67,6 +67,10 @@ async fn live_s4_s6_a_truncated_table_is_a_stop_and_is_not_born_again() {
     .await;
     assert_eq!(cause, StopCause::Missing);
     assert_not_born_again(&keyspace, "truncated").await;
+    let catalog = Catalog::new(&keyspace.connect().await);
+    catalog.create("intact", Definition::default()).await.unwrap();
+    let truncated: lamport_seq::SequenceName = "truncated".parse().unwrap();
+    assert_eq!(catalog.list_missing().await.unwrap(), [truncated]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -2,6 +2,7 @@
 
 mod addresses;
 mod adoption;
+mod forwarder;
 mod refusals;
 mod register;
 mod schema;

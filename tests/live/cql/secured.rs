@@ -9,6 +9,7 @@ use lamport_seq::store::{Change, Store, StoreErrorKind, Swapped};
 use test_support::SharedBuffer;
 use tracing::Level;
 
+use super::forwarder::Forwarder;
 use super::{at, deadline, fresh, name};
 use crate::support::{init, run};
 
@@ -35,7 +36,11 @@ fn plain() -> CqlOptions {
 
 /// With a client's certificate, which the nodes want to see.
 fn encrypted() -> CqlOptions {
-    plain().tls(file("ca.pem")).client_certificate(file("client.pem"), file("client-key.pem"))
+    with_tls(plain())
+}
+
+fn with_tls(options: CqlOptions) -> CqlOptions {
+    options.tls(file("ca.pem")).client_certificate(file("client.pem"), file("client-key.pem"))
 }
 
 fn superuser() -> CqlOptions {
@@ -150,4 +155,46 @@ async fn secured_the_password_is_in_no_log() {
     let log = log.text();
     assert!(log.contains("control connection"), "there is no log to speak of: {log}");
     assert!(!log.contains("s3cret"), "{log}");
+}
+
+async fn wait_until(what: &str, condition: impl AsyncFn() -> bool) {
+    let deadline = deadline();
+    while !condition().await {
+        assert!(tokio::time::Instant::now() < deadline, "timed out waiting until {what}");
+        tokio::time::sleep(Duration::from_millis(200)).await;
+    }
+}
+
+#[tokio::test]
+#[ignore = "secured: needs a Cassandra cluster with a password and TLS"]
+async fn secured_client_reconnects_with_the_rotated_password() {
+    let admin = CqlStore::connect(superuser()).await.unwrap();
+    let role = format!("rotated_{}", std::process::id());
+    run(&admin, &format!("CREATE ROLE {role} WITH LOGIN = true AND PASSWORD = 'old'")).await;
+    let password = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&password, "old\n").unwrap();
+
+    let forwarders = Forwarder::for_each_node(&admin).await;
+    let options = CqlOptions::new(&forwarders[0].address.to_string(), &keyspace()).unwrap();
+    let options = forwarders.iter().fold(options, |o, f| o.map_address(f.node, f.address));
+    let options = with_tls(options).user(&role).password_file(password.path());
+    let client = CqlStore::connect(options).await.unwrap();
+
+    // Cassandra limits how often a password may change, and caches the old one briefly.
+    let alter = format!("ALTER ROLE {role} WITH PASSWORD = 'new'");
+    let is_changed = async || admin.session().query_unpaged(&*alter, ()).await.is_ok();
+    wait_until("the password is changed", is_changed).await;
+    let old = || CqlStore::connect(encrypted().user(&role).password("old"));
+    let is_rejected = async || matches!(old().await, Err(Error::Refused { .. }));
+    wait_until("the old password is rejected", is_rejected).await;
+
+    // The second round checks that an invalid file keeps the new password.
+    for content in ["new\n", ""] {
+        std::fs::write(&password, content).unwrap();
+        for forwarder in &forwarders {
+            assert!(forwarder.disconnect().await > 0, "the client bypassed the forwarder");
+        }
+        let query = || client.session().query_unpaged("SELECT key FROM system.local", ());
+        wait_until("the client reconnects", async || query().await.is_ok()).await;
+    }
 }

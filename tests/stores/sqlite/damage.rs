@@ -2,7 +2,9 @@
 
 use std::fs;
 
+use lamport_seq::store::InvalidRow;
 use lamport_seq::store::StoreErrorKind::{Corrupt, Refused};
+use lamport_seq::{Catalog, StoreHandle};
 use rusqlite::Connection;
 
 use super::*;
@@ -149,4 +151,35 @@ async fn lost_tables_are_corrupt() {
     assert_error(read(&store).await, Corrupt, "does not hold the tables");
     let answer = store.insert(&name(), &fresh(), soon()).await;
     assert_error(answer, Corrupt, "does not hold the tables");
+}
+
+#[tokio::test]
+async fn s6_missing_rows_are_listed_across_pages() {
+    let (_folder, store) = crate::new_file().await;
+    let other = Connection::open(store.path()).unwrap();
+    let catalog = Catalog::new(&StoreHandle::new(store));
+    let create = "
+        WITH RECURSIVE n(i) AS (SELECT 1000 UNION ALL SELECT i + 1 FROM n WHERE i < 3500)
+        INSERT INTO sequences SELECT 's' || i, hex(zeroblob(16)), 0 FROM n;
+        INSERT INTO counters (name, node, value, retired) SELECT name, created, 0, 0 FROM sequences;
+        UPDATE counters SET node = 'corrupt' WHERE name = 's3000'";
+    other.execute_batch(create).unwrap();
+    assert!(catalog.list_missing().await.unwrap().is_empty());
+    other.execute_batch("DELETE FROM counters WHERE name IN ('s1000', 's2000', 's3500')").unwrap();
+    let missing = catalog.list_missing().await.unwrap();
+    let missing: Vec<_> = missing.iter().map(SequenceName::as_str).collect();
+    assert_eq!(missing, ["s1000", "s2000", "s3500"]);
+}
+
+#[tokio::test]
+async fn s9_invalid_rows_have_typed_errors() {
+    let (_folder, store) = crate::new_file().await;
+    let other = Connection::open(store.path()).unwrap();
+    let validate = async || store.list(None, 1, soon()).await.unwrap()[0].validate();
+    let row = insert(&store).await;
+    assert_eq!(validate().await, Ok(row));
+    other.execute_batch("UPDATE counters SET value = -5").unwrap();
+    assert_eq!(validate().await, Err(InvalidRow::BeforeStart { value: -5, start: 1 }));
+    other.execute_batch("UPDATE counters SET node = ''").unwrap();
+    assert!(matches!(validate().await, Err(InvalidRow::Undecodable(_))));
 }

@@ -218,7 +218,7 @@ fn a_sequence_that_stops_a_moment_after_its_creation_is_found() {
     sqlite:[FOLDER]/ids.db: 1 sequence
     outage  missing-row: a was created, and the row is missing: no ids come
             stop all clients, find the largest id in your data (the smallest of a falling sequence), and go on beyond it: `lseq advance --above N --recreate a` with the flags that `lseq create` had
-    outage  corrupt-row: the row of b is no sequence's: its value is -5, and its ids begin with 1; no ids come
+    outage  corrupt-row: the row of b is no sequence's: its value is -5, but its IDs start at 1; no ids come
             stop its clients, find out what wrote the row, and mend its columns by a conditional update, `value` beyond each id ever given (docs/protocol.md has them)
     2 outages; all 5 checks were made
     --- exit 1

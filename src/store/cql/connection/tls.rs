@@ -150,6 +150,32 @@ pub(super) fn reason(error: &io::Error) -> Option<(String, &'static str)> {
 mod tests {
     use super::*;
 
+    #[test]
+    #[ignore = "needs openssl"]
+    fn tools_client_certificate_is_reloaded_once_its_key_matches() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| directory.path().join(name);
+        let [old, new] = ["current", "next"].map(|name| {
+            let args = format!(
+                "req -x509 -newkey rsa:2048 -nodes -subj /CN={name} -keyout {name}.key -out {name}"
+            );
+            let output = std::process::Command::new("openssl")
+                .args(args.split(' '))
+                .current_dir(&directory)
+                .output()
+                .unwrap();
+            assert!(output.status.success(), "{output:?}");
+            certificates("cert", &path(name)).unwrap()
+        });
+        let identity = Some((path("current"), path("current.key")));
+        let config = config(&TlsFiles { ca: path("current"), identity }).unwrap();
+        let presented = || config.client_auth_cert_resolver.resolve(&[], &[]).unwrap().cert.clone();
+        std::fs::rename(path("next"), path("current")).unwrap();
+        assert_eq!(presented(), old);
+        std::fs::rename(path("next.key"), path("current.key")).unwrap();
+        assert_eq!(presented(), new);
+    }
+
     fn refusal(ca: &Path) -> String {
         let files = TlsFiles { ca: ca.to_owned(), identity: None };
         config(&files).unwrap_err().to_string()
