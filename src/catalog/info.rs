@@ -45,6 +45,12 @@ impl SequenceInfo {
     pub fn used_percent(&self) -> f64 {
         self.definition.used_percent(self.remaining())
     }
+
+    /// Returns how full the ID column is, from 0 to 100 percent, counting the values before the
+    /// start as occupied. See [`Definition::full_percent`].
+    pub fn full_percent(&self) -> f64 {
+        self.definition.full_percent(self.remaining())
+    }
 }
 
 /// A row that is not a sequence's (S9).

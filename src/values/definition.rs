@@ -137,14 +137,28 @@ impl Definition {
     }
 
     /// The share of all ids that has been used when `remaining` of them are left, in percent, 0 to 100.
-    #[expect(
-        clippy::cast_precision_loss,
-        reason = "a percentage needs no more than a double holds"
-    )]
     pub fn used_percent(&self, remaining: u64) -> f64 {
-        let capacity = self.capacity();
-        // The few used ids of a large sequence would be lost in one minus nearly one.
-        100.0 * capacity.saturating_sub(remaining) as f64 / capacity.max(1) as f64
+        percent_consumed(self.capacity(), remaining)
+    }
+
+    /// Returns how full the ID column is when `remaining` IDs are left, from 0 to 100 percent.
+    ///
+    /// Unlike [`used_percent`](Self::used_percent), this counts the values before the start as
+    /// occupied, as they are after a migration. An ascending sequence is measured from 1 or
+    /// `min_value`, whichever is larger, and a descending one from -1 or `max_value`, whichever is
+    /// smaller. If the sequence starts before that point, the two percentages are equal.
+    ///
+    /// ```
+    /// # use lamport_seq::Definition;
+    /// let migrated = Definition::builder().int().start_value(2_000_000_000).build()?;
+    /// assert_eq!(migrated.used_percent(migrated.capacity()), 0.0);
+    /// assert_eq!(migrated.full_percent(migrated.capacity()).round(), 93.0);
+    /// # Ok::<(), lamport_seq::InvalidDefinition>(())
+    /// ```
+    pub fn full_percent(&self, remaining: u64) -> f64 {
+        let origin = self.increment_by().signum().clamp(self.min_value, self.max_value);
+        let skipped = range::steps_between(origin, self.start_value, self.increment_by);
+        percent_consumed(self.capacity().saturating_add(skipped), remaining)
     }
 
     /// How many ids there are in all, from the first to the last.
@@ -217,6 +231,12 @@ impl Definition {
         }
         Ok(self)
     }
+}
+
+#[expect(clippy::cast_precision_loss, reason = "a percentage does not need 64 bits of precision")]
+fn percent_consumed(total: u64, remaining: u64) -> f64 {
+    // Subtract as integers: `1.0 - remaining / total` would round a small share to zero.
+    100.0 * total.saturating_sub(remaining) as f64 / total.max(1) as f64
 }
 
 impl fmt::Display for Definition {
@@ -295,5 +315,31 @@ impl DefinitionBuilder {
         let max_value = self.max_value.unwrap_or(if rising { type_max } else { -1 });
         let start_value = self.start_value.unwrap_or(if rising { min_value } else { max_value });
         Definition { start_value, increment_by, min_value, max_value, strict: self.strict }.check()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn full_percent_counts_the_values_before_the_start() {
+        let int = || Definition::builder().int();
+        for (builder, expected) in [
+            (int(), "0"),
+            (int().start_value(2_000_000_000), "93"),
+            (int().start_value(2_000_000_000).increment_by(50), "93"),
+            (int().start_value(-2_000_000_000).increment_by(-1), "93"),
+            (int().min_value(1001).max_value(2000), "0"),
+            (int().min_value(1001).max_value(2000).start_value(1501), "50"),
+            (int().min_value(i64::MIN).start_value(1), "0"),
+            (int().min_value(-1000).max_value(1000).start_value(-500), "0"),
+            (int().min_value(1).max_value(i64::MAX).start_value(9).increment_by(-1), "0"),
+            (int().min_value(i64::MIN + 1).max_value(i64::MAX), "0"),
+        ] {
+            let definition = builder.build().unwrap();
+            let full = |remaining| format!("{:.0}", definition.full_percent(remaining));
+            assert_eq!([full(definition.capacity()), full(0)], [expected, "100"], "{definition}");
+        }
     }
 }
