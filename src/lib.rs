@@ -59,8 +59,11 @@ pub mod text;
 mod values;
 
 pub use self::catalog::{
-    Advance, Advanced, Catalog, CorruptSequence, Explained, Fate, SequenceInfo, Witness,
+    Advance, Advanced, Catalog, CorruptSequence, Explained, IdStatus, RecordAuthor, SequenceInfo,
 };
+// The original names of these types.
+#[doc(hidden)]
+pub use self::catalog::{IdStatus as Fate, RecordAuthor as Witness};
 pub use self::error::{Error, LeaseLoss, Stop, StopCause};
 pub use self::lease::{
     CorruptLease, Fence, FenceGuard, Fenced, Lease, LeaseBuilder, LeaseInfo, WorkerId,
@@ -81,6 +84,17 @@ pub use self::values::{
     Definition, DefinitionBuilder, IdRange, Ids, InvalidDefinition, InvalidName, LamportTimestamp,
     ParseTimestampError, SequenceName,
 };
+
+/// Internals shared with the other crates of this workspace. Not covered by semantic versioning.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::runtime::clock::{monotonic, since_boot};
+    pub use crate::runtime::{BoxFuture, lock};
+    pub use crate::store::address;
+    #[cfg(feature = "cassandra")]
+    pub use crate::store::cql::Login;
+    pub use crate::text;
+}
 
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]

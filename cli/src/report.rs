@@ -154,5 +154,16 @@ fn hint_of(error: &anyhow::Error) -> Option<String> {
         };
         Some(hint.to_owned())
     };
-    error.hint().or_else(fallback)
+    // The library's hints for these two errors name Rust methods.
+    match error {
+        Error::JumpTooFar { .. } => {
+            Some("this cannot be undone; pass `--yes` to confirm".to_owned())
+        }
+        Error::AlreadyExists { sequence, .. } => Some(format!(
+            "`lseq status {}` shows its definition; pass `--if-not-exists` to accept an identical \
+             sequence",
+            sequence.shell_argument()
+        )),
+        _ => error.hint().or_else(fallback),
+    }
 }

@@ -95,7 +95,7 @@ impl Call {
     fn target(&self, definition: &Definition, before: i64, advance: Advance) -> Result<i64, Error> {
         let (above, end) = (advance.above, definition.end());
         if definition.is_beyond(above, end) {
-            let message = format!("no id of this sequence lies beyond {above}: its end is {end}");
+            let message = format!("cannot advance beyond {above}: the sequence ends at {end}");
             return Err(invalid(message));
         }
         let after = definition.align(definition.furthest(before, above)).unwrap_or(before);
@@ -150,7 +150,7 @@ impl Call {
         if advance.dry_run {
             return Ok(Some(advanced));
         }
-        let to = LamportTimestamp::new(after, self.protocol.identity.attempt()?);
+        let to = LamportTimestamp::new(after, self.protocol.rng.attempt()?);
         let created = self.protocol.create_at(to, definition, self.deadline).await?;
         Ok(created.map(|_| advanced))
     }
@@ -171,8 +171,8 @@ impl Call {
         if advance.dry_run {
             return Ok(Some(advanced));
         }
-        let created = self.protocol.identity.creation()?;
-        let to = LamportTimestamp::new(after, self.protocol.identity.attempt()?);
+        let created = self.protocol.rng.creation()?;
+        let to = LamportTimestamp::new(after, self.protocol.rng.attempt()?);
         // S6: the creation record first, so that no client takes the new row for the old sequence's.
         let recorded = self.protocol.record_creation(created, Some(record), self.deadline).await?;
         let won = recorded
@@ -249,7 +249,7 @@ impl Call {
     /// Another client was first: waits before the next try (S13).
     async fn lost(&self, retry: &mut Retry) -> Result<(), Error> {
         retry.conflicts = retry.conflicts.saturating_add(1);
-        retry.wait(&self.protocol.identity, &self.protocol.watermark).await
+        retry.wait(&self.protocol.rng, &self.protocol.watermark).await
     }
 
     /// Applies `change` to exactly this row. `false`: another client has changed it. These changes say the same

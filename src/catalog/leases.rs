@@ -5,7 +5,7 @@ use tokio::time::Instant;
 use super::Catalog;
 use crate::error::Error;
 use crate::lease::{self, CorruptLease, LeaseInfo};
-use crate::runtime::{self, Identity};
+use crate::runtime::{self, ClientRng};
 use crate::store::LeaseRow;
 use crate::values::{InvalidName, SequenceName};
 
@@ -34,9 +34,9 @@ impl Catalog {
         after: Option<&SequenceName>,
         limit: u32,
     ) -> Result<Vec<Result<LeaseInfo, CorruptLease>>, Error> {
-        let (identity, deadline) = self.begin().await?;
+        let (rng, deadline) = self.begin().await?;
         let list = || self.store.store().list_leases(after, limit, deadline);
-        let listed = self.store.retry_read(&identity, deadline, list).await?;
+        let listed = self.store.retry_read(&rng, deadline, list).await?;
         Ok(listed.into_iter().map(lease::listed).collect())
     }
 
@@ -54,13 +54,13 @@ impl Catalog {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         let name = name.try_into().map_err(Into::into)?;
-        let (found, identity, deadline) = self.read_lease(&name).await?;
+        let (found, rng, deadline) = self.read_lease(&name).await?;
         let Some(held) = found.filter(|row| !row.is_free()) else { return Ok(None) };
         let (store, location) = (self.store.clone(), self.store.location_arc());
         let breaking = async move {
             // It goes on until it notices.
             let worked_until = held.renewed() + held.ttl();
-            let freeing = lease::free(&store, &identity, &name, &held, worked_until, deadline);
+            let freeing = lease::free(&store, &rng, &name, &held, worked_until, deadline);
             let broken = freeing.await?;
             Ok(broken.then(|| LeaseInfo::new(name, held)))
         };
@@ -71,10 +71,10 @@ impl Catalog {
     async fn read_lease(
         &self,
         name: &SequenceName,
-    ) -> Result<(Option<LeaseRow>, Identity, Instant), Error> {
-        let (identity, deadline) = self.begin().await?;
+    ) -> Result<(Option<LeaseRow>, ClientRng, Instant), Error> {
+        let (rng, deadline) = self.begin().await?;
         let read = || self.store.store().read_lease(name, deadline);
-        let found = self.store.retry_read(&identity, deadline, read).await?;
-        Ok((found, identity, deadline))
+        let found = self.store.retry_read(&rng, deadline, read).await?;
+        Ok((found, rng, deadline))
     }
 }

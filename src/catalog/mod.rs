@@ -13,12 +13,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use self::call::Call;
-pub use self::explain::{Explained, Fate, Witness};
+pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
 use crate::error::Error;
 use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
-use crate::runtime::{self, Entropy, Identity, OsEntropy, TIMEOUT, deadline};
+use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, deadline};
 use crate::store::{Listed, Row, StoreHandle};
 use crate::values::{Definition, InvalidName, SequenceName};
 
@@ -129,9 +129,9 @@ impl Catalog {
         after: Option<&SequenceName>,
         limit: u32,
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
-        let (identity, deadline) = self.begin().await?;
+        let (rng, deadline) = self.begin().await?;
         let list = || self.store.store().list(after, limit, deadline);
-        let listed = self.store.retry_read(&identity, deadline, list).await?;
+        let listed = self.store.retry_read(&rng, deadline, list).await?;
         let info = |Listed { name, row }| match row.and_then(Row::checked) {
             Ok(row) => Ok(SequenceInfo::new(name, &row)),
             Err(problem) => Err(CorruptSequence { name, problem }),
@@ -207,17 +207,17 @@ impl Catalog {
         F: Future<Output = Result<T, Error>> + Send + 'static,
     {
         let name = name.try_into().map_err(Into::into)?;
-        let (identity, deadline) = self.begin().await?;
-        let protocol = Protocol::new(&self.store, &name, identity, Verify::Always);
+        let (rng, deadline) = self.begin().await?;
+        let protocol = Protocol::new(&self.store, &name, rng, Verify::Always);
         let call = Call { protocol, deadline, recorder: self.recorder.clone() };
         runtime::detached(self.store.location_arc(), deadline, work(call)).await
     }
 
-    async fn begin(&self) -> Result<(Identity, Instant), Error> {
+    async fn begin(&self) -> Result<(ClientRng, Instant), Error> {
         let deadline = deadline(self.timeout)?;
-        let identity = Identity::draw(self.entropy.clone())?;
-        self.store.check(&identity, deadline).await?;
-        Ok((identity, deadline))
+        let rng = ClientRng::draw(self.entropy.clone())?;
+        self.store.check(&rng, deadline).await?;
+        Ok((rng, deadline))
     }
 }
 

@@ -8,6 +8,6 @@ pub enum LeaseLoss {
     #[error("it was not renewed in time")]
     Expired,
     /// The row shows another grant, or none: an operator broke the lease, or the row was lost or restored.
-    #[error("somebody else changed its row")]
+    #[error("another client changed its row")]
     Taken,
 }

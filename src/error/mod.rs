@@ -41,7 +41,7 @@ pub enum Error {
         location: Arc<str>,
     },
     /// A sequence of this name is there already. Nothing was changed.
-    #[error("sequence `{sequence}` exists already in {location}")]
+    #[error("sequence `{sequence}` already exists in {location}")]
     AlreadyExists {
         /// The name that was asked for.
         sequence: SequenceName,
@@ -50,7 +50,7 @@ pub enum Error {
     },
     /// The row is there and its creation record is not: the table was made by hand. Nothing was changed.
     #[error(
-        "sequence `{sequence}` in {location} has a row and no creation record: its table was made by hand"
+        "sequence `{sequence}` in {location} has a row but no creation record; its table was created manually"
     )]
     NotAdopted {
         /// The sequence.
@@ -77,9 +77,7 @@ pub enum Error {
         found: Definition,
     },
     /// The row is behind the id that the caller vouches for. Nothing was changed.
-    #[error(
-        "sequence `{sequence}` stands at {value}, behind {not_below}, which the caller says was given"
-    )]
+    #[error("sequence `{sequence}` is at {value}, behind the already issued ID {not_below}")]
     Behind {
         /// The sequence.
         sequence: SequenceName,
@@ -90,7 +88,7 @@ pub enum Error {
     },
     /// There are fewer ids left than were asked for; the last one is `end`. Nothing was changed.
     #[error(
-        "sequence `{sequence}` is exhausted: {left} ids are left before its end {end}, {wanted} were asked for"
+        "sequence `{sequence}` is exhausted: {left} IDs remain before its limit {end}, {wanted} requested"
     )]
     Exhausted {
         /// The sequence.
@@ -103,7 +101,9 @@ pub enum Error {
         wanted: u64,
     },
     /// The jump would use up a large share of what is left, and can't be undone (S12). Nothing was changed.
-    #[error("sequence `{sequence}` has {left} ids left, and this would use {ids} of them at once")]
+    #[error(
+        "sequence `{sequence}` has {left} IDs left, and this would consume {ids} of them at once"
+    )]
     JumpTooFar {
         /// The sequence.
         sequence: SequenceName,
@@ -113,7 +113,7 @@ pub enum Error {
         left: u64,
     },
     /// The sequence is strict, and was to be opened with blocks: its ids are not buffered (S15). Nothing was changed.
-    #[error("sequence `{sequence}` is strict: its ids can't be reserved in blocks")]
+    #[error("sequence `{sequence}` is strict: its IDs cannot be reserved in blocks")]
     Strict {
         /// The sequence.
         sequence: SequenceName,
@@ -128,7 +128,7 @@ pub enum Error {
         sequence: SequenceName,
     },
     /// The operating system has no randomness to name an attempt with. Nothing was changed.
-    #[error("no randomness to name an attempt with: {0}")]
+    #[error("failed to generate an attempt UUID: {0}")]
     NoEntropy(String),
     /// The store refuses for good. Nothing was changed.
     #[error("{location} rejected the request")]
@@ -139,7 +139,7 @@ pub enum Error {
         source: StoreError,
     },
     /// Other clients were first until the deadline. Nothing was changed.
-    #[error("sequence `{sequence}`: other clients were first {conflicts} times within {:?}", rounded(*waited))]
+    #[error("sequence `{sequence}`: timed out after {conflicts} conflicts with other clients in {:?}", rounded(*waited))]
     Contended {
         /// The sequence.
         sequence: SequenceName,
@@ -160,7 +160,7 @@ pub enum Error {
     },
     /// The caller's deadline passed while ids were being reserved. No id was given to this caller; what is
     /// reserved goes to the next.
-    #[error("sequence `{sequence}`: no id within {:?}", rounded(*waited))]
+    #[error("sequence `{sequence}`: timed out waiting for an ID after {:?}", rounded(*waited))]
     TimedOut {
         /// The sequence.
         sequence: SequenceName,
@@ -170,9 +170,7 @@ pub enum Error {
         source: Option<Arc<Error>>,
     },
     /// The outcome of a write is not known (S3). A range may have been reserved; it is burned, never handed out.
-    #[error(
-        "{location}: it is not known whether the last write was applied; what it reserved is burned"
-    )]
+    #[error("{location}: the outcome of the last write is unknown; any IDs it reserved are burned")]
     Unknown {
         /// The store.
         location: Arc<str>,
@@ -197,7 +195,7 @@ pub enum Error {
     },
     /// The outcome of a write to a lease is not known (S3). Nobody may hold the lease for up to its ttl; it ends by
     /// itself.
-    #[error("{location}: it is not known whether the last write to lease `{lease}` was applied")]
+    #[error("{location}: the outcome of the last write to lease `{lease}` is unknown")]
     LeaseUnknown {
         /// The lease.
         lease: SequenceName,
@@ -271,57 +269,52 @@ impl Error {
     pub fn hint(&self) -> Option<String> {
         let hint = match self {
             Self::NotFound { sequence, .. } if text::is_deceptive(sequence.as_str()) => {
-                "its name has a blank at an end or a character that can't be seen: take that out, or compare \
-                 it with `lseq list`"
+                "the name has a leading or trailing space or an invisible character; remove it, or compare the name with `lseq list`"
                     .to_owned()
             }
             Self::InvalidName(InvalidName::Deceptive(_)) => {
-                "where does the name come from? take that character out".to_owned()
+                "remove the character, and check where the name came from".to_owned()
             }
             Self::NotFound { sequence, .. } => {
                 let name = sequence.shell_argument();
                 format!(
-                    "`lseq create {name}` makes it, beginning at 1; if its rows have ids already, look for their sequence with \
-                     `lseq list`, or begin beyond them with `--start N`"
+                    "`lseq create {name}` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`"
                 )
             }
             Self::NotAdopted { location, .. } => {
-                let adopt = "`lseq init --adopt` writes the creation records; read what it prints first";
+                let adopt = "`lseq init --adopt` writes the creation records; review its output first";
                 match repair(location) {
                     Some(repair) => {
-                        format!("have replicas been added? Then run {repair}. Otherwise {adopt}")
+                        format!("if replicas were added, run {repair}. Otherwise {adopt}")
                     }
                     None => adopt.to_owned(),
                 }
             }
             Self::AlreadyExists { sequence, .. } => {
                 let name = sequence.shell_argument();
-                format!("`lseq status {name}` shows it; `--if-not-exists` accepts an equal one")
+                format!("`lseq status {name}` shows its definition; use `create_if_missing` to accept an identical sequence")
             }
             Self::DefinitionMismatch { sequence, .. } => format!(
-                "a definition is immutable, but `lseq alter --max N {}` widens its bounds, if nobody else gives the ids \
-                 beyond; otherwise open it as it is stored",
+                "a definition is immutable, but `lseq alter --max N {}` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition",
                 sequence.shell_argument()
             ),
             Self::Behind { sequence, .. } => format!(
-                "was a backup restored? Then {STOP_ALL}, and move it beyond every id ever given: `lseq advance --above N {}`",
+                "if a backup was restored, {STOP_ALL}, then advance the sequence beyond every ID ever issued: `lseq advance --above N {}`",
                 sequence.shell_argument()
             ),
             Self::Exhausted { end: i64::MAX | i64::MIN, .. } => {
-                "no bigint lies beyond its end: only a sequence of another name gives more ids, with bounds (`--min`, `--max`) \
-                 that hold none of these"
+                "the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`"
                     .to_owned()
             }
             Self::Exhausted { sequence, .. } => format!(
-                "`lseq alter --max N {}` (`--min` for a falling one) widens it, if the column that takes the ids can hold \
-                 more, and nobody else gives those",
+                "`lseq alter --max N {}` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it",
                 sequence.shell_argument()
             ),
             Self::JumpTooFar { .. } => {
-                "it can't be undone; say `--yes` (or set `max_jump`) if it is meant".to_owned()
+                "this cannot be undone; set `max_jump` to allow it".to_owned()
             }
             Self::Strict { .. } => {
-                "open it without a block size; callers that wait together share one reservation"
+                "open it without a block size; concurrent callers share one reservation"
                     .to_owned()
             }
             Self::Stopped(stop) => stop.hint(),
@@ -331,7 +324,7 @@ impl Error {
             Self::Held { lease, .. } => {
                 format!("`lseq lease status {}` shows it", lease.shell_argument())
             }
-            Self::LeaseUnknown { .. } => "try again: the lease ends by itself".to_owned(),
+            Self::LeaseUnknown { .. } => "try again; the lease expires after its TTL".to_owned(),
             Self::Unavailable { source: Some(source), .. } => source.hint()?.to_owned(),
             Self::TimedOut { source: Some(cause), .. } => cause.hint()?,
             _ => return None,

@@ -13,9 +13,7 @@ use crate::values::{Definition, LamportTimestamp, SequenceName};
 /// start the process again (or connect anew), and not before: it knows nothing of the stop then, and may give ids a second
 /// time. docs/operations.md says how a stopped sequence is revived.
 #[derive(Clone, Debug, thiserror::Error)]
-#[error(
-    "sequence `{sequence}` in {location} has stopped: {cause}; ids that were buffered are burned"
-)]
+#[error("sequence `{sequence}` in {location} has stopped: {cause}; buffered IDs are burned")]
 pub struct Stop {
     /// The sequence that stopped.
     pub sequence: SequenceName,
@@ -82,14 +80,14 @@ pub enum StopCause {
     #[error("its row is corrupt: {0}")]
     Corrupt(String),
     /// The place where the sequence lives has gone, or is another one now (S16).
-    #[error("its store has gone: {0}")]
+    #[error("its store was removed or replaced: {0}")]
     Gone(String),
 }
 
 fn recreated(seen: Option<Uuid>, found: Option<Uuid>) -> String {
     match (seen, found) {
         (Some(seen), Some(found)) => {
-            format!("it was created anew: its identity is {found}, and this client knows {seen}")
+            format!("it was recreated: its identity is {found}, but this client expected {seen}")
         }
         // Nothing takes an identity away. Replicas that never had it may have answered.
         (Some(seen), None) => {
@@ -97,7 +95,7 @@ fn recreated(seen: Option<Uuid>, found: Option<Uuid>) -> String {
         }
         (None, found) => {
             let found = found.unwrap_or_default();
-            format!("it was created anew: its identity is {found}, and this client knows none")
+            format!("it was recreated: its identity is {found}, but this client expected none")
         }
     }
 }
@@ -112,7 +110,7 @@ pub(crate) fn repair(location: &str) -> Option<String> {
 }
 
 /// What comes before a row is set by hand. Other clients don't know yet, and their ids would come again.
-pub(crate) const STOP_ALL: &str = "stop all clients (some may still give ids from memory)";
+pub(crate) const STOP_ALL: &str = "stop all clients (some may still issue buffered IDs)";
 
 impl Stop {
     /// What to do about it.
@@ -128,8 +126,7 @@ impl Stop {
         );
         match repair(&self.location).filter(|_| is_lack) {
             Some(repair) => format!(
-                "have replicas been added, replaced or restored? Then first run {repair}, and restart the clients. \
-                 Otherwise {remedy}"
+                "if replicas were added, replaced or restored, first run {repair} and restart the clients. Otherwise {remedy}"
             ),
             None => remedy,
         }
@@ -139,9 +136,7 @@ impl Stop {
         let name = self.sequence.shell_argument();
         match &self.cause {
             StopCause::Retired => format!(
-                "leave it so if it has moved to another store, or `lseq migrate rollback` has dropped it: another database \
-                 gives its ids, until a new migration. Otherwise it comes back beyond its old value: \
-                 `lseq advance --above N --recreate {name}` with N beyond every id ever given"
+                "leave it dropped if it moved to another store or `lseq migrate rollback` dropped it, because another database issues its IDs until you migrate again. Otherwise recreate it: `lseq advance --above N --recreate {name}` with N beyond every ID ever issued"
             ),
             StopCause::Missing => format!("{}, and restart the clients", self.anew()),
             StopCause::Gone(_) => {
@@ -149,23 +144,20 @@ impl Stop {
                 let advice =
                     self.advice.as_ref().map_or_else(String::new, |advice| format!("; {advice}"));
                 format!(
-                    "put the file back as it was, then restart the clients{advice}. If it is lost, or there is only an earlier \
-                     copy, {}, do the same for its other sequences, and restart the clients",
+                    "put the file back unchanged, then restart the clients{advice}. If it is lost or only an older copy exists, {}, do the same for its other sequences, and restart the clients",
                     self.anew()
                 )
             }
             StopCause::Recreated { .. } => {
-                "restart the clients if the sequence was created anew on purpose, beyond every id ever given"
+                "restart the clients if the sequence was deliberately recreated beyond every ID ever issued"
                     .to_owned()
             }
             StopCause::Corrupt(_) => {
-                "stop its clients, find out what wrote the row, and mend its columns by hand with a conditional \
-                 update, `value` beyond every id ever given: no command touches a row that is not a sequence's \
-                 (docs/protocol.md has the columns)"
+                "stop its clients, find out what wrote the row, and fix it manually with a conditional update that sets `value` beyond every ID ever issued; `lseq` never modifies a corrupt row (see docs/protocol.md for the columns)"
                     .to_owned()
             }
             _ => format!(
-                "{STOP_ALL}, find out what wrote the row, then move it beyond every id ever given \
+                "{STOP_ALL}, find out what wrote the row, then advance the sequence beyond every ID ever issued \
                  (`lseq advance --above N {name}`) and restart the clients"
             ),
         }
@@ -179,13 +171,12 @@ impl Stop {
                 let last = if definition.increment_by() > 0 { "largest" } else { "smallest" };
                 let flags = flags(definition);
                 format!(
-                    "{STOP_ALL}, find the {last} id in your data, then `lseq advance --above N --recreate {flags}{name}` \
+                    "{STOP_ALL}, find the {last} ID in your data, then run `lseq advance --above N --recreate {flags}{name}` \
                      with N beyond it"
                 )
             }
             None => format!(
-                "{STOP_ALL}, find the largest id in your data (the smallest of a falling sequence), then \
-                 `lseq advance --above N --recreate {name}` with N beyond it and the flags that `lseq create` had"
+                "{STOP_ALL}, find the largest ID in your data (the smallest if descending), then run `lseq advance --above N --recreate {name}` with N beyond it and the original `lseq create` flags"
             ),
         }
     }

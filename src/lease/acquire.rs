@@ -53,7 +53,7 @@ impl Contender {
     ) -> Result<(usize, Lease), Error> {
         let mut wanted: Vec<_> = names.into_iter().map(Wanted::new).collect();
         let count = wanted.len();
-        let start = self.identity.below(count);
+        let start = self.rng.below(count);
         let mut is_warned = false;
         self.stay_away(&wanted[start].target.name, patience).await;
         for tried in 0.. {
@@ -100,7 +100,7 @@ impl Contender {
 
     /// Waits for the next look: for a random time, so that many clients don't look at once.
     async fn wait(&self, holder: &Holder, count: usize, patience: Patience) {
-        let interval = timing::look(holder.row.ttl()).mul_f64(0.5 + self.identity.fraction());
+        let interval = timing::look(holder.row.ttl()).mul_f64(0.5 + self.rng.fraction());
         let share = interval / u32::try_from(count).unwrap_or(u32::MAX);
         self.nap(holder.until.min(self.now() + share.max(SHORTEST_PAUSE)), patience).await;
     }

@@ -46,13 +46,12 @@ impl Contender {
         let until =
             Instant::now() + ttl.saturating_sub(self.now().saturating_sub(sent)).min(TIMEOUT);
         let read = || self.store.store().read_lease(&name, until);
-        let found = match (self.store.retry_read(&self.identity, until, read).await, doubt) {
+        let found = match (self.store.retry_read(&self.rng, until, read).await, doubt) {
             (Ok(found), None) => found,
             (Ok(Some(found)), Some(_)) if found.is_same_grant(&row) => Some(found),
             (Ok(_), Some(doubt)) => return Ok(Attempt::InDoubt(doubt)),
             (Err(_), doubt) => {
-                let unconfirmed =
-                    "the lease was granted, and the read that confirms it got no answer";
+                let unconfirmed = "the lease was granted, but the confirming read failed";
                 let unconfirmed = StoreError::new(StoreErrorKind::Unknown, unconfirmed);
                 return Ok(Attempt::InDoubt(doubt.unwrap_or(unconfirmed)));
             }
@@ -60,7 +59,7 @@ impl Contender {
         match found {
             Some(found) if found.is_same_grant(&row) => {
                 drop(self.store.watch(&name).observe(Some(found), self.now(), true));
-                let lease = Lease::begin(Grant::new(self.store, name, self.identity, row, sent));
+                let lease = Lease::begin(Grant::new(self.store, name, self.rng, row, sent));
                 // An answer that comes after the deadline gives no lease.
                 let is_over = lease.remaining().is_zero();
                 Ok(if is_over { Attempt::NotApplied(None) } else { Attempt::Granted(lease) })
@@ -77,14 +76,14 @@ impl Contender {
         // L1: in the same write as the node.
         let token = token::next(seen.map(|row| row.fencing_token), now);
         let exhausted = || {
-            let what = "the fencing token in the row is the largest that there is";
-            let hint = "no client writes such a token: delete the row, and look for who wrote it";
+            let what = "the stored fencing token is at its maximum value";
+            let hint = "clients never write this token; find out what did, then delete the row";
             self.store.refused(StoreError::new(StoreErrorKind::Corrupt, what).with_hint(hint))
         };
         Ok(LeaseRow {
             fencing_token: token.ok_or_else(exhausted)?,
             node,
-            renewal: self.identity.renewal(now)?,
+            renewal: self.rng.renewal(now)?,
             ttl_ms: self.ttl_ms,
             holder: self.holder.clone(),
         })
@@ -93,7 +92,7 @@ impl Contender {
     /// S7: the write was applied, and the row does not show it.
     fn shadowed(&self, name: &SequenceName) -> Error {
         let what = format!("the row of lease `{name}` does not show a write that was applied");
-        let hint = "it was written without a condition, with a timestamp of the future, or it was restored: delete the row \
+        let hint = "the row was restored, or written unconditionally with a future timestamp; delete the row \
                     with a later timestamp";
         self.store.refused(StoreError::new(StoreErrorKind::Corrupt, what).with_hint(hint))
     }

@@ -10,7 +10,7 @@ use super::acquire::Patience;
 use super::contender::Contender;
 use super::{Lease, timing};
 use crate::error::{Error, invalid};
-use crate::runtime::{Entropy, Identity, OsEntropy, end_of, process};
+use crate::runtime::{ClientRng, Entropy, OsEntropy, end_of, process};
 use crate::store::StoreHandle;
 use crate::values::{InvalidName, SequenceName};
 
@@ -49,11 +49,11 @@ impl Options {
     pub(super) async fn contender(self) -> Result<(Contender, Patience), Error> {
         let Self { store, ttl, wait, holder, entropy } = self;
         if !timing::TTLS.contains(&ttl) {
-            return Err(invalid(format!("a ttl of {ttl:?} is not between 3 s and 10 min")));
+            return Err(invalid(format!("TTL {ttl:?} is not between 3 s and 10 min")));
         }
         let holder = holder.unwrap_or_else(this_process);
         if holder.len() > MAX_HOLDER || holder.chars().any(char::is_control) {
-            let what = "a holder's text has up to 255 bytes and no control characters";
+            let what = "holder description exceeds 255 bytes or contains control characters";
             return Err(invalid(what));
         }
         let patience = match wait {
@@ -61,15 +61,15 @@ impl Options {
             Wait::UnlessAlive => Patience::UnlessAlive,
             Wait::For(time) => Patience::Until(end_of(time)?),
         };
-        let identity = Identity::draw(entropy)?;
-        while let Err(error) = store.check(&identity, patience.deadline()).await {
+        let rng = ClientRng::draw(entropy)?;
+        while let Err(error) = store.check(&rng, patience.deadline()).await {
             if !patience.outlasts(&error) {
                 return Err(error);
             }
         }
         let ttl_ms = u32::try_from(ttl.as_millis()).unwrap_or(u32::MAX);
         let goes_by_clock = false;
-        Ok((Contender { store, identity, ttl_ms, holder, goes_by_clock }, patience))
+        Ok((Contender { store, rng, ttl_ms, holder, goes_by_clock }, patience))
     }
 }
 

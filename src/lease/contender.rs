@@ -8,15 +8,15 @@ use uuid::Uuid;
 use super::attempt::Attempt;
 use super::{Lease, timing};
 use crate::error::{Error, StoreError};
-use crate::runtime::{self, Backoff, Identity};
-use crate::store::{LeaseRow, LeaseObservation, StoreHandle};
+use crate::runtime::{self, Backoff, ClientRng};
+use crate::store::{LeaseObservation, LeaseRow, StoreHandle};
 use crate::values::SequenceName;
 
 /// A client that wants leases, and how it wants them.
 #[derive(Clone, Debug)]
 pub(super) struct Contender {
     pub(super) store: StoreHandle,
-    pub(super) identity: Identity,
+    pub(super) rng: ClientRng,
     pub(super) ttl_ms: u32,
     pub(super) holder: String,
     /// Whether a lease is only taken when this machine's time of day has passed that of its last holder.
@@ -79,7 +79,7 @@ impl Contender {
                 Ok(lease) => return Ok(Settled::Granted(lease)),
                 Err(trouble) => trouble,
             };
-            if !backoff.wait(&self.identity, deadline).await {
+            if !backoff.wait(&self.rng, deadline).await {
                 return Err(self.missed(target, trouble, began.elapsed()));
             }
         }
@@ -100,7 +100,7 @@ impl Contender {
                     store.peek_lease(&target.name, deadline)
                 }
             };
-            let found = self.store.retry_read(&self.identity, deadline, look).await?;
+            let found = self.store.retry_read(&self.rng, deadline, look).await?;
             if let Ok(known) = watch.observe(found, self.now(), target.is_certain) {
                 return Ok(known);
             }
@@ -143,7 +143,7 @@ impl Contender {
         seen: Option<LeaseRow>,
         deadline: Instant,
     ) -> Result<Result<Lease, Option<StoreError>>, Error> {
-        let node = self.identity.attempt()?;
+        let node = self.rng.attempt()?;
         // S11: a task of its own. If the caller gives up, the lease that it gets is dropped, and so released.
         let attempt = self.clone().attempt(target.name.clone(), seen, node);
         let outcome = runtime::detached(self.store.location_arc(), deadline, attempt).await;

@@ -4,6 +4,8 @@ use std::fmt;
 use std::ops::{Deref, DerefMut};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
+use crate::runtime::lock;
+
 /// A value that only the latest holder of a lease can use.
 ///
 /// It is for a service that keeps something for clients which hold leases, each with its own
@@ -50,7 +52,7 @@ impl<T> Fence<T> {
     ///
     /// [`Fenced`]: a holder with a larger token has been here. The lease was lost, so stop.
     pub fn enter(&self, fencing_token: i64) -> Result<FenceGuard<'_, T>, Fenced> {
-        let mut inside = self.inside.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut inside = lock(&self.inside);
         // L9: a lower one is refused. An equal one is the same holder again.
         if let Some(highest) = inside.highest.filter(|highest| fencing_token < *highest) {
             return Err(Fenced { fencing_token, highest });
@@ -61,7 +63,7 @@ impl<T> Fence<T> {
 
     /// The largest token that has been here.
     pub fn highest(&self) -> Option<i64> {
-        self.inside.lock().unwrap_or_else(PoisonError::into_inner).highest
+        lock(&self.inside).highest
     }
 
     /// The value, for whoever owns the fence.
@@ -97,8 +99,7 @@ impl<T: fmt::Debug> fmt::Debug for FenceGuard<'_, T> {
 /// A holder of the past was refused. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "fencing token {fencing_token} is refused, {highest} has been here: the lease was lost, or the row of the lease was \
-     lost and this holder's clock is behind"
+    "fencing token {fencing_token} is stale (highest seen: {highest}): the lease was lost, or its row was lost and this holder's clock is behind"
 )]
 #[non_exhaustive]
 pub struct Fenced {

@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::send::send;
 use super::token;
 use crate::error::Error;
-use crate::runtime::{Backoff, Identity};
+use crate::runtime::{Backoff, ClientRng};
 use crate::store::{LeaseChange, LeaseRow, StoreHandle, Swapped};
 use crate::values::SequenceName;
 
@@ -16,7 +16,7 @@ use crate::values::SequenceName;
 /// `worked_until` is the latest time of day that its holder may work at, by the holder's clock.
 pub(crate) async fn free(
     store: &StoreHandle,
-    identity: &Identity,
+    rng: &ClientRng,
     name: &SequenceName,
     held: &LeaseRow,
     worked_until: Duration,
@@ -24,7 +24,7 @@ pub(crate) async fn free(
 ) -> Result<bool, Error> {
     let (mut backoff, mut trouble) = (Backoff::default(), None);
     loop {
-        let row = freed(store, identity, held, worked_until)?;
+        let row = freed(store, rng, held, worked_until)?;
         // The condition names the grant: a release that comes late does not free the next holder's lease.
         let (fencing_token, node) = (held.fencing_token, held.node);
         let change = LeaseChange::Free { fencing_token, node, row: row.clone() };
@@ -38,7 +38,7 @@ pub(crate) async fn free(
             Err(source) if source.is_transient() => trouble = Some(source),
             Err(source) => return Err(store.refused(source)),
         }
-        if !backoff.wait(identity, deadline).await
+        if !backoff.wait(rng, deadline).await
             && let Some(source) = trouble
         {
             let (lease, location) = (name.clone(), store.location_arc().clone());
@@ -50,15 +50,15 @@ pub(crate) async fn free(
 /// The row of a lease that nobody holds. L7: its pair is another one, so that a late renewal is not applied to it.
 fn freed(
     store: &StoreHandle,
-    identity: &Identity,
+    rng: &ClientRng,
     held: &LeaseRow,
     worked_until: Duration,
 ) -> Result<LeaseRow, Error> {
     let now = store.clock().time_of_day();
     Ok(LeaseRow {
         fencing_token: token::next(Some(held.fencing_token), now).unwrap_or(i64::MAX),
-        node: identity.attempt()?,
-        renewal: identity.renewal(now.max(worked_until))?,
+        node: rng.attempt()?,
+        renewal: rng.renewal(now.max(worked_until))?,
         ttl_ms: 0,
         holder: held.holder.clone(),
     })

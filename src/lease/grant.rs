@@ -11,7 +11,7 @@ use super::send::send;
 use super::term::{End, Term};
 use super::timing;
 use crate::error::{Error, LeaseLoss, StoreError, StoreErrorKind};
-use crate::runtime::{self, Backoff, Identity};
+use crate::runtime::{self, Backoff, ClientRng};
 use crate::store::{LeaseChange, LeaseRow, StoreHandle, Swapped};
 use crate::values::SequenceName;
 
@@ -20,7 +20,7 @@ use crate::values::SequenceName;
 pub(super) struct Grant {
     store: StoreHandle,
     name: SequenceName,
-    identity: Identity,
+    rng: ClientRng,
     /// The row as the grant has written it.
     row: LeaseRow,
     ttl: Duration,
@@ -37,7 +37,7 @@ impl Grant {
     pub(super) fn new(
         store: StoreHandle,
         name: SequenceName,
-        identity: Identity,
+        rng: ClientRng,
         row: LeaseRow,
         sent: Duration,
     ) -> Self {
@@ -46,7 +46,7 @@ impl Grant {
         let term = Term::new(store.clock().clone(), sent + ttl);
         let latest_ms = AtomicU64::new(millis(row.renewed()));
         let is_released = AtomicBool::new(false);
-        Self { store, name, identity, row, ttl, began: sent, term, latest_ms, is_released }
+        Self { store, name, rng, row, ttl, began: sent, term, latest_ms, is_released }
     }
 
     pub(super) fn name(&self) -> &SequenceName {
@@ -98,8 +98,8 @@ impl Grant {
                 }
                 // L3: the old deadline stays. The next one goes out at once, to another replica if this one is silent.
                 Err(error) => {
-                    tracing::debug!(lease = %self.name, "a renewal got no answer: {error}");
-                    backoff.wait(&self.identity, Instant::now() + timing::answer(self.ttl)).await;
+                    tracing::debug!(lease = %self.name, "lease renewal failed: {error}");
+                    backoff.wait(&self.rng, Instant::now() + timing::answer(self.ttl)).await;
                 }
             }
         }
@@ -109,7 +109,7 @@ impl Grant {
     async fn send_renewal(&self) -> Result<Swapped, StoreError> {
         let failed = |error: Error| StoreError::new(StoreErrorKind::NotApplied, error.to_string());
         // L6: a new one for every renewal, also for one that is repeated.
-        let renewal = self.identity.renewal(self.worked_until()).map_err(failed)?;
+        let renewal = self.rng.renewal(self.worked_until()).map_err(failed)?;
         let LeaseRow { fencing_token, node, .. } = self.row;
         let change = LeaseChange::Renew { fencing_token, node, renewal };
         let patience = timing::answer(self.ttl);
@@ -126,8 +126,7 @@ impl Grant {
         if found.is_none_or(|found| found.fencing_token <= self.row.fencing_token) {
             tracing::error!(
                 lease = %self.name, location = self.store.location(),
-                "the row of a lease has gone or went back while the lease was held: was its table truncated or restored? \
-                 Two clients may hold the lease for one ttl"
+                "the row of a held lease was deleted or rolled back (was its table truncated or restored?); two clients may hold the lease for one TTL"
             );
         }
     }
@@ -163,9 +162,9 @@ impl Grant {
         let away_until = self.now() + held.min(timing::look(self.ttl));
         let (grant, worked_until) = (self.clone(), self.worked_until());
         let freeing = async move {
-            let Self { store, identity, name, row, .. } = &*grant;
+            let Self { store, rng, name, row, .. } = &*grant;
             store.watch(name).start_cooldown(away_until);
-            free(store, identity, name, row, worked_until, deadline).await.map(drop)
+            free(store, rng, name, row, worked_until, deadline).await.map(drop)
         };
         Some((deadline, freeing))
     }

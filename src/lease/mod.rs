@@ -20,7 +20,7 @@
 //! | L3 | a renewal without an answer changes nothing | `grant.rs` |
 //! | L4 | a rival watches for the whole ttl, from when its first look was answered | `contender.rs`, `store/lease_watch.rs` |
 //! | L5 | taking over is conditional on the very renewal that was watched | `store/lease.rs`, `store/cql/` |
-//! | L6 | every renewal has a new uuid | `runtime/identity.rs` |
+//! | L6 | every renewal has a new uuid | `runtime/rng.rs` |
 //! | L7 | a renewal writes `renewal` alone, and a release moves the token | `store/lease.rs`, `free.rs` |
 //! | L8 | a token is never below the time of day in milliseconds | `token.rs` |
 //! | L9 | the resource refuses a lower token than it has seen, and takes an equal one | `fence.rs` |

@@ -1,13 +1,13 @@
 //! Until when a lease is held, by the clock of its holder.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::error::LeaseLoss;
-use crate::runtime::{Clock, nap};
+use crate::runtime::{Clock, lock, nap};
 
 /// The time of one grant.
 #[derive(Debug)]
@@ -39,7 +39,7 @@ impl Term {
     /// The state as it is now, and how much time is left. The clock is read under the lock, so that nobody is told of an
     /// end and then of more time.
     fn now(&self) -> (MutexGuard<'_, State>, Duration) {
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = lock(&self.state);
         let left = state.ends_at.saturating_sub(self.clock.elapsed());
         if left.is_zero() {
             state.end.get_or_insert(End::Lost(LeaseLoss::Expired));

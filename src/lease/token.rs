@@ -16,8 +16,7 @@ pub(super) fn next(old: Option<i64>, time_of_day: Duration) -> Option<i64> {
     if !SANE_MS.contains(&clock_ms) {
         tracing::warn!(
             clock_ms,
-            "this machine's clock can't be right: a fencing token is given without it, which is safe as long as the row \
-             of the lease is not lost"
+            "ignoring an implausible system clock for this fencing token; this is safe unless the lease row is lost"
         );
         return Some(after_old);
     }

@@ -92,7 +92,7 @@ impl WorkerIdBuilder {
         let pool = self.pool?;
         pool.check_new()?;
         if !COUNTS.contains(&self.count) {
-            return Err(invalid(format!("a pool of {} is not between 1 and 65,536", self.count)));
+            return Err(invalid(format!("pool size {} is not between 1 and 65,536", self.count)));
         }
         let name = |number| SequenceName::new(format!("{pool}/{number}"));
         let names = (0..self.count).map(name).collect::<Result<_, _>>()?;

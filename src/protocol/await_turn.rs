@@ -12,7 +12,7 @@ impl Protocol {
     ///
     /// A turn begins when the row stands still between two reads.
     pub(super) async fn await_turn(&self, row: &mut Row, retry: &mut Retry) -> Result<(), Error> {
-        let Some((away, patience)) = self.turns.stays_away(&self.identity) else {
+        let Some((away, patience)) = self.turns.stays_away(&self.rng) else {
             return Ok(());
         };
         // S13: half of the time is for writing.
@@ -27,7 +27,7 @@ impl Protocol {
             };
             // Without an answer, the write that follows finds out.
             let Some(found) = peek.await.ok().flatten() else { return Ok(()) };
-            self.turns.saw(found.node, &self.identity);
+            self.turns.saw(found.node, &self.rng);
             *row = hinted(row, found).unwrap_or(*row);
             if before.replace(found) == Some(found) {
                 return Ok(());
@@ -38,9 +38,9 @@ impl Protocol {
             }
             is_listening = !is_listening;
             wait = if is_listening {
-                self.turns.silence(&self.identity)
+                self.turns.silence(&self.rng)
             } else {
-                self.turns.patience(&self.identity)
+                self.turns.patience(&self.rng)
             };
         }
     }

@@ -20,7 +20,7 @@ impl Protocol {
         target: LamportTimestamp,
         retry: &mut Retry,
     ) -> Result<(), Error> {
-        retry.note_doubt("the write was applied, and the read that confirms it got no answer");
+        retry.note_doubt("the write was applied, but the confirming read failed");
         let sent = self.watermark.row();
         let found = self.read_unjudged(retry).await?;
         let found = self.watermark.check_confirmation(target, sent.as_ref(), found)?;
@@ -49,8 +49,7 @@ impl Protocol {
         if written_us > limit && !self.warned_of_clocks.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 sequence = %self.name(), location = %self.watermark.location, written_us,
-                "the row was written more than a minute ahead of this machine's clock: look at the clocks of the \
-                 store's nodes, and for writes with a timestamp of their own"
+                "the row was written more than a minute ahead of this machine's clock: check the clocks of the store's nodes, and look for writes with explicit timestamps"
             );
         }
     }

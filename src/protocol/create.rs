@@ -28,20 +28,20 @@ impl Protocol {
             match (row, record) {
                 (Some(row), Some(created)) => {
                     let is_own = row.created.is_none_or(|own| own == created);
-                    if is_own || !backoff.wait(&self.identity, soon).await {
+                    if is_own || !backoff.wait(&self.rng, soon).await {
                         return self.belonging(row, created).map(Some);
                     }
                 }
                 (None, None) => return Ok(None),
                 (None, Some(_)) => {
-                    if !backoff.wait(&self.identity, patience).await {
+                    if !backoff.wait(&self.rng, patience).await {
                         return Err(self.watermark.describe(StopCause::Missing).into());
                     }
                 }
                 // A row that stays without a creation record was made by hand. Or replicas that were added and not
                 // repaired have answered for the record alone: others are asked next.
                 (Some(_), None) => {
-                    if !backoff.wait(&self.identity, soon).await {
+                    if !backoff.wait(&self.rng, soon).await {
                         return Err(self.not_adopted());
                     }
                 }
@@ -88,7 +88,7 @@ impl Protocol {
                 None => Err(self.watermark.describe(StopCause::Missing).into()),
             };
         }
-        let row = Row { timestamp, ..Row::unused(definition, self.identity.creation()?) };
+        let row = Row { timestamp, ..Row::unused(definition, self.rng.creation()?) };
         if let Some(created) = self.create_at_once(&row, deadline).await? {
             return Ok(created.then_some(row));
         }
@@ -114,7 +114,7 @@ impl Protocol {
                 }
                 Err(error) => retry.note_write(error, &self.watermark)?,
             }
-            retry.wait(&self.identity, &self.watermark).await?;
+            retry.wait(&self.rng, &self.watermark).await?;
         }
     }
 

@@ -19,7 +19,7 @@
 //! | rule | in short | where |
 //! |---|---|---|
 //! | S1 | ids are used after a clean *applied*, or a serial read that shows this very attempt; otherwise never | here |
-//! | S2 | each attempt has a uuid of its own | `runtime/identity.rs` |
+//! | S2 | each attempt has a uuid of its own | `runtime/rng.rs` |
 //! | S3 | an unknown outcome is not a failure: the write may still be applied | here, `failure.rs` of each store |
 //! | S4 | the row never goes back; a client that sees it go back stops | `store/watermark.rs` |
 //! | S5 | a stop is final, for all generators of the sequence on the store handle | `store/watermark.rs` |
@@ -101,7 +101,7 @@ impl Protocol {
             };
             is_fresh = false;
             // S2: a uuid of its own for every attempt.
-            let target = LamportTimestamp::new(value, self.identity.attempt()?);
+            let target = LamportTimestamp::new(value, self.rng.attempt()?);
             let history = self.recording.sent(&row.definition(), row.timestamp.value, target);
             let record = self.notes.draft(note, row.timestamp, target);
             let increment = row.definition().increment_by();
@@ -116,7 +116,7 @@ impl Protocol {
                     self.await_turn(&mut row, &mut retry).await?;
                 }
                 Attempt::ReadAgain => {
-                    retry.wait(&self.identity, &self.watermark).await?;
+                    retry.wait(&self.rng, &self.watermark).await?;
                     row = self.read_row(&mut retry).await?;
                     is_fresh = true;
                 }
@@ -145,7 +145,7 @@ impl Protocol {
                 // S1: the first of the two proofs. S4: an applied write raises the mark.
                 if !self.watermark.check_write(row, row.changed(change))? {
                     retry.note_doubt(
-                        "the write was applied, and the row was seen beyond it before the answer came",
+                        "the write was applied, but a later value was observed before its response arrived",
                     );
                     return Ok(Attempt::ReadAgain);
                 }
@@ -161,7 +161,7 @@ impl Protocol {
                 retry.conflicts = retry.conflicts.saturating_add(1);
                 self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
                 self.turns.lost();
-                let found = found.inspect(|found| self.turns.saw(found.node, &self.identity));
+                let found = found.inspect(|found| self.turns.saw(found.node, &self.rng));
                 // S1: a clean `false` is never claimed.
                 Ok(match found.and_then(|found| hinted(row, found)) {
                     Some(row) => Attempt::NotOurs { row },
@@ -205,7 +205,7 @@ impl Protocol {
         let sent = self.watermark.row();
         let found = self.read_unjudged(retry).await?;
         let row = self.watermark.check_read(sent.as_ref(), found)?;
-        self.turns.saw(row.timestamp.node, &self.identity);
+        self.turns.saw(row.timestamp.node, &self.rng);
         Ok(row)
     }
 
@@ -230,7 +230,7 @@ impl Protocol {
                     retry.note_read(error, &self.watermark)?;
                 }
             }
-            retry.wait(&self.identity, &self.watermark).await?;
+            retry.wait(&self.rng, &self.watermark).await?;
         }
     }
 
@@ -248,7 +248,7 @@ impl Protocol {
                 Ok(swapped) => return Ok(swapped == Swapped::Applied),
                 Err(error) => retry.note_write(error, &self.watermark)?,
             }
-            retry.wait(&self.identity, &self.watermark).await?;
+            retry.wait(&self.rng, &self.watermark).await?;
         }
     }
 

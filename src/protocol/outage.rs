@@ -1,10 +1,11 @@
 //! Whether the store answers: for readiness probes, and for one log line per outage.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
+use crate::runtime::lock;
 use crate::store::{StoreError, Watermark};
 
 /// The outage that one client sees, if there is one.
@@ -23,7 +24,7 @@ pub(crate) struct Trouble {
 
 impl Outage {
     fn lock(&self) -> MutexGuard<'_, Option<Box<Trouble>>> {
-        self.current.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.current)
     }
 
     pub(crate) fn current(&self) -> Option<Trouble> {

@@ -1,7 +1,9 @@
 //! One attempt, and those who write down what becomes of it: a history, and the store's records.
 
 use crate::recording::PendingWrite;
-use crate::store::{RecordWriter, Record, RecordKind, Row, Store, StoreErrorKind, StoreFuture, Swapped};
+use crate::store::{
+    Record, RecordKind, RecordWriter, Row, Store, StoreErrorKind, StoreFuture, Swapped,
+};
 use crate::values::SequenceName;
 
 /// One attempt, until it ends.

@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::error::Error;
-use crate::runtime::{Backoff, Identity};
+use crate::runtime::{Backoff, ClientRng};
 use crate::store::{StoreError, StoreErrorKind, Watermark};
 
 /// What one call has met with until now.
@@ -30,8 +30,8 @@ impl Retry {
     }
 
     /// Waits before the next try; the error if there is no time for one.
-    pub(crate) async fn wait(&mut self, identity: &Identity, at: &Watermark) -> Result<(), Error> {
-        if self.backoff.wait(identity, self.deadline).await {
+    pub(crate) async fn wait(&mut self, rng: &ClientRng, at: &Watermark) -> Result<(), Error> {
+        if self.backoff.wait(rng, self.deadline).await {
             return Ok(());
         }
         Err(self.give_up(at))

@@ -6,7 +6,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64};
 use super::outage::Outage;
 use super::turns::Turns;
 use crate::recording::{MaybeRecorder, Recording};
-use crate::runtime::Identity;
+use crate::runtime::ClientRng;
 use crate::store::{RecordWriter, Row, Store, StoreHandle, Watermark};
 use crate::values::SequenceName;
 
@@ -15,7 +15,7 @@ use crate::values::SequenceName;
 pub(crate) struct Protocol {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) watermark: Arc<Watermark>,
-    pub(crate) identity: Identity,
+    pub(crate) rng: ClientRng,
     pub(super) verify: Verify,
     pub(crate) outage: Outage,
     pub(super) turns: Turns,
@@ -44,14 +44,14 @@ impl Protocol {
     pub(crate) fn new(
         store: &StoreHandle,
         name: &SequenceName,
-        identity: Identity,
+        rng: ClientRng,
         verify: Verify,
     ) -> Self {
         let (watermark, notes) = store.track(name);
         Self {
             store: store.store().clone(),
             watermark,
-            identity,
+            rng,
             verify,
             outage: Outage::default(),
             turns: Turns::default(),

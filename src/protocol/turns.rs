@@ -4,13 +4,13 @@
 //! conflicts instead could always be first, see no conflict and never wait, while the others starve.
 
 use std::collections::BTreeMap;
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::runtime::{Identity, Tag};
+use crate::runtime::{ClientRng, Tag, lock};
 
 /// A rival that was not seen for this long has gone.
 const GONE: Duration = Duration::from_secs(20);
@@ -72,13 +72,13 @@ impl Rivals {
 
 impl Turns {
     fn lock(&self) -> MutexGuard<'_, Rivals> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
     /// Notes that `node` has moved the row.
-    pub(crate) fn saw(&self, node: Uuid, identity: &Identity) {
+    pub(crate) fn saw(&self, node: Uuid, rng: &ClientRng) {
         let tag = Tag::of(node);
-        if node.is_nil() || tag == identity.tag() {
+        if node.is_nil() || tag == rng.tag() {
             return;
         }
         let mut rivals = self.lock();
@@ -118,7 +118,7 @@ impl Turns {
     /// A client that has just had a turn stays away for a random part of a round. One that has been away for so long
     /// can look at once. A client that has seen no rival never pauses. A rival that has waited too long writes anyway,
     /// and so becomes visible.
-    pub(crate) fn stays_away(&self, identity: &Identity) -> Option<(Duration, Duration)> {
+    pub(crate) fn stays_away(&self, rng: &ClientRng) -> Option<(Duration, Duration)> {
         let mut rivals = self.lock();
         let round = rivals.round();
         let away = rivals.wrote.map(|wrote| wrote.elapsed());
@@ -129,19 +129,19 @@ impl Turns {
             return None;
         }
         (rivals.left, rivals.lost) = (TURN, false);
-        let wait = round.mul_f64(identity.fraction()).saturating_sub(away.unwrap_or(round));
+        let wait = round.mul_f64(rng.fraction()).saturating_sub(away.unwrap_or(round));
         Some((wait, wait + round + rivals.service * TURN))
     }
 
     /// How long the row has to stand still before a turn is over. Writes don't all take the same time, and breaking
     /// into a turn costs more than waiting.
-    pub(crate) fn silence(&self, identity: &Identity) -> Duration {
-        self.lock().service.mul_f64(3.0 + identity.fraction())
+    pub(crate) fn silence(&self, rng: &ClientRng) -> Duration {
+        self.lock().service.mul_f64(3.0 + rng.fraction())
     }
 
     /// How long to wait while another client has its turn: on average as long as one lasts.
-    pub(crate) fn patience(&self, identity: &Identity) -> Duration {
-        (self.lock().service * 2 * TURN).mul_f64(identity.fraction())
+    pub(crate) fn patience(&self, rng: &ClientRng) -> Duration {
+        (self.lock().service * 2 * TURN).mul_f64(rng.fraction())
     }
 }
 
@@ -153,12 +153,12 @@ mod tests {
 
     const MS: Duration = Duration::from_millis(1);
 
-    fn client() -> Identity {
-        Identity::draw(Arc::new(OsEntropy)).unwrap()
+    fn client() -> ClientRng {
+        ClientRng::draw(Arc::new(OsEntropy)).unwrap()
     }
 
     /// Writes until the turn is over, and returns how many writes it had.
-    async fn turn(turns: &Turns, own: &Identity) -> u32 {
+    async fn turn(turns: &Turns, own: &ClientRng) -> u32 {
         for write in 0.. {
             if write > 0 && turns.stays_away(own).is_some() {
                 return write;

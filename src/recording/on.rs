@@ -1,9 +1,10 @@
 //! What the core tells a recorder, if it has one.
 
-use std::sync::{Mutex, OnceLock, PoisonError};
+use std::sync::{Mutex, OnceLock};
 
 use crate::error::{StopCause, StoreErrorKind};
 use crate::history::{How, Incarnation, Operation, Recorder};
+use crate::runtime::lock;
 use crate::values::{Definition, IdRange, LamportTimestamp, Reservation, SequenceName};
 
 /// The recorder that an application has given, if it has.
@@ -95,7 +96,7 @@ impl Own {
     /// Records wider bounds. The client that widened them may not have a recorder, and ids beyond the old bounds would
     /// look wrong (S10).
     fn learn(&self, found: Definition) {
-        let mut known = self.definition.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = lock(&self.definition);
         if *known != found {
             self.recorder.alter(self.sequence.as_str(), &found);
             *known = found;

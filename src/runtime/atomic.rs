@@ -5,4 +5,4 @@ pub(crate) use std::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 /// A value that shares its cache line with no other, since one of them is written while the other is read.
 #[derive(Debug, Default)]
 #[repr(align(64))]
-pub(crate) struct Line<T>(pub(crate) T);
+pub(crate) struct CachePadded<T>(pub(crate) T);

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::identity::Identity;
+use super::rng::ClientRng;
 
 /// The bound of the first wait; it doubles with each wait in a row.
 const FIRST: Duration = Duration::from_millis(5);
@@ -19,10 +19,10 @@ pub(crate) struct Backoff {
 
 impl Backoff {
     /// Sleeps for a random time below the bound, and never beyond `deadline`. Whether there is time left.
-    pub(crate) async fn wait(&mut self, identity: &Identity, deadline: Instant) -> bool {
+    pub(crate) async fn wait(&mut self, rng: &ClientRng, deadline: Instant) -> bool {
         let bound = FIRST * (1 << self.waits.min(DOUBLINGS));
         self.waits = self.waits.saturating_add(1);
-        let until = Instant::now() + bound.mul_f64(identity.fraction());
+        let until = Instant::now() + bound.mul_f64(rng.fraction());
         tokio::time::sleep_until(until.min(deadline)).await;
         Instant::now() < deadline
     }

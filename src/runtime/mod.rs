@@ -4,8 +4,9 @@ pub(crate) mod atomic;
 mod backoff;
 pub(crate) mod clock;
 mod deadline;
-pub(crate) mod identity;
+mod lock;
 pub(crate) mod process;
+pub(crate) mod rng;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -18,7 +19,8 @@ use tokio::time::{Instant, timeout_at};
 pub(crate) use self::backoff::Backoff;
 pub(crate) use self::clock::{Clock, OsClock, nap};
 pub(crate) use self::deadline::{GRACE, TIMEOUT, deadline, end_of};
-pub(crate) use self::identity::{Entropy, Identity, OsEntropy, Tag};
+pub use self::lock::lock;
+pub(crate) use self::rng::{ClientRng, Entropy, OsEntropy, Tag};
 use crate::error::{Error, StoreError, StoreErrorKind};
 
 /// A boxed, type-erased future.
@@ -86,7 +88,7 @@ pub(crate) async fn detached<T: Send + 'static>(
 
 /// S13: the error of a call that has not ended, because of its store or its runtime. It may have changed something (S3).
 pub(crate) fn unended(location: &Arc<str>) -> Error {
-    let why = "the call has not ended, though its deadline has passed or its runtime has shut down";
+    let why = "the call overran its deadline, or its runtime shut down";
     let source = StoreError::new(StoreErrorKind::Unknown, why);
     Error::Unknown { location: location.clone(), source }
 }
@@ -108,7 +110,7 @@ fn background() -> &'static Handle {
         let thread = thread::Builder::new().name("lamport-seq".to_owned()).spawn(run);
         match thread.map(|_| receiver.recv()) {
             Ok(Ok(Ok(handle))) => handle,
-            failure => panic!("no thread for a runtime: {failure:?}"),
+            failure => panic!("failed to start the background runtime: {failure:?}"),
         }
     })
 }

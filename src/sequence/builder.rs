@@ -14,7 +14,7 @@ use super::generator::{Generator, Policy};
 use crate::error::{Error, invalid};
 use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
-use crate::runtime::{self, Entropy, Identity, OsEntropy, TIMEOUT, deadline};
+use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, deadline};
 use crate::store::{Row, StoreHandle};
 use crate::values::{Definition, InvalidName, SequenceName};
 
@@ -214,9 +214,9 @@ impl SequenceBuilder {
         let began = self.recorder.now();
         let policy = self.policy()?;
         let name = self.name.clone()?;
-        let identity = self.identity()?;
-        self.store.check(&identity, deadline).await?;
-        let mut protocol = Protocol::new(&self.store, &name, identity, self.verify);
+        let rng = self.rng()?;
+        self.store.check(&rng, deadline).await?;
+        let mut protocol = Protocol::new(&self.store, &name, rng, self.verify);
         protocol.watermark.check()?;
         let row = self.find_or_create(&protocol, deadline).await?;
         self.accept(&name, &row)?;
@@ -233,10 +233,10 @@ impl SequenceBuilder {
         Ok(Policy { blocks, prefetch, ahead, timeout, max_jump, is_labelled })
     }
 
-    fn identity(&self) -> Result<Identity, Error> {
+    fn rng(&self) -> Result<ClientRng, Error> {
         match self.tag {
-            Some(tag) => Ok(Identity::with_tag(tag, self.entropy.clone())),
-            None => Identity::draw(self.entropy.clone()),
+            Some(tag) => Ok(ClientRng::with_tag(tag, self.entropy.clone())),
+            None => ClientRng::draw(self.entropy.clone()),
         }
     }
 

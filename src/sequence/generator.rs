@@ -2,7 +2,7 @@
 //! what a caller does when it is empty, and how it is filled.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use uuid::Uuid;
@@ -15,6 +15,7 @@ use super::state::TryNextError;
 use crate::error::Error;
 use crate::protocol::Protocol;
 use crate::recording::Recorded;
+use crate::runtime::lock;
 use crate::store::{RecordKind, Row};
 use crate::values::LamportTimestamp;
 
@@ -193,7 +194,7 @@ impl Generator {
     }
 
     pub(crate) fn gauge(&self) -> MutexGuard<'_, Gauge> {
-        self.gauge.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.gauge)
     }
 
     /// A number for another local handle.

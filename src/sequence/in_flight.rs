@@ -1,13 +1,13 @@
 //! At most one reservation in flight per generator (S11), shared by all callers that wait when it is sent.
 
 use std::collections::{BTreeMap, VecDeque};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::sync::{broadcast, oneshot};
 use tokio::time::{Instant, timeout_at};
 
 use crate::error::Error;
-use crate::runtime::GRACE;
+use crate::runtime::{GRACE, lock};
 use crate::values::Reservation;
 
 /// How many times to yield to callers that may still join.
@@ -129,7 +129,7 @@ impl State {
 
 impl InFlight {
     fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 
     pub(crate) fn is_busy(&self) -> bool {

@@ -2,13 +2,15 @@
 //! it does nothing.
 
 #[cfg(feature = "metrics")]
-use std::sync::{Mutex, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 #[cfg(feature = "metrics")]
 use metrics::{Label, counter, gauge, histogram};
 
 use super::state::Statistics;
+#[cfg(feature = "metrics")]
+use crate::runtime::lock;
 use crate::values::SequenceName;
 
 /// The metrics of one generator.
@@ -32,7 +34,7 @@ impl Metrics {
     /// Reports the figures as they are now.
     pub(crate) fn tell(&self, now: Statistics, remaining: u64) {
         // The lock is given back before the application's recorder is called.
-        let told = self.told.lock().unwrap_or_else(PoisonError::into_inner).replace(Box::new(now));
+        let told = lock(&self.told).replace(Box::new(now));
         let told = told.unwrap_or_default();
         let count = |name: &'static str, now: u64, before: u64| {
             counter!(name, self.labels.clone()).increment(now.saturating_sub(before));

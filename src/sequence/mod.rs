@@ -200,7 +200,7 @@ impl Sequence {
     /// Dropping the future may burn one range. It never causes a duplicate.
     pub async fn reserve(&self, count: u64) -> Result<IdRange, Error> {
         if count == 0 {
-            return Err(invalid("a range has at least 1 id, 0 were asked for"));
+            return Err(invalid("cannot reserve a range of 0 IDs"));
         }
         self.generator.reserve(count).await
     }

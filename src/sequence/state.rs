@@ -62,7 +62,7 @@ impl Generator {
 #[non_exhaustive]
 pub enum TryNextError {
     /// None is in memory; [`Sequence::next_id`](crate::Sequence::next_id) reserves more.
-    #[error("no id is buffered")]
+    #[error("no ID is buffered")]
     Empty,
     /// The sequence has none left.
     #[error("the sequence is exhausted")]

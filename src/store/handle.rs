@@ -16,7 +16,7 @@ use super::record_writer::RecordWriter;
 use super::watermark::Watermark;
 use super::{Store, StoreError, StoreFuture};
 use crate::error::Error;
-use crate::runtime::{Backoff, Clock, Identity, OsClock};
+use crate::runtime::{Backoff, ClientRng, Clock, OsClock};
 use crate::values::SequenceName;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
@@ -107,8 +107,8 @@ impl StoreHandle {
     }
 
     /// Checks the store once per handle (S9, S16); a check that failed is made again.
-    pub(crate) async fn check(&self, identity: &Identity, deadline: Instant) -> Result<(), Error> {
-        self.retry_read(identity, deadline, || Box::pin(self.check_once(deadline))).await
+    pub(crate) async fn check(&self, rng: &ClientRng, deadline: Instant) -> Result<(), Error> {
+        self.retry_read(rng, deadline, || Box::pin(self.check_once(deadline))).await
     }
 
     async fn check_once(&self, deadline: Instant) -> Result<(), StoreError> {
@@ -129,7 +129,7 @@ impl StoreHandle {
     /// A question to the store as a whole, repeated until it answers or the deadline passes: it changes nothing.
     pub(crate) async fn retry_read<'a, T>(
         &'a self,
-        identity: &Identity,
+        rng: &ClientRng,
         deadline: Instant,
         question: impl Fn() -> StoreFuture<'a, T>,
     ) -> Result<T, Error> {
@@ -144,7 +144,7 @@ impl StoreHandle {
                 // The deadline has passed.
                 Err(_) => {}
             }
-            if !backoff.wait(identity, deadline).await {
+            if !backoff.wait(rng, deadline).await {
                 return Err(Error::Unavailable {
                     location: self.location_arc().clone(),
                     waited: began.elapsed(),

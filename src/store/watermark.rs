@@ -7,7 +7,7 @@ use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
 use super::{Row, StoreError, StoreErrorKind};
 use crate::error::{Error, Stop, StopCause};
 use crate::recording::SharedRecording;
-use crate::runtime::atomic::{AtomicU64, Line, Ordering};
+use crate::runtime::atomic::{AtomicU64, CachePadded, Ordering};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// Shared by all generators of one sequence on one store handle.
@@ -19,7 +19,7 @@ pub(crate) struct Watermark {
     stop: OnceLock<Arc<Stop>>,
     /// Changes with a stop, a new floor, and everything else after which published ids must not be given. A caller that
     /// takes an id without a lock looks here first.
-    generation: Line<AtomicU64>,
+    generation: CachePadded<AtomicU64>,
     pub(crate) recording: SharedRecording,
 }
 
@@ -44,7 +44,7 @@ impl Watermark {
             location,
             knowledge: Mutex::default(),
             stop: OnceLock::new(),
-            generation: Line(AtomicU64::new(1)),
+            generation: CachePadded(AtomicU64::new(1)),
             recording: SharedRecording::default(),
         }
     }

@@ -9,4 +9,4 @@ pub mod simulation;
 pub use self::clock::SimulatedClock;
 pub use self::memory::MemoryStore;
 pub use crate::runtime::clock::Clock;
-pub use crate::runtime::identity::{Entropy, OsEntropy};
+pub use crate::runtime::rng::{Entropy, OsEntropy};

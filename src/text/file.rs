@@ -30,7 +30,7 @@ pub fn read(path: &Path, most: u64, patience: Duration) -> io::Result<String> {
     thread::Builder::new().spawn(move || done.send(read_at_most(&file, most)))?;
     text.recv_timeout(patience).unwrap_or_else(|_| {
         let message = format!(
-            "its end has not come for {patience:?}: does nobody write to it? --timeout waits longer"
+            "read timed out after {patience:?}; check that the pipe has a writer, or increase the timeout"
         );
         Err(io::Error::new(io::ErrorKind::TimedOut, message))
     })

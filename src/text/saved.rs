@@ -76,11 +76,11 @@ impl fmt::Display for NotText {
         match self.problem {
             Problem::NotUtf8 => write!(f, "line {line} is not UTF-8: save the file as UTF-8"),
             Problem::BrokenUtf16 => {
-                write!(f, "line {line} is broken UTF-16: save the file as UTF-8")
+                write!(f, "line {line} is invalid UTF-16: save the file as UTF-8")
             }
             Problem::Zero => write!(
                 f,
-                "line {line} holds a zero byte, as UTF-16 without a byte-order mark does: save the file as UTF-8"
+                "line {line} contains a NUL byte (UTF-16 without a byte-order mark?): save the file as UTF-8"
             ),
         }
     }
@@ -110,12 +110,12 @@ mod tests {
         assert_eq!(refusal(b"a\r\ncaf\xe9\n"), "line 2 is not UTF-8: save the file as UTF-8");
         assert_eq!(refusal(b"a\rb\r\xff"), "line 3 is not UTF-8: save the file as UTF-8");
         let mut cut = utf16_bytes("a\nb", u16::to_le_bytes);
-        assert!(refusal(&cut[2..]).starts_with("line 1 holds a zero byte, as UTF-16 without"));
+        assert!(refusal(&cut[2..]).starts_with("line 1 contains a NUL byte (UTF-16 without"));
         cut.pop();
-        assert_eq!(refusal(&cut), "line 2 is broken UTF-16: save the file as UTF-8");
+        assert_eq!(refusal(&cut), "line 2 is invalid UTF-16: save the file as UTF-8");
         assert_eq!(
             refusal(&[0xfe, 0xff, 0xd8, 0]),
-            "line 1 is broken UTF-16: save the file as UTF-8"
+            "line 1 is invalid UTF-16: save the file as UTF-8"
         );
     }
 

@@ -78,11 +78,14 @@ impl fmt::Display for NotAValue {
             Self::SeveralLines => f.write_str("has more than one line"),
             Self::Hidden(hidden, place) => {
                 let shown = hidden.escape_default();
-                write!(f, "holds `{shown}`, which can't be seen, as character {place}: take it out")
+                write!(
+                    f,
+                    "contains the invisible character `{shown}` at position {place}; remove it"
+                )
             }
-            Self::HalfQuoted => f.write_str("has a quotation mark at one end only: take it out"),
+            Self::HalfQuoted => f.write_str("has an unmatched quotation mark; remove it"),
             Self::Unfilled => {
-                f.write_str("holds a variable that nothing has filled in: write what it stands for")
+                f.write_str("contains an unexpanded variable; replace it with its value")
             }
         }
     }
@@ -118,18 +121,15 @@ mod tests {
             ("\"\"", "is empty"),
             (
                 "s3cret\u{200b}",
-                r"holds `\u{200b}`, which can't be seen, as character 7: take it out",
+                r"contains the invisible character `\u{200b}` at position 7; remove it",
             ),
-            ("s3cr\u{a0}et", r"holds `\u{a0}`, which can't be seen, as character 5: take it out"),
-            ("s3c\nret", r"holds `\n`, which can't be seen, as character 4: take it out"),
-            ("\"s3cret", "has a quotation mark at one end only: take it out"),
-            ("s3cret'", "has a quotation mark at one end only: take it out"),
-            ("${s3cret}", "holds a variable that nothing has filled in: write what it stands for"),
-            ("$(s3cret)", "holds a variable that nothing has filled in: write what it stands for"),
-            (
-                "{{ s3cret }}",
-                "holds a variable that nothing has filled in: write what it stands for",
-            ),
+            ("s3cr\u{a0}et", r"contains the invisible character `\u{a0}` at position 5; remove it"),
+            ("s3c\nret", r"contains the invisible character `\n` at position 4; remove it"),
+            ("\"s3cret", "has an unmatched quotation mark; remove it"),
+            ("s3cret'", "has an unmatched quotation mark; remove it"),
+            ("${s3cret}", "contains an unexpanded variable; replace it with its value"),
+            ("$(s3cret)", "contains an unexpanded variable; replace it with its value"),
+            ("{{ s3cret }}", "contains an unexpanded variable; replace it with its value"),
         ] {
             assert_eq!(value(given).unwrap_err().to_string(), expected, "{given:?}");
         }

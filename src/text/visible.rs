@@ -66,7 +66,7 @@ pub fn line_at(text: &str, at: usize) -> String {
     let line = text.lines().nth(number - 1).unwrap_or_default();
     match line.chars().find(|c| is_hidden(*c) && *c != '\t') {
         Some(hidden) => {
-            format!("line {number}, which holds `{}`", hidden.escape_default())
+            format!("line {number}, which contains `{}`", hidden.escape_default())
         }
         None => format!("line {number}"),
     }
@@ -160,7 +160,7 @@ mod tests {
         for (at, expected) in [
             (0, "line 1"),
             (4, "line 1"),
-            (7, r"line 2, which holds `\u{a0}`"),
+            (7, r"line 2, which contains `\u{a0}`"),
             (text.len(), "line 3"),
             (99, "line 1"),
         ] {

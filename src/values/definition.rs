@@ -59,8 +59,7 @@ pub enum InvalidDefinition {
     },
     /// The row of a new sequence holds `start_value - increment_by`, which is no bigint here.
     #[error(
-        "start_value {start_value} with increment_by {increment_by} can't be stored: a new sequence's row \
-         holds start_value - increment_by, which is no bigint; start at least one increment later"
+        "start_value {start_value} with increment_by {increment_by} cannot be stored: the initial value, start_value - increment_by, overflows a bigint; start at least one increment later"
     )]
     StartTooNearTheEdge {
         /// The first id.

@@ -32,20 +32,20 @@ pub struct SequenceName(Box<str>);
 #[non_exhaustive]
 pub enum InvalidName {
     /// The empty string.
-    #[error("a name is 1 to 255 bytes long; this one is empty")]
+    #[error("name is empty (must be 1 to 255 bytes)")]
     Empty,
     /// More than 255 bytes.
-    #[error("a name is 1 to 255 bytes long; this one has {0} bytes")]
+    #[error("name is {0} bytes long (must be 1 to 255 bytes)")]
     TooLong(usize),
     /// A control character; this is its code point.
-    #[error("a name has no control characters; this one holds U+{0:04X}")]
+    #[error("name contains the control character U+{0:04X}")]
     ControlCharacter(u32),
     /// Unicode that is not in Normalization Form C, so that another spelling of it looks the same.
-    #[error("a name is in Unicode form NFC; {0:?} is not: two spellings would look the same")]
+    #[error("name {0:?} is not in Unicode form NFC, so it could be confused with another name")]
     NotNfc(String),
     /// A name for a new sequence that looks like another: by a character that can't be seen, or a blank at an end.
     #[error(
-        "a new name has no blank at an end and no character that can't be seen; this one is `{}`",
+        "name has a leading or trailing space or an invisible character: `{}`",
         text::visible_name(.0)
     )]
     Deceptive(String),

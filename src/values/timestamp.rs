@@ -68,7 +68,7 @@ impl fmt::Display for LamportTimestamp {
 /// Text that is not a [`LamportTimestamp`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "`{0}` is not a timestamp: write VALUE@UUID, as in 42@018f3c5e-0000-8000-8000-000000000001"
+    "`{0}` is not a timestamp: expected VALUE@UUID, as in 42@018f3c5e-0000-8000-8000-000000000001"
 )]
 pub struct ParseTimestampError(String);
 

@@ -164,7 +164,7 @@ async fn no_sequence_is_created_under_a_name_that_looks_like_another() {
             assert!(!error.to_string().contains(name), "{error}");
         }
         let error = Sequence::open(&store, name).await.err().unwrap();
-        assert!(error.hint().unwrap().contains("can't be seen"), "{error}");
+        assert!(error.hint().unwrap().contains("invisible character"), "{error}");
     }
     assert_eq!(catalog.list(None, 9).await.unwrap(), []);
 }

@@ -15,7 +15,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 async fn s13_nothing_is_sent_for_a_caller_whose_deadline_has_passed() {
     let (store, sequence) = opened().await;
     // It refuses at the very moment of the deadline.
-    store.set_away(true);
+    store.set_unavailable(true);
     store.delay_swaps(2000);
     sequence.next_id().await.unwrap_err();
     tokio::time::sleep(HOUR).await;

@@ -129,7 +129,7 @@ async fn a_range_whose_caller_has_gone_counts_as_burned() {
 async fn s13_while_the_store_is_away_errors_come_at_the_deadline_and_afterwards_it_works() {
     let (store, sequence) = opened().await;
     sequence.next_ids(10).await.unwrap();
-    store.set_away(true);
+    store.set_unavailable(true);
     for _ in 0..30 {
         let began = Instant::now();
         let error = sequence.next_id().await.unwrap_err();
@@ -139,7 +139,7 @@ async fn s13_while_the_store_is_away_errors_come_at_the_deadline_and_afterwards_
         assert_eq!(began.elapsed().as_secs(), 2);
         assert!(matches!(sequence.state(), State::Degraded { .. }));
     }
-    store.set_away(false);
+    store.set_unavailable(false);
     assert_eq!(sequence.next_id().await.unwrap(), 11, "no restart is needed");
     assert!(matches!(sequence.state(), State::Ready));
 }
@@ -147,20 +147,20 @@ async fn s13_while_the_store_is_away_errors_come_at_the_deadline_and_afterwards_
 #[tokio::test(start_paused = true)]
 async fn s13_a_client_that_starts_while_the_store_is_away_waits_for_it_until_its_deadline() {
     let store = FaultyStore::new();
-    store.set_away(true);
+    store.set_unavailable(true);
     let began = Instant::now();
     let error = tens(&store.handle()).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
     assert_eq!(began.elapsed(), Duration::from_secs(2));
     let back = async || {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        store.set_away(false);
+        store.set_unavailable(false);
     };
     let handle = store.handle();
     let (opened, ()) = tokio::join!(tens(&handle), back());
     assert_eq!(opened.unwrap().next_id().await.unwrap(), 1);
 
-    store.set_away(true);
+    store.set_unavailable(true);
     let handle = store.handle();
     let catalog = Catalog::new(&handle);
     let (listed, ()) = tokio::join!(catalog.list(None, 10), back());
@@ -186,7 +186,7 @@ async fn s13_a_store_that_never_answers_costs_a_caller_its_own_deadline() {
 async fn ids_in_memory_are_given_while_the_store_is_away() {
     let (store, sequence) = opened().await;
     sequence.warm_up().await.unwrap();
-    store.set_away(true);
+    store.set_unavailable(true);
     let (mut served, mut failed) = (0, 0);
     for _ in 0..12 {
         match sequence.next_id().await {
@@ -256,11 +256,11 @@ async fn s13_an_outage_is_one_log_line_at_its_start_and_one_at_its_end() {
     let log = SharedBuffer::default();
     let _guard = log.listen();
     let (store, sequence) = opened().await;
-    store.set_away(true);
+    store.set_unavailable(true);
     for _ in 0..30 {
         assert!(sequence.next_id().await.is_err());
     }
-    store.set_away(false);
+    store.set_unavailable(false);
     sequence.next_id().await.unwrap();
     let log = log.text();
     let lines: Vec<_> = log.lines().collect();

@@ -6,7 +6,8 @@ use std::time::Duration;
 use lamport_seq::store::{Record, RecordKind};
 use lamport_seq::testing::simulation::Chance;
 use lamport_seq::{
-    Advance, Catalog, Definition, Error, Explained, Fate, LamportTimestamp, Sequence, StoreHandle,
+    Advance, Catalog, Definition, Error, Explained, IdStatus, LamportTimestamp, Sequence,
+    StoreHandle,
 };
 use test_support::SharedBuffer;
 use tokio::time::Instant;
@@ -39,8 +40,8 @@ async fn explain(store: &FaultyStore, ids: [i64; 2]) -> Vec<Explained> {
 
 /// The ids of each part, and the first word of its fate.
 fn told(explained: &[Explained]) -> Vec<(i64, i64, String)> {
-    let word = |fate: &Fate| match fate {
-        Fate::Unused { why, .. } => format!("{why:?}"),
+    let word = |fate: &IdStatus| match fate {
+        IdStatus::Unused { why, .. } => format!("{why:?}"),
         fate => format!("{fate:?}").split(['(', ' ']).next().unwrap().to_owned(),
     };
     explained.iter().map(|part| (part.ids.first(), part.ids.last(), word(&part.fate))).collect()
@@ -126,7 +127,7 @@ async fn ids_that_came_twice_come_with_both_clients() {
         told(&explained),
         words([(1, 20, "Given"), (21, 60, "Twice"), (61, 120, "Given"), (121, 121, "NotReserved")])
     );
-    let Fate::Twice(by) = &explained[1].fate else { unreachable!() };
+    let IdStatus::Twice(by) = &explained[1].fate else { unreachable!() };
     assert_eq!(by.len(), 2);
     assert!(by[0].client.contains(&format!("process {}", std::process::id())), "{by:?}");
 }
@@ -149,7 +150,7 @@ async fn a_strict_sequence_has_one_record_a_second() {
     let records = written(&store, &handle).await;
     assert!((10..=14).contains(&records.len()), "{:?}", spans(&records));
     assert_eq!(told(&explain(&store, [1, last]).await).first().unwrap().2, "GivenAmong");
-    let is_known = |part: &Explained| matches!(part.fate, Fate::GivenAmong(_));
+    let is_known = |part: &Explained| matches!(part.fate, IdStatus::GivenAmong(_));
     assert!(explain(&store, [1, last]).await.iter().all(is_known));
 }
 
@@ -286,19 +287,19 @@ async fn no_id_is_told_to_have_come_from_another_client() {
             for id in ids {
                 let by = given.get(&id).map(u8::to_string);
                 match &fate {
-                    Fate::Given { by: told, .. } | Fate::Silent(told) => {
+                    IdStatus::Given { by: told, .. } | IdStatus::Silent(told) => {
                         assert!(
                             by.is_none_or(|by| by == told.client),
                             "seed {seed}, {id}: {fate:?}"
                         );
                     }
-                    Fate::Unrecorded(_) => assert!(loses, "seed {seed}, {id}: {fate:?}"),
-                    Fate::Twice(_) | Fate::GivenAmong(_) | Fate::NotReserved => {
+                    IdStatus::Unrecorded(_) => assert!(loses, "seed {seed}, {id}: {fate:?}"),
+                    IdStatus::Twice(_) | IdStatus::GivenAmong(_) | IdStatus::NotReserved => {
                         panic!("seed {seed}, {id}: {fate:?}");
                     }
                     _ => assert_eq!(by, None, "seed {seed}, {id}: {fate:?}"),
                 }
-                let is_given = matches!(fate, Fate::Given { .. });
+                let is_given = matches!(fate, IdStatus::Given { .. });
                 assert!(
                     loses || !is_given || given.contains_key(&id),
                     "seed {seed}, {id}: {fate:?}"

@@ -57,9 +57,9 @@ async fn ids_go_on_while_the_store_is_away_and_the_next_block_comes_when_it_is_b
     while sequence.buffered() < 900 {
         take(&sequence, 100, SECOND / 10).await;
     }
-    store.set_away(true);
+    store.set_unavailable(true);
     assert_eq!(take(&sequence, 100, 8 * SECOND).await, 0);
-    store.set_away(false);
+    store.set_unavailable(false);
     assert_eq!(take(&sequence, 100, 60 * SECOND).await, 0);
 }
 
@@ -69,9 +69,9 @@ async fn nobody_notices_that_the_store_of_a_server_is_away_for_half_a_minute() {
     let sequence = open(&store).ahead(ahead).await.unwrap();
     for _ in 0..10 {
         take(&sequence, 50, 47 * SECOND).await;
-        store.set_away(true);
+        store.set_unavailable(true);
         assert_eq!(take(&sequence, 50, 30 * SECOND).await, 0);
-        store.set_away(false);
+        store.set_unavailable(false);
     }
 }
 
@@ -83,9 +83,9 @@ async fn with_an_hour_ahead_nobody_waits_while_the_store_is_away_for_an_hour() {
     take(&sequence, 10, 600 * SECOND).await;
     let swaps = store.swaps();
     assert!(swaps < 20, "it does not reserve again and again: {swaps}");
-    store.set_away(true);
+    store.set_unavailable(true);
     assert_eq!(take(&sequence, 10, hour).await, 0);
-    store.set_away(false);
+    store.set_unavailable(false);
     assert_eq!(take(&sequence, 10, 4 * hour).await, 0);
     assert!(store.swaps() - swaps < 12, "{:?}", sequence.statistics());
     assert!(sequence.buffered() <= 2 * 10 * 3600 * 11 / 10, "{:?}", sequence.statistics());

@@ -8,7 +8,7 @@ use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::{CqlOptions, CqlStore, Replication, Schema};
 use lamport_seq::{Definition, Sequence, SequenceBuilder, SequenceName, StoreHandle};
-use test_support::tidies_up;
+use test_support::should_drop_keyspaces;
 use tokio::runtime::Runtime;
 use tokio::sync::{Mutex, MutexGuard};
 
@@ -105,7 +105,7 @@ impl Keyspace {
 
 impl Drop for Keyspace {
     fn drop(&mut self) {
-        if tidies_up() {
+        if should_drop_keyspaces() {
             let name = std::mem::take(&mut self.name);
             // The test's own runtime stands still meanwhile, and its session with it.
             let gone = thread::spawn(|| Runtime::new().unwrap().block_on(take_away(name))).join();

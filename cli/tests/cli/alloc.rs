@@ -43,15 +43,15 @@ fn the_last_bigint_is_an_id_and_nothing_comes_after_it() {
     9223372036854775807
     --- exit 1
     error: only 4 of 10 ids were given
-    caused by: sequence `last` is exhausted: 0 ids are left before its end 9223372036854775807, 6 were asked for
+    caused by: sequence `last` is exhausted: 0 IDs remain before its limit 9223372036854775807, 6 requested
 
-    hint: no bigint lies beyond its end: only a sequence of another name gives more ids, with bounds (`--min`, `--max`) that hold none of these
+    hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`
     ");
     assert_snapshot!(env.run(&["alloc", "last"]), @"
     --- exit 1
-    error: sequence `last` is exhausted: 0 ids are left before its end 9223372036854775807, 1 were asked for
+    error: sequence `last` is exhausted: 0 IDs remain before its limit 9223372036854775807, 1 requested
 
-    hint: no bigint lies beyond its end: only a sequence of another name gives more ids, with bounds (`--min`, `--max`) that hold none of these
+    hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`
     ");
 }
 
@@ -65,9 +65,9 @@ fn a_falling_sequence_ends_at_its_minimum() {
     -3
     --- exit 1
     error: only 3 of 9 ids were given
-    caused by: sequence `down` is exhausted: 0 ids are left before its end -3, 6 were asked for
+    caused by: sequence `down` is exhausted: 0 IDs remain before its limit -3, 6 requested
 
-    hint: `lseq alter --max N down` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    hint: `lseq alter --max N down` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
     env.done(&["create", "deep", "--increment", "-1"]);
     assert_eq!(env.done(&["alloc", "deep", "--count", "3"]), "-1\n-2\n-3\n");
@@ -78,9 +78,9 @@ fn a_falling_sequence_ends_at_its_minimum() {
     -9223372036854775808
     --- exit 1
     error: only 3 of 9 ids were given
-    caused by: sequence `floor` is exhausted: 0 ids are left before its end -9223372036854775808, 6 were asked for
+    caused by: sequence `floor` is exhausted: 0 IDs remain before its limit -9223372036854775808, 6 requested
 
-    hint: no bigint lies beyond its end: only a sequence of another name gives more ids, with bounds (`--min`, `--max`) that hold none of these
+    hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`
     ");
 }
 
@@ -94,9 +94,9 @@ fn a_block_larger_than_what_is_left_gives_what_is_left() {
     3
     --- exit 1
     error: only 3 of 9 ids were given
-    caused by: sequence `few` is exhausted: 0 ids are left before its end 3, 2 were asked for
+    caused by: sequence `few` is exhausted: 0 IDs remain before its limit 3, 2 requested
 
-    hint: `lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
 }
 
@@ -106,14 +106,14 @@ fn a_range_is_all_or_nothing() {
     env.done(&["create", "few", "--max", "3"]);
     assert_snapshot!(env.run(&["alloc", "few", "--range", "--count", "4"]), @"
     --- exit 1
-    error: sequence `few` is exhausted: 3 ids are left before its end 3, 4 were asked for
+    error: sequence `few` is exhausted: 3 IDs remain before its limit 3, 4 requested
 
-    hint: `lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
     assert_snapshot!(env.run(&["alloc", "few", "--range", "--count", "3"]), @"1 3");
     assert_snapshot!(env.run(&["alloc", "few", "--range", "--json"]), @r#"
     --- exit 1
-    {"error":"sequence `few` is exhausted: 0 ids are left before its end 3, 1 were asked for","causes":[],"hint":"`lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those","exit":1}
+    {"error":"sequence `few` is exhausted: 0 IDs remain before its limit 3, 1 requested","causes":[],"hint":"`lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it","exit":1}
     "#);
 }
 
@@ -133,15 +133,15 @@ fn large_shares_need_consent() {
     env.done(&["create", "small", "--max", "5000000"]);
     assert_snapshot!(env.run(&["alloc", "small", "--count", "1000001", "--block", "10"]), @"
     --- exit 1
-    error: sequence `small` has 5000000 ids left, and this would use 1000001 of them at once
+    error: sequence `small` has 5000000 IDs left, and this would consume 1000001 of them at once
 
-    hint: it can't be undone; say `--yes` (or set `max_jump`) if it is meant
+    hint: this cannot be undone; pass `--yes` to confirm
     ");
     assert_snapshot!(env.run(&["alloc", "small", "--count", "1000001", "--range"]), @"
     --- exit 1
-    error: sequence `small` has 5000000 ids left, and this would use 1000001 of them at once
+    error: sequence `small` has 5000000 IDs left, and this would consume 1000001 of them at once
 
-    hint: it can't be undone; say `--yes` (or set `max_jump`) if it is meant
+    hint: this cannot be undone; pass `--yes` to confirm
     ");
     assert_eq!(
         env.done(&["alloc", "small", "--count", "1000001", "--range", "--yes"]),
@@ -167,13 +167,13 @@ fn without_the_sequence_there_is_a_hint() {
     --- exit 1
     error: sequence `o'brien` does not exist in sqlite:[FOLDER]/ids.db
 
-    hint: `lseq create 'o'\''brien'` makes it, beginning at 1; if its rows have ids already, look for their sequence with `lseq list`, or begin beyond them with `--start N`
+    hint: `lseq create 'o'\''brien'` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`
     "#);
     assert_snapshot!(env.run(&["alloc", "--", "-x"]), @r#"
     --- exit 1
     error: sequence `-x` does not exist in sqlite:[FOLDER]/ids.db
 
-    hint: `lseq create -- -x` makes it, beginning at 1; if its rows have ids already, look for their sequence with `lseq list`, or begin beyond them with `--start N`
+    hint: `lseq create -- -x` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`
     "#);
 }
 

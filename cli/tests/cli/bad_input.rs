@@ -148,7 +148,7 @@ fn wrong_names() {
     ");
     assert_snapshot!(env.run(&["status", "", "--json"]), @r#"
     --- exit 2
-    {"error":"a name is 1 to 255 bytes long; this one is empty","causes":[],"hint":"any other name will do: 1 to 255 bytes of UTF-8 in form NFC, without control characters","exit":2}
+    {"error":"name is empty (must be 1 to 255 bytes)","causes":[],"hint":"any other name will do: 1 to 255 bytes of UTF-8 in form NFC, without control characters","exit":2}
     "#);
     assert!(!exists(&env.path("ids.db")));
 }

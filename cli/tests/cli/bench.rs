@@ -162,7 +162,7 @@ fn nothing_is_left_but_a_dropped_sequence() {
 fn nothing_is_left_in_use_if_not_all_can_be_made() {
     let env = TestEnv::embedded();
     env.done(&["create", "mine-strict"]);
-    let why = "sequence `mine-strict` exists already";
+    let why = "sequence `mine-strict` already exists";
     env.refuses(1, why, &["bench", "mine", "--mode", "buffered,strict"]);
     let status: Value = serde_json::from_str(&env.done(&["status", "mine", "--json"])).unwrap();
     assert_eq!(status["retired"], true);
@@ -174,7 +174,7 @@ fn a_sequence_that_is_there_is_used_up_only_with_consent() {
     env.done(&["create", "orders", "--increment", "-5"]);
     assert_snapshot!(env.run(&["bench", "orders"]), @"
     --- exit 1
-    error: sequence `orders` exists already in sqlite:[FOLDER]/ids.db
+    error: sequence `orders` already exists in sqlite:[FOLDER]/ids.db
 
     hint: without a name it makes a sequence of its own; with --existing it uses up the ids of this one, millions a second
     ");
@@ -216,9 +216,9 @@ fn an_error_of_a_measuring_process_is_told_as_its_own() {
     let arguments = ["bench", "few", "--existing", "--mode", "reserve"];
     assert_snapshot!(env.run(&[&arguments, &BRIEF[..]].concat()), @"
     --- exit 1
-    error: sequence `few` is exhausted: 0 ids are left before its end 10, 1 were asked for
+    error: sequence `few` is exhausted: 0 IDs remain before its limit 10, 1 requested
 
-    hint: `lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
 }
 

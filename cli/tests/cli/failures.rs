@@ -35,7 +35,7 @@ fn an_unknown_outcome_has_an_exit_code_of_its_own() {
     assert!((1..40).contains(&given.len()), "{given:?}");
     assert_snapshot!(errors, @"
     error: only [N] of 40 ids were given
-    caused by: sqlite:[FOLDER]/ids.db: it is not known whether the last write was applied; what it reserved is burned
+    caused by: sqlite:[FOLDER]/ids.db: the outcome of the last write is unknown; any IDs it reserved are burned
     caused by: [FOLDER]/ids.db can't be read or written while a transaction was being committed
     caused by: Error code 778: disk I/O error
 

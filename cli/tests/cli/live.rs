@@ -9,7 +9,7 @@ use insta::assert_snapshot;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::scylla::response::query_result::QueryResult;
 pub(crate) use test_support::contact_points;
-use test_support::{Fault, tidies_up};
+use test_support::{Fault, should_drop_keyspaces};
 
 use crate::bench::{figure, measure};
 use crate::env::{TestEnv, assert_distinct, finish, ids, lock_schema, wait_until};
@@ -89,7 +89,7 @@ pub(crate) fn query(statements: &[String]) -> Result<QueryResult, Box<dyn std::e
 
 impl Drop for Live {
     fn drop(&mut self) {
-        if tidies_up() {
+        if should_drop_keyspaces() {
             // A keyspace that stays is in nobody's way, and a test may be failing already.
             drop(plain(&[format!("DROP KEYSPACE IF EXISTS \"{}\"", self.keyspace)]));
         }

@@ -51,9 +51,9 @@ fn what_can_not_be_seen_in_a_name_is_escaped_for_people_and_left_to_json() {
     ");
     assert_snapshot!(env.run(&["create", "a\u{202e}b"]), @r"
     --- exit 1
-    error: sequence `a\u{202e}b` exists already in sqlite:[FOLDER]/ids.db
+    error: sequence `a\u{202e}b` already exists in sqlite:[FOLDER]/ids.db
 
-    hint: `lseq status $'a\u202eb'` shows it; `--if-not-exists` accepts an equal one
+    hint: `lseq status $'a\u202eb'` shows its definition; pass `--if-not-exists` to accept an identical sequence
     ");
     let shown = env.run(&["status", "or\u{200b}ders"]);
     assert!(shown.contains("sequence     or\\u{200b}ders\n"), "{shown}");

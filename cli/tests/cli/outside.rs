@@ -45,7 +45,7 @@ fn a_tail_that_nobody_sees_makes_no_new_store() {
     assert_eq!(files(&env), ["ids.db"]);
     assert_snapshot!(env.run(&[&alloc[..], &["--store", "sqlite:ids.db\u{200b}"]].concat()), @r"
     --- exit 2
-    error: the store's URL holds `\u{200b}`, which can't be seen, as character 14: take it out
+    error: the store's URL contains the invisible character `\u{200b}` at position 14; remove it
 
     hint: it comes from --store, LSEQ_STORE or the configuration file; --help shows how it is written
     ");
@@ -83,21 +83,21 @@ fn a_sequence_is_not_created_under_a_name_that_looks_like_another() {
     env.done(&["create", "orders"]);
     for name in ["orders ", " orders", "orders\u{a0}", "orders\u{200b}", "or\u{ad}ders"] {
         for command in [&["create"][..], &["create", "--if-not-exists"], &["alloc", "--create"]] {
-            env.refuses(2, "error: a new name", &[command, &[name]].concat());
+            env.refuses(2, "error: name has a", &[command, &[name]].concat());
         }
     }
     assert_eq!(env.done(&["list", "--json"]).lines().count(), 1);
     assert_snapshot!(env.run(&["create", "orders\u{200b}"]), @r"
     --- exit 2
-    error: a new name has no blank at an end and no character that can't be seen; this one is `orders\u{200b}`
+    error: name has a leading or trailing space or an invisible character: `orders\u{200b}`
 
-    hint: where does the name come from? take that character out
+    hint: remove the character, and check where the name came from
     ");
     assert_snapshot!(env.run(&["alloc", "orders "]), @"
     --- exit 1
     error: sequence `orders ` does not exist in sqlite:[FOLDER]/ids.db
 
-    hint: its name has a blank at an end or a character that can't be seen: take that out, or compare it with `lseq list`
+    hint: the name has a leading or trailing space or an invisible character; remove it, or compare the name with `lseq list`
     ");
 }
 
@@ -181,7 +181,7 @@ fn a_configuration_is_read_however_it_was_saved() {
 fn what_can_not_be_seen_is_named_where_a_file_is_refused() {
     let env = TestEnv::bare();
     env.write("lseq.toml", "# no-break space\nstore =\u{a0}'sqlite:ids.db'\n");
-    let why = r"lseq.toml, line 2, which holds `\u{a0}`: not TOML: ";
+    let why = r"lseq.toml, line 2, which contains `\u{a0}`: not TOML: ";
     env.refuses(2, why, &["list", "--config", "lseq.toml"]);
 }
 

@@ -73,15 +73,15 @@ fn rows_that_are_no_sequences_are_shown() {
     "#);
     assert_snapshot!(env.run(&["status", "b"]), @"
     --- exit 1
-    error: sequence `b` in sqlite:[FOLDER]/ids.db has stopped: its row is corrupt: the row of sequence `b` can't be used: some columns of its definition are null, and some are not; ids that were buffered are burned
+    error: sequence `b` in sqlite:[FOLDER]/ids.db has stopped: its row is corrupt: the row of sequence `b` can't be used: some columns of its definition are null, and some are not; buffered IDs are burned
 
-    hint: stop its clients, find out what wrote the row, and mend its columns by hand with a conditional update, `value` beyond every id ever given: no command touches a row that is not a sequence's (docs/protocol.md has the columns)
+    hint: stop its clients, find out what wrote the row, and fix it manually with a conditional update that sets `value` beyond every ID ever issued; `lseq` never modifies a corrupt row (see docs/protocol.md for the columns)
     ");
     assert_snapshot!(env.run(&["status", "c"]), @"
     --- exit 1
-    error: sequence `c` in sqlite:[FOLDER]/ids.db has stopped: its row is missing (was it deleted, truncated, expired or not restored?); ids that were buffered are burned
+    error: sequence `c` in sqlite:[FOLDER]/ids.db has stopped: its row is missing (was it deleted, truncated, expired or not restored?); buffered IDs are burned
 
-    hint: stop all clients (some may still give ids from memory), find the largest id in your data (the smallest of a falling sequence), then `lseq advance --above N --recreate c` with N beyond it and the flags that `lseq create` had, and restart the clients
+    hint: stop all clients (some may still issue buffered IDs), find the largest ID in your data (the smallest if descending), then run `lseq advance --above N --recreate c` with N beyond it and the original `lseq create` flags, and restart the clients
     ");
     assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "1s"]), env.run(&["status", "c"]));
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900", "--dry-run"]), @"
@@ -116,16 +116,16 @@ fn a_sequence_is_created_once() {
     assert_snapshot!(env.run(&["create", "orders", "--start", "5001", "--type", "int"]), @"created orders: start 5001 increment 1 min 1 max 2147483647");
     assert_snapshot!(env.run(&["create", "orders"]), @"
     --- exit 1
-    error: sequence `orders` exists already in sqlite:[FOLDER]/ids.db
+    error: sequence `orders` already exists in sqlite:[FOLDER]/ids.db
 
-    hint: `lseq status orders` shows it; `--if-not-exists` accepts an equal one
+    hint: `lseq status orders` shows its definition; pass `--if-not-exists` to accept an identical sequence
     ");
     assert_snapshot!(env.run(&["create", "orders", "--start", "5001", "--type", "int", "--if-not-exists"]), @"found orders: start 5001 increment 1 min 1 max 2147483647");
     assert_snapshot!(env.run(&["create", "orders", "--if-not-exists"]), @"
     --- exit 1
     error: sequence `orders` is defined as start 5001 increment 1 min 1 max 2147483647, not as start 1 increment 1 min 1 max 9223372036854775807
 
-    hint: a definition is immutable, but `lseq alter --max N orders` widens its bounds, if nobody else gives the ids beyond; otherwise open it as it is stored
+    hint: a definition is immutable, but `lseq alter --max N orders` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
     ");
     assert_snapshot!(env.run(&["create", "js", "--type", "js", "--json"]), @r#"{"sequence":"js","created":true,"start_value":1,"increment_by":1,"min_value":1,"max_value":9007199254740991,"strict":false}"#);
 }
@@ -141,7 +141,7 @@ fn definitions_that_cannot_be_are_refused_in_words() {
          create x --start 0",
     );
     assert_snapshot!(errors, @"
-    start_value -9223372036854775808 with increment_by 1 can't be stored: a new sequence's row holds start_value - increment_by, which is no bigint; start at least one increment later
+    start_value -9223372036854775808 with increment_by 1 cannot be stored: the initial value, start_value - increment_by, overflows a bigint; start at least one increment later
     increment_by must not be 0
     min_value 5 must be less than max_value 5
     start_value 0 is not between min_value 1 and max_value 9223372036854775807
@@ -175,7 +175,7 @@ fn status_tells_all() {
     --- exit 1
     error: sequence `ordres` does not exist in sqlite:[FOLDER]/ids.db
 
-    hint: `lseq create ordres` makes it, beginning at 1; if its rows have ids already, look for their sequence with `lseq list`, or begin beyond them with `--start N`
+    hint: `lseq create ordres` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`
     "#);
 }
 
@@ -195,7 +195,7 @@ fn a_sequence_that_runs_out_is_noticed() {
     --- exit 1
     error: sequence `few` has used 80.00 % of its ids, 2 are left
 
-    hint: `lseq alter --max N few` (`--min` for a falling one) widens it, if the column that takes the ids can hold more, and nobody else gives those
+    hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
     env.done(&["alloc", "few"]);
     assert_snapshot!(env.run(&["status", "few"]), @"
@@ -228,7 +228,7 @@ fn a_sequence_at_the_end_of_bigint_is_not_advised_to_be_widened() {
         env.done(&["create", name, "--increment", increment, "--start", &start]);
         env.done(&["alloc", name, "--count", "2"]);
         let shown = env.run(&["status", name, "--fail-above", "80"]);
-        assert!(shown.contains("hint: no bigint lies beyond its end"), "{shown}");
+        assert!(shown.contains("hint: the sequence ends at the bigint limit"), "{shown}");
         let found = env.run(&["doctor"]);
         assert!(found.contains("no bigint lies beyond its end: go on under a new name"), "{found}");
     }
@@ -314,9 +314,9 @@ fn advance_only_goes_forward() {
     assert_eq!(env.done(&["alloc", "orders"]), "61\n");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "5000000000000000000"]), @"
     --- exit 1
-    error: sequence `orders` has 922337203685477574 ids left, and this would use 499999999999999993 of them at once
+    error: sequence `orders` has 922337203685477574 IDs left, and this would consume 499999999999999993 of them at once
 
-    hint: it can't be undone; say `--yes` (or set `max_jump`) if it is meant
+    hint: this cannot be undone; pass `--yes` to confirm
     ");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "5000000000000000000", "--yes", "-q"]), @"orders: 61 -> 4999999999999999991, next id 5000000000000000001");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "60", "--max", "5"]), @"
@@ -372,9 +372,9 @@ fn a_dropped_name_comes_back_only_beyond_its_old_value() {
     let dropped = env.run(&["alloc", "o'brien"]);
     assert_snapshot!(dropped, @r"
     --- exit 1
-    error: sequence `o'brien` in sqlite:[FOLDER]/ids.db has stopped: it was dropped; ids that were buffered are burned
+    error: sequence `o'brien` in sqlite:[FOLDER]/ids.db has stopped: it was dropped; buffered IDs are burned
 
-    hint: leave it so if it has moved to another store, or `lseq migrate rollback` has dropped it: another database gives its ids, until a new migration. Otherwise it comes back beyond its old value: `lseq advance --above N --recreate 'o'\''brien'` with N beyond every id ever given
+    hint: leave it dropped if it moved to another store or `lseq migrate rollback` dropped it, because another database issues its IDs until you migrate again. Otherwise recreate it: `lseq advance --above N --recreate 'o'\''brien'` with N beyond every ID ever issued
     ");
     for refused in [&["drop", "--yes"][..], &["create"], &["advance", "--above", "50"]] {
         assert_eq!(env.run(&[refused, &["o'brien"]].concat()), dropped);

@@ -12,7 +12,7 @@ fn without_a_store_there_is_a_file_in_the_data_folder() {
     note: no store is given, so this uses the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
     error: sequence `orders` does not exist in sqlite:[FOLDER]/data/lseq/lseq.db
 
-    hint: `lseq create orders` makes it, beginning at 1; if its rows have ids already, look for their sequence with `lseq list`, or begin beyond them with `--start N`
+    hint: `lseq create orders` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`
     "#);
     assert_snapshot!(env.run(&["alloc", "orders", "--create"]), @"
     1
@@ -238,7 +238,7 @@ fn a_pipe_is_read_if_it_ends_in_time_and_not_waited_for_if_it_does_not() {
     assert_snapshot!(env.run(&["list", "--config", "silent", "--timeout", "300ms"]), @"
     --- exit 2
     error: can't read the configuration file silent
-    caused by: its end has not come for 300ms: does nobody write to it? --timeout waits longer
+    caused by: read timed out after 300ms; check that the pipe has a writer, or increase the timeout
 
     hint: --config and LSEQ_CONFIG name a TOML file; leave them out to use none
     ");
@@ -246,7 +246,7 @@ fn a_pipe_is_read_if_it_ends_in_time_and_not_waited_for_if_it_does_not() {
     let protected =
         TestEnv::bare().with("LSEQ_PASSWORD_FILE", env.path("silent").to_str().unwrap());
     let list = [&["list"][..], &store].concat();
-    protected.refuses(2, "caused by: its end has not come for 300ms", &list);
+    protected.refuses(2, "caused by: read timed out after 300ms", &list);
     env.refuses(2, "caused by: it is larger than 64 KiB", &["list", "--config", "/dev/zero"]);
 
     // As `--config <(...)`, whose writer may take its time.

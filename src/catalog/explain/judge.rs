@@ -6,7 +6,7 @@ use std::time::Duration;
 use uuid::Uuid;
 
 use super::grid::{Grid, Span};
-use super::{Explained, Fate, Witness};
+use super::{Explained, IdStatus, RecordAuthor};
 use crate::runtime::Tag;
 use crate::store::{Record, RecordKind};
 use crate::values::LamportTimestamp;
@@ -46,7 +46,7 @@ pub(super) fn judge(
     claims.sort_by_key(|claim| claim.ids.from);
     let mut claims = claims.into_iter().peekable();
     let mut here: Vec<Claim<'_>> = Vec::new();
-    let mut parts: Vec<(Span, Fate)> = Vec::new();
+    let mut parts: Vec<(Span, IdStatus)> = Vec::new();
     let mut edges = evidence.edges(records, span).into_iter().peekable();
     while let Some(from) = edges.next() {
         let to = edges.peek().map_or(span.to, |next| next - 1);
@@ -76,8 +76,8 @@ fn claims<'a>(records: &'a [Record], grid: &Grid) -> Vec<Claim<'a>> {
     claims
 }
 
-fn witness(record: &Record) -> Witness {
-    Witness { client: record.client.clone(), at: record.at }
+fn witness(record: &Record) -> RecordAuthor {
+    RecordAuthor { client: record.client.clone(), at: record.at }
 }
 
 impl<'a> Evidence<'a> {
@@ -120,7 +120,7 @@ impl<'a> Evidence<'a> {
     }
 
     /// The fate of the id with this number. `claims` are those on it.
-    fn fate(&self, number: i128, claims: &[Claim<'_>]) -> Fate {
+    fn fate(&self, number: i128, claims: &[Claim<'_>]) -> IdStatus {
         let of = |kind| claims.iter().filter(move |c| !c.is_passed && c.record.kind == kind);
         let mut unused = claims.iter().filter(|claim| claim.record.kind.is_unused());
         let is_left = |tag| unused.clone().any(|claim| Tag::of(claim.record.attempt) == tag);
@@ -132,46 +132,48 @@ impl<'a> Evidence<'a> {
             [owner] => return self.given(number, owner),
             _ => {
                 owners.sort_by_key(|record| record.at);
-                return Fate::Twice(owners.into_iter().map(witness).collect());
+                return IdStatus::Twice(owners.into_iter().map(witness).collect());
             }
         }
         let among: BTreeSet<_> = of(RecordKind::Among).map(|claim| witness(claim.record)).collect();
         if !among.is_empty() {
-            return Fate::GivenAmong(among.into_iter().collect());
+            return IdStatus::GivenAmong(among.into_iter().collect());
         }
         if let Some(Claim { record, .. }) = unused.next() {
-            return Fate::Unused { by: witness(record), why: record.kind };
+            return IdStatus::Unused { by: witness(record), why: record.kind };
         }
         // S3: if the write did not land, another client may have them.
         let has_landed = |c: &&Claim<'_>| {
             c.record.kind != RecordKind::Doubt || self.landed.contains(&c.record.attempt)
         };
         if let Some(doubt) = of(RecordKind::Doubt).find(has_landed) {
-            return Fate::Doubt(witness(doubt.record));
+            return IdStatus::Doubt(witness(doubt.record));
         }
         let is_passed = |c: &&Claim<'_>| c.is_passed || c.record.kind == RecordKind::Advanced;
         if let Some(passed) = claims.iter().filter(has_landed).find(is_passed) {
-            return Fate::Passed(witness(passed.record));
+            return IdStatus::Passed(witness(passed.record));
         }
         if number > self.grid.number(self.value.value) {
-            return Fate::NotReserved;
+            return IdStatus::NotReserved;
         }
-        Fate::Unrecorded(self.last_writer(number))
+        IdStatus::Unrecorded(self.last_writer(number))
     }
 
     /// The fate of an id that one generator has reserved.
-    fn given(&self, number: i128, owner: &Record) -> Fate {
+    fn given(&self, number: i128, owner: &Record) -> IdStatus {
         let tag = Tag::of(owner.attempt);
         let given = self.given.get(&tag).map_or(&[][..], Vec::as_slice);
         let index = given.partition_point(|(given, _)| *given < number);
         match given.get(index) {
-            Some((_, until)) => Fate::Given { by: witness(owner), until: (*until).max(owner.at) },
-            None => Fate::Silent(witness(self.latest.get(&tag).unwrap_or(&owner))),
+            Some((_, until)) => {
+                IdStatus::Given { by: witness(owner), until: (*until).max(owner.at) }
+            }
+            None => IdStatus::Silent(witness(self.latest.get(&tag).unwrap_or(&owner))),
         }
     }
 
     /// Who has written the row that lay beyond this id, if that left no record: the next one names it.
-    fn last_writer(&self, number: i128) -> Option<Witness> {
+    fn last_writer(&self, number: i128) -> Option<RecordAuthor> {
         let index = self.before.partition_point(|(before, _)| *before < number);
         let node = self.before.get(index).map_or(self.value.node, |(_, node)| *node);
         self.latest.get(&Tag::of(node)).map(|record| witness(record))

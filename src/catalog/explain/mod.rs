@@ -18,13 +18,13 @@ pub struct Explained {
     /// The ids.
     pub ids: IdRange,
     /// What became of them.
-    pub fate: Fate,
+    pub fate: IdStatus,
 }
 
 /// Who has written a record, and when.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
-pub struct Witness {
+pub struct RecordAuthor {
     /// Host, process and program.
     pub client: String,
     /// The time since the beginning of 1970, by that client's clock.
@@ -34,39 +34,39 @@ pub struct Witness {
 /// What became of ids.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
-pub enum Fate {
+pub enum IdStatus {
     /// Each of these clients took them for its own. Ids came twice.
-    Twice(Vec<Witness>),
+    Twice(Vec<RecordAuthor>),
     /// A client gave them, after it reserved them.
     Given {
         /// The client, and when it reserved them.
-        by: Witness,
+        by: RecordAuthor,
         /// They were given by then.
         until: Duration,
     },
     /// One of these clients gave them. A strict sequence does not tell which.
-    GivenAmong(Vec<Witness>),
+    GivenAmong(Vec<RecordAuthor>),
     /// A client reserved them and was not heard of since: they were given, or lie unused. When it was heard of last.
-    Silent(Witness),
+    Silent(RecordAuthor),
     /// A client reserved them and never gave them.
     Unused {
         /// The client, and when it gave them up.
-        by: Witness,
+        by: RecordAuthor,
         /// Why: [`RecordKind::Closed`], [`RecordKind::Stopped`] or [`RecordKind::Skipped`].
         why: RecordKind,
     },
     /// A client, or an operator, moved the sequence on beyond them. Nobody ever reserved them.
-    Passed(Witness),
+    Passed(RecordAuthor),
     /// A client has got no clear answer when it reserved them, and dropped them (S3).
-    Doubt(Witness),
+    Doubt(RecordAuthor),
     /// There is no record of them: it was lost, is too old, or another program took them. The client that wrote the
     /// sequence last before it went on beyond them, and when it was heard of last, as far as that is known.
-    Unrecorded(Option<Witness>),
+    Unrecorded(Option<RecordAuthor>),
     /// Nobody has reserved them yet.
     NotReserved,
 }
 
-impl Fate {
+impl IdStatus {
     /// Whether this is a reason, for whoever misses the ids.
     pub fn is_known(&self) -> bool {
         !matches!(self, Self::Twice(_) | Self::Unrecorded(_) | Self::NotReserved)
@@ -100,14 +100,15 @@ impl Catalog {
         }
         let info = self.get(name.clone()).await?;
         let Some((grid, span)) = grid::Grid::of(&info, ids) else { return Ok(Vec::new()) };
-        let (identity, deadline) = self.begin().await?;
+        let (rng, deadline) = self.begin().await?;
         let reader = read::Reader { store: self.store.store().clone(), name, grid, span, deadline };
-        let found = self.store.retry_read(&identity, deadline, || Box::pin(reader.around())).await?;
+        let found = self.store.retry_read(&rng, deadline, || Box::pin(reader.around())).await?;
         let explained = judge::judge(&found, &grid, info.timestamp, span);
-        if !explained.iter().any(|part| matches!(part.fate, Fate::Unrecorded(_))) {
+        if !explained.iter().any(|part| matches!(part.fate, IdStatus::Unrecorded(_))) {
             return Ok(explained);
         }
-        let found = self.store.retry_read(&identity, deadline, || Box::pin(reader.before(&found))).await?;
+        let found =
+            self.store.retry_read(&rng, deadline, || Box::pin(reader.before(&found))).await?;
         Ok(judge::judge(&found, &grid, info.timestamp, span))
     }
 }

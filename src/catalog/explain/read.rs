@@ -46,12 +46,13 @@ impl Reader {
                 asked.spawn(async move { reader.of_day(day).await });
             }
             let Some(answer) = asked.join_next().await else { return Ok(found) };
-            let lost = |_| StoreError::new(StoreErrorKind::Unknown, "the task that read has ended");
+            let lost =
+                |_| StoreError::new(StoreErrorKind::Unknown, "the task reading records failed");
             found.extend(answer.map_err(lost)??);
             if found.len() > MOST {
-                let message = format!("there are over {MOST} records of these ids");
+                let message = format!("more than {MOST} records cover these IDs");
                 let refused = StoreError::new(StoreErrorKind::Refused, message);
-                return Err(refused.with_hint("ask for fewer ids at a time"));
+                return Err(refused.with_hint("request a smaller range of IDs"));
             }
         }
     }

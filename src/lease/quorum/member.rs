@@ -3,7 +3,7 @@
 use tokio::time::Instant;
 
 use crate::lease::timing;
-use crate::store::{LeaseChange, LeaseRow, LeaseObservation, StoreError, StoreHandle, Swapped};
+use crate::store::{LeaseChange, LeaseObservation, LeaseRow, StoreError, StoreHandle, Swapped};
 use crate::values::SequenceName;
 
 /// One store, and what its handle has seen of the lease there.

@@ -7,7 +7,7 @@
 mod member;
 mod votes;
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -15,7 +15,7 @@ use uuid::Uuid;
 use self::member::Member;
 use self::votes::{Votes, majority};
 use super::{Lease, LeaseBuilder, free};
-use crate::runtime::{self, Identity, OsEntropy, TIMEOUT};
+use crate::runtime::{self, ClientRng, OsEntropy, TIMEOUT, lock};
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, Row, Store, StoreError, StoreErrorKind, StoreFuture,
     StoreHandle, Swapped,
@@ -118,22 +118,22 @@ impl Quorum {
     }
 
     fn granted(&self) -> Option<LeaseRow> {
-        self.granted.lock().unwrap_or_else(PoisonError::into_inner).clone()
+        lock(&self.granted).clone()
     }
 
     fn remember(&self, row: Option<LeaseRow>) {
-        *self.granted.lock().unwrap_or_else(PoisonError::into_inner) = row;
+        *lock(&self.granted) = row;
     }
 
     /// Frees what an attempt has got that did not get enough, in the background.
     fn give_back(&self, name: &SequenceName, row: &LeaseRow) {
         let deadline = Instant::now() + row.ttl().min(TIMEOUT);
         // Without entropy it ends by itself.
-        let Ok(identity) = Identity::draw(Arc::new(OsEntropy)) else { return };
+        let Ok(rng) = ClientRng::draw(Arc::new(OsEntropy)) else { return };
         for store in self.stores.clone() {
-            let (identity, name, row) = (identity.clone(), name.clone(), row.clone());
+            let (rng, name, row) = (rng.clone(), name.clone(), row.clone());
             runtime::spawn(async move {
-                drop(free(&store, &identity, &name, &row, row.renewed(), deadline).await);
+                drop(free(&store, &rng, &name, &row, row.renewed(), deadline).await);
             });
         }
     }
@@ -154,7 +154,7 @@ fn is_decided(answers: &[Option<LeaseRow>], missing: usize, count: usize) -> boo
 
 /// What a quorum answers to questions about sequences.
 fn no_sequences<'a, T: Send + 'a>() -> StoreFuture<'a, T> {
-    let refused = "several stores together keep leases and no sequences";
+    let refused = "a quorum of stores supports only leases, not sequences";
     Box::pin(std::future::ready(Err(StoreError::new(StoreErrorKind::Refused, refused))))
 }
 
@@ -172,7 +172,7 @@ impl Store for Quorum {
                 self.stores[..at].iter().any(|other| Arc::ptr_eq(other.store(), store.store()))
             };
             if count == 0 || self.stores.iter().enumerate().any(|(at, store)| same(at, store)) {
-                let what = "a lease over several stores needs some, each of them once";
+                let what = "a quorum lease requires a non-empty list of distinct stores";
                 return Err(StoreError::new(StoreErrorKind::Refused, what));
             }
             let mut votes = self.ask(|store| async move { store.check(deadline).await });

@@ -62,7 +62,8 @@ impl<T: Send + 'static> Votes<T> {
     /// The error if too few of `count` stores have answered.
     pub(super) fn trouble(&self, count: usize, kind: StoreErrorKind) -> StoreError {
         let answered = self.answers.len();
-        let what = format!("{answered} of {count} stores answer, and {} must", majority(count));
+        let what =
+            format!("{answered} of {count} stores responded, but {} are required", majority(count));
         let error = StoreError::new(kind, what);
         match &self.failure {
             Some(failure) => error.with_source(failure.clone()),

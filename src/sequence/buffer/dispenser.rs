@@ -6,7 +6,7 @@
 
 use std::num::NonZeroI64;
 
-use crate::runtime::atomic::{AtomicI64, AtomicU64, Line, Ordering};
+use crate::runtime::atomic::{AtomicI64, AtomicU64, CachePadded, Ordering};
 use crate::values::IdRange;
 
 /// Bits of a ticket that count. The upper half of what they can hold is for callers that come when all ids have been
@@ -27,7 +27,7 @@ const NONE: u64 = u64::MAX;
 /// [`publish`](Self::publish) and [`retract`](Self::retract) are for the thread that holds the buffer's lock.
 #[derive(Debug)]
 pub(crate) struct Dispenser {
-    ticket: Line<AtomicU64>,
+    ticket: CachePadded<AtomicU64>,
     /// The generation in which the range was published, or `NONE`.
     generation: AtomicU64,
     /// Which range this is: even while it is published, odd in between.
@@ -51,7 +51,7 @@ pub(crate) struct Retracted {
 impl Dispenser {
     pub(crate) fn new(increment: i64) -> Self {
         Self {
-            ticket: Line(AtomicU64::new(ticket(1, ALL))),
+            ticket: CachePadded(AtomicU64::new(ticket(1, ALL))),
             generation: AtomicU64::new(NONE),
             number: AtomicU64::new(1),
             last: AtomicI64::new(0),

@@ -4,10 +4,11 @@ mod blocks;
 mod dispenser;
 
 use std::ops::{Deref, DerefMut};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 
 pub(crate) use self::blocks::Blocks;
 use self::dispenser::{Dispenser, Retracted};
+use crate::runtime::lock;
 use crate::store::RecordWriter;
 use crate::values::{Definition, LamportTimestamp};
 
@@ -50,13 +51,13 @@ impl Buffer {
 
     /// [`next`](Self::next) for a caller that has something to do before another one takes an id.
     pub(crate) fn next_in_order(&self, generation: u64, then: impl FnOnce(i64)) -> Option<i64> {
-        let _order = self.blocks.lock().unwrap_or_else(PoisonError::into_inner);
+        let _order = lock(&self.blocks);
         self.dispenser.next(generation).inspect(|id| then(*id))
     }
 
     /// Locks the buffer. Published ids that no caller has taken are back in it.
     pub(crate) fn lock(&self) -> BufferGuard<'_> {
-        let mut blocks = self.blocks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut blocks = lock(&self.blocks);
         blocks.retract(self.dispenser.retract());
         BufferGuard { dispenser: &self.dispenser, blocks, notes: &self.notes, allowed: None }
     }

@@ -66,7 +66,7 @@ impl Place {
         let what = if self.path.exists() { "empty" } else { "gone" };
         let message = format!("{path} is {what}, and {log} is still there: nothing was changed");
         let hint = format!(
-            "put the file back. If it is lost, or there is only an earlier copy, remove {log} too, and begin beyond the ids \
+            "put the file back. If it is lost or only an older copy exists, remove {log} too, and begin beyond the ids \
              that it gave"
         );
         Err(corrected(message, hint))
@@ -82,7 +82,7 @@ impl Place {
             "no file is made under the name `{}`, with a blank at an end or a character that can't be seen",
             text::visible_name(&name)
         );
-        Err(corrected(message, "where does the name come from? take that character out"))
+        Err(corrected(message, "remove the character, and check where the name came from"))
     }
 
     fn check_kind(&self) -> Result<(), StoreError> {

@@ -14,6 +14,7 @@ use std::time::Duration;
 use lamport_seq::store::{LeaseRow, Store};
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{Lease, LeaseBuilder, SequenceName, StoreHandle};
+use test_support::Intercepted;
 use tokio::time::Instant;
 
 use self::wire::Wire;
@@ -30,7 +31,7 @@ struct Machine {
 impl Machine {
     fn new(memory: &MemoryStore) -> Self {
         let (clock, wire) = (Arc::new(SimulatedClock::new()), Wire::to(memory));
-        let store = StoreHandle::with_clock(wire.clone(), clock.clone());
+        let store = StoreHandle::with_clock(Intercepted(wire.clone()), clock.clone());
         Self { clock, wire, store }
     }
 

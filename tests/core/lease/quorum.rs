@@ -6,6 +6,7 @@ use std::time::Duration;
 use lamport_seq::store::{LeaseRow, Store};
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{Error, Lease, LeaseBuilder, StoreHandle};
+use test_support::Intercepted;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::wire::Wire;
@@ -21,7 +22,8 @@ impl Client {
     fn new(memories: &[MemoryStore]) -> Self {
         let clock = Arc::new(SimulatedClock::new());
         let wires: Vec<_> = memories.iter().map(Wire::to).collect();
-        let handle = |wire: &Wire| StoreHandle::with_clock(wire.clone(), clock.clone());
+        let handle =
+            |wire: &Wire| StoreHandle::with_clock(Intercepted(wire.clone()), clock.clone());
         Self { stores: wires.iter().map(handle).collect(), wires }
     }
 

@@ -1,34 +1,33 @@
-//! The connection of one machine to a store in memory that all share. A test decides what goes wrong on it.
+//! One machine's connection to a shared in-memory store, with scripted faults.
 
 use std::collections::VecDeque;
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
-use lamport_seq::store::{
-    LeaseChange, LeaseRow, ListedLease, Store, StoreError, StoreErrorKind, StoreFuture, Swapped,
-};
+use lamport_seq::store::{LeaseChange, LeaseRow, Store, StoreError, StoreErrorKind, Swapped};
 use lamport_seq::testing::MemoryStore;
+use test_support::{Interceptor, StoreResult};
 use tokio::time::{Instant, sleep};
 
-/// What becomes of one write.
+/// The fault to inject into one lease write.
 #[derive(Clone, Debug)]
 pub(crate) enum Fault {
-    /// Carried out as asked.
+    /// The write runs normally.
     None,
-    /// Applied, and the answer is lost.
+    /// The write is applied, but its outcome is reported as unknown.
     AnswerLost,
-    /// Not applied, and nobody knows.
+    /// The write is not applied, and its outcome is reported as unknown.
     RequestLost,
-    /// Unknown, and applied after so long.
+    /// The outcome is reported as unknown, and the write is applied after this delay.
     Late(Duration),
-    /// Applied at once, and the answer takes so long.
+    /// The write is applied immediately, but the response is delayed.
     SlowAnswer(Duration),
-    /// Certainly not applied.
+    /// The write fails with a transient error and is not applied.
     Refused,
-    /// Not applied, though the answer says so.
+    /// The write is not applied, but is reported as applied.
     Shadowed,
-    /// Somebody else's write is applied first.
+    /// Another client's write is applied first.
     After(LeaseChange),
 }
 
@@ -40,12 +39,12 @@ struct State {
     serial_reads: u32,
     look_takes: Duration,
     way_takes: Duration,
-    /// What looks show, true or not.
+    /// The row that peeks return instead of the stored one.
     stale: Option<LeaseRow>,
     is_cut: bool,
 }
 
-/// Clones are one connection.
+/// A connection with scripted faults. Clones share their script.
 #[derive(Clone, Default)]
 pub(crate) struct Wire {
     pub(crate) memory: MemoryStore,
@@ -61,12 +60,12 @@ impl Wire {
         self.state.lock().unwrap()
     }
 
-    /// The fates of the next writes to leases; later ones meet with no fault.
+    /// Queues one fault for each of the next lease writes. Later writes run normally.
     pub(crate) fn next(&self, faults: impl IntoIterator<Item = Fault>) {
         self.state().next.extend(faults);
     }
 
-    /// Nothing arrives any more, nor do answers: the machine is dead, or cut off.
+    /// Drops all requests and responses, as if the machine had crashed or been partitioned.
     pub(crate) fn cut(&self) {
         self.state().is_cut = true;
     }
@@ -75,27 +74,27 @@ impl Wire {
         self.state().is_cut = false;
     }
 
-    /// Everything takes so long to arrive.
+    /// Sets the latency of every request.
     pub(crate) fn delay(&self, time: Duration) {
         self.state().way_takes = time;
     }
 
-    /// Looks take so long, and show what was there in the end.
+    /// Delays peeks, which return the row as of the end of the delay.
     pub(crate) fn delay_looks(&self, time: Duration) {
         self.state().look_takes = time;
     }
 
-    /// Looks show this row, as a replica does that lags. `None`: they show what is there.
+    /// Makes peeks return `row`, like a lagging replica. `None` restores normal behavior.
     pub(crate) fn show(&self, row: Option<LeaseRow>) {
         self.state().stale = row;
     }
 
-    /// Every write to a lease that was sent.
+    /// Returns every lease write sent so far.
     pub(crate) fn sent(&self) -> Vec<LeaseChange> {
         self.state().sent.clone()
     }
 
-    /// How many writes, looks and linearizable reads there were.
+    /// Returns the numbers of writes, peeks and linearizable reads so far.
     pub(crate) fn counts(&self) -> (usize, u32, u32) {
         let state = self.state();
         (state.sent.len(), state.looks, state.serial_reads)
@@ -119,19 +118,26 @@ impl Wire {
     async fn apply(&self, name: &SequenceName, change: &LeaseChange) -> Swapped {
         self.memory.swap_lease(name, change, Instant::now()).await.unwrap()
     }
+}
 
-    async fn carry_out(
+impl Interceptor for Wire {
+    fn inner(&self) -> &dyn Store {
+        &self.memory
+    }
+
+    async fn swap_lease(
         &self,
         name: &SequenceName,
         change: &LeaseChange,
-    ) -> Result<Swapped, StoreError> {
+        _: Instant,
+    ) -> StoreResult<Swapped> {
         self.arrive().await;
         let fault = {
             let mut state = self.state();
             state.sent.push(change.clone());
             state.next.pop_front().unwrap_or(Fault::None)
         };
-        let unknown = || Err(StoreError::new(StoreErrorKind::Unknown, "ordered by the test"));
+        let unknown = || Err(StoreError::new(StoreErrorKind::Unknown, "injected fault"));
         match fault {
             Fault::None => {}
             Fault::AnswerLost => {
@@ -153,7 +159,7 @@ impl Wire {
                 return Ok(done);
             }
             Fault::Refused => {
-                return Err(StoreError::new(StoreErrorKind::NotApplied, "ordered by the test"));
+                return Err(StoreError::new(StoreErrorKind::NotApplied, "injected fault"));
             }
             Fault::Shadowed => return Ok(Swapped::Applied),
             Fault::After(other) => {
@@ -164,64 +170,21 @@ impl Wire {
         self.stand_if_cut().await;
         Ok(done)
     }
-}
 
-impl Store for Wire {
-    fn location(&self) -> String {
-        "wire:".to_owned()
+    async fn read_lease(&self, name: &SequenceName, at: Instant) -> StoreResult<Option<LeaseRow>> {
+        self.arrive().await;
+        self.state().serial_reads += 1;
+        self.memory.read_lease(name, at).await
     }
 
-    fn read_lease<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        deadline: Instant,
-    ) -> StoreFuture<'a, Option<LeaseRow>> {
-        Box::pin(async move {
-            self.arrive().await;
-            self.state().serial_reads += 1;
-            self.memory.read_lease(name, deadline).await
-        })
+    async fn peek_lease(&self, name: &SequenceName, at: Instant) -> StoreResult<Option<LeaseRow>> {
+        self.arrive().await;
+        self.state().looks += 1;
+        let stale = self.state().stale.clone();
+        let takes = self.state().look_takes;
+        if !takes.is_zero() {
+            sleep(takes).await;
+        }
+        Ok(stale.or(self.memory.read_lease(name, at).await?))
     }
-
-    fn peek_lease<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        deadline: Instant,
-    ) -> StoreFuture<'a, Option<LeaseRow>> {
-        Box::pin(async move {
-            self.arrive().await;
-            let (takes, stale) = {
-                let mut state = self.state();
-                state.looks += 1;
-                (state.look_takes, state.stale.clone())
-            };
-            if !takes.is_zero() {
-                sleep(takes).await;
-            }
-            match stale {
-                Some(row) => Ok(Some(row)),
-                None => self.memory.read_lease(name, deadline).await,
-            }
-        })
-    }
-
-    fn swap_lease<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        change: &'a LeaseChange,
-        _: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        Box::pin(self.carry_out(name, change))
-    }
-
-    fn list_leases<'a>(
-        &'a self,
-        after: Option<&'a SequenceName>,
-        limit: u32,
-        deadline: Instant,
-    ) -> StoreFuture<'a, Vec<ListedLease>> {
-        self.memory.list_leases(after, limit, deadline)
-    }
-
-    test_support::sequences_of!(self => self.memory);
 }

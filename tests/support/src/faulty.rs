@@ -1,8 +1,7 @@
-//! A store in memory whose next answers a test decides.
+//! An in-memory store with scripted faults, and fixtures that use it.
 
 use std::collections::VecDeque;
-use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
-use std::sync::{Arc, Mutex};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use futures::future::join_all;
@@ -14,348 +13,305 @@ use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
     Definition, LamportTimestamp, Sequence, SequenceBuilder, SequenceName, StoreHandle,
 };
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
-/// What becomes of one swap.
+use crate::{Intercepted, Interceptor, StoreResult};
+
+/// The fault to inject into one swap.
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
-    /// Carried out as asked.
+    /// The swap runs normally.
     None,
-    /// Applied, and the answer is lost.
+    /// The swap is applied, but its outcome is reported as unknown.
     AnswerLost,
-    /// Not applied, and nobody knows.
+    /// The swap is not applied, and its outcome is reported as unknown.
     RequestLost,
-    /// Unknown, and applied only when the next but one call comes: after a clean read.
+    /// The outcome is reported as unknown, and the swap is applied two calls later, after the
+    /// client's read-back has missed it.
     Late,
-    /// Certainly not applied.
+    /// The swap fails with a transient error and is not applied.
     Refused,
-    /// Refused for good: no right to write.
+    /// The swap fails permanently, as if the client lacked the privilege to write.
     Forbidden,
-    /// Not applied, though the answer says so.
+    /// The swap is not applied, but is reported as applied.
     Shadowed,
-    /// Applied, though the answer says not.
+    /// The swap is applied, but is reported as not applied.
     Denied,
-    /// Applied by somebody else first: an unrelated client takes ten ids.
+    /// Another client reserves ten IDs first.
     Overtaken,
-    /// The store's code panics.
+    /// The store panics.
     Panic,
-    /// No answer ever.
+    /// The store never responds.
     Hang,
 }
 
-/// What becomes of records.
+/// How the store handles reservation records.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Recorded {
-    /// The store keeps none.
+    /// The store does not support records.
     #[default]
     Never,
+    /// Records are stored.
     Kept,
-    /// There is no table for them.
+    /// Writes are refused, as if the records table were missing.
     Refused,
-    /// No answer ever.
+    /// Writes never complete.
     Hang,
 }
 
 #[derive(Default)]
 struct Script {
-    records: Mutex<Recorded>,
-    swaps: Mutex<VecDeque<Fault>>,
-    late: Mutex<Option<(u32, SequenceName, Row, Change)>>,
-    peek: Mutex<Option<LamportTimestamp>>,
-    peek_count: AtomicU32,
-    away: AtomicBool,
-    reads_fail: AtomicBool,
-    insertions: Mutex<Option<StoreErrorKind>>,
-    is_forgetful: AtomicBool,
-    check_hangs: AtomicBool,
-    read_delay_ms: AtomicU32,
-    swap_delay_ms: AtomicU32,
-    swap_count: AtomicU32,
-    attempts: Mutex<Vec<Uuid>>,
+    records: Recorded,
+    swaps: VecDeque<Fault>,
+    /// A delayed swap, and the number of calls to skip before applying it.
+    late: Option<(u32, SequenceName, Row, Change)>,
+    peek: Option<LamportTimestamp>,
+    peek_count: u32,
+    is_unavailable: bool,
+    read_error: Option<StoreErrorKind>,
+    insert_error: Option<StoreErrorKind>,
+    has_lost_data: bool,
+    check_hangs: bool,
+    read_delay: Duration,
+    swap_delay: Duration,
+    swap_count: u32,
+    attempts: Vec<Uuid>,
 }
 
-/// Clones share contents and script.
+/// An in-memory store with scripted faults. Clones share their contents and script.
 #[derive(Clone, Default)]
 pub struct FaultyStore {
+    /// The underlying store, for access that bypasses the faults.
     pub memory: MemoryStore,
-    script: Arc<Script>,
+    script: Arc<Mutex<Script>>,
 }
 
 impl FaultyStore {
+    /// Creates an empty store with no faults.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The fates of the next swaps; later ones meet with no fault.
-    pub fn next_swaps(&self, faults: impl IntoIterator<Item = Fault>) {
-        self.script.swaps.lock().unwrap().extend(faults);
+    /// Returns a new handle to this store, like that of a separate process.
+    pub fn handle(&self) -> StoreHandle {
+        StoreHandle::new(Intercepted(self.clone()))
     }
 
-    /// The same store, and what becomes of records from now on.
+    /// Queues one fault for each of the next swaps. Later swaps run normally.
+    pub fn next_swaps(&self, faults: impl IntoIterator<Item = Fault>) {
+        self.script().swaps.extend(faults);
+    }
+
+    /// Sets how reservation records are handled.
+    #[must_use]
     pub fn recording(self, records: Recorded) -> Self {
-        *self.script.records.lock().unwrap() = records;
+        self.script().records = records;
         self
     }
 
-    /// Waits until the last of them has come.
+    /// Waits until every queued fault has been injected.
     pub async fn met_all_faults(&self) {
-        while !self.script.swaps.lock().unwrap().is_empty() {
-            tokio::time::sleep(Duration::from_millis(1)).await;
+        while !self.script().swaps.is_empty() {
+            sleep(Duration::from_millis(1)).await;
         }
     }
 
-    /// What peeks show from now on, true or not.
+    /// Makes peeks return `timestamp`, regardless of the stored row.
     pub fn show_at_peeks(&self, timestamp: LamportTimestamp) {
-        *self.script.peek.lock().unwrap() = Some(timestamp);
+        self.script().peek = Some(timestamp);
     }
 
+    /// Returns the number of peeks so far.
     pub fn peeks(&self) -> u32 {
-        self.script.peek_count.load(Ordering::SeqCst)
+        self.script().peek_count
     }
 
-    pub fn set_away(&self, away: bool) {
-        self.script.away.store(away, Ordering::SeqCst);
+    /// Starts or ends an outage, during which checks, row reads, swaps and listings fail.
+    pub fn set_unavailable(&self, is_unavailable: bool) {
+        self.script().is_unavailable = is_unavailable;
     }
 
+    /// Sets whether row reads fail with a transient error.
     pub fn fail_reads(&self, fail: bool) {
-        self.script.reads_fail.store(fail, Ordering::SeqCst);
+        self.script().read_error = fail.then_some(StoreErrorKind::Unknown);
     }
 
-    /// Every insertion of a row fails like this from now on.
+    /// Makes every insert fail with `kind`.
     pub fn fail_insertions(&self, kind: StoreErrorKind) {
-        *self.script.insertions.lock().unwrap() = Some(kind);
+        self.script().insert_error = Some(kind);
     }
 
-    /// Most replicas have lost all that they had: only a question to every one of them finds it.
+    /// Simulates data loss on a majority of replicas: only `confirm_absent` still finds rows.
     pub fn forget(&self) {
-        self.script.is_forgetful.store(true, Ordering::SeqCst);
+        self.script().has_lost_data = true;
     }
 
-    /// The next check of the store never ends.
+    /// Makes the next [`Store::check`] hang forever.
     pub fn hang_next_check(&self) {
-        self.script.check_hangs.store(true, Ordering::SeqCst);
+        self.script().check_hangs = true;
     }
 
+    /// Sets the latency of row reads.
     pub fn delay_reads(&self, delay_ms: u32) {
-        self.script.read_delay_ms.store(delay_ms, Ordering::SeqCst);
+        self.script().read_delay = Duration::from_millis(delay_ms.into());
     }
 
+    /// Sets the latency of swaps and of writes to creation records.
     pub fn delay_swaps(&self, delay_ms: u32) {
-        self.script.swap_delay_ms.store(delay_ms, Ordering::SeqCst);
+        self.script().swap_delay = Duration::from_millis(delay_ms.into());
     }
 
+    /// Returns the number of swaps sent so far.
     pub fn swaps(&self) -> u32 {
-        self.script.swap_count.load(Ordering::SeqCst)
+        self.script().swap_count
     }
 
-    /// The uuids of all attempts that were sent, in order.
+    /// Returns the UUIDs of all attempts sent so far, in order.
     pub fn attempts(&self) -> Vec<Uuid> {
-        self.script.attempts.lock().unwrap().clone()
+        self.script().attempts.clone()
     }
 
-    pub fn handle(&self) -> StoreHandle {
-        StoreHandle::new(self.clone())
+    fn script(&self) -> MutexGuard<'_, Script> {
+        self.script.lock().unwrap()
     }
 
     async fn row(&self, name: &SequenceName) -> Option<Row> {
         self.memory.read(name, Instant::now()).await.unwrap()
     }
 
-    /// Lets an overdue write land, if it was waiting for this call.
-    async fn land_late(&self) {
-        let due = {
-            let mut late = self.script.late.lock().unwrap();
-            match late.as_mut() {
-                Some((0, ..)) => late.take(),
-                Some((calls, ..)) => {
-                    *calls -= 1;
-                    None
-                }
-                None => None,
-            }
-        };
-        if let Some((_, name, row, change)) = due {
+    /// Applies the swap delayed by [`Fault::Late`], if it is due.
+    async fn apply_late_swap(&self) {
+        let late = self.script().late.take();
+        let Some((calls, name, row, change)) = late else { return };
+        if calls == 0 {
             self.memory.swap(&name, &row, change, Instant::now()).await.unwrap();
+        } else {
+            self.script().late = Some((calls - 1, name, row, change));
         }
     }
 
-    fn is_forgetful(&self) -> bool {
-        self.script.is_forgetful.load(Ordering::SeqCst)
+    fn check_available(&self) -> StoreResult<()> {
+        if self.script().is_unavailable { injected(StoreErrorKind::NotApplied) } else { Ok(()) }
+    }
+}
+
+fn injected<T>(kind: StoreErrorKind) -> StoreResult<T> {
+    Err(StoreError::new(kind, "injected fault"))
+}
+
+impl Interceptor for FaultyStore {
+    fn inner(&self) -> &dyn Store {
+        &self.memory
     }
 
-    fn check_there(&self) -> Result<(), StoreError> {
-        if self.script.away.load(Ordering::SeqCst) {
-            return Err(ordered(StoreErrorKind::NotApplied));
+    fn location(&self) -> String {
+        "faulty:".to_owned()
+    }
+
+    async fn check(&self, deadline: Instant) -> StoreResult<()> {
+        self.check_available()?;
+        if std::mem::take(&mut self.script().check_hangs) {
+            std::future::pending::<()>().await;
         }
-        Ok(())
+        self.memory.check(deadline).await
     }
 
-    async fn overtake(&self, name: &SequenceName) {
-        let row = self.row(name).await.unwrap();
-        let to = LamportTimestamp::new(row.timestamp.value + 10, Uuid::from_u128(9));
-        self.memory.swap(name, &row, Change::Move { to }, Instant::now()).await.unwrap();
+    fn peek(
+        &self,
+        _: &SequenceName,
+        _: Instant,
+    ) -> Option<StoreFuture<'_, Option<LamportTimestamp>>> {
+        let timestamp = self.script().peek?;
+        self.script().peek_count += 1;
+        Some(Box::pin(async move { Ok(Some(timestamp)) }))
     }
 
-    async fn swap_delay(&self) {
-        let delay = self.script.swap_delay_ms.load(Ordering::SeqCst);
-        tokio::time::sleep(Duration::from_millis(delay.into())).await;
+    async fn read(&self, name: &SequenceName, _: Instant) -> StoreResult<Option<Row>> {
+        let delay = self.script().read_delay;
+        if !delay.is_zero() {
+            sleep(delay).await;
+        }
+        self.check_available()?;
+        self.script().read_error.map_or(Ok(()), injected)?;
+        let row = self.row(name).await.filter(|_| !self.script().has_lost_data);
+        self.apply_late_swap().await;
+        Ok(row)
     }
 
-    async fn faulty_swap(
+    async fn read_birth(&self, name: &SequenceName, until: Instant) -> StoreResult<Option<Uuid>> {
+        Ok(self.memory.read_birth(name, until).await?.filter(|_| !self.script().has_lost_data))
+    }
+
+    async fn write_birth(
+        &self,
+        name: &SequenceName,
+        created: Uuid,
+        replaces: Option<Uuid>,
+        deadline: Instant,
+    ) -> StoreResult<Swapped> {
+        let delay = self.script().swap_delay;
+        sleep(delay).await;
+        self.memory.write_birth(name, created, replaces, deadline).await
+    }
+
+    async fn insert(&self, name: &SequenceName, row: &Row, until: Instant) -> StoreResult<Swapped> {
+        self.script().insert_error.map_or(Ok(()), injected)?;
+        self.memory.insert(name, row, until).await
+    }
+
+    async fn swap(
         &self,
         name: &SequenceName,
         row: &Row,
         change: Change,
         deadline: Instant,
-    ) -> Result<Swapped, StoreError> {
-        self.script.swap_count.fetch_add(1, Ordering::SeqCst);
+    ) -> StoreResult<Swapped> {
+        self.script().swap_count += 1;
         if let Change::Move { to } = change {
-            self.script.attempts.lock().unwrap().push(to.node);
+            self.script().attempts.push(to.node);
         }
-        self.swap_delay().await;
-        self.check_there()?;
-        self.land_late().await;
-        let fault = self.script.swaps.lock().unwrap().pop_front().unwrap_or(Fault::None);
+        let delay = self.script().swap_delay;
+        sleep(delay).await;
+        self.check_available()?;
+        self.apply_late_swap().await;
+        let fault = self.script().swaps.pop_front().unwrap_or(Fault::None);
         let apply = || self.memory.swap(name, row, change, deadline);
         match fault {
             Fault::None => apply().await,
-            Fault::AnswerLost => {
-                apply().await?;
-                Err(ordered(StoreErrorKind::Unknown))
-            }
-            Fault::RequestLost => Err(ordered(StoreErrorKind::Unknown)),
+            Fault::AnswerLost => apply().await.and(injected(StoreErrorKind::Unknown)),
+            Fault::RequestLost => injected(StoreErrorKind::Unknown),
             Fault::Late => {
-                *self.script.late.lock().unwrap() = Some((1, name.clone(), *row, change));
-                Err(ordered(StoreErrorKind::Unknown))
+                self.script().late = Some((1, name.clone(), *row, change));
+                injected(StoreErrorKind::Unknown)
             }
-            Fault::Refused => Err(ordered(StoreErrorKind::NotApplied)),
-            Fault::Forbidden => Err(ordered(StoreErrorKind::Refused)),
+            Fault::Refused => injected(StoreErrorKind::NotApplied),
+            Fault::Forbidden => injected(StoreErrorKind::Refused),
             Fault::Shadowed => Ok(Swapped::Applied),
-            Fault::Denied => {
-                apply().await?;
-                Ok(Swapped::NotApplied { found: None })
-            }
+            Fault::Denied => apply().await.and(Ok(Swapped::NotApplied { found: None })),
             Fault::Overtaken => {
-                self.overtake(name).await;
+                let current = self.row(name).await.unwrap();
+                let to = LamportTimestamp::new(current.timestamp.value + 10, Uuid::from_u128(9));
+                self.memory.swap(name, &current, Change::Move { to }, deadline).await?;
                 apply().await
             }
-            Fault::Panic => panic!("a panic that the test ordered"),
+            Fault::Panic => panic!("injected panic"),
             Fault::Hang => std::future::pending().await,
         }
     }
-}
-
-fn ordered(kind: StoreErrorKind) -> StoreError {
-    StoreError::new(kind, "a fault that the test ordered")
-}
-
-impl Store for FaultyStore {
-    fn location(&self) -> String {
-        "faulty:".to_owned()
-    }
-
-    fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
-        Box::pin(async move {
-            self.check_there()?;
-            if self.script.check_hangs.swap(false, Ordering::SeqCst) {
-                std::future::pending::<()>().await;
-            }
-            self.memory.check(deadline).await
-        })
-    }
-
-    fn peek<'a>(
-        &'a self,
-        _: &'a SequenceName,
-        _: Instant,
-    ) -> Option<StoreFuture<'a, Option<LamportTimestamp>>> {
-        let shown = *self.script.peek.lock().unwrap();
-        shown?;
-        self.script.peek_count.fetch_add(1, Ordering::SeqCst);
-        Some(Box::pin(async move { Ok(shown) }))
-    }
-
-    fn read<'a>(&'a self, name: &'a SequenceName, _: Instant) -> StoreFuture<'a, Option<Row>> {
-        Box::pin(async move {
-            let delay = self.script.read_delay_ms.load(Ordering::SeqCst);
-            if delay > 0 {
-                tokio::time::sleep(Duration::from_millis(delay.into())).await;
-            }
-            self.check_there()?;
-            if self.script.reads_fail.load(Ordering::SeqCst) {
-                return Err(ordered(StoreErrorKind::Unknown));
-            }
-            let row = self.row(name).await.filter(|_| !self.is_forgetful());
-            self.land_late().await;
-            Ok(row)
-        })
-    }
-
-    fn read_birth<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        deadline: Instant,
-    ) -> StoreFuture<'a, Option<Uuid>> {
-        if self.is_forgetful() {
-            return Box::pin(std::future::ready(Ok(None)));
-        }
-        self.memory.read_birth(name, deadline)
-    }
-
-    fn confirm_absent<'a>(&'a self, name: &'a SequenceName, at: Instant) -> StoreFuture<'a, bool> {
-        self.memory.confirm_absent(name, at)
-    }
-
-    fn write_birth<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        created: Uuid,
-        replaces: Option<Uuid>,
-        deadline: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        Box::pin(async move {
-            self.swap_delay().await;
-            self.memory.write_birth(name, created, replaces, deadline).await
-        })
-    }
-
-    fn insert<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        row: &'a Row,
-        deadline: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        match *self.script.insertions.lock().unwrap() {
-            Some(kind) => Box::pin(std::future::ready(Err(ordered(kind)))),
-            None => self.memory.insert(name, row, deadline),
-        }
-    }
-
-    fn swap<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        expected: &'a Row,
-        change: Change,
-        deadline: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        Box::pin(self.faulty_swap(name, expected, change, deadline))
-    }
 
     fn records(&self) -> Option<&dyn Records> {
-        (*self.script.records.lock().unwrap() != Recorded::Never).then_some(self)
+        (self.script().records != Recorded::Never).then_some(self)
     }
 
-    fn list<'a>(
-        &'a self,
-        after: Option<&'a SequenceName>,
+    async fn list(
+        &self,
+        after: Option<&SequenceName>,
         limit: u32,
         deadline: Instant,
-    ) -> StoreFuture<'a, Vec<Listed>> {
-        Box::pin(async move {
-            self.check_there()?;
-            self.memory.list(after, limit, deadline).await
-        })
+    ) -> StoreResult<Vec<Listed>> {
+        self.check_available()?;
+        self.memory.list(after, limit, deadline).await
     }
 }
 
@@ -366,10 +322,8 @@ impl Records for FaultyStore {
         record: &'a Record,
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
-        match *self.script.records.lock().unwrap() {
-            Recorded::Refused => {
-                Box::pin(std::future::ready(Err(ordered(StoreErrorKind::Refused))))
-            }
+        match self.script().records {
+            Recorded::Refused => Box::pin(async { injected(StoreErrorKind::Refused) }),
             Recorded::Hang => Box::pin(std::future::pending()),
             _ => self.memory.write_record(name, record, deadline),
         }
@@ -389,12 +343,12 @@ impl Records for FaultyStore {
     }
 }
 
-/// The name that most tests use.
+/// Returns the sequence name that most tests use.
 pub fn orders() -> SequenceName {
     SequenceName::new("orders").unwrap()
 }
 
-/// A generator of blocks of ten, created on demand, which reserves only when somebody waits.
+/// Returns a builder for `orders` with blocks of ten and no prefetching, creating it if missing.
 pub fn tens(store: &StoreHandle) -> SequenceBuilder {
     Sequence::open(store, "orders")
         .block_size(10)
@@ -403,14 +357,14 @@ pub fn tens(store: &StoreHandle) -> SequenceBuilder {
         .create_if_missing(Definition::default())
 }
 
-/// A store, and a generator of [`tens`] on it.
+/// Returns a new store and a [`tens`] generator on it.
 pub async fn opened() -> (FaultyStore, Sequence) {
     let store = FaultyStore::new();
     let sequence = tens(&store.handle()).await.unwrap();
     (store, sequence)
 }
 
-/// The ids of so many callers who come at once, sorted.
+/// Allocates one ID in each of `callers` concurrent tasks and returns the IDs, sorted.
 pub async fn call_at_once(sequence: &Sequence, callers: usize) -> Vec<i64> {
     let calls = (0..callers).map(|_| {
         let sequence = sequence.clone();
@@ -421,7 +375,7 @@ pub async fn call_at_once(sequence: &Sequence, callers: usize) -> Vec<i64> {
     ids
 }
 
-/// The row as it is in the store.
+/// Returns the stored row of `orders`, bypassing any faults.
 pub async fn stored(store: &FaultyStore) -> Row {
     store.row(&orders()).await.unwrap()
 }

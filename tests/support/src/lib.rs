@@ -1,9 +1,13 @@
-//! What the tests share.
+//! Helpers shared by the integration tests of the workspace.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
+#![expect(
+    clippy::unwrap_used,
+    clippy::missing_panics_doc,
+    reason = "test helpers fail by panicking"
+)]
 
-#[expect(missing_docs, reason = "test helpers")]
 pub mod faulty;
+mod interceptor;
 
 use std::fmt::Debug;
 use std::io;
@@ -16,6 +20,8 @@ use lamport_seq::Sequence;
 use tracing::Level;
 use tracing::subscriber::DefaultGuard;
 use tracing_subscriber::fmt::format::FmtSpan;
+
+pub use self::interceptor::{Intercepted, Interceptor, StoreResult};
 
 /// The program of an example.
 ///
@@ -52,62 +58,63 @@ pub fn run_example(name: &str, environment: &[(&str, &str)]) -> String {
     String::from_utf8(output.stdout).unwrap()
 }
 
-/// Whether tests have to drop their keyspaces: on a cluster that is not gone after them. When a table is dropped, each
-/// node writes all others to disk, which costs as much time as a quarter of the tests.
-pub fn tidies_up() -> bool {
+/// Returns whether tests must drop their keyspaces because the cluster outlives the test run.
+///
+/// Dropping a table makes every node flush all other tables, which adds about a quarter to the run
+/// time, so disposable clusters skip it.
+pub fn should_drop_keyspaces() -> bool {
     std::env::var_os("LSEQ_TEST_TIDY").is_some()
 }
 
-/// The addresses of the nodes that the live tests run on, with commas.
+/// Returns the comma-separated node addresses of the test cluster.
 ///
 /// # Panics
 ///
-/// If nobody says them: a live test must not pass for want of a cluster.
+/// Panics if `LSEQ_TEST_CASSANDRA` is unset: a live test must not pass without a cluster.
 pub fn contact_points() -> String {
     std::env::var("LSEQ_TEST_CASSANDRA")
         .expect("LSEQ_TEST_CASSANDRA names the nodes of a test cluster; `cargo xtask test` sets it")
 }
 
-/// `cargo xtask cluster`, for the cluster that the tests run on.
+/// Returns a `cargo xtask cluster` command that controls the test cluster.
 ///
 /// # Panics
 ///
-/// If nobody says which program holds it.
+/// Panics if `LSEQ_TEST_XTASK` is unset.
 pub fn cluster() -> Command {
-    let xtask = std::env::var("LSEQ_TEST_XTASK").expect(
-        "LSEQ_TEST_XTASK is the program that holds the cluster; `cargo xtask test` sets it",
-    );
+    let xtask = std::env::var("LSEQ_TEST_XTASK")
+        .expect("LSEQ_TEST_XTASK must name the xtask binary; `cargo xtask test` sets it");
     let mut command = Command::new(xtask);
     command.arg("cluster");
     command
 }
 
-/// A node that something has happened to, until this is dropped, however the test ends.
+/// A fault injected into a cluster node. Dropping the guard reverts it, even if the test panics.
 #[derive(Debug)]
-#[must_use = "it is undone at once"]
+#[must_use = "dropping the guard reverts the fault"]
 pub struct Fault {
     node: usize,
     undo: &'static str,
 }
 
 impl Fault {
-    /// The node stands still.
+    /// Pauses the node until the guard is dropped.
     pub fn pause(node: usize) -> Self {
         Self::new("pause", node, "resume")
     }
 
-    /// The node ends at once, and is started again in the end.
+    /// Kills the node, and restarts it when the guard is dropped.
     pub fn kill(node: usize) -> Self {
         Self::new("kill", node, "start")
     }
 
     fn new(verb: &str, node: usize, undo: &'static str) -> Self {
         let fault = Self { node, undo };
-        fault.tell(verb);
+        fault.run(verb);
         fault
     }
 
-    fn tell(&self, verb: &str) {
+    fn run(&self, verb: &str) {
         let status = cluster().args([verb, &self.node.to_string()]).status().unwrap();
         assert!(status.success() || panicking(), "cluster {verb} {}: {status}", self.node);
     }
@@ -115,15 +122,15 @@ impl Fault {
 
 impl Drop for Fault {
     fn drop(&mut self) {
-        self.tell(self.undo);
+        self.run(self.undo);
     }
 }
 
-/// So many ids, one after the other.
+/// Allocates `count` IDs, one at a time.
 ///
 /// # Panics
 ///
-/// If there is none.
+/// Panics if an allocation fails.
 pub async fn take(sequence: &Sequence, count: usize) -> Vec<i64> {
     let mut ids = Vec::with_capacity(count);
     for _ in 0..count {
@@ -132,48 +139,48 @@ pub async fn take(sequence: &Sequence, count: usize) -> Vec<i64> {
     ids
 }
 
-/// Checks that no id is there twice.
+/// Asserts that `ids` contains no duplicates.
 ///
 /// # Panics
 ///
-/// If one is.
+/// Panics with the first few duplicates.
 pub fn assert_distinct<T: Ord + Debug>(mut ids: Vec<T>) {
     ids.sort_unstable();
-    let twice: Vec<_> = ids.windows(2).filter(|pair| pair[0] == pair[1]).take(5).collect();
-    assert!(twice.is_empty(), "there twice, among {}: {twice:?}", ids.len());
+    let duplicates: Vec<_> = ids.windows(2).filter(|pair| pair[0] == pair[1]).take(5).collect();
+    assert!(duplicates.is_empty(), "duplicates among {} IDs: {duplicates:?}", ids.len());
 }
 
-/// Has `log` told of everything on this thread, until the guard is dropped.
+/// Installs `log` as this thread's subscriber until the guard is dropped.
 pub fn listen(log: impl tracing::Subscriber + Send + Sync) -> DefaultGuard {
-    // While a process has a single subscriber, `tracing` asks the thread that comes first whether anybody listens. That may be one
-    // without any, and then nobody is told.
+    // With a single subscriber in the process, `tracing` caches callsite interest from the first
+    // thread to reach the callsite, which may have no subscriber. A second one prevents that.
     static OTHER: OnceLock<tracing::Dispatch> = OnceLock::new();
     OTHER.get_or_init(|| tracing::Dispatch::new(tracing_subscriber::registry()));
     tracing::subscriber::set_default(log)
 }
 
-/// Keeps what is written to it. Clones are one paper.
+/// An in-memory writer whose clones share one buffer.
 #[derive(Clone, Debug, Default)]
 pub struct SharedBuffer(Arc<Mutex<Vec<u8>>>);
 
 impl SharedBuffer {
-    /// Writes down what an operator reads of what is logged on this thread, until the guard is dropped.
+    /// Captures this thread's logs at `INFO` and above until the guard is dropped.
     pub fn listen(&self) -> DefaultGuard {
         self.listen_to(Level::INFO)
     }
 
-    /// The same down to this level, with each span as it begins.
+    /// Captures this thread's logs and new spans at `level` and above until the guard is dropped.
     pub fn listen_to(&self, level: Level) -> DefaultGuard {
-        let paper = self.clone();
+        let buffer = self.clone();
         let log = tracing_subscriber::fmt().with_max_level(level).with_span_events(FmtSpan::NEW);
-        listen(log.with_ansi(false).with_writer(move || paper.clone()).finish())
+        listen(log.with_ansi(false).with_writer(move || buffer.clone()).finish())
     }
 
-    /// What was written.
+    /// Returns everything written so far.
     ///
     /// # Panics
     ///
-    /// If it is no text.
+    /// Panics if the contents are not UTF-8.
     pub fn text(&self) -> String {
         String::from_utf8(self.0.lock().unwrap().clone()).unwrap()
     }
@@ -189,7 +196,8 @@ impl io::Write for SharedBuffer {
     }
 }
 
-/// The methods of a `Store` on sequences, for one that hands them on, as in `sequences_of!(self => self.memory)`.
+/// The methods of a `Store` on sequences, for one that hands them on, as in
+/// `sequences_of!(self => self.memory)`.
 #[macro_export]
 macro_rules! sequences_of {
     ($this:ident => $store:expr) => {

@@ -123,8 +123,8 @@ fn a_sequence_of_another_kind_is_not_taken_for_the_columns() {
     env.done(&["create", "items", "--increment", "-1"]);
     assert_snapshot!(env.run(&SEED), @"
     --- exit 1
-    error: items: sequence `items` is defined as start -1 increment -1 min -9223372036854775808 max -1, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N items` widens its bounds, if nobody else gives the ids beyond; otherwise open it as it is stored
-    error: orders: sequence `orders` is defined as start 1 increment 1 min 1 max 9223372036854775807, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N orders` widens its bounds, if nobody else gives the ids beyond; otherwise open it as it is stored
+    error: items: sequence `items` is defined as start -1 increment -1 min -9223372036854775808 max -1, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N items` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
+    error: orders: sequence `orders` is defined as start 1 increment 1 min 1 max 9223372036854775807, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N orders` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
     error: not seeded: 2
 
     hint: mend what the errors say and run it again: what is done stays done

@@ -34,7 +34,7 @@ fn a_file_that_was_moved_away_is_put_back() {
     let env = TestEnv::embedded();
     let (file, elsewhere) = (env.path("ids.db"), env.path("elsewhere.db"));
     let (last, advice) = advised(&env, &[], || std::fs::rename(&file, &elsewhere).unwrap());
-    assert!(advice.contains("put the file back as it was, then restart the clients"), "{advice}");
+    assert!(advice.contains("put the file back unchanged, then restart the clients"), "{advice}");
     std::fs::rename(elsewhere, file).unwrap();
     assert_eq!(next(&env), last + 1);
 }
@@ -60,7 +60,7 @@ fn a_falling_sequence_that_has_lost_its_row_comes_back_falling() {
         let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
         file.execute("DELETE FROM counters", ()).unwrap();
     });
-    assert!(advice.contains("find the smallest id in your data"), "{advice}");
+    assert!(advice.contains("find the smallest ID in your data"), "{advice}");
     follow(&env, &advice, last);
     assert_eq!((last, next(&env)), (985, 980));
 }

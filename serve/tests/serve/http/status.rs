@@ -1,7 +1,7 @@
 //! What operators look at: metrics, the page, and the figures behind it.
 
 use lamport_seq::store::sqlite::SqliteStore;
-use lamport_seq::{Catalog, Definition, Sequence, StoreHandle};
+use lamport_seq::{Catalog, Definition, Sequence};
 use lamport_seq_serve::Options;
 use serde_json::json;
 
@@ -14,10 +14,10 @@ use test_support::faulty::FaultyStore;
 async fn an_outage_of_the_store_is_seen_and_turns_nobody_away() {
     let store = FaultyStore::new();
     let options = Options { wait: std::time::Duration::from_millis(200), ..Options::default() };
-    let running = Running::over(StoreHandle::new(store.clone()), options).await;
+    let running = Running::over(store.handle(), options).await;
     let post = "POST /v1/sequences/orders/ids";
     assert_eq!(ask(running.http, post, "").await.status, 200);
-    store.set_away(true);
+    store.set_unavailable(true);
     let refused = loop {
         let answer = ask(running.http, post, "").await;
         if answer.status != 200 {
@@ -25,16 +25,16 @@ async fn an_outage_of_the_store_is_seen_and_turns_nobody_away() {
         }
     };
     assert_eq!((refused.status, refused.header("retry-after")), (503, Some("1")));
-    assert!(refused.problem().contains("a fault that the test ordered"), "{refused:?}");
+    assert!(refused.problem().contains("injected fault"), "{refused:?}");
     assert_eq!(ask(running.http, "GET /readyz", "").await.status, 200);
     let status = ask(running.http, "GET /v1/sequences", "").await.json();
     assert!(status["store"]["problem"].is_string(), "{status}");
     let orders = &status["sequences"][0];
     assert_eq!((&orders["store"], &orders["server"]["state"]), (&json!(null), &json!("degraded")));
-    assert_eq!(orders["problem"]["detail"], "a fault that the test ordered");
+    assert_eq!(orders["problem"]["detail"], "injected fault");
     let metrics = ask(running.http, "GET /metrics", "").await.body;
     assert!(metrics.contains("lamport_seq_degraded{sequence=\"orders\"} 1"), "{metrics}");
-    store.set_away(false);
+    store.set_unavailable(false);
     while ask(running.http, post, "").await.status != 200 {}
     running.stop().await;
 }
@@ -87,7 +87,7 @@ async fn the_status_has_what_the_store_knows_and_what_the_server_does() {
 async fn the_doctor_says_what_is_about_to_stop() {
     let folder = tempfile::tempdir().unwrap();
     let store = SqliteStore::open(&folder.path().join("ids.db")).await.unwrap();
-    let running = Running::over(StoreHandle::new(store), Options::default()).await;
+    let running = Running::over(store.handle(), Options::default()).await;
     let small = Definition::builder().max_value(10).build().unwrap();
     Catalog::new(&running.store).create("a", small).await.unwrap();
     Sequence::open(&running.store, "a").await.unwrap().next_ids(10).await.unwrap();

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use lamport_seq::StoreHandle;
 use lamport_seq_serve::Options;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
@@ -15,10 +14,10 @@ const NEXT: &str = "SELECT nextval('orders')";
 /// A server that has opened its sequence and has no id in memory, and its store.
 async fn without_ids(options: Options) -> (FaultyStore, Running, Client) {
     let store = FaultyStore::new();
-    let running = Running::over(StoreHandle::new(store.clone()), options).await;
+    let running = Running::over(store.handle(), options).await;
     let mut client = Client::connect(running.postgres).await;
     assert_eq!(client.query("SELECT currval('orders')").await, ["E 55000", "Z I"]);
-    store.set_away(true);
+    store.set_unavailable(true);
     (store, running, client)
 }
 
@@ -38,7 +37,7 @@ async fn a_cancel_request_ends_the_wait_and_takes_no_id() {
         assert_eq!(other.stream.read(&mut [0]).await.unwrap(), 0, "there is no answer");
     }
     assert_eq!(client.until_ready().await, ["E 57014", "Z I"]);
-    store.set_away(false);
+    store.set_unavailable(false);
     assert_eq!(client.query(NEXT).await[1], "D 1");
     running.stop().await;
 }
@@ -48,7 +47,7 @@ async fn an_outage_is_no_reason_to_drop_the_connection() {
     let options = Options { wait: Duration::from_secs(2), ..Options::default() };
     let (store, running, mut client) = without_ids(options).await;
     assert_eq!(client.query(NEXT).await, ["E 53000", "Z I"]);
-    store.set_away(false);
+    store.set_unavailable(false);
     tokio::time::sleep(Duration::from_secs(10)).await;
     assert_eq!(client.query(NEXT).await[1], "D 1");
     running.stop().await;
@@ -62,7 +61,7 @@ async fn readiness_does_not_overtake_rows_that_are_waited_for() {
     // What needs no id is answered before the store is back.
     assert_eq!(client.until_ready().await, ["T ?column?", "D 1", "C SELECT 1", "Z I"]);
     tokio::time::sleep(Duration::from_secs(1)).await;
-    store.set_away(false);
+    store.set_unavailable(false);
     for id in ["D 1", "D 2"] {
         assert_eq!(client.until_ready().await, ["1", "2", id, "C SELECT 1", "Z I"]);
     }

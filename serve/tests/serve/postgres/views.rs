@@ -88,7 +88,7 @@ async fn a_view_that_has_the_name_of_a_sequence_is_refused_before_anything_liste
 #[tokio::test]
 async fn a_view_that_could_not_be_checked_at_the_start_is_checked_before_it_gives_an_id() {
     let store = FaultyStore::new();
-    let handle = StoreHandle::new(store.clone());
+    let handle = store.handle();
     let catalog = Catalog::new(&handle);
     for name in ["orders", "invoices"] {
         catalog.create(name, Definition::default()).await.unwrap();
@@ -97,9 +97,9 @@ async fn a_view_that_could_not_be_checked_at_the_start_is_checked_before_it_give
     let wait = std::time::Duration::from_secs(1);
     let free = "127.0.0.1:0".parse().ok();
     let options = Options { postgres: free, views, wait, ..Options::default() };
-    store.set_away(true);
+    store.set_unavailable(true);
     let server = Server::bind(handle.clone(), options).await.unwrap();
-    store.set_away(false);
+    store.set_unavailable(false);
     let address = server.postgres().unwrap();
     let server = tokio::spawn(server.run(std::future::pending()));
     let mut client = Client::connect(address).await;

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use lamport_seq::StoreHandle;
 use lamport_seq_serve::Options;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufStream};
 use tokio::net::TcpSocket;
@@ -74,14 +73,14 @@ async fn one_client_too_many_is_told_so() {
 async fn an_answer_that_is_ready_does_not_wait_for_one_that_is_not() {
     let store = FaultyStore::new();
     let options = Options { wait: Duration::from_secs(3600), ..Options::default() };
-    let running = Running::over(StoreHandle::new(store.clone()), options).await;
+    let running = Running::over(store.handle(), options).await;
     let mut client = Client::new(&running).await;
     client.ask("INCRBY orders 10000", ":10000\r\n").await;
-    store.set_away(true);
+    store.set_unavailable(true);
     // More than is buffered.
     client.send("PING\r\nINCRBY orders 10000\r\nINCRBY orders 10000\r\nPING\r\n").await;
     client.expect("+PONG\r\n").await;
-    store.set_away(false);
+    store.set_unavailable(false);
     client.line().await;
     client.line().await;
     client.expect("+PONG\r\n").await;
@@ -91,13 +90,13 @@ async fn an_answer_that_is_ready_does_not_wait_for_one_that_is_not() {
 #[tokio::test(start_paused = true)]
 async fn a_client_that_gets_no_id_in_an_outage_is_told_to_try_again() {
     let store = FaultyStore::new();
-    let running = Running::over(StoreHandle::new(store.clone()), Options::default()).await;
+    let running = Running::over(store.handle(), Options::default()).await;
     let mut client = Client::new(&running).await;
-    store.set_away(true);
+    store.set_unavailable(true);
     client.send("INCR orders\r\n").await;
     let refused = client.line().await;
     assert!(refused.contains("; hint: try again"), "{refused}");
-    store.set_away(false);
+    store.set_unavailable(false);
     running.stop().await;
 }
 

@@ -58,7 +58,7 @@ async fn who_asks_for_more_than_is_left_gets_none() {
     let (running, mut client) = start(Options::default()).await;
     let ten = Definition::builder().max_value(10).build().unwrap();
     Catalog::new(&running.store).create("few", ten).await.unwrap();
-    client.problem("INCRBY few 11", "10 ids are left").await;
+    client.problem("INCRBY few 11", "10 IDs remain").await;
     client.ask("INCRBY few 10", ":10\r\n").await;
     client.problem("INCR few", "exhausted").await;
     running.stop().await;

@@ -25,7 +25,7 @@ use super::rows::Counter;
 use super::statements::Action;
 use super::tables::Tables;
 use crate::error::{Error, invalid};
-use crate::runtime::{Identity, OsEntropy, end_of};
+use crate::runtime::{ClientRng, OsEntropy, end_of};
 use crate::store::{StoreError, StoreErrorKind, Swapped};
 
 /// What a cluster has of the tables of a [`CqlStore`], and how to make the rest.
@@ -306,7 +306,7 @@ impl Schema {
         let client = &self.store.client;
         let no_entropy =
             |error: Error| StoreError::new(StoreErrorKind::NotApplied, error.to_string());
-        let identity = Identity::draw(Arc::new(OsEntropy)).map_err(no_entropy)?;
+        let rng = ClientRng::draw(Arc::new(OsEntropy)).map_err(no_entropy)?;
         let mut written = 0;
         let mut last = None;
         loop {
@@ -316,7 +316,7 @@ impl Schema {
             };
             last = Some(end);
             for listed in rows.iter().filter(|listed| is_adopted(&listed.row)) {
-                let created = identity.creation().map_err(no_entropy)?;
+                let created = rng.creation().map_err(no_entropy)?;
                 let (name, values) = (&listed.name, (listed.name.as_str(), created));
                 let outcome =
                     client.write(Action::WriteCreation, Some(name), values, deadline).await?;

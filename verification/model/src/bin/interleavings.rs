@@ -24,7 +24,7 @@ mod runtime {
         pub(crate) use loom::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
         #[derive(Debug)]
-        pub(crate) struct Line<T>(pub(crate) T);
+        pub(crate) struct CachePadded<T>(pub(crate) T);
     }
 }
 

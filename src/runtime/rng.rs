@@ -28,7 +28,7 @@ impl Entropy for OsEntropy {
 
 /// One incarnation of one generator: a tag that the row shows, and a source of attempt uuids.
 #[derive(Clone)]
-pub(crate) struct Identity {
+pub(crate) struct ClientRng {
     tag: Tag,
     entropy: Arc<dyn Entropy>,
 }
@@ -45,7 +45,7 @@ impl Tag {
     }
 }
 
-impl Identity {
+impl ClientRng {
     /// Draws a tag from `entropy`.
     pub(crate) fn draw(entropy: Arc<dyn Entropy>) -> Result<Self, Error> {
         let mut tag = [0; 6];
@@ -101,7 +101,7 @@ impl Identity {
     }
 }
 
-impl fmt::Debug for Identity {
+impl fmt::Debug for ClientRng {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Identity").field("tag", &self.tag).finish_non_exhaustive()
     }
@@ -118,11 +118,11 @@ mod tests {
 
     #[test]
     fn s2_no_two_attempts_share_a_uuid_and_all_show_the_tag() {
-        let identity = Identity::draw(Arc::new(OsEntropy)).unwrap();
-        let attempts: HashSet<_> = (0..10_000).map(|_| identity.attempt().unwrap()).collect();
+        let rng = ClientRng::draw(Arc::new(OsEntropy)).unwrap();
+        let attempts: HashSet<_> = (0..10_000).map(|_| rng.attempt().unwrap()).collect();
         assert_eq!(attempts.len(), 10_000);
         for attempt in attempts {
-            assert_eq!(Tag::of(attempt), identity.tag());
+            assert_eq!(Tag::of(attempt), rng.tag());
             assert_eq!(attempt.get_version_num(), 8);
         }
     }
@@ -135,6 +135,6 @@ mod tests {
                 Err("pool is empty".to_owned())
             }
         }
-        assert!(matches!(Identity::draw(Arc::new(Empty)), Err(Error::NoEntropy(_))));
+        assert!(matches!(ClientRng::draw(Arc::new(Empty)), Err(Error::NoEntropy(_))));
     }
 }

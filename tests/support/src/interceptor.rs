@@ -1,0 +1,125 @@
+//! A wrapper that overrides some operations of a [`Store`] and forwards the rest.
+
+#![expect(clippy::elidable_lifetime_names, reason = "all operations share one signature template")]
+
+use lamport_seq::store::{
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Records, Row, Store, StoreError,
+    StoreFuture, Swapped,
+};
+use lamport_seq::{LamportTimestamp, SequenceName};
+use tokio::time::Instant;
+use uuid::Uuid;
+
+/// The result of a store operation.
+pub type StoreResult<T> = Result<T, StoreError>;
+
+/// Adapts an [`Interceptor`] to the [`Store`] trait.
+#[derive(Clone, Debug)]
+pub struct Intercepted<I>(pub I);
+
+/// Defines [`Interceptor`] and its adapter from one list of operations.
+macro_rules! operations {
+    ($($method:ident($($argument:ident: $type:ty),*) -> $output:ty;)*) => {
+        /// Overrides for the operations of a store, which can be written as `async fn`.
+        ///
+        /// Operations are forwarded to [`inner`](Self::inner) by default. The optional
+        /// capabilities (`peek`, `create_at_once` and `records`) are off by default, because they
+        /// would bypass the overridden reads and writes.
+        pub trait Interceptor: Send + Sync + 'static {
+            /// Returns the store that receives forwarded operations.
+            fn inner(&self) -> &dyn Store;
+
+            /// Intercepts [`Store::location`].
+            fn location(&self) -> String {
+                self.inner().location()
+            }
+
+            /// Intercepts [`Store::peek`].
+            fn peek<'a>(
+                &'a self,
+                _name: &'a SequenceName,
+                _deadline: Instant,
+            ) -> Option<StoreFuture<'a, Option<LamportTimestamp>>> {
+                None
+            }
+
+            /// Intercepts [`Store::create_at_once`].
+            fn create_at_once<'a>(
+                &'a self,
+                _name: &'a SequenceName,
+                _row: &'a Row,
+                _deadline: Instant,
+            ) -> Option<StoreFuture<'a, Swapped>> {
+                None
+            }
+
+            /// Intercepts [`Store::records`].
+            fn records(&self) -> Option<&dyn Records> {
+                None
+            }
+
+            $(
+                #[doc = concat!("Intercepts [`Store::", stringify!($method), "`].")]
+                fn $method<'a>(
+                    &'a self,
+                    $($argument: $type,)*
+                    deadline: Instant,
+                ) -> impl Future<Output = StoreResult<$output>> + Send {
+                    self.inner().$method($($argument,)* deadline)
+                }
+            )*
+        }
+
+        impl<I: Interceptor> Store for Intercepted<I> {
+            fn location(&self) -> String {
+                self.0.location()
+            }
+
+            fn peek<'a>(
+                &'a self,
+                name: &'a SequenceName,
+                deadline: Instant,
+            ) -> Option<StoreFuture<'a, Option<LamportTimestamp>>> {
+                self.0.peek(name, deadline)
+            }
+
+            fn create_at_once<'a>(
+                &'a self,
+                name: &'a SequenceName,
+                row: &'a Row,
+                deadline: Instant,
+            ) -> Option<StoreFuture<'a, Swapped>> {
+                self.0.create_at_once(name, row, deadline)
+            }
+
+            fn records(&self) -> Option<&dyn Records> {
+                self.0.records()
+            }
+
+            $(
+                fn $method<'a>(
+                    &'a self,
+                    $($argument: $type,)*
+                    deadline: Instant,
+                ) -> StoreFuture<'a, $output> {
+                    Box::pin(self.0.$method($($argument,)* deadline))
+                }
+            )*
+        }
+    };
+}
+
+operations! {
+    check() -> ();
+    read(name: &'a SequenceName) -> Option<Row>;
+    read_birth(name: &'a SequenceName) -> Option<Uuid>;
+    confirm_absent(name: &'a SequenceName) -> bool;
+    write_birth(name: &'a SequenceName, created: Uuid, replaces: Option<Uuid>) -> Swapped;
+    insert(name: &'a SequenceName, row: &'a Row) -> Swapped;
+    swap(name: &'a SequenceName, expected: &'a Row, change: Change) -> Swapped;
+    list(after: Option<&'a SequenceName>, limit: u32) -> Vec<Listed>;
+    read_lease(name: &'a SequenceName) -> Option<LeaseRow>;
+    peek_lease(name: &'a SequenceName) -> Option<LeaseRow>;
+    swap_lease(name: &'a SequenceName, change: &'a LeaseChange) -> Swapped;
+    list_leases(after: Option<&'a SequenceName>, limit: u32) -> Vec<ListedLease>;
+}
