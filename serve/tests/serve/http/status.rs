@@ -1,7 +1,7 @@
 //! What operators look at: metrics, the page, and the figures behind it.
 
 use lamport_seq::store::sqlite::SqliteStore;
-use lamport_seq::{Catalog, Definition, Sequence};
+use lamport_seq::{Catalog, Definition, Sequence, StoreHandle};
 use lamport_seq_serve::Options;
 use serde_json::json;
 
@@ -87,7 +87,7 @@ async fn the_status_has_what_the_store_knows_and_what_the_server_does() {
 async fn the_doctor_says_what_is_about_to_stop() {
     let folder = tempfile::tempdir().unwrap();
     let store = SqliteStore::open(&folder.path().join("ids.db")).await.unwrap();
-    let running = Running::over(store.handle(), Options::default()).await;
+    let running = Running::over(StoreHandle::new(store), Options::default()).await;
     let small = Definition::builder().max_value(10).build().unwrap();
     Catalog::new(&running.store).create("a", small).await.unwrap();
     Sequence::open(&running.store, "a").await.unwrap().next_ids(10).await.unwrap();
