@@ -3,6 +3,8 @@
 //!
 //! For the library, for `lseq` and for the packages beside them. It is no part of the public API.
 
+#[cfg(feature = "__atomic-write")]
+pub mod atomic_write;
 mod duration;
 mod file;
 mod saved;

@@ -1,20 +1,20 @@
-//! Changes to a plan's file that leave all else in it as somebody has written it.
+//! In-place edits of a plan file that preserve the operator's comments and layout.
 
 use std::time::Duration;
 
-use lamport_seq::text;
+use lamport_seq::text::{self, atomic_write};
+use toml_edit::{DocumentMut, Item, Table};
 
-use super::seeded::HEADING;
-use super::{MAX_PLAN_BYTES, Plan, Planned, file, whole};
+use super::{MAX_PLAN_BYTES, Plan, Planned, SeedRecord, Seeded, file};
 use crate::error::Error;
 
-/// What is written from now on is of version 2. It takes sequences also as version 1 has them.
-pub(super) fn renew(own: &str) -> String {
-    own.replacen("version = 1", "version = 2", 1)
-}
+/// Earlier releases locate `[seeded]` by this exact comment.
+const SEEDED_COMMENT: &str = "# Written by `lseq migrate seed`: where the sequences live. Every later step refuses any other store.";
+
+type EditResult<T = ()> = Result<T, Box<dyn std::error::Error>>;
 
 impl Plan {
-    /// Writes more sequences into the file, each below its remarks.
+    /// Appends entries to `[sequences]`, each preceded by its remarks as comments.
     pub(crate) fn add(
         &mut self,
         added: &[Planned],
@@ -24,47 +24,109 @@ impl Plan {
         if added.is_empty() {
             return Ok(());
         }
-        let edit = |own: &str| {
-            let own = renew(own);
-            let is_named = own.lines().any(|line| line.trim() == "[sequences]");
-            let heading = if is_named { "" } else { "[sequences]\n" };
-            format!("{}\n\n{heading}{}", own.trim_end(), file::sequences(added, remarks))
-        };
-        let all = [&self.sequences[..], added].concat();
-        let is_right = |plan: &Self| {
-            plan.seeded == self.seeded
-                && plan.sequences.len() == all.len()
-                && all.iter().all(|planned| plan.sequences.contains(planned))
-        };
-        self.rewrite(edit, str::to_owned, is_right, timeout).map_err(|problem| {
-            let file = self.file.display();
-            Error::refused(format!("can't add to {file}: {problem}"))
-                .with_hint("nothing was changed: let [sequences] be its last table but for [seeded], and run it again")
+        let sequences = [&self.sequences[..], added].concat();
+        let entries = format!("\n{}", file::sequences(added, remarks));
+        let edit = |document: &mut DocumentMut| append(table(document, "sequences")?, &entries);
+        self.rewrite(edit, &sequences, self.seeded.as_ref(), timeout).map_err(|problem| {
+            Error::refused(format!("cannot add to {}: {problem}", self.file.display()))
+                .with_hint("check that the plan is a writable file, then retry")
         })?;
-        self.sequences = all;
+        self.sequences = sequences;
         Ok(())
     }
 
-    /// Edits what people write and what `seed` does, each by itself. Nothing is written unless the plan in the new text is
-    /// the one that is meant: somebody may have edited the file meanwhile, or written below what is replaced.
-    pub(super) fn rewrite(
-        &self,
-        own: impl FnOnce(&str) -> String,
-        seeded: impl FnOnce(&str) -> String,
-        is_right: impl FnOnce(&Self) -> bool,
-        timeout: Duration,
-    ) -> Result<(), String> {
-        let found =
-            text::read(&self.file, MAX_PLAN_BYTES, timeout).map_err(|error| error.to_string())?;
-        let (people, machine) = found.split_at(found.find(HEADING).unwrap_or(found.len()));
-        let machine = seeded(machine);
-        let gap = if machine.is_empty() { "\n" } else { "\n\n" };
-        let new = format!("{}{gap}{machine}", own(people).trim_end());
-        if !is_right(&Self::parse(&new)?) {
-            return Err("it was edited meanwhile, or goes on below [seeded]".to_owned());
+    /// Replaces the contents of `[seeded]`.
+    pub(crate) fn save_seeded(&mut self, seeded: Seeded, timeout: Duration) -> Result<(), Error> {
+        if self.seeded.as_ref() == Some(&seeded) {
+            return Ok(());
         }
-        let before = std::fs::read(&self.file).map_err(|error| error.to_string())?;
-        whole::replace(&self.file, &text::saved_like(&before, &new))
-            .map_err(|error| error.to_string())
+        let edit = |document: &mut DocumentMut| set_seeded(document, &seeded);
+        self.rewrite(edit, &self.sequences, Some(&seeded), timeout).map_err(|problem| {
+            let file = self.file.display();
+            Error::refused(format!("cannot record the seeded sequences in {file}: {problem}"))
+                .with_hint("the source was not changed; check that the plan is a writable file, then run `lseq migrate seed` again")
+        })?;
+        self.seeded = Some(seeded);
+        Ok(())
     }
+
+    /// Applies `edit` and upgrades the format version. Writes nothing unless the result has exactly `sequences` and `seeded`, because the file may have changed since it was read.
+    fn rewrite(
+        &self,
+        edit: impl FnOnce(&mut DocumentMut) -> EditResult,
+        sequences: &[Planned],
+        seeded: Option<&Seeded>,
+        timeout: Duration,
+    ) -> EditResult {
+        if !self.file.is_file() {
+            return Err("not a regular file".into());
+        }
+        let mut document: DocumentMut = text::read(&self.file, MAX_PLAN_BYTES, timeout)?.parse()?;
+        if let Some(version) = document.get_mut("version").and_then(Item::as_value_mut) {
+            let decor = version.decor().clone();
+            *version = i64::from(file::VERSION).into();
+            *version.decor_mut() = decor;
+        }
+        edit(&mut document)?;
+        let edited = document.to_string();
+        let plan = Self::parse(&edited)?;
+        let is_expected = plan.source == self.source
+            && plan.seeded.as_ref() == seeded
+            && plan.sequences.len() == sequences.len()
+            && sequences.iter().all(|planned| plan.sequences.contains(planned));
+        if !is_expected {
+            return Err("the file was modified concurrently".into());
+        }
+        let original = std::fs::read(&self.file)?;
+        Ok(atomic_write::replace(&self.file, &text::saved_like(&original, &edited))?)
+    }
+}
+
+fn set_seeded(document: &mut DocumentMut, seeded: &Seeded) -> EditResult {
+    if !document.contains_key("seeded") {
+        // Comments at the end of the file belong to the preceding table.
+        let comments = document.trailing().as_str().unwrap_or_default();
+        let prefix = format!("{comments}\n{SEEDED_COMMENT}\n");
+        document.set_trailing("");
+        table(document, "seeded")?.decor_mut().set_prefix(prefix);
+    }
+    let section = table(document, "seeded")?;
+    section["store"] = toml_edit::value(&seeded.store);
+    let records = table(section, "sequences")?;
+    records.clear();
+    for (name, SeedRecord { identity, last_of_source, start_value, supply }) in &seeded.sequences {
+        let (name, identity, supply) =
+            (file::value(name), file::value(identity), file::value(supply));
+        let last = last_of_source.map(|last| format!(", last_of_source = {last}"));
+        let start = start_value.map(|start| format!(", start_value = {start}"));
+        let boundary = last.or(start).unwrap_or_default();
+        let record = format!("{name} = {{ identity = {identity}, supply = {supply}{boundary} }}");
+        append(records, &record)?;
+    }
+    Ok(())
+}
+
+/// Returns the table `key`, creating it or converting an inline table if necessary.
+fn table<'t>(parent: &'t mut Table, key: &str) -> EditResult<&'t mut Table> {
+    if let Some((mut key, item)) = parent.get_key_value_mut(key)
+        && let Some(inline) = item.as_inline_table()
+    {
+        let mut table = inline.clone().into_table();
+        // Comments above the key move above the table header.
+        if let Some(comments) = std::mem::take(key.leaf_decor_mut()).prefix() {
+            table.decor_mut().set_prefix(comments.clone());
+        }
+        *item = Item::Table(table);
+    }
+    let item = parent.entry(key).or_insert_with(toml_edit::table);
+    item.as_table_mut().ok_or_else(|| format!("`{key}` is not a table").into())
+}
+
+/// Appends the key-value pairs in the TOML fragment `entries`, with their comments.
+fn append(table: &mut Table, entries: &str) -> EditResult {
+    let entries: DocumentMut = entries.parse()?;
+    for (key, item) in entries.iter().filter_map(|(name, _)| entries.get_key_value(name)) {
+        table.insert_formatted(key, item.clone());
+    }
+    Ok(())
 }

@@ -12,7 +12,7 @@ use crate::source::Identity;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
 /// What is written. Plans of version 1, whose sequences are a list, are read as well.
-const VERSION: u32 = 2;
+pub(super) const VERSION: u32 = 2;
 
 #[derive(serde::Deserialize)]
 #[serde(deny_unknown_fields)]

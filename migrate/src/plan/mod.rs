@@ -4,7 +4,6 @@ mod edit;
 mod file;
 mod review;
 mod seeded;
-mod whole;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -15,7 +14,6 @@ use lamport_seq::{Definition, SequenceName, text};
 pub(crate) use self::file::render;
 pub(crate) use self::review::Review;
 pub(crate) use self::seeded::{SeedRecord, Seeded};
-pub(crate) use self::whole::create;
 use crate::direction::Direction;
 use crate::error::Error;
 use crate::source::{Identity, Source, Survey};

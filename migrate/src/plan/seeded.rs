@@ -1,15 +1,10 @@
 //! Where the sequences of a plan live: written into the plan by `seed`, and looked up by all later steps.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::fmt::Write as _;
 use std::time::Duration;
 
-use super::file::value;
-use super::{Plan, Planned, edit};
-use crate::error::Error;
+use super::{Plan, Planned};
 use crate::supply::dotted;
-
-pub(super) const HEADING: &str = "# Written by `lseq migrate seed`: where the sequences live. Every later step refuses any other store.";
 
 /// The store that the sequences of a plan were put into, and which ones they are there.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
@@ -163,25 +158,6 @@ impl Plan {
         }
     }
 
-    /// Writes down where the sequences live, and touches nothing else in the file.
-    pub(crate) fn note(&mut self, seeded: Seeded, timeout: Duration) -> Result<(), Error> {
-        if self.seeded.as_ref() == Some(&seeded) {
-            return Ok(());
-        }
-        let is_right = |plan: &Self| {
-            plan.source == self.source
-                && plan.sequences == self.sequences
-                && plan.seeded.as_ref() == Some(&seeded)
-        };
-        self.rewrite(edit::renew, |_| render(&seeded), is_right, timeout).map_err(|problem| {
-            let file = self.file.display();
-            Error::refused(format!("can't note in {file} where its sequences live: {problem}"))
-                .with_hint("no source was changed; make the plan a file that can be written, and seed it again")
-        })?;
-        self.seeded = Some(seeded);
-        Ok(())
-    }
-
     /// Takes over what another run has noted meanwhile. Whether it has.
     pub(crate) fn refresh(&mut self, timeout: Duration) -> bool {
         match Self::read(&self.file, timeout) {
@@ -192,18 +168,4 @@ impl Plan {
             _ => false,
         }
     }
-}
-
-fn render(seeded: &Seeded) -> String {
-    let mut text =
-        format!("{HEADING}\n[seeded]\nstore = {}\n\n[seeded.sequences]\n", value(&seeded.store));
-    for (name, SeedRecord { identity, last_of_source, start_value, supply }) in &seeded.sequences {
-        let (name, identity, supply) = (value(name), value(identity), value(supply));
-        let last = last_of_source.map(|last| format!(", last_of_source = {last}"));
-        let start = start_value.map(|start| format!(", start_value = {start}"));
-        let line = last.or(start).unwrap_or_default();
-        // Writing to a string does not fail.
-        let _ = writeln!(text, "{name} = {{ identity = {identity}, supply = {supply}{line} }}");
-    }
-    text
 }

@@ -103,7 +103,7 @@ impl Sequences {
             let home = SeedRecord::new(planned, String::new());
             seeded.sequences.insert(planned.name.as_str().to_owned(), home);
         }
-        plan.note(seeded, self.options.timeout)
+        plan.save_seeded(seeded, self.options.timeout)
     }
 
     /// Notes the identities of what was placed: from now on it is the plan's own. Returns those that are not.
@@ -139,7 +139,7 @@ impl Sequences {
         plan.refresh(self.options.timeout);
         if let Some(mut seeded) = plan.seeded.clone() {
             seeded.sequences.extend(homes);
-            plan.note(seeded, self.options.timeout)?;
+            plan.save_seeded(seeded, self.options.timeout)?;
         }
         Ok(problems)
     }

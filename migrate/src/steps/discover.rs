@@ -12,7 +12,7 @@ use super::checks::{unknown, unread};
 use super::measure::measure;
 use super::propose::{join, names, propose};
 use crate::error::Error;
-use crate::plan::{Plan, Planned, Review, Scope, create, render};
+use crate::plan::{Plan, Planned, Review, Scope, render};
 use crate::source::{Found, Source, Survey};
 use crate::supply::Supply;
 
@@ -56,7 +56,7 @@ impl Discovery {
 
     /// Writes that file, whole or not at all. It must not be there yet: somebody may have edited it.
     pub fn write(&self, file: &Path) -> io::Result<()> {
-        create(file, &self.to_toml())
+        lamport_seq::text::atomic_write::create(file, &self.to_toml())
     }
 }
 

@@ -1,9 +1,10 @@
 //! The file of metrics, which others read at any time.
 
-use std::ffi::OsString;
 use std::fs::File;
-use std::io::{self, Read as _, Write as _};
+use std::io::Read as _;
 use std::path::Path;
+
+use lamport_seq::text::atomic_write;
 
 use crate::failure::Failure;
 
@@ -13,20 +14,12 @@ const OURS: &str = "lamport_seq_doctor_up";
 
 /// Puts a new file in the place of `path`, whole. Refuses to replace what is no file of earlier metrics, as a device or the store.
 pub(super) fn replace(path: &Path, text: &str) -> Result<(), Failure> {
-    // A link stays one.
-    let path = &path.canonicalize().unwrap_or_else(|_| path.to_owned());
     if !is_free(path) {
         let message = format!("{} holds something else than metrics", path.display());
         let hint = "nothing was changed: name another file for --metrics, or remove this one";
         return Err(Failure::usage(message).hint(hint));
     }
-    // Beside it, since a file is only renamed within a file system. Collectors read names that end in `.prom`.
-    let mut draft = OsString::from(path);
-    draft.push(format!(".{}.draft", std::process::id()));
-    let written = write(draft.as_ref(), text).and_then(|()| std::fs::rename(&draft, path));
-    written.map_err(|error| {
-        // It may not be there.
-        drop(std::fs::remove_file(&draft));
+    atomic_write::replace(path, text).map_err(|error| {
         Failure::usage(format!("can't write {}", path.display()))
             .source(error)
             .hint("--metrics names a file in a folder that this user may write to")
@@ -45,10 +38,4 @@ fn is_free(path: &Path) -> bool {
             read.is_ok() && (head.is_empty() || String::from_utf8_lossy(&head).contains(OURS))
         }
     }
-}
-
-fn write(path: &Path, text: &str) -> io::Result<()> {
-    let mut file = File::create(path)?;
-    file.write_all(text.as_bytes())?;
-    file.sync_all()
 }

@@ -193,9 +193,10 @@ fn a_discovery_leaves_a_whole_plan_or_none() {
     env.done(&discover("whole.toml"));
     let (whole, plan) = (read(&env, "whole.toml"), env.path("plan.toml"));
     wait_until("one was killed while it wrote", || {
+        let files = || std::fs::read_dir(env.path(".")).unwrap().count();
+        let before = files();
         let mut killed = env.spawn(&discover("plan.toml"));
-        let unfinished = env.path(&format!(".lseq-plan-{}", killed.id()));
-        while !exists(&unfinished) && killed.try_wait().unwrap().is_none() {
+        while files() == before && killed.try_wait().unwrap().is_none() {
             std::thread::yield_now();
         }
         killed.kill().unwrap();
@@ -205,7 +206,7 @@ fn a_discovery_leaves_a_whole_plan_or_none() {
             std::fs::remove_file(&plan).unwrap();
             return false;
         }
-        exists(&unfinished)
+        files() > before
     });
     env.done(&discover("plan.toml"));
     assert_eq!(read(&env, "plan.toml"), whole);

@@ -59,3 +59,32 @@ fn a_table_whose_name_holds_what_can_not_be_seen_gets_a_sequence_all_the_same() 
     env.done(&FENCE);
     env.done(&VERIFY);
 }
+
+#[test]
+fn plan_edits_preserve_comments_in_any_toml_layout() {
+    let fields = "start_value = 11, furthest = 0, columns = [['main','a','id']]";
+    let lines = fields.replace(", ", "\n");
+    for entries in [
+        format!("[sequences] # reviewed\na = {{ {fields} }}"),
+        format!("# reviewed\n[sequences.a]\n{lines}"),
+        format!("# reviewed\nsequences.a = {{ {fields} }}"),
+        format!("# reviewed\nsequences = {{ a = {{ {fields} }} }}"),
+        format!("# reviewed\n[[sequence]]\nname = 'a'\n{lines}"),
+    ] {
+        let env = shop("CREATE TABLE a (id INTEGER PRIMARY KEY)");
+        let path = env.path("shop.db").canonicalize().unwrap();
+        let source = format!("[source]\nkind='sqlite'\nidentity='{}'\n# end\n", path.display());
+        env.write("plan.toml", &format!("# version = 1\nversion=1 # format\n{entries}\n{source}"));
+        env.seed_and_fence();
+        let scope = "[scope] # after [seeded]\nignored = ['main.c.id']\n";
+        env.write("plan.toml", &(std::fs::read_to_string(env.path("plan.toml")).unwrap() + scope));
+        change(&env, "CREATE TABLE b (id INTEGER PRIMARY KEY); CREATE TABLE c (id INT UNIQUE)");
+        env.done(&["migrate", "discover", "--head-room", "5", "--add-to", "plan.toml"]);
+        env.seed_and_fence();
+        assert_eq!(env.done(&["alloc", "b"]), "6\n");
+        let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+        for kept in ["# version = 1\nversion=2 # format\n", "# reviewed\n", &source, scope] {
+            assert!(plan.contains(kept), "{kept:?} is missing from:\n{plan}");
+        }
+    }
+}
