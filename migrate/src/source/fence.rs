@@ -12,6 +12,9 @@ pub(crate) const NO_BOUNDARY: i64 = i64::MAX;
 /// counter there, and the table could give none of its own any more.
 pub(super) const EARLY: &str = "lseq_early_";
 
+/// Precedes the table name in the trigger of a table fence that was closed exactly at its boundary. Without the marker, it looks like a fence whose headroom is exhausted.
+pub(super) const CLOSED_MARKER: &str = "[closed]_";
+
 /// How many characters a name can have in MySQL.
 pub(super) const MAX_NAME_LEN: usize = 64;
 
@@ -182,9 +185,12 @@ impl Table {
             }
         };
         let drop = |trigger: &FenceTrigger| dialect.drop(&trigger.name);
+        let is_closing_at_boundary = fence == Fence::Table && limit == Limit::Close(last);
+        let marker = if is_closing_at_boundary { CLOSED_MARKER } else { "" };
         let holds = |trigger: &FenceTrigger| {
             trigger.refused == refused
                 && trigger.last <= last
+                && trigger.name.contains(marker)
                 && dialect.is_intact(trigger, &self.triggers)
         };
         if self.triggers.refusing.iter().any(holds) {
@@ -196,7 +202,7 @@ impl Table {
                 others.map(drop).chain(early.map(|name| dialect.drop(name))).collect();
             return if left.is_empty() { left } else { dialect.alone(left) };
         }
-        let new = FenceTrigger::new(table, refused, last);
+        let new = FenceTrigger::new(&format!("{marker}{table}"), refused, last);
         let line = self.triggers.closed_boundary().filter(|_| refused != Rejects::Rows);
         let (same, old): (Vec<_>, Vec<_>) = self
             .triggers

@@ -61,11 +61,9 @@ pub(super) async fn pending_statements(
         Limit::Close(_) => Limit::Close(NO_BOUNDARY),
         _ => return Ok(Vec::new()),
     };
-    let is_open = source.limits_counters()
-        && planned.fence == Fence::Counter
-        && planned.supply.counter.is_none();
+
     // A fence around the table would go, since somebody has taken it out of the plan.
-    if is_open && is_limit && !is_answered_for {
+    if has_nothing_to_limit(source, planned) && is_limit && !is_answered_for {
         let problem = "the plan names no counter that could be limited: write `fence = \"table\"`";
         return Err(Error::refused(problem));
     }
@@ -73,4 +71,17 @@ pub(super) async fn pending_statements(
         Err(error) if is_answered_for && error.kind() == ErrorKind::Refused => Ok(Vec::new()),
         statements => statements,
     }
+}
+
+/// Returns whether `cutover` has closed the source of this plan entry.
+pub(super) async fn is_closed(source: &mut Source, planned: &Planned) -> bool {
+    let is_unbounded = planned.accepted.is_some() && !source.limits_counters();
+    let boundary = if is_unbounded { NO_BOUNDARY } else { planned.last_of_source() };
+    !has_nothing_to_limit(source, planned)
+        && source.holds(&planned.supply, planned.fence, Limit::Close(boundary)).await
+}
+
+/// Returns whether a PostgreSQL entry has a counter fence but names no counter.
+fn has_nothing_to_limit(source: &Source, planned: &Planned) -> bool {
+    source.limits_counters() && planned.fence == Fence::Counter && planned.supply.counter.is_none()
 }

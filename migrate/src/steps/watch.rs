@@ -4,11 +4,12 @@ use std::time::Duration;
 
 use lamport_seq::SequenceName;
 
+use super::limits::is_closed;
 use super::measure::measure_plan;
 use super::{Measured, Report};
 use crate::error::Error;
 use crate::plan::Plan;
-use crate::source::{Limit, Source};
+use crate::source::Source;
 
 /// How far a source is from the line.
 #[derive(Clone, Debug)]
@@ -34,12 +35,13 @@ pub async fn watch(
     source: &mut Source,
     over: Duration,
 ) -> Result<Report<Watched>, Error> {
-    plan.survey(source).await?;
+    let survey = plan.survey(source).await?;
     let mut report = Report::new();
     let readings = measure_plan(source, &plan.sequences, over).await?;
     for (planned, measured) in plan.sequences.iter().zip(readings) {
-        let limit = Limit::Close(planned.last_of_source());
-        let has_no_more = source.holds(&planned.supply, planned.fence, limit).await;
+        let is_closed = is_closed(source, planned).await;
+        let found = survey.found.iter().find(|found| planned.supply.covers(&found.supply));
+        let increment = found.map_or(1, |found| found.increment_by.unsigned_abs());
         let watched = measured.map_err(|error| error.in_one_line()).map(|measured| {
             // The store isn't asked, so that any id beyond the line counts as one that a row has brought from there.
             let measured = measured.without_target_ids(
@@ -48,8 +50,8 @@ pub async fn watch(
                 planned.direction().after(0, u64::MAX),
             );
             let left = planned.left(measured.furthest);
-            // A sequence object that has come to its fence gives nothing either.
-            let is_closed = has_no_more && (left > 0 || !source.limits_counters());
+            // The fence rejects a value unless its whole increment fits.
+            let left = if left < increment { 0 } else { left };
             Watched { sequence: planned.name.clone(), left, measured, is_closed }
         });
         report.add(&planned.name, watched);

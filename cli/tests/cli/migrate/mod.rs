@@ -26,6 +26,7 @@ mod sides;
 mod triggers;
 mod waits;
 mod walk;
+mod watch;
 
 use std::collections::BTreeMap;
 

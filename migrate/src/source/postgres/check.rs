@@ -1,5 +1,6 @@
 //! A table that refuses every id beyond a line, however it is made: by a CHECK constraint, whose name tells up to where.
 
+use super::{closed_marker, literal, path};
 use crate::direction::Direction;
 use crate::source::quoted;
 use crate::supply::ColumnPath;
@@ -15,11 +16,17 @@ pub(super) struct Constraint {
     is_inherited: bool,
     /// The last id that it lets in; `None` if it does not do what its name says.
     last: Option<i64>,
+    comment: Option<String>,
 }
 
 impl Constraint {
     /// `text`: as PostgreSQL prints it.
-    pub(super) fn new(name: String, is_inherited: bool, text: &str) -> Self {
+    pub(super) fn new(
+        name: String,
+        is_inherited: bool,
+        text: &str,
+        comment: Option<String>,
+    ) -> Self {
         let last = guarded(&name).filter(|last| {
             // Numbers may stand in brackets and quotes, in front of a type.
             let text = text.replace(['(', ')', '\''], "");
@@ -29,7 +36,7 @@ impl Constraint {
             };
             (is_there("<=") || is_there(">=")) && !text.contains("NOT ENFORCED")
         });
-        Self { name, is_inherited, last }
+        Self { name, is_inherited, last, comment }
     }
 }
 
@@ -50,7 +57,7 @@ impl<'c> Checks<'c> {
     /// goes, so that there is always one. Rows that are there are not read: they lie before the line.
     pub(super) fn statements(&self, direction: Direction, last: Option<i64>) -> Vec<String> {
         let [schema, table, column] = self.column;
-        let table = format!("{}.{}", quoted(schema), quoted(table));
+        let table = path([schema, table]);
         let drop = |constraint: &Constraint| {
             format!("ALTER TABLE {table} DROP CONSTRAINT {}", quoted(&constraint.name))
         };
@@ -71,6 +78,22 @@ impl<'c> Checks<'c> {
         );
         let broken = broken.into_iter().map(drop);
         broken.chain([create]).chain(whole.into_iter().map(drop)).collect()
+    }
+
+    /// Returns the statement that marks the constraint at `boundary` as closed, unless it already is. Without the marker, it looks like a fence whose headroom is exhausted.
+    pub(super) fn mark_closed(&self, direction: Direction, boundary: i64) -> Option<String> {
+        let [schema, table, column] = self.column;
+        let marker = closed_marker(boundary);
+        let holds = |fence: &&Constraint| {
+            fence.last.is_some_and(|last| !direction.is_beyond(last, boundary))
+        };
+        let name = match self.fences.iter().find(holds) {
+            Some(fence) if fence.comment.as_ref() == Some(&marker) => return None,
+            Some(fence) => quoted(&fence.name),
+            None => quoted(&name(column, boundary)),
+        };
+        let table = path([schema, table]);
+        Some(format!("COMMENT ON CONSTRAINT {name} ON {table} IS {}", literal(&marker)))
     }
 }
 
@@ -93,7 +116,7 @@ mod tests {
         let fences = fences.iter().map(|&(name, inherited)| {
             let text =
                 name.split('_').nth(2).map(|last| format!("CHECK ((id <= '{last}'::integer))"));
-            Constraint::new(name.to_owned(), inherited, &text.unwrap_or_default())
+            Constraint::new(name.to_owned(), inherited, &text.unwrap_or_default(), None)
         });
         Checks::new(&column, fences.collect()).statements(direction, last)
     }
@@ -121,7 +144,7 @@ mod tests {
     /// Somebody has put another one in its place.
     #[test]
     fn a_fence_that_does_not_hold_is_none() {
-        let last = |text| Constraint::new("lseq_fence_50_id".to_owned(), false, text).last;
+        let last = |text| Constraint::new("lseq_fence_50_id".to_owned(), false, text, None).last;
         for text in
             ["CHECK ((id <= 50)) NOT VALID", "CHECK ((id <= (50)::numeric))", "CHECK ((id >= 50))"]
         {
@@ -133,7 +156,8 @@ mod tests {
             assert_eq!(last(text), None, "{text}");
         }
         let column = ["shop".to_owned(), "t".to_owned(), "id".to_owned()];
-        let broken = Constraint::new("lseq_fence_50_id".to_owned(), false, "CHECK ((id <= 5000))");
+        let broken =
+            Constraint::new("lseq_fence_50_id".to_owned(), false, "CHECK ((id <= 5000))", None);
         let statements =
             Checks::new(&column, vec![broken]).statements(Direction::Ascending, Some(50));
         assert!(

@@ -1,6 +1,6 @@
 //! How far a sequence has come, and up to where it may go.
 
-use super::literal;
+use super::{closed_marker, literal};
 use crate::direction::Direction;
 use crate::source::{Limit, bounds_of};
 
@@ -60,22 +60,28 @@ impl State {
         }
     }
 
+    /// Returns the bound that a fence at `boundary` sets, allowing for the IDs that one value covers.
+    fn fence_bound(&self, boundary: i64) -> i64 {
+        boundary.saturating_sub(self.increment.saturating_sub(self.direction().unit()))
+    }
+
     fn fence(&self, path: &str, last: i64) -> Vec<String> {
-        // Its last value stands for ids up to the next one.
-        let ahead = self.increment.saturating_sub(self.direction().unit());
-        let end = last.saturating_sub(ahead);
+        let end = self.fence_bound(last);
         if !self.bound.cycles && !self.direction().is_beyond(self.bound.end, end) {
             return Vec::new();
         }
-        [self.alter(path, end)].into_iter().chain(self.note(path, last)).collect()
+        [self.alter(path, end)].into_iter().chain(self.annotate(path, last, false)).collect()
     }
 
     /// It ends where it is, so that it can go on from there if nothing was given on the new side.
     fn close(&self, path: &str, last: i64) -> Vec<String> {
         let direction = self.direction();
         let is_open = self.next().is_some_and(|next| !direction.is_beyond(next, self.bound.end));
+        // A sequence that ends at the fence needs a marker to distinguish closed from exhausted.
+        let annotate =
+            |end| self.annotate(path, last, !direction.is_beyond(self.fence_bound(last), end));
         if !is_open && !self.bound.cycles {
-            return Vec::new();
+            return annotate(self.bound.end).into_iter().collect();
         }
         // Its two bounds must differ.
         let end = if self.last_value == self.start {
@@ -87,13 +93,14 @@ impl State {
         if !self.is_called || end != self.last_value {
             statements.push(format!("SELECT setval({}, {end})", literal(path)));
         }
-        statements.extend(self.note(path, last));
+        statements.extend(annotate(end));
         statements
     }
 
     fn reopen(&self, path: &str, last: i64, line: i64) -> Vec<String> {
         let direction = self.direction();
         let (comment, before) = self.noted();
+        let comment = comment.strip_suffix(&closed_marker(line)).map_or(comment, str::trim_end);
         // A fence does not cycle.
         let line = if self.bound.cycles { last } else { direction.furthest(line, last) };
         let is_limited = !direction.is_beyond(self.bound.end, line);
@@ -140,22 +147,28 @@ impl State {
         format!("ALTER SEQUENCE {path} {} {end} NO CYCLE", self.word())
     }
 
-    /// Writes down the bound that a limit replaces, unless it is a fence or was written down before. Another plan sees by it that there is
-    /// a fence.
-    fn note(&self, path: &str, line: i64) -> Option<String> {
-        let Bound { end, cycles } = self.bound;
-        if self.noted().1.is_some() || !(cycles || self.direction().is_beyond(end, line)) {
+    /// Returns the statement that updates the sequence's comment, if it needs updating.
+    ///
+    /// The comment saves the original bound for `rollback`, and shows other plans that the sequence is fenced. The saved bound comes last, where earlier releases expect it.
+    fn annotate(&self, path: &str, boundary: i64, mark_closed: bool) -> Option<String> {
+        let (comment, saved) = self.noted();
+        let is_original = self.bound.cycles || self.direction().is_beyond(self.bound.end, boundary);
+        let marker =
+            Some(closed_marker(boundary)).filter(|marker| mark_closed && !comment.contains(marker));
+        if marker.is_none() && (saved.is_some() || !is_original) {
             return None;
         }
-        let space = if self.comment.is_empty() { "" } else { " " };
-        let cycle = if cycles { " CYCLE" } else { "" };
-        // That of its type is another one once the type is changed.
-        let bound = match self.word() {
-            word if end == self.end_of_type => format!("NO {word}"),
-            word => format!("{word} {end}"),
-        };
-        let comment = format!("{}{space}{NOTE}{bound}{cycle}]", self.comment);
-        Some(format!("COMMENT ON SEQUENCE {path} IS {}", literal(&comment)))
+        let note = saved.or(is_original.then_some(self.bound)).map(|Bound { end, cycles }| {
+            let cycle = if cycles { " CYCLE" } else { "" };
+            // A default bound is not saved as a number, because the type may be widened later.
+            match self.word() {
+                word if end == self.end_of_type => format!("{NOTE}NO {word}{cycle}]"),
+                word => format!("{NOTE}{word} {end}{cycle}]"),
+            }
+        });
+        let comment = (!comment.is_empty()).then(|| comment.to_owned());
+        let parts: Vec<_> = [comment, marker, note].into_iter().flatten().collect();
+        Some(format!("COMMENT ON SEQUENCE {path} IS {}", literal(&parts.join(" "))))
     }
 
     /// The comment without our note, and what that says.
@@ -243,7 +256,10 @@ mod tests {
         assert_eq!(ends_at(7).statements("s", unused), ["ALTER SEQUENCE s NO MAXVALUE"]);
         // As the first release has closed them.
         let used_up = State { last_value: 50, ..ends_at(50) };
-        assert_eq!(used_up.statements("s", close), [""; 0]);
+        assert_eq!(
+            used_up.statements("s", close),
+            ["COMMENT ON SEQUENCE s IS '[lseq: closed at 50]'"]
+        );
         // One without two ids can't be bounded.
         let new = State { last_value: 1, is_called: false, ..state() };
         let statements = ["ALTER SEQUENCE s MAXVALUE 2 NO CYCLE", "SELECT setval('s', 2)", NOTED];

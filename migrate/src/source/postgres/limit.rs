@@ -46,11 +46,17 @@ impl Postgres {
             }
         };
         for column in &supply.columns {
-            let own = self.checks(column).await?.statements(direction, last);
+            let checks = self.checks(column).await?;
+            let own = checks.statements(direction, last);
             if last.is_some() && !own.is_empty() {
                 self.check_table(column).await?;
             }
             statements.extend(own);
+            if let Limit::Close(boundary) = limit
+                && last == Some(boundary)
+            {
+                statements.extend(checks.mark_closed(direction, boundary));
+            }
         }
         Ok(statements)
     }
@@ -95,7 +101,7 @@ impl Postgres {
     async fn checks<'c>(&mut self, column: &'c ColumnPath) -> Result<Checks<'c>, Error> {
         let [schema, table, name] = column;
         let sql = format!(
-            "SELECT c.conname::text, c.coninhcount > 0, pg_get_constraintdef(c.oid) FROM pg_constraint c \
+            "SELECT c.conname::text AS name, c.coninhcount > 0 AS inherited, pg_get_constraintdef(c.oid) AS definition, obj_description(c.oid, 'pg_constraint') AS comment FROM pg_constraint c \
              JOIN pg_attribute a ON a.attrelid = c.conrelid AND c.conkey = ARRAY[a.attnum] \
              WHERE c.contype = 'c' AND c.conrelid = {}::regclass AND a.attname = {}",
             literal(&path([schema, table])),
@@ -103,8 +109,8 @@ impl Postgres {
         );
         let rows = self.rows(&sql).await?;
         let constraints = rows.iter().map(|row| {
-            let text: String = get(row, 2)?;
-            Ok(Constraint::new(get(row, 0)?, get(row, 1)?, &text))
+            let (name, inherited) = (get(row, "name")?, get(row, "inherited")?);
+            Ok(Constraint::new(name, inherited, get(row, "definition")?, get(row, "comment")?))
         });
         Ok(Checks::new(column, constraints.collect::<Result<_, Error>>()?))
     }

@@ -170,6 +170,11 @@ fn path([schema, name]: [&String; 2]) -> String {
     format!("{}.{}", quoted(schema), quoted(name))
 }
 
+/// Returns the comment that marks a sequence or constraint as closed exactly at its boundary.
+fn closed_marker(boundary: i64) -> String {
+    format!("[lseq: closed at {boundary}]")
+}
+
 fn counter_path([schema, name]: &CounterPath) -> String {
     path([schema, name])
 }

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::source::fence::{Dialect, FenceTrigger, FenceTriggers, Rejects, truncate_name};
+use crate::source::fence::{
+    CLOSED_MARKER, Dialect, FenceTrigger, FenceTriggers, Rejects, truncate_name,
+};
 use crate::source::quoted;
 
 /// Begins the name of a trigger that keeps rows from being moved beyond the line once they are in, as by a trigger of the
@@ -40,9 +42,10 @@ impl SqliteDialect {
 
 /// Whether a trigger has the name of a fence of `fenced`, at whatever line, and in any case: to SQLite it is the same.
 pub(super) fn belongs(name: &str, fenced: &str) -> bool {
+    let marker = if name.contains(CLOSED_MARKER) { CLOSED_MARKER } else { "" };
     let is_own = |prefix: &str| {
         let last = name.strip_prefix(prefix).and_then(|rest| rest.split('_').next());
-        let own = last.map(|last| truncate_name(&format!("{prefix}{last}_{fenced}")));
+        let own = last.map(|last| truncate_name(&format!("{prefix}{last}_{marker}{fenced}")));
         own.is_some_and(|own| own.eq_ignore_ascii_case(name))
     };
     ["lseq_fence_", "lseq_closed_", MOVES].into_iter().any(is_own)
