@@ -228,7 +228,11 @@ impl Catalog for Sqlite {
         statements: &[String],
         lock_timeout: Duration,
     ) -> Result<(), Error> {
-        self.change(statements, lock_timeout, "ROLLBACK")
+        // Rolling back DDL makes SQLite parse the whole schema again, once for each plan entry. SQLite has no privileges, so it is enough to compile the statements and try any write.
+        for statement in statements {
+            self.connection.prepare(statement).map_err(failure)?;
+        }
+        self.change(&["PRAGMA user_version = 0".to_owned()], lock_timeout, "ROLLBACK")
     }
 
     fn about_limits(&self) -> &'static str {
@@ -283,5 +287,25 @@ mod tests {
         assert_eq!(source.connection.total_changes(), 2);
         drop(source);
         std::fs::remove_file(&file).unwrap();
+    }
+
+    #[tokio::test]
+    async fn rehearsal_changes_nothing_and_does_not_reload_the_schema() {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        let timeout = Duration::from_mins(1);
+        let mut source = Sqlite::open(file.path().to_str().unwrap(), timeout).unwrap();
+        let setup = ["CREATE TABLE t (id); PRAGMA user_version = 7".to_owned()];
+        source.run(&setup, timeout).await.unwrap();
+        let contents = std::fs::read(&file).unwrap();
+        let recompilations = |source: &Sqlite| {
+            let mut query = source.connection.prepare_cached("SELECT id FROM t").unwrap();
+            query.exists(()).unwrap();
+            query.get_status(rusqlite::StatementStatus::RePrepare)
+        };
+        let before = recompilations(&source);
+        source.rehearse(&["DROP TABLE t".to_owned()], timeout).await.unwrap();
+        assert_eq!(recompilations(&source), before);
+        assert_eq!(std::fs::read(&file).unwrap(), contents);
+        source.rehearse(&["DROP TABLE missing".to_owned()], timeout).await.unwrap_err();
     }
 }
