@@ -27,6 +27,7 @@ fn a_list_is_the_same_however_a_spreadsheet_saved_it() {
     let semicolons = format!("sep=;\nIds of the shop;;;;\n{}", LIST.replace(',', ";"));
     let tabs = format!("\u{feff}{}", LIST.replace(',', "\t"));
     for saved in [
+        LIST.replace('\n', ",note,\n").into_bytes(),
         format!("\u{feff}{}", semicolons.replace('\n', "\r\n")).into_bytes(),
         tabs.encode_utf16().flat_map(u16::to_le_bytes).collect(),
     ] {

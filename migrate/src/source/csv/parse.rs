@@ -49,7 +49,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<Line>, String> {
     let headings = Headings::new(&first)?;
     let mut lines = Vec::new();
     let mut numbers: BTreeMap<[String; 2], usize> = BTreeMap::new();
-    for row in rows {
+    // Database clients repeat the header on each page.
+    for row in rows.filter(|row| row.cells != first.cells) {
         let line = headings.line(&row)?;
         let column = [line.table.clone(), line.column.clone()];
         if let Some(earlier) = numbers.insert(column, row.number) {
@@ -113,7 +114,7 @@ impl Iterator for Rows<'_> {
                 return None;
             }
             let cells: Vec<String> = record.iter().map(|cell| cell.trim().to_owned()).collect();
-            if cells.iter().any(|cell| !cell.is_empty()) {
+            if !is_decoration(&cells) {
                 let line = self.0.position().line();
                 // The reader stands on the next line.
                 let number = usize::try_from(line).unwrap_or(usize::MAX).saturating_sub(1).max(1);
@@ -123,40 +124,73 @@ impl Iterator for Rows<'_> {
     }
 }
 
+/// Returns whether a row is blank, a table border, or a footer such as `(2 rows)`.
+fn is_decoration(cells: &[String]) -> bool {
+    let mut content = cells.iter().filter(|cell| !cell.chars().all(|c| "-+=: ".contains(c)));
+    let Some(first) = content.next() else { return true };
+    let mut words = first.trim_matches(['(', ')']).split(' ');
+    content.next().is_none()
+        && words.next().is_some_and(|count| count.parse::<u64>().is_ok())
+        && matches!(words.next(), Some("row" | "rows"))
+}
+
 /// A heading or a type in whatever letters it is written.
 fn plain(cell: &str) -> String {
     cell.to_ascii_lowercase().replace([' ', '-'], "_")
 }
 
-/// In which place each heading stands.
-struct Headings([Option<usize>; HEADINGS.len()]);
+/// The header row, with the position of each known column.
+struct Headings<'r> {
+    names: &'r [String],
+    places: [Option<usize>; HEADINGS.len()],
+}
 
-impl Headings {
-    fn new(row: &Row) -> Result<Self, String> {
+impl<'r> Headings<'r> {
+    fn new(row: &'r Row) -> Result<Self, String> {
         let mut places = [None; HEADINGS.len()];
-        for (place, cell) in row.cells.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
-            let shown = visible_name(cell);
-            let Some(known) = HEADINGS.iter().position(|heading| *heading == plain(cell)) else {
-                return Err(row.problem(format_args!("this list has no column `{shown}`")));
-            };
-            if places[known].replace(place).is_some() {
-                return Err(row.problem(format_args!("`{shown}` is there twice")));
+        for (place, cell) in row.cells.iter().enumerate() {
+            if let Some(known) = HEADINGS.iter().position(|heading| *heading == plain(cell))
+                && places[known].replace(place).is_some()
+            {
+                return Err(row.problem(format_args!("duplicate column `{cell}`")));
             }
         }
-        Ok(Self(places))
+        Ok(Self { names: &row.cells, places })
+    }
+
+    /// Checks that ignoring the cells outside the known columns cannot lose an ID.
+    fn check_extra_cells(&self, row: &Row) -> Result<(), String> {
+        let [.., max_id, counter] = self.places;
+        for (place, cell) in row.cells.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
+            let name = self.names.get(place).map_or("", String::as_str);
+            let is_numeric = cell.starts_with(|c: char| c.is_numeric());
+            let follows_id = place > 0 && [max_id, counter].contains(&Some(place - 1));
+            let is_digit_group =
+                follows_id && is_numeric && cell.len() == 3 && !row.cells[place - 1].is_empty();
+            let problem = if is_digit_group && row.cells.len() > self.names.len() {
+                "may be part of the preceding number: remove thousands separators and surplus cells"
+            } else if self.places.contains(&Some(place)) {
+                continue;
+            } else if name.is_empty() && place > 0 {
+                // An unnamed first column is a row index, as written by pandas and R.
+                "is in a column without a header"
+            } else if is_numeric && !name.is_empty() && max_id.and(counter).is_none() {
+                "is in an unknown column that may be a misspelled max_id or counter: name both in the header"
+            } else if is_numeric && follows_id && row.cells.len() != self.names.len() {
+                "may be in the wrong column: the row and the header have different lengths"
+            } else if cell.lines().skip(1).any(looks_like_entry) {
+                "contains other rows: close its quotation mark"
+            } else {
+                continue;
+            };
+            return Err(row.problem(format_args!("`{}` {problem}", visible_name(cell))));
+        }
+        Ok(())
     }
 
     fn line(&self, row: &Row) -> Result<Line, String> {
-        let lost = row
-            .cells
-            .iter()
-            .enumerate()
-            .find(|(place, cell)| !cell.is_empty() && !self.0.contains(&Some(*place)));
-        if let Some((_, cell)) = lost {
-            let cell = visible_name(cell);
-            return Err(row.problem(format_args!("`{cell}` stands under no heading")));
-        }
-        let cells = self.0.map(|place| place.and_then(|at| row.cells.get(at)));
+        self.check_extra_cells(row)?;
+        let cells = self.places.map(|place| place.and_then(|at| row.cells.get(at)));
         let [table, column, kind, max_id, counter] =
             cells.map(|cell| cell.map_or("", String::as_str));
         for (heading, name) in [("table", table), ("column", column)] {
@@ -182,6 +216,11 @@ impl Headings {
         }
         Ok(Line { table: table.to_owned(), column: column.to_owned(), bounds, max_id, counter })
     }
+}
+
+fn looks_like_entry(text: &str) -> bool {
+    let mut cells = text.split(|c: char| c.is_ascii_punctuation() || c == '\t');
+    cells.any(|cell| bounds_of(&plain(cell.trim())).is_some())
 }
 
 /// Up to here every whole number can be kept as a floating-point one.
@@ -228,6 +267,12 @@ mod tests {
         for text in [
             PLAIN.to_owned(),
             PLAIN.trim_end().to_owned(),
+            PLAIN.replace('\n', ",note\n"),
+            PLAIN.replace('\n', ",\"two\nlines\",2026\n"),
+            PLAIN.replace("60\n", "60\ntable,column,type,max_id,counter\n"),
+            format!(",{}", PLAIN.trim_end().replace('\n', "\n0,")),
+            with("|").replacen('\n', "\n---+---\n", 1) + "(2 rows)\n",
+            format!("+--+\n|{}|\n+--+\n2 rows in set (0.00 sec)", with("|").replace('\n', "|\n|")),
             with(";"),
             with("\t"),
             with("|"),
@@ -270,7 +315,8 @@ mod tests {
             ("users,id,bigint,1.23457E+12,", "`1.23457E+12` is no bigint"),
             ("users,id,bigint,9007199254740994.0,", "`9007199254740994.0` is no bigint"),
             ("users,id,bigint,9223372036854775808,", "`9223372036854775808` is no bigint"),
-            ("users,id,int,1,2,3", "`3` stands under no heading"),
+            ("users,id,int,1,2,3", "`3` is in a column without a header"),
+            ("users,id,int,1,234,", "`234` may be part of the preceding number"),
             (
                 "users,id,int,,",
                 "it has neither max_id nor counter: write 0 for a table that never had a row",
@@ -291,8 +337,11 @@ mod tests {
         for (text, problem) in [
             ("", "no line names the columns"),
             ("orders,id,int,41,60\n", "no line names the columns"),
-            ("table,column,type,max-id,remarks\n", "line 1: this list has no column `remarks`"),
-            ("table,column,type,max_id,Max ID\n", "line 1: `Max ID` is there twice"),
+            ("table,column,type,max-id,countr\nt,id,int,5,90\n", "line 2: `90` is in an unknown"),
+            ("table,column,type,max_id,counter,note\nt,id,int,1,234,5000,\n", "`234` may be part"),
+            ("table,column,type,max_id,counter,note\nt,id,int,,7,5000,\n", "in the wrong column"),
+            ("table,column,type,max_id,note\nt,id,int,5,\"a\nu,id,int,7,\n", "contains other rows"),
+            ("table,column,type,max_id,Max ID\n", "line 1: duplicate column `Max ID`"),
             ("users,id,int,5,\ntable,column,type,max_id\n", "line 1: it stands above the line"),
         ] {
             let error = parse(text).unwrap_err();
