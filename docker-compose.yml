@@ -1,28 +1,28 @@
-# Three Cassandra nodes on this machine, to try things out and for tests:
+# A local three-node Cassandra cluster for development and tests:
 #
 #   docker compose up -d --wait
 #   export LSEQ_STORE=cassandra://127.0.0.1/shop
 #
-# How a client on the host reaches the nodes:
-#   node 1   127.0.0.1:9042, published, and that is also the address it tells its clients
-#   node 2   10.213.77.12:9042 on Linux, where the host has a route to containers
-#   node 3   10.213.77.13:9042 likewise
-# Docker on macOS and Windows has no such route. There node 1 coordinates everything, or the client
-# translates: 10.213.77.12:9042 is published as 127.0.0.1:9043, 10.213.77.13:9042 as 127.0.0.1:9044.
+# Addresses for clients on the host:
+#   node 1   127.0.0.1:9042, which is also the address that it advertises
+#   node 2   10.213.77.12:9042, published as 127.0.0.1:9043
+#   node 3   10.213.77.13:9042, published as 127.0.0.1:9044
+# Docker on macOS and Windows has no route to container addresses. There, translate them in the URL:
+#   cassandra://127.0.0.1/shop?map=10.213.77.12:9042=127.0.0.1:9043,10.213.77.13:9042=127.0.0.1:9044
 #
 # ScyllaDB, one node: `docker compose --profile scylla up -d --wait scylla`, then
 # LSEQ_STORE=scylla://127.0.0.1:9142/shop
 #
-# `lseq serve` on these nodes, for clients on this machine (on Linux, since it uses the host's network):
+# `lseq serve` on this cluster (Linux only, because it uses the host network):
 #   docker compose --profile serve run --rm serve init --rf 3
 #   docker compose --profile serve up -d --wait
 
 x-cassandra: &cassandra
-  # Keep in step with CASSANDRA_VERSION in xtask/src/cluster/settings.rs.
+  # Must match CASSANDRA_VERSION in xtask/src/cluster/settings.rs.
   image: cassandra:5.0.9
   mem_limit: 1536m
   healthcheck:
-    # Ready: it answers CQL and knows the two others.
+    # A node is ready when it serves CQL and knows both peers.
     test: ["CMD-SHELL", "cqlsh -e 'SELECT COUNT(*) FROM system.peers' | grep -qw 2"]
     interval: 10s
     timeout: 15s
@@ -34,14 +34,13 @@ x-environment: &environment
   CASSANDRA_DC: dc1
   CASSANDRA_RACK: rack1
   CASSANDRA_ENDPOINT_SNITCH: GossipingPropertyFileSnitch
-  # All are seeds, and each has a token of its own (see `command`): they can start at the same time.
+  # Every node is a seed with a fixed token (see `command`), so all can start at once.
   CASSANDRA_SEEDS: 10.213.77.11,10.213.77.12,10.213.77.13
   CASSANDRA_NUM_TOKENS: "1"
   MAX_HEAP_SIZE: 512M
   HEAP_NEWSIZE: 128M
-  # Paxos that is safe across topology changes, and a commit log that is synced before the answer:
-  # with the defaults a counter can go back when a node loses power. The image has no variables for
-  # these; Cassandra takes every key of its configuration file as a system property.
+  # Paxos v2 is safe across topology changes, and a batch commit log keeps acknowledged writes when
+  # a node crashes. The image has no variables for these settings, so they are system properties.
   JVM_EXTRA_OPTS: >-
     -Dcassandra.config.allow_system_properties=true
     -Dcassandra.settings.paxos_variant=v2

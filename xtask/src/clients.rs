@@ -1,6 +1,6 @@
-//! `cargo xtask clients`: draws ids from `lseq serve` with the clients that programs have already.
+//! `cargo xtask clients`: tests `lseq serve` with real client libraries.
 //!
-//! Each folder in `clients/` is a language. It has a small program for each client, and names the packages to install.
+//! Each directory in `xtask/clients/` holds one language's test programs and package list.
 
 mod language;
 mod program;
@@ -11,88 +11,88 @@ use anyhow::{Context as _, bail};
 
 use self::language::LANGUAGES;
 use self::program::Program;
+use crate::cluster::{self, BackendOptions, Connection, Consistency, Guard};
 use crate::server::{Server, lseq};
-use crate::test::step;
-use crate::{interrupt, out, paths};
+use crate::{cargo, interrupt, out, paths};
 
-/// Clients that cannot be had from the registries of the other languages, and why.
-const NEVER_TRIED: [(&str, &str); 2] = [
+/// Clients that this command does not test, with the reason.
+const UNTESTED: [(&str, &str); 2] = [
     ("Npgsql", "needs a .NET SDK and NuGet"),
     ("StackExchange.Redis", "needs a .NET SDK and NuGet"),
 ];
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-It installs the clients with the package manager of each language into target/clients, or as root with apt-get, and
-starts a server on loopback with a store of its own. Each client runs in two processes at once. Every id must be an
-integer that nobody else has got.
+Installs the clients into target/clients with each language's package manager, and starts a server
+on loopback. Each client runs in two concurrent processes, and every ID must be unique. The
+Cassandra recipes start a local cluster.
 
-The table is that of docs/serve.md. A client that cannot be installed is skipped, and the table says why.")]
+A client that cannot be installed is reported as skipped.")]
 pub(crate) struct Options {
     /// Clients or languages, as in `psycopg java` [default: all]
     #[arg(value_name = "NAME")]
     only: Vec<String>,
+    #[command(flatten)]
+    cluster: BackendOptions,
 }
 
-/// Where Redis, PostgreSQL and HTTP are spoken if nobody says otherwise, as in the examples.
-const USUAL: [&str; 3] = ["7379", "7432", "7080"];
+/// The default Redis, PostgreSQL and HTTP ports, which the manual's examples use.
+const DEFAULT_PORTS: [&str; 3] = ["7379", "7432", "7080"];
 
-/// A program with these ports in place of the usual ones.
-fn at_its_ports(text: &str, ports: [u16; 3]) -> String {
-    let ports = USUAL.iter().zip(ports);
-    ports.fold(text.to_owned(), |text, (usual, own)| text.replace(usual, &own.to_string()))
+/// Replaces the default ports in a program with `ports`.
+fn replace_ports(text: &str, ports: [u16; 3]) -> String {
+    let ports = DEFAULT_PORTS.iter().zip(ports);
+    ports.fold(text.to_owned(), |text, (default, own)| text.replace(default, &own.to_string()))
 }
 
-/// What has become of the clients, but for those that failed.
+/// The clients that passed or were skipped.
 #[derive(Default)]
-pub(crate) struct Tried {
+pub(crate) struct Summary {
     pub(crate) passed: usize,
-    /// Their names, and why.
+    /// The name of each skipped client, with the reason.
     pub(crate) skipped: Vec<String>,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
-    step::build_tests()?;
+    cargo::build_tests()?;
     let only: Vec<&str> = options.only.iter().map(String::as_str).collect();
-    draw(&only)?;
+    run_clients(&only, &mut Guard::new(&options.cluster, false)?)?;
     if only.is_empty() {
-        for (client, reason) in NEVER_TRIED {
+        for (client, reason) in UNTESTED {
             row(client, "", "", 0, &format!("skipped: {reason}"));
         }
     }
     Ok(())
 }
 
-/// Installs the packages of these languages, so that the network is not needed later. What fails is skipped then.
-pub(crate) fn prepare(languages: &[&str]) {
-    for language in LANGUAGES.iter().filter(|language| languages.contains(&language.name)) {
-        if let Err(error) =
-            program::write(language, str::to_owned).and_then(|()| language.install())
-        {
-            out::note(format_args!("no clients for {}: {error:#}", language.name));
-        }
-    }
+/// Creates the table that the Cassandra recipes write to, and returns a node's address.
+fn prepare_cassandra(cluster: &mut Guard) -> anyhow::Result<String> {
+    let spec = cluster.up_without_faults()?;
+    let node = Connection::open(&spec, 1)?;
+    let replication = "{'class': 'SimpleStrategy', 'replication_factor': 1}";
+    let keyspace = format!("CREATE KEYSPACE IF NOT EXISTS shop WITH replication = {replication}");
+    let table = "CREATE TABLE IF NOT EXISTS shop.orders (id bigint PRIMARY KEY, item text)";
+    node.run(&keyspace, Consistency::One)?;
+    node.run(table, Consistency::One)?;
+    cluster::wait_until_ready(&spec)?;
+    Ok(spec.address(1).to_string())
 }
 
-/// Draws ids through the clients or languages named, or all of them, and prints a row for each.
+/// Runs the named clients or languages (all if `only` is empty) and prints a table row for each.
 ///
-/// The command `lseq` must have been built.
-///
-/// # Errors
-///
-/// A client has failed, or an id came twice.
-pub(crate) fn draw(only: &[&str]) -> anyhow::Result<Tried> {
-    let folder = paths::clients_dir();
-    std::fs::create_dir_all(&folder)?;
+/// Fails if a client fails or receives a duplicate ID. `lseq` must already be built.
+pub(crate) fn run_clients(only: &[&str], cluster: &mut Guard) -> anyhow::Result<Summary> {
+    let dir = paths::clients_dir();
+    std::fs::create_dir_all(&dir)?;
     let options = ["--create", "orders", "--view", "orders_seq=orders:50"];
     let mut lseq = lseq("sqlite:ids.db");
-    let server = Server::start(lseq.current_dir(&folder), &options, &folder.join("server.log"))?;
-    let mut tried = Tried::default();
+    let server = Server::start(lseq.current_dir(&dir), &options, &dir.join("server.log"))?;
+    let mut summary = Summary::default();
     let mut failed = Vec::new();
-    let mut given = Given::default();
+    let mut issued = IssuedIds::default();
     out::result(format_args!(
-        "| client | packages | what it did | ids | result |\n|---|---|---|---|---|"
+        "| Client | Packages | Scenario | IDs | Result |\n|---|---|---|---|---|"
     ));
     for language in &LANGUAGES {
         let is_wanted = |program: &Program| {
@@ -103,28 +103,32 @@ pub(crate) fn draw(only: &[&str]) -> anyhow::Result<Tried> {
         if programs.is_empty() {
             continue;
         }
-        program::write(language, |text| at_its_ports(text, server.ports))?;
+        let needs_cassandra = programs.iter().any(|it| it.description.contains("Cassandra"));
+        let node = if needs_cassandra { prepare_cassandra(cluster)? } else { String::new() };
+        program::write(language, |text| {
+            replace_ports(text, server.ports).replace("cassandra-1", &node)
+        })?;
         let packages = language.install();
         for program in programs {
             interrupt::check()?;
-            let Program { name, what, .. } = &program;
+            let Program { name, description, .. } = &program;
             let packages = match &packages {
                 Ok(packages) => program.versions(packages),
                 Err(error) => {
                     let reason = format!("{error:#}");
                     let reason = reason.lines().next().unwrap_or_default();
-                    row(name, "", what, 0, &format!("skipped: {reason}"));
-                    tried.skipped.push(format!("{name} ({reason})"));
+                    row(name, "", description, 0, &format!("skipped: {reason}"));
+                    summary.skipped.push(format!("{name} ({reason})"));
                     continue;
                 }
             };
-            match language.run(&program).and_then(|printed| given.add(name, &printed)) {
+            match language.run(&program).and_then(|printed| issued.add(name, &printed)) {
                 Ok(ids) => {
-                    row(name, &packages, what, ids, "passed");
-                    tried.passed += 1;
+                    row(name, &packages, description, ids, "passed");
+                    summary.passed += 1;
                 }
                 Err(error) => {
-                    row(name, &packages, what, 0, "**failed**");
+                    row(name, &packages, description, 0, "**failed**");
                     out::note(format_args!("{name}: {error:#}"));
                     failed.push(program.name);
                 }
@@ -134,31 +138,31 @@ pub(crate) fn draw(only: &[&str]) -> anyhow::Result<Tried> {
     if !failed.is_empty() {
         bail!("these clients failed: {}", failed.join(", "));
     }
-    if tried.passed + tried.skipped.len() == 0 {
-        bail!("no client or language is called {}", only.join(" or "));
+    if summary.passed + summary.skipped.len() == 0 {
+        bail!("unknown client or language: {}", only.join(", "));
     }
-    Ok(tried)
+    Ok(summary)
 }
 
-fn row(client: &str, packages: &str, what: &str, ids: usize, result: &str) {
-    out::result(format_args!("| {client} | {packages} | {what} | {ids} | {result} |"));
+fn row(client: &str, packages: &str, description: &str, ids: usize, result: &str) {
+    out::result(format_args!("| {client} | {packages} | {description} | {ids} | {result} |"));
 }
 
-/// Which client has got each id.
+/// Maps each issued ID to the client that received it.
 #[derive(Default)]
-struct Given(HashMap<i64, String>);
+struct IssuedIds(HashMap<i64, String>);
 
-impl Given {
-    /// Adds the ids that a client has printed, one a line, and says how many.
+impl IssuedIds {
+    /// Records the IDs that a client printed, one per line, and returns their count.
     fn add(&mut self, client: &str, printed: &str) -> anyhow::Result<usize> {
         for line in printed.lines() {
-            let id = line.trim().parse().with_context(|| format!("{line:?} is no id"))?;
+            let id = line.trim().parse().with_context(|| format!("{line:?} is not an ID"))?;
             if let Some(other) = self.0.insert(id, client.to_owned()) {
-                bail!("{id} was given twice, first to {other}");
+                bail!("duplicate ID {id}, first issued to {other}");
             }
         }
         match printed.lines().count() {
-            0 => bail!("it printed no id"),
+            0 => bail!("the client printed no IDs"),
             ids => Ok(ids),
         }
     }
@@ -169,16 +173,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_id_that_comes_twice_is_seen_over_all_clients() {
-        let mut given = Given::default();
-        assert_eq!(given.add("psql", "1\n2\n").unwrap(), 2);
-        let error = given.add("redis-cli", "3\n2\n").unwrap_err().to_string();
-        assert_eq!(error, "2 was given twice, first to psql");
+    fn detects_duplicates_across_clients() {
+        let mut issued = IssuedIds::default();
+        assert_eq!(issued.add("psql", "1\n2\n").unwrap(), 2);
+        let error = issued.add("redis-cli", "3\n2\n").unwrap_err().to_string();
+        assert_eq!(error, "duplicate ID 2, first issued to psql");
     }
 
     #[test]
-    fn a_client_that_prints_no_ids_has_failed() {
-        assert!(Given::default().add("psql", "").is_err());
-        assert!(Given::default().add("psql", "1\n1.5\n").is_err());
+    fn rejects_empty_or_non_integer_output() {
+        assert!(IssuedIds::default().add("psql", "").is_err());
+        assert!(IssuedIds::default().add("psql", "1\n1.5\n").is_err());
     }
 }

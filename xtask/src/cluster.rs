@@ -5,100 +5,105 @@ mod certs;
 mod clock;
 mod compose;
 mod cql;
+mod guard;
 mod local;
 mod node_files;
 mod ready;
 mod settings;
-mod shape;
+mod spec;
 mod up;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
 
-use self::backend::{Backend, Choice};
-pub(crate) use self::backend::{Condition, Fault, Kind};
+use self::backend::{Backend, BackendChoice};
+pub(crate) use self::backend::{BackendKind, Fault, NodeState};
 pub(crate) use self::clock::set as set_clock;
+use self::compose::Compose;
 pub(crate) use self::cql::{Connection, Consistency};
-pub(crate) use self::ready::{clock_of, promises, reaches_another, written_ahead};
-pub(crate) use self::shape::{CQL_PORT, Network, STORAGE_PORT, Shape};
-pub(crate) use self::up::up;
+pub(crate) use self::guard::{CONTACT_POINTS, Guard, external};
+pub(crate) use self::ready::{clock_of, reaches_another, verified_settings, written_ahead};
+pub(crate) use self::spec::{CQL_PORT, ClusterSpec, Network, STORAGE_PORT};
+use self::up::up;
 use crate::lock::Lock;
 use crate::{interrupt, out, paths};
 
-/// Where the nodes are, for `--help`.
 const AFTER_HELP: &str = "\
-Node N answers CQL on 127.0.0.N:9042, or in the network that --network names. Nodes run in Docker
-(docker-compose.yml) where an engine answers, otherwise as Cassandra 5.0 from Maven Central on
-Java 17. Everything is under target/cassandra: n1, n2, ... (data, logs, configuration of each node),
-and with --tls
-  tls/ca.pem                           the authority that signed the nodes' certificates
-  tls/other-ca.pem                     an unrelated authority, to try a wrong one
-  tls/client.pem, tls/client-key.pem   a client's certificate and key, signed by tls/ca.pem
-With --auth the superuser is cassandra, its password cassandra.";
+Node N serves CQL on 127.0.0.N:9042, or in the network set with --network. Nodes run in Docker if an
+engine is available, and otherwise as Cassandra 5.0 from Maven Central on Java 17. Data, logs and
+configuration are in target/cassandra/nN. With --tls, target/cassandra also contains:
+  tls/ca.pem                           the CA that signed the node certificates
+  tls/other-ca.pem                     an unrelated CA, for testing verification failures
+  tls/client.pem, tls/client-key.pem   a client certificate and key, signed by tls/ca.pem
+With --auth, the superuser and its password are both `cassandra`.";
 
 #[derive(Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum Command {
-    /// Start a fresh cluster and wait until every node answers and sees the others
+    /// Start a new cluster and wait until every node is ready
     Up(Up),
     /// Stop the cluster
     Down,
-    /// Find or install what a cluster needs, and fetch Cassandra, without starting anything
-    Prepare(With),
-    /// Show each node: address, process, state, whether it answers CQL
+    /// Install prerequisites and download Cassandra without starting it
+    Prepare(BackendOptions),
+    /// Show each node's address, process ID and state
     Status,
     /// Print a node's log
     Logs(Node),
-    /// End a node at once, as a crash would (SIGKILL)
+    /// Crash a node (SIGKILL)
     Kill(Node),
-    /// Freeze a node (SIGSTOP)
+    /// Pause a node (SIGSTOP)
     Pause(Node),
-    /// Let a frozen node go on (SIGCONT)
+    /// Resume a paused node (SIGCONT)
     Resume(Node),
-    /// Start a killed node again on its data and wait until it is ready
+    /// Restart a killed node with its data and wait until it is ready
     Start(Node),
-    /// Run Cassandra's own tool for operators on a node, as in `nodetool 2 repair --full shop`
+    /// Run nodetool on a node, for example `nodetool 2 repair --full shop`
     Nodetool(Nodetool),
 }
 
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct Up {
-    /// How many nodes
+    /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     nodes: u8,
-    /// In how many datacenters: dc1, dc2, ...
+    /// Number of datacenters, named dc1, dc2, ...
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
     datacenters: u8,
-    /// Passwords and permissions: superuser cassandra, password cassandra
+    /// Enable authentication and authorization
     #[arg(long)]
     auth: bool,
-    /// CQL over TLS only, with the certificates of target/cassandra/tls
+    /// Require TLS, with the certificates in target/cassandra/tls
     #[arg(long)]
     tls: bool,
-    /// TLS, and a client must show a certificate as well
+    /// Require TLS and a client certificate
     #[arg(long)]
     client_certs: bool,
     #[command(flatten)]
-    with: With,
+    cluster: BackendOptions,
 }
 
 #[derive(Args)]
-pub(crate) struct With {
-    /// What to run the nodes with
-    #[arg(long, value_enum, default_value_t = Choice::Auto, env = "LSEQ_XTASK_BACKEND")]
-    backend: Choice,
-    /// Node N is this, a dot, and N: another network for another cluster at the same time
-    #[arg(long, default_value_t = Network::USUAL, env = "LSEQ_XTASK_NETWORK")]
+pub(crate) struct BackendOptions {
+    /// How to run the nodes
+    #[arg(long, value_enum, default_value_t = BackendChoice::Auto, env = "LSEQ_XTASK_BACKEND")]
+    backend: BackendChoice,
+    /// Address prefix of the nodes; use different prefixes to run several clusters at once
+    #[arg(long, default_value_t = Network::DEFAULT, env = "LSEQ_XTASK_NETWORK")]
     network: Network,
 }
 
-impl With {
-    /// How nodes are to be run, and where.
-    pub(crate) fn resolve(&self) -> anyhow::Result<(Kind, Network)> {
-        let kind = self.backend.kind();
-        if kind == Kind::Docker && self.network != Network::USUAL {
-            bail!("docker-compose.yml publishes on 127.0.0.1: `--backend maven` takes a network");
+impl BackendOptions {
+    /// Returns the backend and network to use.
+    pub(crate) fn resolve(&self) -> anyhow::Result<(BackendKind, Network)> {
+        let kind = match self.backend {
+            BackendChoice::Docker => BackendKind::Docker,
+            BackendChoice::Auto if Compose::find().is_ok() => BackendKind::Docker,
+            BackendChoice::Auto | BackendChoice::Maven => BackendKind::Maven,
+        };
+        if kind == BackendKind::Docker && self.network != Network::DEFAULT {
+            bail!("Docker nodes always use 127.0.0; pass `--backend maven` to use --network");
         }
         Ok((kind, self.network))
     }
@@ -108,14 +113,14 @@ impl With {
 pub(crate) struct Nodetool {
     #[command(flatten)]
     node: Node,
-    /// What to tell it
+    /// Arguments for nodetool
     #[arg(required = true, trailing_var_arg = true, allow_hyphen_values = true)]
     arguments: Vec<String>,
 }
 
 #[derive(Args)]
 pub(crate) struct Node {
-    /// The node's number, from 1
+    /// Node number, starting at 1
     node: u8,
 }
 
@@ -123,10 +128,10 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
     match command {
         Command::Up(options) => {
             interrupt::install()?;
-            up(&options.shape()?)
+            up(&options.spec()?)
         }
         Command::Down => down(),
-        Command::Prepare(with) => prepare(with.resolve()?.0),
+        Command::Prepare(cluster) => prepare(cluster.resolve()?.0),
         Command::Status => status(),
         Command::Logs(Node { node }) => running(node)?.print_log(node),
         Command::Kill(Node { node }) => fault(node, Fault::Kill),
@@ -140,18 +145,18 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
 }
 
 impl Up {
-    fn shape(&self) -> anyhow::Result<Shape> {
-        let (kind, network) = self.with.resolve()?;
-        if kind == Kind::Docker && self.nodes > compose::NODES_MAX {
+    fn spec(&self) -> anyhow::Result<ClusterSpec> {
+        let (kind, network) = self.cluster.resolve()?;
+        if kind == BackendKind::Docker && self.nodes > compose::MAX_NODES {
             bail!(
-                "docker-compose.yml has {} nodes: `--backend maven` runs more",
-                compose::NODES_MAX
+                "docker-compose.yml has only {} nodes; pass `--backend maven` for more",
+                compose::MAX_NODES
             );
         }
         if self.datacenters > self.nodes {
-            bail!("{} nodes can't be in {} datacenters", self.nodes, self.datacenters);
+            bail!("{} nodes cannot span {} datacenters", self.nodes, self.datacenters);
         }
-        Ok(Shape {
+        Ok(ClusterSpec {
             kind,
             nodes: self.nodes,
             datacenters: self.datacenters,
@@ -159,107 +164,115 @@ impl Up {
             tls: self.tls || self.client_certs,
             client_certs: self.client_certs,
             clocks: false,
-            unkilled: false,
+            skip_schema_flush: false,
             network,
         })
     }
 }
 
-/// Everything that a cluster needs and that could be missing, before time is spent on other things.
-pub(crate) fn prepare(kind: Kind) -> anyhow::Result<()> {
+/// Installs and downloads everything that starting a cluster requires.
+pub(crate) fn prepare(kind: BackendKind) -> anyhow::Result<()> {
     let _lock = Lock::take(&paths::cluster_dir())?;
-    backend::of(kind)?.prepare()
+    open_backend(kind)?.prepare()
 }
 
-/// What the nodes of a cluster are doing.
-pub(crate) fn conditions(shape: &Shape) -> anyhow::Result<Vec<(u8, Condition)>> {
-    let backend = backend::of(shape.kind)?;
-    shape.numbers().map(|node| Ok((node, backend.condition(node)?))).collect()
+/// Returns the process state of each node.
+pub(crate) fn node_states(spec: &ClusterSpec) -> anyhow::Result<Vec<(u8, NodeState)>> {
+    let backend = open_backend(spec.kind)?;
+    spec.numbers().map(|node| Ok((node, backend.node_state(node)?))).collect()
 }
 
-/// The cluster that is up, for a command about one of its nodes.
+/// Returns the running cluster's backend, after checking that `node` exists.
 fn running(node: u8) -> anyhow::Result<Box<dyn Backend>> {
-    let (shape, backend) = current()?;
-    if !(1..=shape.nodes).contains(&node) {
-        bail!("no node {node}: the cluster has nodes 1 to {}", shape.nodes);
+    let (spec, backend) = current()?;
+    if !(1..=spec.nodes).contains(&node) {
+        bail!("no node {node}: the cluster has nodes 1 to {}", spec.nodes);
     }
     Ok(backend)
 }
 
-/// What the cluster that is up looks like.
-pub(crate) fn current_shape() -> anyhow::Result<Shape> {
+/// Returns the configuration of the running cluster.
+pub(crate) fn current_spec() -> anyhow::Result<ClusterSpec> {
     Ok(current()?.0)
 }
 
-fn current() -> anyhow::Result<(Shape, Box<dyn Backend>)> {
-    let shape = Shape::load()?.context("no cluster is up: `cargo xtask cluster up` starts one")?;
-    let backend = backend::of(shape.kind)?;
-    Ok((shape, backend))
+fn current() -> anyhow::Result<(ClusterSpec, Box<dyn Backend>)> {
+    let spec =
+        ClusterSpec::load()?.context("no cluster is running; run `cargo xtask cluster up`")?;
+    let backend = open_backend(spec.kind)?;
+    Ok((spec, backend))
 }
 
-/// Does something to one node of the cluster that is up, and returns when it is done.
+/// Applies a fault to one node and waits for it to take effect.
 pub(crate) fn fault(node: u8, fault: Fault) -> anyhow::Result<()> {
-    running(node)?.inflict(node, fault)
+    running(node)?.apply_fault(node, fault)
 }
 
-/// Starts a dead node of the cluster that is up, and waits until it answers and sees the others.
+/// Restarts a dead node and waits until the cluster is ready.
 pub(crate) fn start(node: u8) -> anyhow::Result<()> {
     interrupt::install()?;
     let backend = running(node)?;
-    let (shape, _) = current()?;
+    let (spec, _) = current()?;
     {
         let _lock = Lock::take(&paths::cluster_dir())?;
-        match backend.condition(node)? {
-            Condition::Dead => backend.start(node)?,
-            Condition::Paused { .. } => {
-                bail!("node {node} is paused: `cargo xtask cluster resume {node}` lets it go on")
+        match backend.node_state(node)? {
+            NodeState::Dead => backend.start(node)?,
+            NodeState::Paused { .. } => {
+                bail!("node {node} is paused; run `cargo xtask cluster resume {node}`")
             }
-            Condition::Running { .. } => out::note(format_args!("node {node} runs already")),
+            NodeState::Running { .. } => out::note(format_args!("node {node} is already running")),
         }
     }
-    whole(&shape)
+    wait_until_ready(&spec)
 }
 
-/// Waits until all nodes that run answer, run as promised and see each other.
-pub(crate) fn whole(shape: &Shape) -> anyhow::Result<()> {
-    let backend = backend::of(shape.kind)?;
-    let conditions = conditions(shape)?.into_iter();
-    let running = conditions.filter(|(_, condition)| condition.is_running());
+/// Waits until all running nodes respond, have the required settings and see each other.
+pub(crate) fn wait_until_ready(spec: &ClusterSpec) -> anyhow::Result<()> {
+    let backend = open_backend(spec.kind)?;
+    let node_states = node_states(spec)?.into_iter();
+    let running = node_states.filter(|(_, node_state)| node_state.is_running());
     let nodes: Vec<u8> = running.map(|(node, _)| node).collect();
-    let ready = ready::wait(backend.as_ref(), shape, &nodes, up::READY_LIMIT);
-    ready.inspect_err(|error| up::explain(backend.as_ref(), error))
+    let ready = ready::wait(backend.as_ref(), spec, &nodes, up::READY_TIMEOUT);
+    ready.inspect_err(|error| up::print_failed_node_log(backend.as_ref(), error))
 }
 
-/// Stops the cluster that is up, and whatever else an earlier run has left.
+/// Stops the cluster, including nodes left over from an earlier run.
 pub(crate) fn down() -> anyhow::Result<()> {
     let _lock = Lock::take(&paths::cluster_dir())?;
     if up::clear_leftovers()? == 0 {
-        out::note(format_args!("no cluster was up"));
+        out::note(format_args!("no cluster was running"));
     }
     Ok(())
 }
 
 fn status() -> anyhow::Result<()> {
-    let (shape, _) = current()?;
-    out::result(format_args!("{shape}"));
+    let (spec, _) = current()?;
+    out::result(format_args!("{spec}"));
     out::result(format_args!(
         "{:<4}  {:<11}  {:>8}  {:<7}  CQL",
         "node", "address", "pid", "state"
     ));
-    for (node, condition) in conditions(&shape)? {
-        let (pid, state) = match condition {
-            Condition::Running { pid } => (pid.to_string(), "running"),
-            Condition::Paused { pid } => (pid.to_string(), "paused"),
-            Condition::Dead => ("-".to_owned(), "dead"),
+    for (node, node_state) in node_states(&spec)? {
+        let (pid, state) = match node_state {
+            NodeState::Running { pid } => (pid.to_string(), "running"),
+            NodeState::Paused { pid } => (pid.to_string(), "paused"),
+            NodeState::Dead => ("-".to_owned(), "dead"),
         };
-        // A paused node accepts a connection and then says nothing: not asked.
+        // Do not probe a paused node: it accepts the connection but never responds.
         let cql = match state {
-            "running" if Connection::open(&shape, node).is_ok() => "answers",
-            "running" => "does not answer",
+            "running" if Connection::open(&spec, node).is_ok() => "responding",
+            "running" => "not responding",
             _ => "-",
         };
-        let address = shape.address(node).to_string();
+        let address = spec.address(node).to_string();
         out::result(format_args!("{node:<4}  {address:<11}  {pid:>8}  {state:<7}  {cql}"));
     }
     Ok(())
+}
+
+fn open_backend(kind: BackendKind) -> anyhow::Result<Box<dyn Backend>> {
+    Ok(match kind {
+        BackendKind::Docker => Box::new(Compose::find()?),
+        BackendKind::Maven => Box::new(local::Local),
+    })
 }

@@ -1,4 +1,4 @@
-//! Programs from conda-forge, each release installed once, in a folder of its own.
+//! Installs programs from conda-forge, one directory per version.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,36 +8,38 @@ use anyhow::Context as _;
 
 use crate::{exec, out, paths};
 
-/// A server with all that it needs is about 100 MB.
-const LIMIT: Duration = Duration::from_secs(900);
-const VERSION_LIMIT: Duration = Duration::from_secs(20);
-/// Any of them will do.
+/// Allows for downloading about 100 MB.
+const TIMEOUT: Duration = Duration::from_secs(900);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
+/// Supported installers, in order of preference.
 const INSTALLERS: [&str; 3] = ["micromamba", "mamba", "conda"];
 
-/// The folder `parent/NAME-VERSION` with the packages in it, each as in `postgresql=18.6`. The first gives it its name.
+/// Installs `packages`, such as `postgresql=18.6`, into a directory under `parent` that is named
+/// after the first one. Returns that directory.
 pub(crate) fn install(parent: &Path, packages: &[&str]) -> anyhow::Result<PathBuf> {
     let name = packages.first().context("no package")?.replace('=', "-");
-    // Programs know the folder that they were installed in, so that it can't get its name last.
-    let (folder, done) = (parent.join(&name), parent.join(format!("{name}.installed")));
+    // Conda environments cannot be renamed into place, so a marker file records completion.
+    let (dir, done) = (parent.join(&name), parent.join(format!("{name}.installed")));
     if done.exists() {
-        return Ok(folder);
+        return Ok(dir);
     }
     let installer = installer()?;
-    out::note(format_args!("installing {} with {installer}, once", packages.join(" ")));
-    paths::make_empty(&folder)?;
+    out::note(format_args!("installing {} with {installer}", packages.join(" ")));
+    paths::make_empty(&dir)?;
     let mut create = Command::new(installer);
     create.args(["create", "--yes", "--quiet", "--override-channels", "--channel", "conda-forge"]);
-    create.arg("--prefix").arg(&folder).args(packages);
-    exec::capture(&mut create, LIMIT).with_context(|| format!("cannot install {name}"))?;
-    paths::write_whole(&done, "")?;
-    Ok(folder)
+    create.arg("--prefix").arg(&dir).args(packages);
+    exec::capture(&mut create, TIMEOUT).with_context(|| format!("cannot install {name}"))?;
+    paths::write_atomically(&done, "")?;
+    Ok(dir)
 }
 
-/// Which of them is there.
+/// Returns the first available installer.
 pub(crate) fn installer() -> anyhow::Result<&'static str> {
-    let answers =
-        |name: &&str| exec::capture(Command::new(name).arg("--version"), VERSION_LIMIT).is_ok();
-    INSTALLERS.into_iter().find(answers).context(
-        "micromamba not found: install it (https://mamba.readthedocs.io has a line for that), or mamba or conda",
-    )
+    let succeeds =
+        |name: &&str| exec::capture(Command::new(name).arg("--version"), VERSION_TIMEOUT).is_ok();
+    INSTALLERS
+        .into_iter()
+        .find(succeeds)
+        .context("no conda installer found; install micromamba, mamba or conda")
 }

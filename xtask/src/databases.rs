@@ -1,10 +1,9 @@
-//! `cargo xtask databases`: a real PostgreSQL, MariaDB and MySQL on this machine, a standby of the PostgreSQL, and a
-//! PgBouncer in front of it.
+//! `cargo xtask databases`: local PostgreSQL (with a standby and PgBouncer), MariaDB and MySQL.
 
+mod instance;
 mod mariadb;
 mod mysql;
 mod pgbouncer;
-mod place;
 mod postgres;
 mod standby;
 
@@ -14,59 +13,56 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use rustix::process::Signal;
 
+use self::instance::Instance;
 use self::mariadb::MariaDb;
 use self::mysql::MySql;
 use self::pgbouncer::PgBouncer;
-use self::place::Place;
 use self::postgres::Postgres;
 use self::standby::Standby;
-use crate::interrupt::{self, CleaningUp};
+use crate::interrupt::{self, CleanupGuard};
 use crate::lock::Lock;
 use crate::tools::{self, Tool};
 use crate::{conda, daemon, out, paths};
 
-/// Where things are, for `--help`.
 const AFTER_HELP: &str = "\
-`up` prints the variables that the tests read, so that
+`up` prints the environment variables that the tests read. To set them in a shell:
   export $(cargo xtask databases up)
-makes them known to a shell. They listen on 127.0.0.1 only, and everything is under target/databases.
-PostgreSQL and MySQL come from conda-forge, by micromamba, mamba or conda. MariaDB and PgBouncer are
-Debian's packages: root gets them installed. Without PgBouncer, `up` says so and goes on. Run by root,
-the servers run as `nobody`.";
+The servers listen on 127.0.0.1 and keep their files in target/databases. PostgreSQL and MySQL are
+installed from conda-forge. MariaDB and PgBouncer are Debian packages.
+A missing PgBouncer is only a warning. When started by root, the servers run as `nobody`.";
 
 #[derive(Clone, Copy, clap::Subcommand)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) enum Command {
-    /// Start them on fresh data, wait until they answer, and print how to reach them
+    /// Start the servers with empty data and print their URLs
     Up,
-    /// Stop them
+    /// Stop the servers
     Down,
-    /// Show each server: process, whether it answers, its address
+    /// Show each server's process ID, state and URL
     Status,
 }
 
-/// What differs from one database server to the other.
+/// Installs, starts and probes one kind of database server.
 trait Server {
-    /// The name of its folder.
+    /// Returns the name of the server's directory.
     fn name(&self) -> &'static str;
-    /// The environment variable that tells the tests its address.
+    /// Returns the environment variable that passes the server's URL to the tests.
     fn variable(&self) -> &'static str;
-    fn url(&self, place: &Place) -> String;
-    /// Fetches what is not there yet.
+    fn url(&self, instance: &Instance) -> String;
+    /// Installs the server if necessary.
     fn fetch(&self) -> anyhow::Result<()>;
-    /// Makes a fresh data folder.
-    fn create(&self, place: &Place) -> anyhow::Result<()>;
-    fn command(&self, place: &Place) -> anyhow::Result<std::process::Command>;
-    /// Asks it something that it can only answer when it is ready.
-    fn query(&self, place: &Place) -> anyhow::Result<()>;
+    /// Initializes an empty data directory.
+    fn create(&self, instance: &Instance) -> anyhow::Result<()>;
+    fn command(&self, instance: &Instance) -> anyhow::Result<std::process::Command>;
+    /// Runs a query that succeeds once the server is ready.
+    fn query(&self, instance: &Instance) -> anyhow::Result<()>;
 }
 
-/// The last two need the first.
+/// The servers in start order: the standby and PgBouncer depend on PostgreSQL.
 const SERVERS: [&dyn Server; 5] = [&Postgres, &MariaDb, &MySql, &Standby, &PgBouncer];
-/// Each takes a second or two.
-const READY_LIMIT: Duration = Duration::from_secs(60);
-const POLL: Duration = Duration::from_millis(50);
-/// All end at once, whoever is connected; PostgreSQL does not even tidy up its data.
+const READY_TIMEOUT: Duration = Duration::from_secs(60);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// Stops every kind of server immediately, even with clients connected.
 const STOP: Signal = Signal::QUIT;
 
 pub(crate) fn run(command: Command) -> anyhow::Result<()> {
@@ -83,26 +79,19 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// The servers that tests ask, up for as long as this lives.
+/// The test databases, which are stopped on drop.
 pub(crate) struct Databases {
-    /// What the tests read to find them; nothing where a person has named servers of their own.
+    /// Environment variables for the tests. Empty if the user supplied external servers.
     pub(crate) variables: Vec<(&'static str, String)>,
 }
 
 impl Databases {
     pub(crate) fn find() -> anyhow::Result<Self> {
-        Ok(Self { variables: if Self::are_given() { Vec::new() } else { up()? } })
+        Ok(Self { variables: if Self::are_external() { Vec::new() } else { up()? } })
     }
 
-    /// Fetches and installs what they need, before time is spent on other things.
-    pub(crate) fn prepare() -> anyhow::Result<()> {
-        require()?;
-        let _lock = Lock::take(&paths::databases_dir())?;
-        SERVERS.iter().try_for_each(|server| server.fetch())
-    }
-
-    /// Whether a person has named servers of their own for the tests.
-    pub(crate) fn are_given() -> bool {
+    /// Returns whether the environment names an external server of every kind.
+    fn are_external() -> bool {
         SERVERS.iter().all(|server| std::env::var_os(server.variable()).is_some())
     }
 }
@@ -118,11 +107,11 @@ impl Drop for Databases {
     }
 }
 
-/// Makes sure that what all of them need is there.
+/// Checks the prerequisites that all servers share.
 fn require() -> anyhow::Result<()> {
     let instead = || {
         let variables = SERVERS.map(Server::variable).join(", ");
-        format!("no servers can be started here: set {variables} to the URLs of your own")
+        format!("cannot start local databases; set {variables} to the URLs of external servers")
     };
     ensure!(cfg!(target_os = "linux"), "{}, or use Linux", instead());
     conda::installer().with_context(instead)?;
@@ -147,66 +136,66 @@ fn up() -> anyhow::Result<Vec<(&'static str, String)>> {
     started
 }
 
-/// Starts one server, and returns the variable that tells where it is.
+/// Starts one server and returns its environment variable and URL.
 fn start(server: &dyn Server) -> anyhow::Result<(&'static str, String)> {
     let name = server.name();
     let since = Instant::now();
     server.fetch()?;
-    let place = Place::prepare(name)?;
-    server.create(&place).with_context(|| format!("cannot make the data of {name}"))?;
-    let pid = daemon::start(&place.folder, &server.command(&place)?)?;
-    wait(server, &place).with_context(|| {
-        out::note(format_args!("--- end of its log\n{}", daemon::log_tail(&place.folder)));
+    let instance = Instance::prepare(name)?;
+    server.create(&instance).with_context(|| format!("cannot initialize {name}"))?;
+    let pid = daemon::start(&instance.dir, &server.command(&instance)?)?;
+    wait(server, &instance).with_context(|| {
+        out::note(format_args!("--- end of the log\n{}", daemon::log_tail(&instance.dir)));
         format!("{name} did not start")
     })?;
     let seconds = since.elapsed().as_secs_f64();
     out::note(format_args!("{name}: process {pid}, ready after {seconds:.1} s"));
-    Ok((server.variable(), server.url(&place)))
+    Ok((server.variable(), server.url(&instance)))
 }
 
-fn wait(server: &dyn Server, place: &Place) -> anyhow::Result<()> {
-    let deadline = Instant::now() + READY_LIMIT;
+fn wait(server: &dyn Server, instance: &Instance) -> anyhow::Result<()> {
+    let deadline = Instant::now() + READY_TIMEOUT;
     loop {
         interrupt::check()?;
-        // Another server may answer on the same port: ours must run as well.
-        let answer = server.query(place);
-        if place.pid().is_none() {
-            bail!("its process has ended");
+        // Check the process too: the response could come from another server on the same port.
+        let response = server.query(instance);
+        if instance.pid().is_none() {
+            bail!("the server process exited");
         }
-        match answer {
+        match response {
             Ok(()) => return Ok(()),
             Err(error) if Instant::now() >= deadline => {
-                return Err(error.context(format!("no answer for {} s", READY_LIMIT.as_secs())));
+                return Err(error.context(format!("no response in {} s", READY_TIMEOUT.as_secs())));
             }
-            Err(_) => sleep(POLL),
+            Err(_) => sleep(POLL_INTERVAL),
         }
     }
 }
 
 fn down() -> anyhow::Result<()> {
-    let _cleaning = CleaningUp::start();
+    let _cleaning = CleanupGuard::start();
     let _lock = Lock::take(&paths::databases_dir())?;
     if stop()? == 0 {
-        out::note(format_args!("no database was up"));
+        out::note(format_args!("no database was running"));
     }
     Ok(())
 }
 
-/// Stops whatever an earlier run has left, however that ended.
+/// Stops all servers, including those left over from an earlier run.
 fn stop() -> anyhow::Result<usize> {
-    let _cleaning = CleaningUp::start();
+    let _cleaning = CleanupGuard::start();
     daemon::stop_all(&paths::databases_dir(), STOP)
 }
 
 fn status() {
     for server in SERVERS {
         let name = server.name();
-        let running = Place::load(name).and_then(|place| Some((place.pid()?, place)));
-        let Some((pid, place)) = running else {
+        let running = Instance::load(name).and_then(|instance| Some((instance.pid()?, instance)));
+        let Some((pid, instance)) = running else {
             out::result(format_args!("{name:<8}  down"));
             continue;
         };
-        let answers = if server.query(&place).is_ok() { "answers" } else { "does not answer" };
-        out::result(format_args!("{name:<8}  process {pid}  {answers}  {}", server.url(&place)));
+        let state = if server.query(&instance).is_ok() { "responding" } else { "not responding" };
+        out::result(format_args!("{name:<8}  process {pid}  {state}  {}", server.url(&instance)));
     }
 }

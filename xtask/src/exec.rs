@@ -1,4 +1,4 @@
-//! Other programs, always with a bound on the time that they may take.
+//! Runs child processes with timeouts.
 
 use std::io::Read as _;
 use std::os::unix::process::CommandExt as _;
@@ -11,14 +11,11 @@ use rustix::process::{Pid, Signal, kill_process_group};
 
 use crate::interrupt;
 
-/// How often a wait looks again.
-const POLL: Duration = Duration::from_millis(50);
-/// How long a program may take to end after SIGTERM.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
+/// How long a process has to exit after SIGTERM.
 const GRACE: Duration = Duration::from_secs(10);
 
-/// A program in a process group of its own, so that it can be ended with all that it started.
-///
-/// Dropping it ends the whole group.
+/// A child in its own process group. The whole group is terminated on drop.
 pub(crate) struct Group {
     child: Child,
     name: String,
@@ -39,23 +36,23 @@ impl Group {
         &mut self.child
     }
 
-    /// Waits until the program has ended. Out of time, or interrupted: its group is ended.
-    pub(crate) fn wait(&mut self, limit: Duration) -> anyhow::Result<ExitStatus> {
-        let deadline = Instant::now() + limit;
+    /// Waits for the child to exit. Fails on timeout or interruption.
+    pub(crate) fn wait(&mut self, timeout: Duration) -> anyhow::Result<ExitStatus> {
+        let deadline = Instant::now() + timeout;
         loop {
             if let Some(status) = self.child.try_wait()? {
                 return Ok(status);
             }
             interrupt::check()?;
             if Instant::now() >= deadline {
-                bail!("`{}` has not ended within {} s", self.name, limit.as_secs());
+                bail!("`{}` did not exit within {} s", self.name, timeout.as_secs());
             }
-            sleep(POLL);
+            sleep(POLL_INTERVAL);
         }
     }
 
     fn signal(&self, signal: Signal) {
-        // A group without members is what we want: no error.
+        // An error means that the group has already exited.
         if let Some(group) = i32::try_from(self.child.id()).ok().and_then(Pid::from_raw) {
             let _ = kill_process_group(group, signal);
         }
@@ -68,41 +65,40 @@ impl Drop for Group {
             return;
         }
         self.signal(Signal::TERM);
-        // What has not ended by then is killed.
         let _ = wait_until(GRACE, || matches!(self.child.try_wait(), Ok(Some(_))));
         self.signal(Signal::KILL);
         let _ = self.child.wait();
     }
 }
 
-/// Waits until something is `done`, whatever signal comes meanwhile.
-pub(crate) fn wait_until(limit: Duration, mut done: impl FnMut() -> bool) -> anyhow::Result<()> {
-    let deadline = Instant::now() + limit;
+/// Polls `done` until it returns true, ignoring interruptions.
+pub(crate) fn wait_until(timeout: Duration, mut done: impl FnMut() -> bool) -> anyhow::Result<()> {
+    let deadline = Instant::now() + timeout;
     while !done() {
         if Instant::now() >= deadline {
-            bail!("nothing after {} s", limit.as_secs());
+            bail!("timed out after {} s", timeout.as_secs());
         }
-        sleep(POLL);
+        sleep(POLL_INTERVAL);
     }
     Ok(())
 }
 
-/// Runs a program with its output on our stderr; anything but success is an error.
-pub(crate) fn run(command: &mut Command, limit: Duration) -> anyhow::Result<()> {
+/// Runs a command with its output sent to stderr, and fails unless it succeeds.
+pub(crate) fn run(command: &mut Command, timeout: Duration) -> anyhow::Result<()> {
     let line = display(command);
-    let status = Group::spawn(command.stdout(std::io::stderr()))?.wait(limit)?;
+    let status = Group::spawn(command.stdout(std::io::stderr()))?.wait(timeout)?;
     if !status.success() {
         bail!("`{line}` failed with {status}");
     }
     Ok(())
 }
 
-/// Runs a program quietly and returns what it printed on stdout and stderr, together, if it
-/// succeeded. The output must be short: it is read when the program has ended.
-pub(crate) fn capture(command: &mut Command, limit: Duration) -> anyhow::Result<String> {
+/// Runs a command and returns its stdout followed by its stderr. The output is read after the
+/// command exits, so it must fit in a pipe buffer.
+pub(crate) fn capture(command: &mut Command, timeout: Duration) -> anyhow::Result<String> {
     let line = display(command);
     let mut group = Group::spawn(command.stdout(Stdio::piped()).stderr(Stdio::piped()))?;
-    let status = group.wait(limit)?;
+    let status = group.wait(timeout)?;
     let mut text = String::new();
     if let Some(mut stdout) = group.child().stdout.take() {
         stdout.read_to_string(&mut text)?;
@@ -116,7 +112,7 @@ pub(crate) fn capture(command: &mut Command, limit: Duration) -> anyhow::Result<
     Ok(text)
 }
 
-/// A command as a person would type it.
+/// Formats a command line for messages.
 pub(crate) fn display(command: &Command) -> String {
     let words = std::iter::once(command.get_program()).chain(command.get_args());
     words.map(|word| word.to_string_lossy()).collect::<Vec<_>>().join(" ")

@@ -1,4 +1,4 @@
-//! One command at a time starts or stops the servers of a folder.
+//! A file lock that serializes starting and stopping servers.
 
 use std::fs::{File, TryLockError};
 use std::path::Path;
@@ -10,21 +10,21 @@ use anyhow::{Context as _, bail};
 use crate::{interrupt, out};
 
 /// Longer than any `cluster up` takes.
-const LIMIT: Duration = Duration::from_secs(600);
+const TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Held until dropped; the operating system lets go of it when the process ends in any way.
+/// Released on drop, or by the operating system when the process exits.
 pub(crate) struct Lock {
     _file: File,
 }
 
 impl Lock {
-    pub(crate) fn take(folder: &Path) -> anyhow::Result<Self> {
-        let path = folder.join("lock");
-        std::fs::create_dir_all(folder)?;
+    pub(crate) fn take(dir: &Path) -> anyhow::Result<Self> {
+        let path = dir.join("lock");
+        std::fs::create_dir_all(dir)?;
         let file =
             File::create(&path).with_context(|| format!("cannot create {}", path.display()))?;
-        let deadline = Instant::now() + LIMIT;
-        let mut told = false;
+        let deadline = Instant::now() + TIMEOUT;
+        let mut announced = false;
         loop {
             match file.try_lock() {
                 Ok(()) => return Ok(Self { _file: file }),
@@ -33,18 +33,18 @@ impl Lock {
                     return Err(error).with_context(|| format!("cannot lock {}", path.display()));
                 }
             }
-            if !told {
+            if !announced {
                 out::note(format_args!(
                     "waiting for another `cargo xtask` to start or stop servers"
                 ));
-                told = true;
+                announced = true;
             }
             interrupt::check()?;
             if Instant::now() >= deadline {
                 bail!(
                     "another `cargo xtask` has held {} for {} s",
                     path.display(),
-                    LIMIT.as_secs()
+                    TIMEOUT.as_secs()
                 );
             }
             sleep(Duration::from_millis(200));

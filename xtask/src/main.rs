@@ -1,23 +1,24 @@
-//! The project's own chores, run as `cargo xtask <command>`: real servers for tests, the test command, and the soak.
+//! Development tasks, run as `cargo xtask <command>`: test servers, live tests and fault injection.
 
+mod cargo;
 mod clients;
 mod cluster;
 mod conda;
-mod contention;
-mod cut;
 mod daemon;
 mod databases;
 mod exec;
 mod interrupt;
 mod lock;
 mod maven;
+mod mutations;
 mod out;
+mod partition;
 mod paths;
-mod planted;
 mod process;
 mod regions;
 mod server;
 mod soak;
+mod step;
 mod test;
 mod tools;
 
@@ -34,33 +35,32 @@ struct Cli {
 
 #[derive(Subcommand)]
 enum Command {
-    /// A real Cassandra cluster on this machine, for tests and for trying things out
+    /// Manage a local Cassandra cluster
     #[command(subcommand)]
     Cluster(cluster::Command),
-    /// A real PostgreSQL and a real MariaDB on this machine, for tests
+    /// Manage local PostgreSQL, MariaDB and MySQL servers
     #[command(subcommand)]
     Databases(databases::Command),
-    /// Draw ids from `lseq serve` with the clients of many languages, and print a table
+    /// Test `lseq serve` with client libraries in several languages
     Clients(clients::Options),
-    /// Run all tests, on clusters that are started and stopped for them, and all lints
+    /// Run the lints, the optimized tests and the tests that need servers
     Test(test::Options),
-    /// Measure many clients on one row against the loop that one writes first
-    Contention(contention::Options),
-    /// Cut two datacenters apart, and see that clients in both go on
+    /// Check that clients keep working while two datacenters are partitioned
     Regions(regions::Options),
-    /// Build the library with one planted bug after the other, and see that the tests catch each
-    PlantedBugs(planted::Options),
-    /// Let client processes reserve ids under faults of all kinds, and check all that they recorded
+    /// Apply each mutation in turn and check that the tests catch it
+    #[command(alias = "planted-bugs")]
+    Mutations(mutations::Options),
+    /// Allocate IDs under injected faults and check the recorded histories
     Soak(soak::Options),
-    /// What the clients of `soak --leases` do under their lease
+    /// Run the job that a `soak --leases` client executes under its lease
     #[command(hide = true)]
     SoakWork(soak::work::Work),
-    /// What a server's process does before it becomes the server
+    /// Detach, write a PID file and execute a server
     #[command(hide = true)]
     ExecDaemon(daemon::Exec),
 }
 
-/// What a shell reports for a command that Ctrl-C ended.
+/// The conventional exit code after SIGINT.
 const EXIT_INTERRUPTED: u8 = 130;
 
 fn main() -> ExitCode {
@@ -70,9 +70,8 @@ fn main() -> ExitCode {
         Command::Databases(command) => databases::run(command),
         Command::Clients(options) => clients::run(&options),
         Command::Test(options) => test::run(&options),
-        Command::Contention(options) => contention::run(&options),
         Command::Regions(options) => regions::run(&options),
-        Command::PlantedBugs(options) => planted::run(&options),
+        Command::Mutations(options) => mutations::run(&options),
         Command::Soak(options) => soak::run(&options),
         Command::SoakWork(work) => return soak::work::exit_code(&work),
         Command::ExecDaemon(command) => daemon::exec(&command),

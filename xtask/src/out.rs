@@ -1,14 +1,14 @@
-//! Where words go: results to stdout, everything else to stderr. A closed pipe is no error.
+//! Console output that tolerates a closed pipe.
 
 use std::fmt::Arguments;
 use std::io::Write as _;
 
-/// A result, one that could be piped.
+/// Prints a result line to stdout.
 pub(crate) fn result(line: Arguments<'_>) {
     let _ = writeln!(std::io::stdout(), "{line}");
 }
 
-/// An empty line, then names and what belongs to them, in two columns.
+/// Prints an empty line and a two-column table to stdout.
 pub(crate) fn table(lines: &[(&str, String)]) {
     result(format_args!(""));
     for (name, value) in lines {
@@ -16,7 +16,7 @@ pub(crate) fn table(lines: &[(&str, String)]) {
     }
 }
 
-/// Progress, warnings and errors.
+/// Prints progress, a warning or an error to stderr.
 pub(crate) fn note(line: Arguments<'_>) {
     let _ = writeln!(std::io::stderr(), "{line}");
 }

@@ -1,59 +1,59 @@
-//! Where things are, and how they come there. All that servers need is under `target/cassandra`, `target/databases` and `target/clients`.
+//! Workspace paths and file system helpers.
 
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
-/// The folder of the workspace, by cargo's configuration; where cargo was called outside of it, by the package.
+/// Returns the workspace root, preferring the value set in `.cargo/config.toml`.
 pub(crate) fn workspace() -> &'static Path {
     let package = Path::new(env!("CARGO_MANIFEST_DIR"));
     option_env!("XTASK_WORKSPACE").map_or(package.parent().unwrap_or(package), Path::new)
 }
 
-/// Jars, node folders, certificates and the state of the cluster that is up.
+/// Returns the directory for Cassandra's JARs, nodes, certificates and state file.
 pub(crate) fn cluster_dir() -> PathBuf {
     workspace().join("target").join("cassandra")
 }
 
-/// Certificates and keys of a cluster with TLS.
+/// Returns the directory of the cluster's certificates and keys.
 pub(crate) fn tls_dir() -> PathBuf {
     cluster_dir().join("tls")
 }
 
-/// Everything of one node.
+/// Returns the directory of one node's configuration, data and log.
 pub(crate) fn node_dir(node: u8) -> PathBuf {
     cluster_dir().join(format!("n{node}"))
 }
 
-/// The database servers' programs, and a folder for each that runs.
+/// Returns the directory of the SQL servers' binaries and data.
 pub(crate) fn databases_dir() -> PathBuf {
     workspace().join("target").join("databases")
 }
 
-/// The clients of `lseq serve` as they are installed, and the store of the server that they ask.
+/// Returns the directory in which client libraries are installed and run.
 pub(crate) fn clients_dir() -> PathBuf {
     workspace().join("target").join("clients")
 }
 
-/// Their programs, a folder for each language.
+/// Returns the source directory of the client test programs.
 pub(crate) fn clients_source() -> PathBuf {
-    workspace().join("xtask").join("src").join("clients")
+    workspace().join("xtask").join("clients")
 }
 
-/// Makes a folder anew, with nothing in it.
-pub(crate) fn make_empty(folder: &Path) -> anyhow::Result<()> {
-    if folder.exists() {
-        fs::remove_dir_all(folder).with_context(|| format!("cannot empty {}", folder.display()))?;
+/// Creates an empty directory, removing any existing contents.
+pub(crate) fn make_empty(dir: &Path) -> anyhow::Result<()> {
+    if dir.exists() {
+        fs::remove_dir_all(dir).with_context(|| format!("cannot empty {}", dir.display()))?;
     }
-    fs::create_dir_all(folder).with_context(|| format!("cannot make {}", folder.display()))
+    fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))
 }
 
-/// Writes a file in one step, so that nobody reads half of it.
-pub(crate) fn write_whole(file: &Path, text: &str) -> anyhow::Result<()> {
-    let draft = file.with_extension("draft");
-    fs::write(&draft, text)
-        .and_then(|()| fs::rename(&draft, file))
+/// Replaces a file atomically.
+pub(crate) fn write_atomically(file: &Path, text: &str) -> anyhow::Result<()> {
+    let temporary = file.with_extension("draft");
+    fs::write(&temporary, text)
+        .and_then(|()| fs::rename(&temporary, file))
         .with_context(|| format!("cannot write {}", file.display()))
 }
 
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_workspace_is_that_of_the_package_which_cargo_runs() {
+    fn workspace_is_the_parent_of_this_package() {
         let package = PathBuf::from(std::env::var_os("CARGO_MANIFEST_DIR").unwrap());
         assert_eq!(Some(workspace()), package.parent());
     }

@@ -1,4 +1,4 @@
-//! `lseq serve` on free ports of loopback, for clients that are tried.
+//! Runs `lseq serve` on free loopback ports.
 
 use std::fs::File;
 use std::io::{BufRead as _, BufReader};
@@ -8,18 +8,18 @@ use std::process::{ChildStdout, Command, Stdio};
 use anyhow::Context as _;
 use serde_json::Value;
 
+use crate::cargo::{PROFILE, program};
 use crate::exec::Group;
-use crate::test::step::{PROFILE, program};
 
-/// Ends when it is dropped.
+/// A running `lseq serve`, which is stopped on drop.
 pub(crate) struct Server {
-    /// Where Redis, PostgreSQL and HTTP are spoken.
+    /// The Redis, PostgreSQL and HTTP ports.
     pub(crate) ports: [u16; 3],
     _group: Group,
     _stdout: BufReader<ChildStdout>,
 }
 
-/// The command as the tests have built it. What a person has set for his own commands is not for this one.
+/// Returns a command for the test build of `lseq`, isolated from the user's environment.
 pub(crate) fn lseq(store: &str) -> Command {
     let mut command = Command::new(program(PROFILE, "lseq"));
     command.env_clear().args(["--store", store]);
@@ -27,7 +27,7 @@ pub(crate) fn lseq(store: &str) -> Command {
 }
 
 impl Server {
-    /// Starts `lseq serve` with more options. `log` is what it says.
+    /// Starts `lseq serve` with extra `options`, writing its stderr to `log`.
     pub(crate) fn start(lseq: &mut Command, options: &[&str], log: &Path) -> anyhow::Result<Self> {
         lseq.args(["serve", "--json", "--linger", "1ms"]).args(options);
         lseq.args(["--redis=127.0.0.1:0", "--postgres=127.0.0.1:0", "--http=127.0.0.1:0"]);
@@ -42,12 +42,12 @@ impl Server {
     }
 }
 
-/// The port in the next line that the server prints.
+/// Reads the next listener announcement and returns its port.
 fn next_port(stdout: &mut BufReader<ChildStdout>) -> anyhow::Result<u16> {
     let mut line = String::new();
     stdout.read_line(&mut line)?;
-    let said: Value = serde_json::from_str(&line)?;
+    let output: Value = serde_json::from_str(&line)?;
     let (_, port) =
-        said["address"].as_str().and_then(|address| address.rsplit_once(':')).context(line)?;
+        output["address"].as_str().and_then(|address| address.rsplit_once(':')).context(line)?;
     Ok(port.parse()?)
 }

@@ -1,15 +1,15 @@
-//! `cargo xtask soak`: client processes reserve ids on a real cluster while a nemesis disturbs it, and everything that
-//! they have recorded is checked.
+//! `cargo xtask soak`: allocates IDs on a real cluster while a nemesis injects faults, then checks
+//! the recorded histories.
 
 mod clients;
+mod fault;
 mod ids;
-mod kind;
 mod leases;
 mod lseq;
 mod nemesis;
 mod outcome;
 mod plan;
-mod tally;
+mod progress;
 
 use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
@@ -17,194 +17,197 @@ use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 use anyhow::{Context as _, bail};
 use lamport_seq::history::Recorder;
 
-use self::clients::{Clients, Runs, Work};
-use self::ids::Ids;
-pub(crate) use self::kind::Kind;
-use self::kind::too_seldom;
-use self::leases::Leases;
+use self::clients::{Clients, ExitCounts, Work};
+pub(crate) use self::fault::FaultKind;
+use self::fault::missing_faults;
+use self::ids::IdResults;
+use self::leases::LeaseResults;
 pub(crate) use self::leases::work;
 use self::lseq::Lseq;
-use self::nemesis::{Deeds, Nemesis, TAIL};
+use self::nemesis::{FaultLog, Nemesis, RECOVERY_PERIOD};
 use self::outcome::Outcome;
 use self::plan::Plan;
-use crate::cluster::{self, Kind as Backend, Shape, With};
-use crate::cut::Cut;
-use crate::test::live::Cluster;
-use crate::test::step;
-use crate::{interrupt, out, paths};
+use crate::cluster::{self, BackendKind, BackendOptions, ClusterSpec};
+use crate::partition::Partition;
+use crate::{cargo, interrupt, out, paths};
 
-/// Less is over before anything has happened.
-const SHORTEST: Duration = Duration::from_secs(60);
+/// The minimum time needed to inject a meaningful number of faults.
+const MIN_DURATION: Duration = Duration::from_secs(60);
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-It starts a fresh three-node cluster with Paxos v2 and the commit log in batch mode, asks each node whether that is so,
-and lets processes of a release build of `lseq alloc --history` run, each started again when it ends. Faults come one
-after the other, to one node at most; each is seen to happen, is recorded, and is healed before the next. At the end
-`lseq check` judges all histories as one. The seed decides which faults come, to whom and for how long.
+Starts a three-node cluster with Paxos v2 and a batch commit log, and keeps `lseq alloc --history`
+processes running against it. Faults affect at most one node at a time. Each is verified, recorded
+and healed before the next, and the seed determines the schedule. `lseq check` then checks all
+histories together.
 
-It fails if there is a violation, a stop, a sequence that gives nothing for ten seconds after a fault is over, a client
-that ends as none should, fewer faults than one of each kind in 200 s, or no outcome that is unknown.
+The run fails on a violation, a stop, an unexpected client exit, or a sequence that makes no
+progress for 10 s after a fault heals. It also fails if it tested too little: less than one fault
+of each kind per 200 s, or no write with an unknown outcome.
 
-With --leases clients hold a lease for a moment, over and over, and count on in a row that checks the fencing token. It
-fails if an update is lost, a lower token is accepted after a higher one, two holders work at one time, or a row stands
-still for two ttls after a fault is over.
+With --leases, clients repeatedly acquire a lease and increment a row that checks the fencing
+token. The run fails on a lost update, an accepted stale token, overlapping holders, or a row that
+makes no progress for two TTLs after a fault heals.
 
-`partition` and `clock` need Linux, root, the packages nftables and faketime, and nodes without Docker.")]
+`partition` and `clock` require Linux, root, nftables, faketime and the Maven backend.")]
 pub(crate) struct Options {
-    /// How long, as in 90s or 20m
+    /// Length of the run, such as 90s or 20m
     #[arg(long, value_name = "TIME", default_value = "20m", value_parser = duration)]
     duration: Duration,
-    /// How many client processes at a time
-    #[arg(long, value_name = "N", default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=64))]
+    /// Number of concurrent client processes
+    #[arg(long, value_name = "N", default_value_t = 16)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=64))]
     clients: u16,
-    /// Let so many of them hold leases, and reserve no ids [default without a number: all]
+    /// Number of clients that hold leases instead of allocating IDs [default without N: all]
     #[arg(long, value_name = "N", num_args = 0..=1, default_missing_value = "64")]
     leases: Option<u16>,
-    /// How many sequences they share, and leases at most
-    #[arg(long, value_name = "N", default_value_t = 4, value_parser = clap::value_parser!(u16).range(1..=64))]
+    /// Number of sequences, and maximum number of leases
+    #[arg(long, value_name = "N", default_value_t = 4)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=64))]
     sequences: u16,
-    /// Which faults
+    /// Faults to inject
     #[arg(long, value_enum, value_delimiter = ',', required = true)]
-    nemesis: Vec<Kind>,
-    /// What decides the faults and the clients' work [default: drawn, and printed]
+    nemesis: Vec<FaultKind>,
+    /// Seed for the fault schedule and the workload [default: the current time]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Take the build that the tests have made, not a release build
+    /// Use the test build instead of a release build
     #[arg(long)]
     as_tested: bool,
-    /// Leave the histories in this folder, which must be new or empty [default: target/soak, if it fails]
+    /// Keep the histories in this new or empty directory [default: target/soak, on failure]
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
-    /// Write the summary to this file, too
+    /// Also write the summary to this file as JSON
     #[arg(long, value_name = "FILE")]
     json: Option<PathBuf>,
     #[command(flatten)]
-    with: With,
+    cluster: BackendOptions,
 }
 
-/// What a run is to be.
+/// The parameters of a soak run.
 pub(crate) struct Soak {
     pub(crate) duration: Duration,
     pub(crate) clients: u16,
-    /// How many of them hold leases: the last ones.
+    /// The number of clients that hold leases. They have the highest client numbers.
     pub(crate) leases: u16,
     pub(crate) sequences: u16,
-    pub(crate) nemesis: Vec<Kind>,
+    pub(crate) nemesis: Vec<FaultKind>,
     pub(crate) seed: u64,
-    /// A release build, or the one that the tests have made.
+    /// Whether to use a release build instead of the test build.
     pub(crate) release: bool,
-    /// Where histories are written.
+    /// The directory for histories.
     pub(crate) dir: PathBuf,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
-    let (backend, network) = options.with.resolve()?;
+    let (backend, network) = options.cluster.resolve()?;
     let soak = Soak {
         duration: options.duration,
         clients: options.clients,
         leases: options.leases.unwrap_or(0).min(options.clients),
         sequences: options.sequences,
         nemesis: options.nemesis.clone(),
-        seed: options.seed.unwrap_or_else(draw),
+        seed: options.seed.unwrap_or_else(seed_from_clock),
         release: !options.as_tested,
-        dir: folder(options.keep.as_deref())?,
+        dir: history_dir(options.keep.as_deref())?,
     };
     if (1..soak.sequences).contains(&soak.reserving()) {
-        bail!("{} clients leave some of {} sequences alone", soak.reserving(), soak.sequences);
+        bail!("{} clients are too few for {} sequences", soak.reserving(), soak.sequences);
     }
     let can = |kind| soak.nemesis.contains(&kind);
-    if backend == Backend::Docker && (can(Kind::Partition) || can(Kind::Clock)) {
-        bail!("`partition` and `clock` can't be had with nodes in Docker: `--backend maven`");
+    if backend == BackendKind::Docker && (can(FaultKind::Partition) || can(FaultKind::Clock)) {
+        bail!("`partition` and `clock` require `--backend maven`");
     }
-    if can(Kind::Partition) {
-        Cut::prepare(network)?;
+    if can(FaultKind::Partition) {
+        Partition::prepare(network)?;
     }
-    cluster::prepare(backend)?;
     if !soak.release {
-        step::build_tests()?;
+        cargo::build_tests()?;
     }
-    let shape = Shape { clocks: can(Kind::Clock), ..Shape::plain(backend, network, 3) };
-    // One that is up already has lived through something else.
+    let spec =
+        ClusterSpec { clocks: can(FaultKind::Clock), ..ClusterSpec::plain(backend, network, 3) };
+    // Do not reuse a cluster with an unknown history.
     cluster::down()?;
-    let _cluster = Cluster::up(&shape, false)?;
-    let outcome = soak.on(&shape)?;
+    let mut cluster = cluster::Guard::new(&options.cluster, false)?;
+    cluster.up(&spec)?;
+    let outcome = soak.execute(&spec)?;
     if let Some(path) = &options.json {
         let text = format!("{:#}\n", outcome.json());
         std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))?;
     }
-    soak.judge(&outcome, options.keep.is_some())
+    soak.check(&outcome, options.keep.is_some())
 }
 
-/// What the nemesis and the clients have done.
+/// The faults and client exits of a finished run.
 #[derive(Default)]
-struct Disturbed {
-    deeds: Deeds,
-    runs: Runs,
+struct RunLog {
+    injected: FaultLog,
+    runs: ExitCounts,
     duration: Duration,
-    /// The end, by the clock of the histories.
+    /// The end of the run, on the history clock.
     end: u64,
-    /// Where the faults are recorded.
+    /// The history file of the faults.
     faults: PathBuf,
-    /// Why the run ended early, if it did.
-    cut_short: Option<String>,
+    /// The error that aborted the run, if any.
+    aborted: Option<String>,
 }
 
-impl Disturbed {
-    /// What must not happen in any run. That nothing went wrong is not enough: each of `wanted` must have been tried.
-    fn problems(&self, wanted: &[Kind]) -> Vec<String> {
-        let mut problems: Vec<String> = self.cut_short.iter().cloned().collect();
-        for complaint in &self.runs.complaints {
-            if !problems.iter().any(|problem| problem.contains(complaint)) {
-                problems.push(complaint.clone());
+impl RunLog {
+    /// Returns the run's failures, including fault kinds in `wanted` that occurred too rarely.
+    fn problems(&self, wanted: &[FaultKind]) -> Vec<String> {
+        let mut problems: Vec<String> = self.aborted.iter().cloned().collect();
+        for failure in &self.runs.failures {
+            if !problems.iter().any(|problem| problem.contains(failure)) {
+                problems.push(failure.clone());
             }
         }
-        problems.extend(too_seldom(wanted, &self.deeds.faults, self.duration));
+        problems.extend(missing_faults(wanted, &self.injected.faults, self.duration));
         problems
     }
 }
 
 impl Soak {
-    /// The two minutes of the test command, on a cluster that is up.
+    /// Returns the two-minute soak of `cargo xtask test`.
     pub(crate) fn brief() -> anyhow::Result<Self> {
         Ok(Self {
             duration: Duration::from_secs(120),
             clients: 22,
             leases: 6,
-            // Clients of one row write in turns: the more rows, the more writes a fault can meet.
+            // Clients of one row take turns, so more rows put more writes in flight during a fault.
             sequences: 8,
-            nemesis: vec![Kind::Kill, Kind::Pause, Kind::RestartClient],
-            seed: draw(),
+            nemesis: vec![FaultKind::Kill, FaultKind::Pause, FaultKind::RestartClient],
+            seed: seed_from_clock(),
             release: false,
-            dir: folder(None)?,
+            dir: history_dir(None)?,
         })
     }
 
-    /// Runs it and passes judgement.
-    pub(crate) fn run_on(&self, shape: &Shape) -> anyhow::Result<()> {
-        self.judge(&self.on(shape)?, false)
+    /// Runs the soak on a running cluster and checks the outcome.
+    pub(crate) fn run_on(&self, spec: &ClusterSpec) -> anyhow::Result<()> {
+        self.check(&self.execute(spec)?, false)
     }
 
-    /// How many clients reserve ids: the first ones.
+    /// Returns the number of clients that allocate IDs.
     fn reserving(&self) -> u16 {
         self.clients - self.leases
     }
 
-    /// How many leases there are: for each at least two clients that want it.
+    /// Returns the number of leases, leaving at least two contenders for each.
     fn rows(&self) -> u16 {
         self.sequences.min(self.leases / 2).max(1)
     }
 
-    /// What a person types to have the same again.
-    pub(crate) fn again(&self) -> String {
+    /// Returns the command that repeats this run.
+    pub(crate) fn command_line(&self) -> String {
         let kinds: Vec<&str> = self.nemesis.iter().map(|kind| kind.as_str()).collect();
         let leases = match self.leases {
             0 => String::new(),
             some => format!(" --leases {some}"),
         };
         format!(
-            "cargo xtask soak --duration {}s --clients {}{leases} --sequences {} --nemesis {} --seed {}{}",
+            "cargo xtask soak --duration {}s --clients {}{leases} --sequences {} --nemesis {} \
+             --seed {}{}",
             self.duration.as_secs(),
             self.clients,
             self.sequences,
@@ -214,36 +217,37 @@ impl Soak {
         )
     }
 
-    fn on(&self, shape: &Shape) -> anyhow::Result<Outcome> {
-        out::result(format_args!("\n==> soak\n    {}", self.again()));
-        let lseq = Lseq::build(shape, self.release)?;
+    fn execute(&self, spec: &ClusterSpec) -> anyhow::Result<Outcome> {
+        out::result(format_args!("\n==> soak\n    {}", self.command_line()));
+        let lseq = Lseq::build(spec, self.release)?;
         let (reserves, holds) = (self.reserving() > 0, self.leases > 0);
         let sequences = if reserves { self.sequences } else { 0 };
         lseq.prepare(sequences)?;
         if holds {
-            leases::prepare(self, shape)?;
+            leases::prepare(self, spec)?;
         }
-        // A cluster that is not fresh may have been here before.
+        // A reused cluster may already contain the sequences.
         let before = lseq.reserved(sequences)?;
-        let settings = cluster::promises(shape)?;
+        let settings = cluster::verified_settings(spec)?;
         let written = if reserves { lseq::VALUES } else { leases::RENEWALS };
-        let disturbed = self.disturb(shape, lseq.clone(), written)?;
-        let ids = reserves.then(|| Ids::read(self, &lseq, before, &disturbed)).transpose()?;
-        let leases = holds.then(|| Leases::read(self, shape, &disturbed)).transpose()?;
-        let (command, nemesis) = (self.again(), self.nemesis.clone());
+        let run_log = self.run_with_faults(spec, lseq.clone(), written)?;
+        let ids = reserves.then(|| IdResults::read(self, &lseq, before, &run_log)).transpose()?;
+        let leases = holds.then(|| LeaseResults::read(self, spec, &run_log)).transpose()?;
+        let (command, nemesis) = (self.command_line(), self.nemesis.clone());
         let (seed, clients) = (self.seed, self.clients);
-        let outcome = Outcome { command, seed, clients, nemesis, settings, disturbed, ids, leases };
+        let outcome = Outcome { command, seed, clients, nemesis, settings, run_log, ids, leases };
         out::table(&outcome.lines());
         Ok(outcome)
     }
 
-    /// Lets the clients work while the nemesis does. `written`: a column that shows by which clock they write.
-    fn disturb(
+    /// Runs the clients and the nemesis. `written` is the table and column whose write times reveal
+    /// clock skew.
+    fn run_with_faults(
         &self,
-        shape: &Shape,
+        spec: &ClusterSpec,
         lseq: Lseq,
         written: (&'static str, &'static str),
-    ) -> anyhow::Result<Disturbed> {
+    ) -> anyhow::Result<RunLog> {
         let faults = self.dir.join("nemesis.jsonl");
         let recorder = Recorder::to_file(&faults)?;
         let work = Work {
@@ -256,13 +260,13 @@ impl Soak {
         };
         let started = Instant::now();
         let clients = Clients::start(self.clients, work);
-        let nemesis = Nemesis { shape, recorder: &recorder, clients: &clients, written };
-        let plan = Plan::new(self.seed, &self.nemesis, shape.nodes, self.clients);
-        let mut deeds = Deeds::default();
-        let cut_short = match nemesis.work(plan, self.duration, &mut deeds) {
+        let nemesis = Nemesis { spec, recorder: &recorder, clients: &clients, written };
+        let plan = Plan::new(self.seed, &self.nemesis, spec.nodes, self.clients);
+        let mut injected = FaultLog::default();
+        let aborted = match nemesis.work(plan, self.duration, &mut injected) {
             Ok(()) => None,
             Err(error) if interrupt::check().is_err() => return Err(error),
-            // What was recorded until then is worth a verdict all the same.
+            // Still check the histories recorded before the error.
             Err(error) => Some(format!("{error:#}")),
         };
         let duration = started.elapsed();
@@ -271,10 +275,10 @@ impl Soak {
         if let Some(why) = recorder.failure() {
             bail!("the faults could not be recorded: {why}");
         }
-        Ok(Disturbed { deeds, runs, duration, end, faults, cut_short })
+        Ok(RunLog { injected, runs, duration, end, faults, aborted })
     }
 
-    fn judge(&self, outcome: &Outcome, keep: bool) -> anyhow::Result<()> {
+    fn check(&self, outcome: &Outcome, keep: bool) -> anyhow::Result<()> {
         let (dir, problems) = (self.dir.display(), outcome.problems());
         if problems.is_empty() {
             if !keep {
@@ -283,38 +287,32 @@ impl Soak {
             out::result(format_args!("<== soak: passed"));
             return Ok(());
         }
-        bail!("the soak has failed; its histories are in {dir}\n  {}", problems.join("\n  "));
+        bail!("the soak failed; its histories are in {dir}\n  {}", problems.join("\n  "));
     }
 }
 
-/// An empty folder for histories.
-fn folder(keep: Option<&Path>) -> anyhow::Result<PathBuf> {
+/// Prepares an empty directory for histories.
+fn history_dir(keep: Option<&Path>) -> anyhow::Result<PathBuf> {
     let Some(dir) = keep else {
         let dir = paths::workspace().join("target").join("soak");
         paths::make_empty(&dir)?;
         return Ok(dir);
     };
-    std::fs::create_dir_all(dir).with_context(|| format!("cannot make {}", dir.display()))?;
+    std::fs::create_dir_all(dir).with_context(|| format!("cannot create {}", dir.display()))?;
     if std::fs::read_dir(dir)?.next().is_some() {
-        bail!("{} is not empty: histories of two runs would be taken for one", dir.display());
+        bail!("{} is not empty; use a new directory for each run", dir.display());
     }
     Ok(std::path::absolute(dir)?)
 }
 
-/// A seed from the clock: nobody has to guess it, and it is printed.
-fn draw() -> u64 {
+/// Returns a seed derived from the current time.
+fn seed_from_clock() -> u64 {
     let now = SystemTime::now().duration_since(UNIX_EPOCH).unwrap_or_default();
     now.as_secs()
 }
 
-fn duration(text: &str) -> Result<Duration, String> {
-    let parsed = [("s", 1), ("m", 60), ("h", 3600)].into_iter().find_map(|(unit, seconds)| {
-        let number: u64 = text.strip_suffix(unit)?.parse().ok()?;
-        number.checked_mul(seconds).map(Duration::from_secs)
-    });
-    match parsed {
-        Some(duration) if duration >= SHORTEST + TAIL => Ok(duration),
-        Some(_) => Err(format!("at least {} s, or nothing happens", (SHORTEST + TAIL).as_secs())),
-        None => Err("write a number and a unit, as in 90s or 20m".to_owned()),
-    }
+fn duration(text: &str) -> anyhow::Result<Duration> {
+    let (duration, minimum) = (humantime::parse_duration(text)?, MIN_DURATION + RECOVERY_PERIOD);
+    anyhow::ensure!(duration >= minimum, "must be at least {} s", minimum.as_secs());
+    Ok(duration)
 }

@@ -1,126 +1,168 @@
-//! `cargo xtask test`: everything that can be tested on this machine, one step after another, and lints beside it.
+//! `cargo xtask test`: every check that plain `cargo test` does not run.
 
-mod beside;
 mod lints;
-pub(crate) mod live;
-pub(crate) mod step;
+mod live;
 
 use std::process::Command;
-use std::time::Duration;
+use std::time::{SystemTime, UNIX_EPOCH};
 
-use rustix::process::nice;
+use clap::ValueEnum;
 
-use self::beside::beside;
-use self::live::Place;
-use self::step::{Step, TestProgram, all_tests, test_programs};
-use crate::cluster::With;
-use crate::{clients, interrupt, out};
+use crate::cluster::{self, BackendOptions};
+use crate::databases::Databases;
+use crate::tools::{self, Tool};
+use crate::{cargo, clients, interrupt, out, step};
 
-/// A cold build on two cores included; what takes longer hangs.
-const LIMIT: Duration = Duration::from_secs(30 * 60);
-/// The lowest priority that a program can have.
-const LAST: i32 = 19;
-
-/// Whose clients ask `lseq serve` here: those of all ways of speaking. `cargo xtask clients` has more.
+/// These languages cover all three protocols. `cargo xtask clients` runs the rest.
 const LANGUAGES: [&str; 3] = ["shell", "python", "java"];
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Without --no-cluster the live tests run on a three-node cluster, started and stopped here, or on the
-one that LSEQ_TEST_CASSANDRA names (contact points, separated by commas), which is left alone; those
-of `lseq migrate` on a PostgreSQL, a MariaDB and a MySQL too, started and stopped here, or on those
-that LSEQ_TEST_POSTGRES, LSEQ_TEST_MARIADB and LSEQ_TEST_MYSQL name.
-A step that fails ends the run and says how to run it again.")]
+Servers are started and stopped as needed. To use your own, set LSEQ_TEST_CASSANDRA to a
+comma-separated list of contact points, or set the variables that `cargo xtask databases up`
+prints. Suites that need a local cluster are skipped on an external cluster.")]
 pub(crate) struct Options {
-    /// Skip the tests that need a Cassandra cluster
+    /// Suites to run [default: all except `long`]
+    #[arg(value_enum, value_name = "SUITE")]
+    suites: Vec<Suite>,
+    /// Skip the suites that need Cassandra or a SQL server
     #[arg(long)]
     no_cluster: bool,
-    /// Also the tests that start nodes anew, or hold the command to its times: ten minutes more
+    /// Also run the `long` suite
     #[arg(long, conflicts_with = "no_cluster")]
     long: bool,
-    /// Leave the last cluster up, to look at what has failed
+    /// Leave the last cluster running for debugging
     #[arg(long)]
     keep: bool,
     #[command(flatten)]
-    with: With,
+    cluster: BackendOptions,
 }
 
-/// The programs of all tests, and what has been done, for the last line.
+/// The suites in execution order. `Sources` and all later suites need servers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
+enum Suite {
+    /// Clippy, rustdoc, feature combinations and packaging
+    Lints,
+    /// The workspace tests on optimized code
+    Optimized,
+    /// Deterministic simulation with fixed and new seeds
+    Simulation,
+    /// Tests that need programs such as psql and redis-cli
+    Tools,
+    /// Tests that need root
+    Privileged,
+    /// Migration tests on PostgreSQL, MariaDB and MySQL
+    Sources,
+    /// Tests on a cluster with authentication and TLS
+    Secured,
+    /// Tests that kill and pause nodes
+    Nodes,
+    /// Slow tests that rebuild nodes or check documented timings (ten minutes)
+    Long,
+    /// Two minutes of fault injection
+    Soak,
+    /// Tests on a healthy cluster
+    Live,
+    /// Shell, Python and Java clients of `lseq serve`
+    Clients,
+}
+
+impl Suite {
+    /// Returns why the suite cannot or should not run.
+    fn skip_reason(self, options: &Options) -> Option<&'static str> {
+        match self {
+            _ if options.no_cluster && self >= Self::Sources => Some("--no-cluster"),
+            Self::Long if options.suites.is_empty() && !options.long => Some("needs --long"),
+            Self::Privileged if !rustix::process::geteuid().is_root() => Some("needs root"),
+            Self::Secured | Self::Nodes | Self::Long | Self::Soak | Self::Clients => {
+                cluster::external().map(|_| "external cluster")
+            }
+            _ => None,
+        }
+    }
+}
+
 #[derive(Default)]
 struct Report {
-    programs: Vec<TestProgram>,
     passed: Vec<String>,
     skipped: Vec<String>,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
-    let mut report = Report { programs: test_programs()?, ..Report::default() };
-    examples_in_documentation(&mut report)?;
-    let lints = || {
-        // Servers and their tests wait about a third of the time.
-        nice(LAST)?;
-        lints::run()
-    };
-    let (passed, ()) = beside(lints, || tests(options, &mut report))?;
-    report.passed.extend(passed);
+    let suites = if options.suites.is_empty() { Suite::value_variants() } else { &options.suites };
+    if suites != [Suite::Lints] {
+        cargo::build_tests()?;
+    }
+    let mut cluster = cluster::Guard::new(&options.cluster, options.keep)?;
+    let mut report = Report::default();
+    for &suite in suites {
+        let name = format!("{suite:?}").to_lowercase();
+        if let Some(reason) = suite.skip_reason(options) {
+            report.skipped.push(format!("{name} ({reason})"));
+            continue;
+        }
+        let count = run_suite(suite, &mut cluster, &mut report.skipped)
+            .map_err(|error| error.context(format!("`cargo xtask test {name}` failed")))?;
+        report.passed.push(format!("{name} ({count})"));
+    }
+    drop(cluster);
     out::result(format_args!("\n{}", report.line()));
     Ok(())
 }
 
-/// Cargo compiles them when they run.
-fn examples_in_documentation(report: &mut Report) -> anyhow::Result<()> {
-    let mut command = all_tests();
-    command.arg("--doc");
-    let name = "examples in the documentation";
-    let count = Step { name, command, before: "", limit: LIMIT }.run_tests()?;
-    report.passed.push(format!("{name} ({count})"));
-    Ok(())
-}
-
-fn tests(options: &Options, report: &mut Report) -> anyhow::Result<()> {
-    let built = || report.run("workspace tests", "", all_tests());
-    let (place, ()) = beside(|| prepare(options), built)?;
-    clients_of_serve(report)?;
-    match &place {
-        Some(place) => live::run(place, options, report)?,
-        None => report.skipped.push("live tests (--no-cluster)".to_owned()),
+/// Runs one suite and returns the number of checks that passed.
+fn run_suite(
+    suite: Suite,
+    cluster: &mut cluster::Guard,
+    skipped: &mut Vec<String>,
+) -> anyhow::Result<usize> {
+    match suite {
+        Suite::Lints => lints::run(),
+        Suite::Optimized => step::run_tests(cargo::test().arg("--tests")),
+        Suite::Simulation => simulate(),
+        Suite::Tools => {
+            tools::require(&[
+                Tool::Curl,
+                Tool::OpenSsl,
+                Tool::Psql,
+                Tool::RedisCli,
+                Tool::Sqlite3,
+            ])?;
+            step::run_tests(&mut cargo::ignored_tests("::tools_", 4))
+        }
+        Suite::Privileged => step::run_tests(&mut cargo::ignored_tests("::privileged_", 1)),
+        Suite::Sources => {
+            let databases = Databases::find()?;
+            step::run_tests(cargo::ignored_tests("::sources_", 4).envs(databases.variables.clone()))
+        }
+        Suite::Secured => live::secured(cluster),
+        Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
+        Suite::Long => live::with_node_faults(cluster, "live_long", skipped),
+        Suite::Soak => live::soak(cluster).map(|()| 1),
+        Suite::Live => live::healthy(cluster, skipped),
+        Suite::Clients => {
+            let summary = clients::run_clients(&LANGUAGES, cluster)?;
+            skipped.extend(summary.skipped);
+            Ok(summary.passed)
+        }
     }
-    Ok(())
 }
 
-/// Fetches and installs what the tests after the first ones need.
-fn prepare(options: &Options) -> anyhow::Result<Option<Place>> {
-    let place = if options.no_cluster { None } else { Some(Place::find(&options.with)?) };
-    clients::prepare(&LANGUAGES);
-    Ok(place)
-}
-
-fn clients_of_serve(report: &mut Report) -> anyhow::Result<()> {
-    out::result(format_args!("\n==> clients\n    cargo xtask clients {}", LANGUAGES.join(" ")));
-    let tried = clients::draw(&LANGUAGES)?;
-    report.passed.push(format!("clients ({})", tried.passed));
-    report.skipped.extend(tried.skipped);
-    Ok(())
+/// Simulates fixed seeds, then seeds that differ on every run. Returns the number of seeds.
+fn simulate() -> anyhow::Result<usize> {
+    let fresh = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() * 1_000_000;
+    let runs = [(0, 10_000_usize), (fresh, 2_000)].map(|(from, seeds)| {
+        let mut command = Command::new(cargo::program(cargo::PROFILE, "lamport-seq-simulate"));
+        command.args(["--from", &from.to_string(), "--seeds", &seeds.to_string()]);
+        step::run(&mut command).map(|()| seeds)
+    });
+    runs.into_iter().sum()
 }
 
 impl Report {
-    /// Runs built tests. `before`: what must be done before the command when a person runs it again.
-    fn run(&mut self, name: &str, before: &str, command: Command) -> anyhow::Result<()> {
-        let passed = self.try_out(name, before, command)?;
-        self.passed.push(passed);
-        Ok(())
-    }
-
-    /// The same, for what runs beside something else. Returns what has passed.
-    fn try_out(&self, name: &str, before: &str, command: Command) -> anyhow::Result<String> {
-        let step = Step { name, command, before, limit: LIMIT };
-        let count = step.run_built_tests(&self.programs)?;
-        Ok(format!("{name} ({count})"))
-    }
-
     fn line(&self) -> String {
-        let skipped = self.skipped.iter().map(|what| format!("; SKIPPED: {what}"));
+        let skipped = self.skipped.iter().map(|suite| format!("; SKIPPED: {suite}"));
         format!("passed: {}{}", self.passed.join(", "), skipped.collect::<String>())
     }
 }
@@ -130,12 +172,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_last_line_names_what_was_skipped() {
+    fn summary_names_skipped_suites() {
         let report = Report {
             passed: vec!["a (1)".to_owned(), "b".to_owned()],
-            skipped: vec!["live tests (--no-cluster)".to_owned()],
-            ..Report::default()
+            skipped: vec!["live (--no-cluster)".to_owned()],
         };
-        assert_eq!(report.line(), "passed: a (1), b; SKIPPED: live tests (--no-cluster)");
+        assert_eq!(report.line(), "passed: a (1), b; SKIPPED: live (--no-cluster)");
     }
 }

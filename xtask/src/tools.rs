@@ -1,4 +1,4 @@
-//! The programs that servers without Docker need: found, or installed where that is ours to do.
+//! Finds the system programs that tests need, and installs them in CI.
 
 use std::path::{Path, PathBuf};
 use std::process::Command;
@@ -8,43 +8,41 @@ use anyhow::{Context as _, bail};
 
 use crate::{exec, interrupt, out};
 
-const VERSION_LIMIT: Duration = Duration::from_secs(20);
-const INSTALL_LIMIT: Duration = Duration::from_secs(600);
+const VERSION_TIMEOUT: Duration = Duration::from_secs(20);
+const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Debian keeps servers where only root's PATH leads.
+/// Debian installs servers outside an ordinary user's `PATH`.
 pub(crate) const PGBOUNCER: &str = "/usr/sbin/pgbouncer";
 pub(crate) const MARIADBD: &str = "/usr/sbin/mariadbd";
 
-/// A program, and the Debian package that has it.
+/// A required system program.
 #[derive(Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Tool {
-    /// Cassandra 5.0 runs on Java 11 and 17; one version here means one behaviour to know.
+    /// Cassandra 5.0 also runs on Java 11, but one version keeps test runs comparable.
     Java17,
-    /// Fetches Cassandra.
     Maven,
     MariaDb,
     MariaDbClient,
-    /// Shares connections of a PostgreSQL.
     PgBouncer,
-    /// Clients that run what a dry run prints. The first also asks a PostgreSQL whether it is ready.
+    Curl,
+    RedisCli,
     Psql,
     Sqlite3,
-    /// Makes the certificates of a cluster with TLS.
     OpenSsl,
-    /// Cuts a node off from the others.
     Nftables,
-    /// Sets the clock of one process.
     FakeTime,
 }
 
 impl Tool {
-    /// Its name, and its package.
+    /// Returns the display name and the Debian package.
     fn names(self) -> (&'static str, &'static str) {
         match self {
             Self::Java17 => ("Java 17", "openjdk-17-jre-headless"),
             Self::Maven => ("Maven (mvn)", "maven"),
             Self::MariaDb => ("MariaDB (mariadbd)", "mariadb-server-core"),
-            Self::MariaDbClient => ("its client (mariadb)", "mariadb-client-core"),
+            Self::MariaDbClient => ("the MariaDB client", "mariadb-client-core"),
+            Self::Curl => ("curl", "curl"),
+            Self::RedisCli => ("redis-cli", "redis-tools"),
             Self::PgBouncer => ("PgBouncer", "pgbouncer"),
             Self::Psql => ("psql", "postgresql-client"),
             Self::Sqlite3 => ("sqlite3", "sqlite3"),
@@ -54,40 +52,39 @@ impl Tool {
         }
     }
 
-    fn is_there(self) -> bool {
+    fn is_installed(self) -> bool {
         match self {
             Self::Java17 => java17().is_ok(),
-            Self::Maven => answers(Command::new("mvn").arg("--version")),
-            Self::MariaDb => answers(Command::new(MARIADBD).arg("--version")),
-            Self::MariaDbClient => answers(Command::new("mariadb").arg("--version")),
-            Self::PgBouncer => answers(Command::new(PGBOUNCER).arg("--version")),
-            Self::Psql => answers(Command::new("psql").arg("--version")),
-            Self::Sqlite3 => answers(Command::new("sqlite3").arg("--version")),
-            Self::OpenSsl => answers(Command::new("openssl").arg("version")),
-            Self::Nftables => answers(Command::new("nft").arg("--version")),
+            Self::Curl => succeeds(Command::new("curl").arg("--version")),
+            Self::RedisCli => succeeds(Command::new("redis-cli").arg("--version")),
+            Self::Maven => succeeds(Command::new("mvn").arg("--version")),
+            Self::MariaDb => succeeds(Command::new(MARIADBD).arg("--version")),
+            Self::MariaDbClient => succeeds(Command::new("mariadb").arg("--version")),
+            Self::PgBouncer => succeeds(Command::new(PGBOUNCER).arg("--version")),
+            Self::Psql => succeeds(Command::new("psql").arg("--version")),
+            Self::Sqlite3 => succeeds(Command::new("sqlite3").arg("--version")),
+            Self::OpenSsl => succeeds(Command::new("openssl").arg("version")),
+            Self::Nftables => succeeds(Command::new("nft").arg("--version")),
             Self::FakeTime => libfaketime().is_ok(),
         }
     }
 }
 
-/// Makes sure that all of `wanted` are there. As root on Debian or Ubuntu it installs what is
-/// missing and says so; elsewhere it says what to install.
+/// Checks that the tools are installed. With `CI=true`, installs missing ones as root on Debian or
+/// Ubuntu, and otherwise fails with the install command.
 pub(crate) fn require(wanted: &[Tool]) -> anyhow::Result<()> {
-    let missing = |tool: &Tool| !tool.is_there();
+    let missing = |tool: &Tool| !tool.is_installed();
     let absent: Vec<Tool> = wanted.iter().copied().filter(missing).collect();
     if absent.is_empty() {
         return Ok(());
     }
-    // Nothing can be asked then.
+    // After an interruption every probe fails, so the tools may not really be missing.
     interrupt::check()?;
     let (names, packages): (Vec<_>, Vec<_>) = absent.iter().map(|tool| tool.names()).unzip();
     let names = names.join(" and ");
     let install = install_line(&packages);
     if !may_install() {
-        bail!(
-            "{names} not found (on Debian or Ubuntu: `{install}`); a cluster alone can do without, \
-             in a running Docker engine with Compose"
-        );
+        bail!("{names} not found (on Debian, run `{install}`, or rerun as root with CI=true)");
     }
     out::note(format_args!("{names} not found: running `{install}`"));
     apt_get_install(&packages)?;
@@ -97,13 +94,13 @@ pub(crate) fn require(wanted: &[Tool]) -> anyhow::Result<()> {
     }
 }
 
-/// Makes sure that these packages of Debian are there, as [`require`] does. Returns each name with its version.
+/// Like [`require`], but for Debian packages. Returns each package's name and version.
 pub(crate) fn packages(names: &[&str]) -> anyhow::Result<String> {
     let mut query = Command::new("dpkg-query");
     let format = "${Package} ${source:Upstream-Version} ${db:Status-Status}\n";
     query.args(["--show", "--showformat", format]).args(names);
     let mut installed = || {
-        let list = exec::capture(&mut query, VERSION_LIMIT).ok()?;
+        let list = exec::capture(&mut query, VERSION_TIMEOUT).ok()?;
         list.lines().all(|line| line.ends_with(" installed")).then_some(list)
     };
     if let Some(list) = installed() {
@@ -111,19 +108,22 @@ pub(crate) fn packages(names: &[&str]) -> anyhow::Result<String> {
     }
     let install = install_line(names);
     if !may_install() {
-        bail!("wants Debian's packages: `{install}`");
+        bail!("missing Debian packages; run `{install}`");
     }
     out::note(format_args!("running `{install}`"));
     apt_get_install(names)?;
-    installed().with_context(|| format!("not all is there after `{install}`"))
+    installed().with_context(|| format!("packages are still missing after `{install}`"))
 }
 
 fn install_line(packages: &[&str]) -> String {
     format!("apt-get install --no-install-recommends {}", packages.join(" "))
 }
 
+/// Installing system packages is opt-in.
 fn may_install() -> bool {
-    rustix::process::geteuid().is_root() && Path::new("/etc/debian_version").exists()
+    std::env::var_os("CI").is_some_and(|value| value == "true")
+        && rustix::process::geteuid().is_root()
+        && Path::new("/etc/debian_version").exists()
 }
 
 fn apt_get_install(packages: &[&str]) -> anyhow::Result<()> {
@@ -133,38 +133,37 @@ fn apt_get_install(packages: &[&str]) -> anyhow::Result<()> {
 
 fn apt_get(args: &[&str]) -> anyhow::Result<()> {
     let mut command = Command::new("apt-get");
-    // In this run level no package starts a server of its own.
+    // Run level 1 keeps packages from starting their services.
     command.env("DEBIAN_FRONTEND", "noninteractive").env("RUNLEVEL", "1");
-    exec::run(command.arg("-q").args(args), INSTALL_LIMIT)
+    exec::run(command.arg("-q").args(args), INSTALL_TIMEOUT)
 }
 
-fn answers(command: &mut Command) -> bool {
-    exec::capture(command, VERSION_LIMIT).is_ok()
+fn succeeds(command: &mut Command) -> bool {
+    exec::capture(command, VERSION_TIMEOUT).is_ok()
 }
 
-/// The Java 17 to run Cassandra with, which need not be the first `java` of the PATH.
+/// Finds Java 17, which may not be the first `java` on the `PATH`.
 pub(crate) fn java17() -> anyhow::Result<PathBuf> {
     let mut candidates = Vec::new();
     if let Some(home) = std::env::var_os("JAVA_HOME") {
         candidates.push(Path::new(&home).join("bin").join("java"));
     }
     candidates.push(PathBuf::from("java"));
-    if let Ok(folders) = std::fs::read_dir("/usr/lib/jvm") {
-        candidates.extend(folders.flatten().map(|folder| folder.path().join("bin").join("java")));
+    if let Ok(dirs) = std::fs::read_dir("/usr/lib/jvm") {
+        candidates.extend(dirs.flatten().map(|dir| dir.path().join("bin").join("java")));
     }
     let is_17 = |java: &PathBuf| {
-        exec::capture(Command::new(java).arg("-version"), VERSION_LIMIT)
+        exec::capture(Command::new(java).arg("-version"), VERSION_TIMEOUT)
             .is_ok_and(|text| text.contains("version \"17."))
     };
     candidates.into_iter().find(is_17).context("Java 17 not found")
 }
 
-/// The library that sets the clock of a process with many threads.
+/// Finds the multithreaded build of libfaketime.
 pub(crate) fn libfaketime() -> anyhow::Result<PathBuf> {
-    let places = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
-    let places = places.map(|place| place.path()).chain([PathBuf::from("/usr/lib")]);
-    places
-        .map(|place| place.join("faketime").join("libfaketimeMT.so.1"))
+    let dirs = std::fs::read_dir("/usr/lib").into_iter().flatten().flatten();
+    let dirs = dirs.map(|dir| dir.path()).chain([PathBuf::from("/usr/lib")]);
+    dirs.map(|dir| dir.join("faketime").join("libfaketimeMT.so.1"))
         .find(|library| library.is_file())
         .context("libfaketime not found")
 }

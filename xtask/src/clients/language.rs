@@ -1,4 +1,4 @@
-//! How the clients of each language are installed and run.
+//! Install, compile and run commands for each client language.
 
 use std::fs::File;
 use std::path::PathBuf;
@@ -11,30 +11,30 @@ use super::program::Program;
 use crate::exec::{self, Group};
 use crate::{paths, tools};
 
-/// All packages of one language, over a slow network.
-const INSTALL_LIMIT: Duration = Duration::from_secs(600);
-/// Go compiles a client with all that it depends upon.
-const RUN_LIMIT: Duration = Duration::from_secs(300);
+/// Allows for downloading all of a language's packages over a slow network.
+const INSTALL_TIMEOUT: Duration = Duration::from_secs(600);
+/// Allows for Go compiling a client with all its dependencies.
+const RUN_TIMEOUT: Duration = Duration::from_secs(300);
 
 pub(super) struct Language {
-    /// The folder of its programs, here and in `target/clients`, where its commands run.
+    /// The directory name, under both `xtask/clients` and `target/clients`.
     pub(super) name: &'static str,
-    /// How the names of its programs end.
-    pub(super) ending: &'static str,
-    /// The file that names its packages.
+    /// The file extension of its programs.
+    pub(super) extension: &'static str,
+    /// The file that lists its packages.
     pub(super) packages: &'static str,
-    /// What installs them in the folder; nothing if they are Debian's.
+    /// The install command, or empty for Debian packages.
     install: &'static str,
-    /// What compiles the program NAME, if anything has to.
+    /// The command that compiles the program `NAME`, or empty if none is needed.
     compile: &'static str,
-    /// What runs it.
+    /// The command that runs the program `NAME`.
     run: &'static str,
 }
 
 pub(super) const LANGUAGES: [Language; 7] = [
     Language {
         name: "shell",
-        ending: "sh",
+        extension: "sh",
         packages: "debian.txt",
         install: "",
         compile: "",
@@ -42,16 +42,16 @@ pub(super) const LANGUAGES: [Language; 7] = [
     },
     Language {
         name: "python",
-        ending: "py",
+        extension: "py",
         packages: "requirements.txt",
-        install: "python3 -m pip install --quiet --disable-pip-version-check --no-deps --only-binary :all: \
-            --upgrade --target . --requirement requirements.txt",
+        install: "python3 -m pip install --quiet --disable-pip-version-check --no-deps \
+            --only-binary :all: --upgrade --target . --requirement requirements.txt",
         compile: "",
         run: "python3 NAME.py",
     },
     Language {
         name: "node",
-        ending: "js",
+        extension: "js",
         packages: "package.json",
         install: "npm install --ignore-scripts --no-audit --no-fund --no-package-lock",
         compile: "",
@@ -59,7 +59,7 @@ pub(super) const LANGUAGES: [Language; 7] = [
     },
     Language {
         name: "php",
-        ending: "php",
+        extension: "php",
         packages: "debian.txt",
         install: "",
         compile: "",
@@ -67,7 +67,7 @@ pub(super) const LANGUAGES: [Language; 7] = [
     },
     Language {
         name: "ruby",
-        ending: "rb",
+        extension: "rb",
         packages: "debian.txt",
         install: "",
         compile: "",
@@ -75,7 +75,7 @@ pub(super) const LANGUAGES: [Language; 7] = [
     },
     Language {
         name: "go",
-        ending: "go",
+        extension: "go",
         packages: "go.mod",
         install: "go mod tidy",
         compile: "go build -o NAME.program NAME.go",
@@ -83,7 +83,7 @@ pub(super) const LANGUAGES: [Language; 7] = [
     },
     Language {
         name: "java",
-        ending: "java",
+        extension: "java",
         packages: "pom.xml",
         install: "mvn --quiet --batch-mode --strict-checksums dependency:copy-dependencies",
         compile: "javac -d NAME.classes -cp jars/* NAME.java",
@@ -92,36 +92,36 @@ pub(super) const LANGUAGES: [Language; 7] = [
 ];
 
 impl Language {
-    /// Where its clients are installed and run.
-    pub(super) fn folder(&self) -> PathBuf {
+    /// Returns the directory in which the clients are installed and run.
+    pub(super) fn dir(&self) -> PathBuf {
         paths::clients_dir().join(self.name)
     }
 
-    /// Installs what is not there yet. Returns the names of the packages, each before its version.
+    /// Installs missing packages and returns the package list, with versions.
     pub(super) fn install(&self) -> anyhow::Result<String> {
         let packages =
             std::fs::read_to_string(paths::clients_source().join(self.name).join(self.packages))?;
         if self.install.is_empty() {
             return tools::packages(&packages.lines().collect::<Vec<_>>());
         }
-        // Written last: what it names is there.
-        let installed = self.folder().join("installed");
+        // This marker is written last, so an interrupted install is repeated.
+        let installed = self.dir().join("installed");
         if std::fs::read_to_string(&installed).is_ok_and(|installed| installed == packages) {
             return Ok(packages);
         }
-        std::fs::write(self.folder().join(self.packages), &packages)?;
-        exec::capture(&mut self.command(self.install), INSTALL_LIMIT)?;
+        std::fs::write(self.dir().join(self.packages), &packages)?;
+        exec::capture(&mut self.command(self.install), INSTALL_TIMEOUT)?;
         std::fs::write(installed, &packages)?;
         Ok(packages)
     }
 
-    /// Runs a program in two processes at once, and returns what both have printed.
+    /// Runs a program in two concurrent processes and returns their combined output.
     pub(super) fn run(&self, program: &Program) -> anyhow::Result<String> {
-        let file = |ending: &str| self.folder().join(format!("{}.{ending}", program.name));
+        let file = |extension: &str| self.dir().join(format!("{}.{extension}", program.name));
         if !self.compile.is_empty() {
             exec::capture(
                 &mut self.command(&self.compile.replace("NAME", &program.name)),
-                RUN_LIMIT,
+                RUN_TIMEOUT,
             )?;
         }
         let start = |process: u8| {
@@ -134,9 +134,9 @@ impl Language {
         let mut printed = String::new();
         for (process, mut group) in (1..).zip(both) {
             let log = file(&format!("{process}.log"));
-            let status = group.wait(RUN_LIMIT)?;
+            let status = group.wait(RUN_TIMEOUT)?;
             if !status.success() {
-                bail!("{status}, and {} says:\n{}", log.display(), std::fs::read_to_string(&log)?);
+                bail!("{status}; {} contains:\n{}", log.display(), std::fs::read_to_string(&log)?);
             }
             printed += &std::fs::read_to_string(file(&format!("{process}.out")))?;
         }
@@ -146,7 +146,7 @@ impl Language {
     fn command(&self, line: &str) -> Command {
         let mut words = line.split_whitespace();
         let mut command = Command::new(words.next().unwrap_or_default());
-        command.args(words).current_dir(self.folder());
+        command.args(words).current_dir(self.dir());
         command
     }
 }

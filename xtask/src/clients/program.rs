@@ -1,66 +1,71 @@
-//! The small programs that draw ids, and the examples of docs/serve.md that they hold.
+//! Client test programs, which embed the examples from the manual.
 
 use anyhow::Context as _;
 
 use super::language::Language;
 use crate::paths;
 
-const PAGE: &str = include_str!("../../../docs/serve.md");
-/// The example that contains the rest of the line stands here.
+const PAGES: &str = concat!(
+    include_str!("../../../docs/serve.md"),
+    include_str!("../../../docs/cassandra-clients.md")
+);
+/// A line with this prefix is replaced by the example that contains the rest of the line.
 const EXAMPLE: &str = "EXAMPLE ";
 
-/// A program that draws ids through a client, and prints one a line. Its first line is a comment with the packages that
-/// it needs, a colon, and what it does.
+/// A program that allocates IDs through a client library and prints one per line.
+///
+/// Its first line is a comment of the form `PACKAGE...: description`.
 pub(super) struct Program {
     pub(super) name: String,
     packages: Vec<String>,
-    pub(super) what: String,
+    pub(super) description: String,
 }
 
-/// The programs of a language, by name.
+/// Returns a language's programs, sorted by name.
 pub(super) fn all(language: &Language) -> anyhow::Result<Vec<Program>> {
     let mut programs = Vec::new();
     for (name, text) in files(language)? {
         let line = text.lines().next().unwrap_or_default();
         let line = line.trim_start_matches("<?php").trim_start_matches(['/', '#', ' ']);
-        let (packages, what) = line
+        let (packages, description) = line
             .split_once(": ")
-            .with_context(|| format!("{name}: the first line says nothing"))?;
+            .with_context(|| format!("{name}: line 1 must be `PACKAGE...: description`"))?;
         let packages = packages.split(' ').map(str::to_owned).collect();
-        programs.push(Program { name, packages, what: what.to_owned() });
+        programs.push(Program { name, packages, description: description.to_owned() });
     }
     programs.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(programs)
 }
 
-/// Writes the programs of a language to where they run, with their examples, and with what `with_ports` makes of them.
+/// Writes a language's programs to its working directory, expanding examples and applying
+/// `substitute`.
 pub(super) fn write(
     language: &Language,
-    with_ports: impl Fn(&str) -> String,
+    substitute: impl Fn(&str) -> String,
 ) -> anyhow::Result<()> {
-    std::fs::create_dir_all(language.folder())?;
+    std::fs::create_dir_all(language.dir())?;
     for (name, text) in files(language)? {
         let lines = text.lines().map(|line| match line.strip_prefix(EXAMPLE) {
             Some(words) => {
-                example(words).with_context(|| format!("{name}: no example has {words}"))
+                example(words).with_context(|| format!("{name}: no example contains {words}"))
             }
             None => Ok(line),
         });
         let text = lines.collect::<anyhow::Result<Vec<_>>>()?.join("\n") + "\n";
-        // A public class of Java wants a file of its own.
+        // Java requires a separate file for each public class.
         let text = text.replace("\npublic class ", "\nclass ");
-        let file = language.folder().join(format!("{name}.{}", language.ending));
-        std::fs::write(file, with_ports(&text))?;
+        let file = language.dir().join(format!("{name}.{}", language.extension));
+        std::fs::write(file, substitute(&text))?;
     }
     Ok(())
 }
 
-/// The names of a language's programs, and what is in them.
+/// Returns the name and source text of each of a language's programs.
 fn files(language: &Language) -> anyhow::Result<Vec<(String, String)>> {
     let mut files = Vec::new();
     for entry in std::fs::read_dir(paths::clients_source().join(language.name))? {
         let path = entry?.path();
-        if path.extension().is_some_and(|ending| ending == language.ending) {
+        if path.extension().is_some_and(|extension| extension == language.extension) {
             let name = path.file_stem().unwrap_or_default().to_string_lossy().into_owned();
             files.push((name, std::fs::read_to_string(path)?));
         }
@@ -68,9 +73,9 @@ fn files(language: &Language) -> anyhow::Result<Vec<(String, String)>> {
     Ok(files)
 }
 
-/// The examples of the page; commands one by one.
+/// Returns the manual's code blocks. Each line of a shell block is a separate example.
 fn examples() -> impl Iterator<Item = &'static str> {
-    let blocks = PAGE.split("\n```").skip(1).step_by(2);
+    let blocks = PAGES.split("\n```").skip(1).step_by(2);
     blocks.filter_map(|block| block.split_once('\n')).flat_map(|(language, code)| match language {
         "sh" => code.lines().collect(),
         _ => vec![code],
@@ -82,7 +87,7 @@ fn example(words: &str) -> Option<&'static str> {
 }
 
 impl Program {
-    /// Its packages with their versions, as `list` has them.
+    /// Formats the program's packages with the versions found in `list`.
     pub(super) fn versions(&self, list: &str) -> String {
         let packages = self.packages.iter();
         packages
@@ -92,12 +97,12 @@ impl Program {
     }
 }
 
-/// The first version behind the name of a package, in a list of any package manager.
+/// Finds the first version number after a package name, in any package manager's list format.
 fn version<'a>(list: &'a str, package: &str) -> &'a str {
     let is_part = |c: char| c.is_alphanumeric() || ['.', '-', '_', '/'].contains(&c);
-    let mut behind = list.split(|c| !is_part(c)).skip_while(|word| *word != package).skip(1);
+    let mut following = list.split(|c| !is_part(c)).skip_while(|word| *word != package).skip(1);
     let is_digit = |c: char| c.is_ascii_digit();
-    let version = behind.find_map(|word| {
+    let version = following.find_map(|word| {
         Some(word.strip_prefix('v').unwrap_or(word)).filter(|word| word.starts_with(is_digit))
     });
     let version = version.unwrap_or_default();
@@ -111,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_program_runs_each_example_of_the_page() {
+    fn every_example_in_the_manual_is_run() {
         let programs: Vec<String> = LANGUAGES
             .iter()
             .flat_map(|language| files(language).unwrap())
@@ -120,7 +125,7 @@ mod tests {
         let lines = programs.iter().flat_map(|text| text.lines());
         let run: Vec<&str> =
             lines.filter_map(|line| line.strip_prefix(EXAMPLE)).filter_map(example).collect();
-        // What starts a server, and what runs in a PostgreSQL, is tested where servers are.
+        // The CLI tests cover examples that start a server or run inside PostgreSQL.
         let is_elsewhere =
             |code: &str| code.starts_with("lseq ") || code.contains("CREATE EXTENSION");
         for example in examples().filter(|code| !is_elsewhere(code)) {

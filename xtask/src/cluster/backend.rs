@@ -1,29 +1,20 @@
-//! What a way to run nodes must be able to do. Two ways are known: Docker Compose and Maven.
+//! The interface shared by the Docker Compose and Maven backends.
 
-use super::compose::Compose;
-use super::local::Local;
-use super::shape::Shape;
+use serde::{Deserialize, Serialize};
 
-/// The ways to run nodes.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Kind {
+use super::spec::ClusterSpec;
+
+/// How nodes are run.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub(crate) enum BackendKind {
     Docker,
     Maven,
 }
 
-impl Kind {
-    pub(crate) fn as_str(self) -> &'static str {
-        match self {
-            Self::Docker => "docker",
-            Self::Maven => "maven",
-        }
-    }
-}
-
-/// What a person may ask for.
+/// The values of `--backend`.
 #[derive(Clone, Copy, clap::ValueEnum)]
-pub(crate) enum Choice {
-    /// Docker where an engine answers, otherwise Maven
+pub(crate) enum BackendChoice {
+    /// Docker if an engine is available, otherwise Maven
     Auto,
     /// Docker Compose
     Docker,
@@ -31,17 +22,7 @@ pub(crate) enum Choice {
     Maven,
 }
 
-impl Choice {
-    pub(crate) fn kind(self) -> Kind {
-        match self {
-            Self::Docker => Kind::Docker,
-            Self::Auto if Compose::find().is_ok() => Kind::Docker,
-            Self::Auto | Self::Maven => Kind::Maven,
-        }
-    }
-}
-
-/// What can be done to a node.
+/// A fault to apply to a node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fault {
     Kill,
@@ -49,46 +30,35 @@ pub(crate) enum Fault {
     Resume,
 }
 
-/// What a node's process is doing.
+/// The state of a node's process.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Condition {
+pub(crate) enum NodeState {
     Running { pid: i32 },
     Paused { pid: i32 },
     Dead,
 }
 
-impl Condition {
+impl NodeState {
     pub(crate) fn is_running(self) -> bool {
         matches!(self, Self::Running { .. })
     }
 }
 
-/// One way to run nodes. Nodes are numbered from 1 and outlive this process.
+/// Starts and controls nodes. Nodes are numbered from 1 and outlive this process.
 pub(crate) trait Backend {
-    /// Finds, installs or fetches what `start_fresh` needs.
+    /// Installs or downloads the prerequisites of `start_fresh`.
     fn prepare(&self) -> anyhow::Result<()>;
-    /// Starts all nodes at once on fresh data. Does not wait until they are ready.
-    fn start_fresh(&self, shape: &Shape) -> anyhow::Result<()>;
-    /// Starts one dead node again on its data. Does not wait until it is ready.
+    /// Starts all nodes with empty data directories, without waiting for readiness.
+    fn start_fresh(&self, spec: &ClusterSpec) -> anyhow::Result<()>;
+    /// Restarts a dead node with its data, without waiting for readiness.
     fn start(&self, node: u8) -> anyhow::Result<()>;
-    /// Does something to one node.
-    fn inflict(&self, node: u8, fault: Fault) -> anyhow::Result<()>;
-    fn condition(&self, node: u8) -> anyhow::Result<Condition>;
+    fn apply_fault(&self, node: u8, fault: Fault) -> anyhow::Result<()>;
+    fn node_state(&self, node: u8) -> anyhow::Result<NodeState>;
     /// Prints the whole log of a node on stdout.
     fn print_log(&self, node: u8) -> anyhow::Result<()>;
-    /// The end of a node's log, to show why it did not start.
+    /// Returns the last lines of a node's log.
     fn log_tail(&self, node: u8) -> String;
-    /// Runs Cassandra's own tool for operators on a node.
-    fn nodetool(&self, shape: &Shape, node: u8, arguments: &[String]) -> anyhow::Result<()>;
-    /// Stops every node that an earlier `start_fresh` or `start` left running, and says how many
-    /// there were. Nothing else is ever ended.
+    fn nodetool(&self, spec: &ClusterSpec, node: u8, arguments: &[String]) -> anyhow::Result<()>;
+    /// Stops every node that this backend started, and no other process. Returns their count.
     fn stop_all(&self) -> anyhow::Result<usize>;
-}
-
-/// The backend of a shape.
-pub(crate) fn of(kind: Kind) -> anyhow::Result<Box<dyn Backend>> {
-    Ok(match kind {
-        Kind::Docker => Box::new(Compose::find()?),
-        Kind::Maven => Box::new(Local),
-    })
 }

@@ -1,7 +1,7 @@
-//! Nodes as containers of the repository's `docker-compose.yml`.
+//! Runs nodes as containers from the repository's `docker-compose.yml`.
 //!
-//! An override file gives every node the same Java options as a plain process has, and publishes
-//! node N on 127.0.0.N, so that tests find the same addresses on every backend.
+//! An override file applies the Maven backend's Java options and publishes node N on 127.0.0.N, so
+//! tests see the same cluster on both backends.
 
 use std::fmt::Write as _;
 use std::path::PathBuf;
@@ -10,42 +10,42 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 
-use super::backend::{Backend, Condition, Fault};
+use super::backend::{Backend, Fault, NodeState};
 use super::settings::CASSANDRA_VERSION;
-use super::shape::{CQL_PORT, Shape};
+use super::spec::{CQL_PORT, ClusterSpec};
 use super::{certs, settings};
 use crate::tools::{self, Tool};
 use crate::{exec, paths};
 
-/// A project of its own: a cluster that somebody started with `docker compose up` is not ours.
+/// A separate project name keeps a cluster started with `docker compose up` untouched.
 const PROJECT: &str = "lseq-test";
-/// `docker-compose.yml` has this many Cassandra services.
-pub(crate) const NODES_MAX: u8 = 3;
-/// Where a node sees its certificates.
+/// The number of Cassandra services in `docker-compose.yml`.
+pub(crate) const MAX_NODES: u8 = 3;
+/// The certificate directory inside a container.
 const TLS_DIR: &str = "/tls";
-const PROBE_LIMIT: Duration = Duration::from_secs(5);
-const COMMAND_LIMIT: Duration = Duration::from_secs(60);
-/// The image is fetched the first time.
-const UP_LIMIT: Duration = Duration::from_secs(900);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
+/// Allows for pulling the image.
+const UP_TIMEOUT: Duration = Duration::from_secs(900);
 
-/// Docker Compose, as a plugin or as a program of its own.
+/// Docker Compose, either the plugin or the standalone binary.
 pub(crate) struct Compose {
     program: &'static [&'static str],
 }
 
 impl Compose {
-    /// Fails unless an engine answers and Compose is there to use it.
+    /// Finds Compose. Fails if it is missing or no Docker engine responds.
     pub(crate) fn find() -> anyhow::Result<Self> {
         let mut docker = Command::new("docker");
         docker.args(["version", "--format", "{{.Server.Version}}"]);
-        exec::capture(&mut docker, PROBE_LIMIT).context("no Docker engine answers")?;
+        exec::capture(&mut docker, PROBE_TIMEOUT).context("no Docker engine is running")?;
         let programs: [&'static [&'static str]; 2] = [&["docker", "compose"], &["docker-compose"]];
-        let answers = |program: &&[&str]| {
+        let succeeds = |program: &&[&str]| {
             let mut command = Command::new(program[0]);
             command.args(&program[1..]).arg("version");
-            exec::capture(&mut command, PROBE_LIMIT).is_ok()
+            exec::capture(&mut command, PROBE_TIMEOUT).is_ok()
         };
-        let program = programs.into_iter().find(answers).context("Docker has no Compose")?;
+        let program = programs.into_iter().find(succeeds).context("Docker Compose not found")?;
         Ok(Self { program })
     }
 
@@ -62,7 +62,7 @@ impl Compose {
     }
 
     fn on_node(&self, verb: &[&str], node: u8) -> anyhow::Result<String> {
-        exec::capture(self.command().args(verb).arg(service(node)), COMMAND_LIMIT)
+        exec::capture(self.command().args(verb).arg(service(node)), COMMAND_TIMEOUT)
     }
 }
 
@@ -71,39 +71,36 @@ impl Backend for Compose {
         tools::require(&[Tool::OpenSsl])?;
         let image = format!("cassandra:{CASSANDRA_VERSION}");
         let mut inspect = Command::new("docker");
-        if exec::capture(inspect.args(["image", "inspect", &image]), COMMAND_LIMIT).is_ok() {
+        if exec::capture(inspect.args(["image", "inspect", &image]), COMMAND_TIMEOUT).is_ok() {
             return Ok(());
         }
-        exec::run(Command::new("docker").args(["pull", "--quiet", &image]), UP_LIMIT)
+        exec::run(Command::new("docker").args(["pull", "--quiet", &image]), UP_TIMEOUT)
     }
 
-    fn start_fresh(&self, shape: &Shape) -> anyhow::Result<()> {
-        ensure!(!shape.clocks, "clocks can only be set with `--backend maven`");
-        ensure!(
-            shape.datacenters == 1,
-            "several datacenters can only be had with `--backend maven`"
-        );
-        if shape.tls {
-            certs::make(shape)?;
+    fn start_fresh(&self, spec: &ClusterSpec) -> anyhow::Result<()> {
+        ensure!(!spec.clocks, "clocks can only be set with `--backend maven`");
+        ensure!(spec.datacenters == 1, "multiple datacenters require `--backend maven`");
+        if spec.tls {
+            certs::generate(spec)?;
         }
-        std::fs::write(override_file(), override_text(shape))?;
+        std::fs::write(override_file(), override_text(spec))?;
         let mut up = self.command();
-        up.args(["up", "--detach"]).args(shape.numbers().map(service));
-        exec::run(&mut up, UP_LIMIT)
+        up.args(["up", "--detach"]).args(spec.numbers().map(service));
+        exec::run(&mut up, UP_TIMEOUT)
     }
 
     fn start(&self, node: u8) -> anyhow::Result<()> {
         self.on_node(&["start"], node).map(drop)
     }
 
-    fn inflict(&self, node: u8, fault: Fault) -> anyhow::Result<()> {
-        let verb: &[&str] = match (fault, self.condition(node)?) {
-            (_, Condition::Dead) => {
-                bail!("node {node} is dead: `cargo xtask cluster start {node}` starts it again")
+    fn apply_fault(&self, node: u8, fault: Fault) -> anyhow::Result<()> {
+        let verb: &[&str] = match (fault, self.node_state(node)?) {
+            (_, NodeState::Dead) => {
+                bail!("node {node} is dead; run `cargo xtask cluster start {node}`")
             }
-            // As harmless as a second SIGSTOP is.
-            (Fault::Pause, Condition::Paused { .. })
-            | (Fault::Resume, Condition::Running { .. }) => return Ok(()),
+            // Pausing and resuming are idempotent, as with signals.
+            (Fault::Pause, NodeState::Paused { .. })
+            | (Fault::Resume, NodeState::Running { .. }) => return Ok(()),
             (Fault::Kill, _) => &["kill", "-s", "SIGKILL"],
             (Fault::Pause, _) => &["pause"],
             (Fault::Resume, _) => &["unpause"],
@@ -111,21 +108,22 @@ impl Backend for Compose {
         self.on_node(verb, node).map(drop)
     }
 
-    fn condition(&self, node: u8) -> anyhow::Result<Condition> {
+    fn node_state(&self, node: u8) -> anyhow::Result<NodeState> {
         let id = self.on_node(&["ps", "--all", "--quiet"], node)?;
         let id = id.trim();
         if id.is_empty() {
-            return Ok(Condition::Dead);
+            return Ok(NodeState::Dead);
         }
         let mut docker = Command::new("docker");
         docker.args(["inspect", "--format", "{{.State.Status}} {{.State.Pid}}", id]);
-        let text = exec::capture(&mut docker, COMMAND_LIMIT)?;
-        let (status, pid) = text.trim().split_once(' ').context("`docker inspect` said little")?;
+        let text = exec::capture(&mut docker, COMMAND_TIMEOUT)?;
+        let (status, pid) =
+            text.trim().split_once(' ').context("invalid `docker inspect` output")?;
         let pid = pid.parse()?;
         Ok(match status {
-            "running" => Condition::Running { pid },
-            "paused" => Condition::Paused { pid },
-            _ => Condition::Dead,
+            "running" => NodeState::Running { pid },
+            "paused" => NodeState::Paused { pid },
+            _ => NodeState::Dead,
         })
     }
 
@@ -141,20 +139,20 @@ impl Backend for Compose {
         self.on_node(&["logs", "--no-color", "--tail", "40"], node).unwrap_or_default()
     }
 
-    fn nodetool(&self, _: &Shape, node: u8, arguments: &[String]) -> anyhow::Result<()> {
+    fn nodetool(&self, _: &ClusterSpec, node: u8, arguments: &[String]) -> anyhow::Result<()> {
         let mut tool = self.command();
         exec::run(
             tool.args(["exec", "-T", &service(node), "nodetool"]).args(arguments),
-            COMMAND_LIMIT,
+            COMMAND_TIMEOUT,
         )
     }
 
     fn stop_all(&self) -> anyhow::Result<usize> {
-        let ids = exec::capture(self.command().args(["ps", "--quiet"]), COMMAND_LIMIT)?;
-        // A paused container cannot be told to stop, and the data goes anyway. That nothing runs is
-        // no error here.
-        let _ = exec::capture(self.command().arg("kill"), COMMAND_LIMIT);
-        exec::run(self.command().args(["down", "--volumes"]), COMMAND_LIMIT)?;
+        let ids = exec::capture(self.command().args(["ps", "--quiet"]), COMMAND_TIMEOUT)?;
+        // Paused containers ignore `stop`, and the data is discarded anyway. `kill` fails
+        // harmlessly if nothing is running.
+        let _ = exec::capture(self.command().arg("kill"), COMMAND_TIMEOUT);
+        exec::run(self.command().args(["down", "--volumes"]), COMMAND_TIMEOUT)?;
         Ok(ids.lines().count())
     }
 }
@@ -167,11 +165,11 @@ fn override_file() -> PathBuf {
     paths::cluster_dir().join("compose.override.yml")
 }
 
-fn override_text(shape: &Shape) -> String {
+fn override_text(spec: &ClusterSpec) -> String {
     let mut text = "services:\n".to_owned();
-    for node in shape.numbers() {
-        let options = settings::java_options(shape, node, TLS_DIR).join(" ");
-        let address = shape.address(node);
+    for node in spec.numbers() {
+        let options = settings::java_options(spec, node, TLS_DIR).join(" ");
+        let address = spec.address(node);
         // Writing to a String does not fail.
         let _ = write!(
             text,
@@ -179,13 +177,13 @@ fn override_text(shape: &Shape) -> String {
              CASSANDRA_BROADCAST_RPC_ADDRESS: \"{address}\"\n",
             service(node)
         );
-        // `cluster up` asks the nodes itself: it knows the password and the certificates.
+        // `cluster up` checks readiness itself, because it has the password and certificates.
         text += "    healthcheck: {test: [CMD, \"true\"]}\n";
-        // Node 1 is published there by docker-compose.yml already.
+        // docker-compose.yml already publishes node 1 on its address.
         if node > 1 {
             let _ = writeln!(text, "    ports: [\"{address}:{CQL_PORT}:{CQL_PORT}\"]");
         }
-        if shape.tls {
+        if spec.tls {
             let tls_dir = paths::tls_dir();
             let _ = writeln!(text, "    volumes: [\"{}:{TLS_DIR}:ro\"]", tls_dir.display());
         }
@@ -196,7 +194,7 @@ fn override_text(shape: &Shape) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cluster::{Kind, Network};
+    use crate::cluster::{BackendKind, Network};
 
     fn compose_file() -> String {
         std::fs::read_to_string(paths::workspace().join("docker-compose.yml")).unwrap()
@@ -206,7 +204,7 @@ mod tests {
     fn both_backends_run_the_same_cassandra() {
         let text = compose_file();
         assert!(text.contains(&format!("image: cassandra:{CASSANDRA_VERSION}\n")));
-        for (name, value) in settings::PROMISED {
+        for (name, value) in settings::REQUIRED_SETTINGS {
             assert!(text.contains(&format!("-Dcassandra.settings.{name}={value}\n")));
         }
     }
@@ -214,18 +212,21 @@ mod tests {
     #[test]
     fn there_are_as_many_services_as_nodes() {
         let text = compose_file();
-        for node in 1..=NODES_MAX {
+        for node in 1..=MAX_NODES {
             assert!(text.contains(&format!("\n  {}:\n    <<: ", service(node))));
         }
-        assert!(!text.contains(&service(NODES_MAX + 1)));
+        assert!(!text.contains(&service(MAX_NODES + 1)));
     }
 
     #[test]
     fn certificates_are_mounted_only_with_tls() {
-        let shape =
-            |tls| Shape { tls, client_certs: tls, ..Shape::plain(Kind::Docker, Network::USUAL, 2) };
-        assert!(!override_text(&shape(false)).contains("volumes"));
-        let text = override_text(&shape(true));
+        let spec = |tls| ClusterSpec {
+            tls,
+            client_certs: tls,
+            ..ClusterSpec::plain(BackendKind::Docker, Network::DEFAULT, 2)
+        };
+        assert!(!override_text(&spec(false)).contains("volumes"));
+        let text = override_text(&spec(true));
         assert!(text.contains(":/tls:ro"));
         assert!(text.contains("127.0.0.2:9042:9042"));
         assert!(text.contains("require_client_auth=true"));

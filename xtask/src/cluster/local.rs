@@ -1,4 +1,4 @@
-//! Nodes as plain Java processes.
+//! Runs nodes as local Java processes.
 
 use std::fs::File;
 use std::io;
@@ -9,17 +9,17 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use rustix::process::Signal;
 
-use super::backend::{Backend, Condition, Fault};
+use super::backend::{Backend, Fault, NodeState};
 use super::settings::CASSANDRA_VERSION;
-use super::shape::Shape;
+use super::spec::ClusterSpec;
 use super::{certs, clock, node_files};
 use crate::maven::{self, Artifact};
-use crate::process::Recorded;
+use crate::process::ProcessId;
 use crate::tools::{self, Tool};
 use crate::{daemon, exec, out, paths};
 
-/// Repairing tables that hold little takes seconds.
-const NODETOOL_LIMIT: Duration = Duration::from_secs(180);
+/// Allows for repairing small tables.
+const NODETOOL_TIMEOUT: Duration = Duration::from_secs(180);
 
 const CASSANDRA: Artifact =
     Artifact { group: "org.apache.cassandra", name: "cassandra-all", version: CASSANDRA_VERSION };
@@ -29,35 +29,35 @@ pub(crate) struct Local;
 
 impl Backend for Local {
     fn prepare(&self) -> anyhow::Result<()> {
-        // A test sets a node's clock.
+        // Some live tests skew a node's clock.
         tools::require(&[Tool::Java17, Tool::Maven, Tool::OpenSsl, Tool::FakeTime])?;
         jars().map(drop)
     }
 
-    fn start_fresh(&self, shape: &Shape) -> anyhow::Result<()> {
+    fn start_fresh(&self, spec: &ClusterSpec) -> anyhow::Result<()> {
         tools::require(&[Tool::Java17, Tool::Maven])?;
         let jars = jars()?;
-        if shape.tls {
-            certs::make(shape)?;
+        if spec.tls {
+            certs::generate(spec)?;
         }
-        if shape.clocks {
+        if spec.clocks {
             tools::require(&[Tool::FakeTime])?;
         }
-        // The folders of a larger cluster before this one would only mislead.
+        // Also remove the directories of an earlier, larger cluster.
         for dir in (1..=u8::MAX).map(paths::node_dir).take_while(|dir| dir.exists()) {
             std::fs::remove_dir_all(&dir).with_context(|| format!("remove {}", dir.display()))?;
         }
-        for node in shape.numbers() {
-            node_files::write(shape, node, &jars)?;
+        for node in spec.numbers() {
+            node_files::write(spec, node, &jars)?;
         }
-        shape.numbers().try_for_each(spawn)
+        spec.numbers().try_for_each(spawn)
     }
 
     fn start(&self, node: u8) -> anyhow::Result<()> {
         spawn(node)
     }
 
-    fn inflict(&self, node: u8, fault: Fault) -> anyhow::Result<()> {
+    fn apply_fault(&self, node: u8, fault: Fault) -> anyhow::Result<()> {
         let signal = match fault {
             Fault::Kill => Signal::KILL,
             Fault::Pause => Signal::STOP,
@@ -66,28 +66,28 @@ impl Backend for Local {
         let dir = paths::node_dir(node);
         let record = record(node);
         if !record.as_ref().map_or(Ok(false), |record| record.signal(&dir, signal))? {
-            bail!("node {node} is dead: `cargo xtask cluster start {node}` starts it again");
+            bail!("node {node} is dead; run `cargo xtask cluster start {node}`");
         }
         let done = |state: Option<char>| match fault {
             Fault::Kill => state.is_none(),
             Fault::Pause => state.is_none_or(is_stopped),
             Fault::Resume => state.is_none_or(|state| !is_stopped(state)),
         };
-        exec::wait_until(daemon::KILL_LIMIT, || {
+        exec::wait_until(daemon::KILL_TIMEOUT, || {
             done(record.as_ref().and_then(|record| record.state(&dir)))
         })
         .with_context(|| format!("node {node} does not react to {signal:?}"))
     }
 
-    fn condition(&self, node: u8) -> anyhow::Result<Condition> {
+    fn node_state(&self, node: u8) -> anyhow::Result<NodeState> {
         let record = record(node);
         let state = record.as_ref().and_then(|record| record.state(&paths::node_dir(node)));
         Ok(match (record, state) {
-            (Some(Recorded { pid, .. }), Some(state)) if is_stopped(state) => {
-                Condition::Paused { pid }
+            (Some(ProcessId { pid, .. }), Some(state)) if is_stopped(state) => {
+                NodeState::Paused { pid }
             }
-            (Some(Recorded { pid, .. }), Some(_)) => Condition::Running { pid },
-            _ => Condition::Dead,
+            (Some(ProcessId { pid, .. }), Some(_)) => NodeState::Running { pid },
+            _ => NodeState::Dead,
         })
     }
 
@@ -104,26 +104,27 @@ impl Backend for Local {
         daemon::log_tail(&paths::node_dir(node))
     }
 
-    fn nodetool(&self, shape: &Shape, node: u8, arguments: &[String]) -> anyhow::Result<()> {
+    fn nodetool(&self, spec: &ClusterSpec, node: u8, arguments: &[String]) -> anyhow::Result<()> {
         let dir = paths::node_dir(node);
         let mut java = Command::new(tools::java17()?);
         java.arg(format!("@{}", dir.join("jvm.args").display()))
-            // The node's options, but for what is too much for a tool. It keeps a history in the home folder.
+            // Reuse the node's options with a smaller heap, and keep nodetool's history out of the
+            // user's home directory.
             .args(["-Xms32m", "-Xmx128m"])
             .arg(format!("-Duser.home={}", dir.join("tmp").display()))
             .args(["org.apache.cassandra.tools.NodeTool", "-h", "127.0.0.1", "-p"])
-            .arg(shape.jmx_port(node).to_string())
+            .arg(spec.jmx_port(node).to_string())
             .args(arguments);
-        exec::run(&mut java, NODETOOL_LIMIT)
+        exec::run(&mut java, NODETOOL_TIMEOUT)
     }
 
     fn stop_all(&self) -> anyhow::Result<usize> {
-        // A cluster starts with fresh data: there is nothing to save.
+        // Every cluster starts with empty data, so a clean shutdown is unnecessary.
         daemon::stop_all(&paths::cluster_dir(), Signal::KILL)
     }
 }
 
-/// The folder with Cassandra's jars.
+/// Returns the directory of Cassandra's JARs, downloading them if necessary.
 fn jars() -> anyhow::Result<PathBuf> {
     maven::fetch(&paths::cluster_dir(), &CASSANDRA)
 }
@@ -132,11 +133,11 @@ fn is_stopped(state: char) -> bool {
     matches!(state, 'T' | 't')
 }
 
-fn record(node: u8) -> Option<Recorded> {
+fn record(node: u8) -> Option<ProcessId> {
     daemon::record(&paths::node_dir(node))
 }
 
-/// Starts a node's process; it survives this one.
+/// Starts a node as a daemon.
 fn spawn(node: u8) -> anyhow::Result<()> {
     let dir = paths::node_dir(node);
     let mut java = Command::new(tools::java17()?);

@@ -1,16 +1,15 @@
-//! The files of one node that runs as a plain Java process.
+//! Configuration files for a node that runs as a local Java process.
 
 use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
 
-use super::shape::{CQL_PORT, STORAGE_PORT, Shape};
+use super::spec::{CQL_PORT, ClusterSpec, STORAGE_PORT};
 use super::{clock, settings};
 use crate::paths;
 
-/// Packages that Cassandra looks into although the Java platform does not export them, as its own
-/// start script lists them for Java 17.
+/// JDK packages that Cassandra's start script exports on Java 17.
 const EXPORTS: [&str; 9] = [
     "java.base/jdk.internal.misc",
     "java.base/jdk.internal.ref",
@@ -23,7 +22,7 @@ const EXPORTS: [&str; 9] = [
     "java.sql/java.sql",
 ];
 
-/// The same for reflection.
+/// JDK packages that Cassandra accesses through reflection.
 const OPENS: [&str; 19] = [
     "java.base/java.io",
     "java.base/java.lang",
@@ -54,32 +53,32 @@ const LOGBACK: &str = r#"<configuration>
 </configuration>
 "#;
 
-/// Makes the folder of a node anew: its configuration, and no data.
-pub(crate) fn write(shape: &Shape, node: u8, jars: &Path) -> anyhow::Result<()> {
+/// Recreates a node's directory with its configuration and no data.
+pub(crate) fn write(spec: &ClusterSpec, node: u8, jars: &Path) -> anyhow::Result<()> {
     let dir = paths::node_dir(node);
     paths::make_empty(&dir)?;
     std::fs::create_dir(dir.join("tmp"))?;
     let files = [
-        ("cassandra.yaml", cassandra_yaml(shape, node, &dir)),
-        ("cassandra-rackdc.properties", format!("dc={}\nrack=rack1\n", shape.datacenter(node))),
+        ("cassandra.yaml", cassandra_yaml(spec, node, &dir)),
+        ("cassandra-rackdc.properties", format!("dc={}\nrack=rack1\n", spec.datacenter(node))),
         ("logback.xml", LOGBACK.to_owned()),
-        ("jvm.args", jvm_args(shape, node, &dir, jars)),
+        ("jvm.args", jvm_args(spec, node, &dir, jars)),
     ];
     for (name, text) in files {
         let path = dir.join(name);
         std::fs::write(&path, text).with_context(|| format!("cannot write {}", path.display()))?;
     }
-    if shape.clocks {
+    if spec.clocks {
         clock::set(node, Duration::ZERO)?;
     }
     Ok(())
 }
 
-/// Only where things are; how the node behaves is in [`settings`].
-fn cassandra_yaml(shape: &Shape, node: u8, dir: &Path) -> String {
-    let address = shape.address(node);
-    // All nodes are seeds: each can start alone, in any order, and finds the others.
-    let seeds = shape.numbers().map(|n| format!("{}:{STORAGE_PORT}", shape.address(n)));
+/// Returns the node's addresses and paths. Tuning is in [`settings`].
+fn cassandra_yaml(spec: &ClusterSpec, node: u8, dir: &Path) -> String {
+    let address = spec.address(node);
+    // Every node is a seed, so nodes can start in any order.
+    let seeds = spec.numbers().map(|n| format!("{}:{STORAGE_PORT}", spec.address(n)));
     let seeds = seeds.collect::<Vec<_>>().join(",");
     let data = dir.join("data");
     let data = data.display();
@@ -104,8 +103,8 @@ cdc_raw_directory: "{data}/cdc_raw"
     )
 }
 
-/// One quoted option a line, as `java @file` reads them.
-fn jvm_args(shape: &Shape, node: u8, dir: &Path, jars: &Path) -> String {
+/// Returns a `java @file` argument file, with one quoted option per line.
+fn jvm_args(spec: &ClusterSpec, node: u8, dir: &Path, jars: &Path) -> String {
     let shown = dir.display();
     let url = format!("file://{shown}").replace(' ', "%20");
     let mut options: Vec<String> = [
@@ -113,9 +112,9 @@ fn jvm_args(shape: &Shape, node: u8, dir: &Path, jars: &Path) -> String {
         "-Xmx512m",
         "-Xss512k",
         "-XX:+UseSerialGC",
-        // Most clusters live for minutes: compiling for the long run would take most of their processor time.
+        // Test clusters run for minutes, so full JIT compilation would dominate their CPU time.
         "-XX:TieredStopAtLevel=1",
-        // A node without memory is a dead node, not a slow one.
+        // Crash on an out-of-memory error instead of slowing down.
         "-XX:+ExitOnOutOfMemoryError",
         "-XX:-UsePerfData",
         "-Djdk.attach.allowAttachSelf=true",
@@ -131,14 +130,14 @@ fn jvm_args(shape: &Shape, node: u8, dir: &Path, jars: &Path) -> String {
         format!("-Dcassandra-rackdc.properties={url}/cassandra-rackdc.properties"),
         format!("-Dlogback.configurationFile={shown}/logback.xml"),
         format!("-Dcassandra.storagedir={shown}/data"),
-        // For `nodetool`. It is bound to 127.0.0.1.
-        format!("-Dcassandra.jmx.local.port={}", shape.jmx_port(node)),
-        // Native libraries are unpacked here and not where nobody clears them away.
+        // JMX for nodetool, bound to 127.0.0.1.
+        format!("-Dcassandra.jmx.local.port={}", spec.jmx_port(node)),
+        // Unpack native libraries into the node's directory, which gets cleaned up.
         format!("-Djava.io.tmpdir={shown}/tmp"),
         format!("-Djna.tmpdir={shown}/tmp"),
     ]);
     let tls_dir = paths::tls_dir();
-    options.extend(settings::java_options(shape, node, &tls_dir.display().to_string()));
+    options.extend(settings::java_options(spec, node, &tls_dir.display().to_string()));
     options.push("-cp".to_owned());
     options.push(format!("{}/*", jars.display()));
     let quote =

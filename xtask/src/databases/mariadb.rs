@@ -1,17 +1,17 @@
-//! MariaDB, asked with its own client; and what it has in common with MySQL.
+//! The MariaDB test server, and the setup that it shares with MySQL.
 
 use std::path::Path;
 use std::process::Command;
 use std::time::Duration;
 
 use super::Server;
-use super::place::{Place, unprivileged};
+use super::instance::{Instance, unprivileged};
 use crate::exec;
 use crate::tools::{self, Tool};
 
 pub(super) const USER: &str = "lseq";
-pub(super) const CREATE_LIMIT: Duration = Duration::from_secs(120);
-const ANSWER_LIMIT: Duration = Duration::from_secs(10);
+pub(super) const CREATE_TIMEOUT: Duration = Duration::from_secs(120);
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(10);
 
 pub(super) struct MariaDb;
 
@@ -24,65 +24,65 @@ impl Server for MariaDb {
         "LSEQ_TEST_MARIADB"
     }
 
-    fn url(&self, place: &Place) -> String {
-        url(place)
+    fn url(&self, instance: &Instance) -> String {
+        url(instance)
     }
 
     fn fetch(&self) -> anyhow::Result<()> {
         tools::require(&[Tool::MariaDb, Tool::MariaDbClient])
     }
 
-    fn create(&self, place: &Place) -> anyhow::Result<()> {
+    fn create(&self, instance: &Instance) -> anyhow::Result<()> {
         let mut install = unprivileged("mariadb-install-db".as_ref());
-        install.arg("--no-defaults").arg(format!("--datadir={}", place.data().display()));
+        install.arg("--no-defaults").arg(format!("--datadir={}", instance.data().display()));
         install.args(["--skip-test-db", "--innodb-flush-method=nosync"]);
-        exec::capture(&mut install, CREATE_LIMIT).map(drop)
+        exec::capture(&mut install, CREATE_TIMEOUT).map(drop)
     }
 
-    fn command(&self, place: &Place) -> anyhow::Result<Command> {
+    fn command(&self, instance: &Instance) -> anyhow::Result<Command> {
         let mut mariadbd = unprivileged(Path::new(tools::MARIADBD));
-        configure(&mut mariadbd, place)?;
+        configure(&mut mariadbd, instance)?;
         mariadbd.args(["--skip-ssl", "--innodb-flush-method=nosync"]);
         Ok(mariadbd)
     }
 
-    fn query(&self, place: &Place) -> anyhow::Result<()> {
+    fn query(&self, instance: &Instance) -> anyhow::Result<()> {
         let mut client = Command::new("mariadb");
         client.args(["--no-defaults", "--skip-ssl"]);
-        ask(client, place)
+        probe(client, instance)
     }
 }
 
-pub(super) fn url(Place { port, password, .. }: &Place) -> String {
+pub(super) fn url(Instance { port, password, .. }: &Instance) -> String {
     format!("mysql://{USER}:{password}@127.0.0.1:{port}/{USER}")
 }
 
-/// What both servers are started with.
-pub(super) fn configure(server: &mut Command, place: &Place) -> anyhow::Result<()> {
-    // One statement a line.
-    let first = place.write(
+/// Adds the server options common to MariaDB and MySQL.
+pub(super) fn configure(server: &mut Command, instance: &Instance) -> anyhow::Result<()> {
+    // An init file must have one statement per line.
+    let first = instance.write(
         "first.sql",
         &format!(
             "CREATE DATABASE {USER};\n\
              CREATE USER {USER}@'127.0.0.1' IDENTIFIED BY '{}';\n\
              GRANT ALL ON *.* TO {USER}@'127.0.0.1' WITH GRANT OPTION;\n",
-            place.password
+            instance.password
         ),
     )?;
-    server.arg("--no-defaults").arg(format!("--datadir={}", place.data().display()));
+    server.arg("--no-defaults").arg(format!("--datadir={}", instance.data().display()));
     server.arg(format!("--init-file={}", first.display()));
-    server.args(["--bind-address=127.0.0.1", &format!("--port={}", place.port)]);
-    // A path in the data folder: a longer one could be too long for a socket.
+    server.args(["--bind-address=127.0.0.1", &format!("--port={}", instance.port)]);
+    // Relative to the data directory: an absolute path could exceed the socket path limit.
     server.args(["--socket=socket", "--skip-name-resolve"]);
     // Tests load files that the server has written.
     server.arg("--secure-file-priv=");
-    // As servers in production have it: without the right SUPER, nobody sets triggers then.
+    // Enable binary logging as in production, where creating triggers then requires SUPER.
     server.args(["--log-bin=changes", "--server-id=1", "--innodb-flush-log-at-trx-commit=0"]);
     Ok(())
 }
 
-pub(super) fn ask(mut client: Command, place: &Place) -> anyhow::Result<()> {
-    client.args(["--host=127.0.0.1", &format!("--port={}", place.port)]);
+pub(super) fn probe(mut client: Command, instance: &Instance) -> anyhow::Result<()> {
+    client.args(["--host=127.0.0.1", &format!("--port={}", instance.port)]);
     client.args(["--user", USER, "--execute=SELECT 1", USER]);
-    exec::capture(client.env("MYSQL_PWD", &place.password), ANSWER_LIMIT).map(drop)
+    exec::capture(client.env("MYSQL_PWD", &instance.password), RESPONSE_TIMEOUT).map(drop)
 }

@@ -1,11 +1,11 @@
-//! MySQL, asked with its own client.
+//! The MySQL test server.
 
 use std::path::PathBuf;
 use std::process::Command;
 
 use super::Server;
-use super::mariadb::{self, CREATE_LIMIT};
-use super::place::{Place, unprivileged};
+use super::instance::{Instance, unprivileged};
+use super::mariadb::{self, CREATE_TIMEOUT};
 use crate::{conda, exec, paths};
 
 const PROGRAMS: [&str; 2] = ["mysql-server=8.4.2", "mysql-client=8.4.2"];
@@ -21,31 +21,31 @@ impl Server for MySql {
         "LSEQ_TEST_MYSQL"
     }
 
-    fn url(&self, place: &Place) -> String {
-        mariadb::url(place)
+    fn url(&self, instance: &Instance) -> String {
+        mariadb::url(instance)
     }
 
     fn fetch(&self) -> anyhow::Result<()> {
         programs().map(drop)
     }
 
-    fn create(&self, place: &Place) -> anyhow::Result<()> {
+    fn create(&self, instance: &Instance) -> anyhow::Result<()> {
         let mut mysqld = unprivileged(&programs()?.join("mysqld"));
         mysqld.args(["--no-defaults", "--initialize-insecure"]);
-        mysqld.arg(format!("--datadir={}", place.data().display()));
-        exec::capture(&mut mysqld, CREATE_LIMIT).map(drop)
+        mysqld.arg(format!("--datadir={}", instance.data().display()));
+        exec::capture(&mut mysqld, CREATE_TIMEOUT).map(drop)
     }
 
-    fn command(&self, place: &Place) -> anyhow::Result<Command> {
+    fn command(&self, instance: &Instance) -> anyhow::Result<Command> {
         let mut mysqld = unprivileged(&programs()?.join("mysqld"));
-        mariadb::configure(&mut mysqld, place)?;
-        // It speaks a second protocol, at a port that all servers share.
+        mariadb::configure(&mut mysqld, instance)?;
+        // Disable the X Protocol, whose fixed port would conflict with other instances.
         mysqld.args(["--mysqlx=OFF", "--innodb-flush-method=nosync"]);
         Ok(mysqld)
     }
 
-    fn query(&self, place: &Place) -> anyhow::Result<()> {
-        mariadb::ask(Command::new(programs()?.join("mysql")), place)
+    fn query(&self, instance: &Instance) -> anyhow::Result<()> {
+        mariadb::probe(Command::new(programs()?.join("mysql")), instance)
     }
 }
 

@@ -1,10 +1,10 @@
-//! PgBouncer in front of the PostgreSQL: a few connections of the server, which many clients use by turns.
+//! PgBouncer in transaction pooling mode, in front of the PostgreSQL test server.
 
 use std::path::Path;
 use std::process::Command;
 
 use super::Server;
-use super::place::{Place, unprivileged};
+use super::instance::{Instance, unprivileged};
 use super::postgres::{self, Postgres, USER};
 use crate::tools::{self, Tool};
 
@@ -19,39 +19,39 @@ impl Server for PgBouncer {
         "LSEQ_TEST_PGBOUNCER"
     }
 
-    fn url(&self, place: &Place) -> String {
-        Postgres.url(place)
+    fn url(&self, instance: &Instance) -> String {
+        Postgres.url(instance)
     }
 
     fn fetch(&self) -> anyhow::Result<()> {
         tools::require(&[Tool::PgBouncer])
     }
 
-    fn create(&self, place: &Place) -> anyhow::Result<()> {
-        let Place { port, password, .. } = postgres::primary()?;
-        let users = place.write("users", &format!("\"{USER}\" \"{password}\"\n"))?;
-        // Each of the few connections has its turn, also the one that was just given back.
-        place.write(
+    fn create(&self, instance: &Instance) -> anyhow::Result<()> {
+        let Instance { port, password, .. } = postgres::primary()?;
+        let users = instance.write("users", &format!("\"{USER}\" \"{password}\"\n"))?;
+        // Round robin makes consecutive transactions use different server connections.
+        instance.write(
             "pgbouncer.ini",
             &format!(
                 "[databases]\n* = host=127.0.0.1 port={port}\n\n\
                  [pgbouncer]\npool_mode = transaction\ndefault_pool_size = 5\nserver_round_robin = 1\n\
                  max_client_conn = 500\nlisten_addr = 127.0.0.1\nlisten_port = {}\nunix_socket_dir =\n\
                  auth_type = plain\nauth_file = {}\n",
-                place.port,
+                instance.port,
                 users.display()
             ),
         )?;
         Ok(())
     }
 
-    fn command(&self, place: &Place) -> anyhow::Result<Command> {
+    fn command(&self, instance: &Instance) -> anyhow::Result<Command> {
         let mut pgbouncer = unprivileged(Path::new(tools::PGBOUNCER));
-        pgbouncer.arg(place.folder.join("pgbouncer.ini"));
+        pgbouncer.arg(instance.dir.join("pgbouncer.ini"));
         Ok(pgbouncer)
     }
 
-    fn query(&self, place: &Place) -> anyhow::Result<()> {
-        Postgres.query(place)
+    fn query(&self, instance: &Instance) -> anyhow::Result<()> {
+        Postgres.query(instance)
     }
 }

@@ -1,9 +1,9 @@
-//! A standby of the PostgreSQL: it shows what that has committed, a moment later, and takes no writes.
+//! A read-only streaming replica of the PostgreSQL test server.
 
 use std::process::Command;
 
 use super::Server;
-use super::place::Place;
+use super::instance::Instance;
 use super::postgres::{self, Postgres, USER};
 
 pub(super) struct Standby;
@@ -17,30 +17,30 @@ impl Server for Standby {
         "LSEQ_TEST_STANDBY"
     }
 
-    fn url(&self, place: &Place) -> String {
-        Postgres.url(place)
+    fn url(&self, instance: &Instance) -> String {
+        Postgres.url(instance)
     }
 
     fn fetch(&self) -> anyhow::Result<()> {
         Postgres.fetch()
     }
 
-    fn create(&self, place: &Place) -> anyhow::Result<()> {
+    fn create(&self, instance: &Instance) -> anyhow::Result<()> {
         let primary = postgres::primary()?;
-        postgres::copy(&postgres::initial(&primary), &place.data())?;
-        let Place { port, password, .. } = primary;
+        postgres::copy(&postgres::initial(&primary), &instance.data())?;
+        let Instance { port, password, .. } = primary;
         let follow = format!(
             "primary_conninfo = 'host=127.0.0.1 port={port} user={USER} password={password}'\n"
         );
-        std::fs::write(place.data().join("postgresql.auto.conf"), follow)?;
-        Ok(std::fs::write(place.data().join("standby.signal"), "")?)
+        std::fs::write(instance.data().join("postgresql.auto.conf"), follow)?;
+        Ok(std::fs::write(instance.data().join("standby.signal"), "")?)
     }
 
-    fn command(&self, place: &Place) -> anyhow::Result<Command> {
-        Postgres.command(place)
+    fn command(&self, instance: &Instance) -> anyhow::Result<Command> {
+        Postgres.command(instance)
     }
 
-    fn query(&self, place: &Place) -> anyhow::Result<()> {
-        Postgres.query(place)
+    fn query(&self, instance: &Instance) -> anyhow::Result<()> {
+        Postgres.query(instance)
     }
 }

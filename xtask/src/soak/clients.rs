@@ -1,4 +1,4 @@
-//! The clients: processes of `lseq alloc` and `lseq lease run`, each started again as soon as it ends.
+//! Supervises `lseq alloc` and `lseq lease run` processes, restarting each when it exits.
 
 use std::fs::File;
 use std::os::unix::process::{CommandExt as _, ExitStatusExt as _};
@@ -18,34 +18,33 @@ use super::lseq::Lseq;
 use crate::exec::wait_until;
 use crate::process;
 
-/// How often it is looked whether a client has ended.
-const POLL: Duration = Duration::from_millis(20);
-/// What a client that could not reach the store waits before it is started again.
-const AFTER_FAILURE: Duration = Duration::from_millis(200);
-/// How long a client may take to end by itself when the run is over: it has a few seconds of work, and its timeout.
-const END_LIMIT: Duration = Duration::from_secs(60);
-/// How long the operating system may take to stop a process.
-const SIGNAL_LIMIT: Duration = Duration::from_secs(5);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// The delay before a failed client is restarted.
+const RESTART_DELAY: Duration = Duration::from_millis(200);
+/// How long a client has to finish its work and exit at the end of the run.
+const END_TIMEOUT: Duration = Duration::from_secs(60);
+/// How long SIGSTOP may take to have an effect.
+const SIGNAL_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// How the runs of clients ended.
+/// Counts of client processes by exit status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(super) struct Runs {
+pub(super) struct ExitCounts {
     pub(super) started: u64,
     /// Exit code 0.
     pub(super) done: u64,
-    /// Exit code 3: the outcome of a write is not known.
+    /// Exit code 3: the outcome of a write is unknown.
     pub(super) unknown: u64,
-    /// Exit code 4: not available, nothing was changed.
+    /// Exit code 4: the store was unavailable and nothing changed.
     pub(super) unavailable: u64,
-    /// The lease was lost, and the command ended.
+    /// The lease was lost and its job was terminated.
     pub(super) lost: u64,
-    /// By the nemesis.
+    /// Killed by the nemesis.
     pub(super) killed: u64,
-    /// All else: none of it has a right to happen.
-    pub(super) complaints: Vec<String>,
+    /// Unexpected exits, each of which fails the soak.
+    pub(super) failures: Vec<String>,
 }
 
-/// One client at a time, in one place.
+/// A numbered client, which runs one process at a time.
 struct Slot {
     number: u16,
     running: Mutex<Running>,
@@ -54,55 +53,55 @@ struct Slot {
 #[derive(Default)]
 struct Running {
     child: Option<Child>,
-    /// The nemesis has killed it.
+    /// Whether the nemesis killed the current process.
     killed: bool,
-    runs: Runs,
+    runs: ExitCounts,
 }
 
-/// All of them. Dropping it ends them.
+/// All supervised clients. They are killed on drop.
 pub(super) struct Clients {
     slots: Vec<Arc<Slot>>,
     threads: Vec<JoinHandle<()>>,
-    over: Arc<AtomicBool>,
+    stopping: Arc<AtomicBool>,
 }
 
-/// What a client does.
+/// The clients' workload.
 pub(super) struct Work {
     pub(super) lseq: Lseq,
-    /// So many clients reserve ids. Those with higher numbers hold leases.
+    /// Clients up to this number allocate IDs. The rest hold leases.
     pub(super) reserving: u16,
     pub(super) sequences: u16,
-    /// What the leases are for.
+    /// The number of rows protected by leases.
     pub(super) rows: u16,
     pub(super) seed: u64,
     pub(super) dir: PathBuf,
 }
 
-/// Where a client records what it does.
+/// Returns the path of a client's history.
 pub(super) fn history(dir: &Path, number: u16) -> PathBuf {
     dir.join(format!("client-{number}.jsonl"))
 }
 
 impl Clients {
     pub(super) fn start(count: u16, work: Work) -> Self {
-        let over = Arc::new(AtomicBool::new(false));
+        let stopping = Arc::new(AtomicBool::new(false));
         let work = Arc::new(work);
         let slots: Vec<_> = (1..=count)
             .map(|number| Arc::new(Slot { number, running: Mutex::default() }))
             .collect();
         let threads = slots.iter().map(|slot| {
-            let (slot, work, over) = (slot.clone(), work.clone(), over.clone());
-            std::thread::spawn(move || slot.keep_running(&work, &over))
+            let (slot, work, stopping) = (slot.clone(), work.clone(), stopping.clone());
+            std::thread::spawn(move || slot.keep_running(&work, &stopping))
         });
-        Self { threads: threads.collect(), slots, over }
+        Self { threads: threads.collect(), slots, stopping }
     }
 
-    /// Kills those of `numbers` that run, and returns how many there were.
+    /// Kills the running clients among `numbers` and returns their count.
     pub(super) fn kill(&self, numbers: &[u16]) -> anyhow::Result<usize> {
         let mut killed = 0;
-        for slot in self.of(numbers) {
+        for slot in self.select(numbers) {
             let mut running = slot.lock();
-            // One that has ended by itself is not killed any more.
+            // Do not count a process that has already exited.
             let alive =
                 running.child.as_mut().is_some_and(|child| matches!(child.try_wait(), Ok(None)));
             if alive {
@@ -114,10 +113,10 @@ impl Clients {
         Ok(killed)
     }
 
-    /// Stops those of `numbers` that run (SIGSTOP), until what is returned is dropped.
+    /// Pauses the running clients among `numbers` until the returned guard is dropped.
     pub(super) fn pause(&self, numbers: &[u16]) -> anyhow::Result<Paused> {
         let mut paused = Paused(Vec::new());
-        for slot in self.of(numbers) {
+        for slot in self.select(numbers) {
             let running = slot.lock();
             if running.child.is_some() {
                 paused.0.push(slot.clone());
@@ -127,19 +126,19 @@ impl Clients {
         Ok(paused)
     }
 
-    fn of<'a>(&'a self, numbers: &'a [u16]) -> impl Iterator<Item = &'a Arc<Slot>> {
+    fn select<'a>(&'a self, numbers: &'a [u16]) -> impl Iterator<Item = &'a Arc<Slot>> {
         self.slots.iter().filter(|slot| numbers.contains(&slot.number))
     }
 
-    /// What has been complained of so far.
-    pub(super) fn complaint(&self) -> Option<String> {
-        self.slots.iter().find_map(|slot| slot.lock().runs.complaints.first().cloned())
+    /// Returns an unexpected client exit, if there has been one.
+    pub(super) fn failure(&self) -> Option<String> {
+        self.slots.iter().find_map(|slot| slot.lock().runs.failures.first().cloned())
     }
 
-    /// Lets every client finish what it does, starts none again, and says how it went.
-    pub(super) fn finish(mut self) -> Runs {
-        self.end(END_LIMIT);
-        let mut all = Runs::default();
+    /// Waits for the current processes to exit and returns the totals.
+    pub(super) fn finish(mut self) -> ExitCounts {
+        self.end(END_TIMEOUT);
+        let mut all = ExitCounts::default();
         for slot in &self.slots {
             let runs = std::mem::take(&mut slot.lock().runs);
             all.started += runs.started;
@@ -148,23 +147,23 @@ impl Clients {
             all.unavailable += runs.unavailable;
             all.lost += runs.lost;
             all.killed += runs.killed;
-            all.complaints.extend(runs.complaints);
+            all.failures.extend(runs.failures);
         }
         all
     }
 
-    fn end(&mut self, limit: Duration) {
-        self.over.store(true, Ordering::Relaxed);
-        // Those that have not finished by then are killed.
-        let _ = wait_until(limit, || self.threads.iter().all(JoinHandle::is_finished));
+    fn end(&mut self, timeout: Duration) {
+        self.stopping.store(true, Ordering::Relaxed);
+        // Clients that miss the timeout are killed below.
+        let _ = wait_until(timeout, || self.threads.iter().all(JoinHandle::is_finished));
         for slot in &self.slots {
             let mut running = slot.lock();
             if running.child.is_some() {
-                // It ends in any case; that it has ended already is as good.
+                // An error means that the process has already exited.
                 let _ = running.signal(Signal::KILL);
-                if !running.killed && limit > Duration::ZERO {
-                    let complaint = format!("client {} did not end within {limit:?}", slot.number);
-                    running.runs.complaints.push(complaint);
+                if !running.killed && timeout > Duration::ZERO {
+                    let failure = format!("client {} did not exit in {timeout:?}", slot.number);
+                    running.runs.failures.push(failure);
                 }
                 running.killed = true;
             }
@@ -182,9 +181,9 @@ impl Drop for Clients {
 }
 
 impl Running {
-    /// Signals the child. It has not been waited for, so its id is still its own.
+    /// Signals the child. It has not been reaped, so its process ID cannot have been reused.
     fn signal(&self, signal: Signal) -> anyhow::Result<()> {
-        let pid = self.pid().context("no client runs here")?;
+        let pid = self.pid().context("the client is not running")?;
         kill_process(pid, signal).with_context(|| format!("cannot signal client {pid:?}"))
     }
 
@@ -203,17 +202,17 @@ impl Slot {
         self.running.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn keep_running(&self, work: &Work, over: &AtomicBool) {
-        // Each draws numbers of its own, and so does the nemesis.
+    fn keep_running(&self, work: &Work, stopping: &AtomicBool) {
+        // Give each client a random stream that is independent of the others and the nemesis.
         let mut random = Rng::with_seed(work.seed ^ u64::from(self.number) << 32);
         let errors = work.dir.join(format!("client-{}.err", self.number));
-        while !over.load(Ordering::Relaxed) {
+        while !stopping.load(Ordering::Relaxed) {
             let mut command = if self.number <= work.reserving {
                 self.command(work, &mut random)
             } else {
                 leases::command(work, self.number)
             };
-            // Ctrl-C is for us: we end them.
+            // A separate process group keeps Ctrl-C from reaching the client directly.
             command.stdin(Stdio::null()).process_group(0);
             let started = File::create(&errors)
                 .and_then(|file| command.stdout(Stdio::null()).stderr(file).spawn());
@@ -224,8 +223,8 @@ impl Slot {
                     running.runs.started += 1;
                 }
                 Err(error) => {
-                    let complaint = format!("client {} can't be started: {error}", self.number);
-                    self.lock().runs.complaints.push(complaint);
+                    let failure = format!("cannot start client {}: {error}", self.number);
+                    self.lock().runs.failures.push(failure);
                     return;
                 }
             }
@@ -233,14 +232,14 @@ impl Slot {
             let failed = status.is_none_or(|status| !status.success());
             self.count(status, &errors);
             if failed {
-                sleep(AFTER_FAILURE);
+                sleep(RESTART_DELAY);
             }
         }
     }
 
-    /// Small blocks, so that there are many reservations, and some single ranges between them.
+    /// Builds an `lseq alloc` command. Small blocks maximize the number of reservations.
     fn command(&self, work: &Work, random: &mut Rng) -> Command {
-        // Always the same one, so that none is ever left without a client.
+        // A fixed assignment ensures that every sequence always has a client.
         let sequence = format!("s{}", (self.number - 1) % work.sequences + 1);
         let block = random.u32(1..=20);
         let count = if random.u8(1..=8) == 1 { block } else { block * random.u32(10..=60) };
@@ -271,7 +270,7 @@ impl Slot {
                     }
                 }
             }
-            sleep(POLL);
+            sleep(POLL_INTERVAL);
         }
     }
 
@@ -286,34 +285,35 @@ impl Slot {
             Some((Some(leases::LOST), _)) => runs.lost += 1,
             Some((None, Some(9))) if killed => runs.killed += 1,
             _ => {
-                let said = std::fs::read_to_string(errors).unwrap_or_default();
-                let status = status.map_or_else(|| "was lost".to_owned(), |it| it.to_string());
-                let said = said.split_whitespace().collect::<Vec<_>>().join(" ");
-                runs.complaints.push(format!("client {}: {status}: {said}", self.number));
+                let output = std::fs::read_to_string(errors).unwrap_or_default();
+                let status = status.map_or_else(|| "no status".to_owned(), |it| it.to_string());
+                let output = output.split_whitespace().collect::<Vec<_>>().join(" ");
+                runs.failures.push(format!("client {}: {status}: {output}", self.number));
             }
         }
     }
 }
 
-/// Clients that stand still. Dropping it lets them go on.
+/// A guard that resumes paused clients on drop.
 pub(super) struct Paused(Vec<Arc<Slot>>);
 
 impl Paused {
-    /// How many of them really stand still, after a moment: a process stops when it is next about to run.
-    pub(super) fn standing(&self) -> usize {
-        let standing = || {
-            let stands = |slot: &&Arc<Slot>| slot.lock().state().is_some_and(|state| state == 'T');
-            self.0.iter().filter(stands).count()
+    /// Waits for SIGSTOP to take effect and returns the number of stopped clients.
+    pub(super) fn stopped(&self) -> usize {
+        let stopped = || {
+            let is_stopped =
+                |slot: &&Arc<Slot>| slot.lock().state().is_some_and(|state| state == 'T');
+            self.0.iter().filter(is_stopped).count()
         };
-        let _ = wait_until(SIGNAL_LIMIT, || standing() == self.0.len());
-        standing()
+        let _ = wait_until(SIGNAL_TIMEOUT, || stopped() == self.0.len());
+        stopped()
     }
 }
 
 impl Drop for Paused {
     fn drop(&mut self) {
         for slot in &self.0 {
-            // One that has ended needs nothing; one that was started since minds nothing.
+            // SIGCONT is harmless if the client has exited or restarted.
             let _ = slot.lock().signal(Signal::CONT);
         }
     }

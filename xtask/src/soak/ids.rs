@@ -1,4 +1,4 @@
-//! The clients that reserve ids: what they did, and whether that is right.
+//! Results and pass criteria for the clients that allocate IDs.
 
 use std::path::PathBuf;
 use std::time::Duration;
@@ -7,46 +7,46 @@ use serde_json::{Value, json};
 
 use super::clients::history;
 use super::lseq::Lseq;
-use super::tally::{Stall, Tally};
-use super::{Disturbed, Soak};
+use super::progress::{Progress, Stall};
+use super::{RunLog, Soak};
 
-/// Longer than this no sequence may give nothing after a fault is over.
-const PROGRESS_LIMIT: Duration = Duration::from_secs(10);
+/// Every sequence must make progress within this time after a fault heals.
+const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// All that is known of the ids.
-pub(super) struct Ids {
+/// The results of the ID workload.
+pub(super) struct IdResults {
     pub(super) sequences: u16,
-    /// What `lseq check --json` said.
+    /// The output of `lseq check --json`.
     pub(super) check: Value,
-    pub(super) tally: Tally,
-    /// How far the sequences have come together.
+    pub(super) progress: Progress,
+    /// The number of IDs reserved across all sequences.
     pub(super) reserved: u64,
     pub(super) after_heal: Option<Stall>,
 }
 
-impl Ids {
-    /// What the clients have left. `before`: how far the sequences had come before them.
+impl IdResults {
+    /// Reads and checks the histories. `before` is the number of IDs reserved before the run.
     pub(super) fn read(
         soak: &Soak,
         lseq: &Lseq,
         before: u64,
-        disturbed: &Disturbed,
+        run_log: &RunLog,
     ) -> anyhow::Result<Self> {
-        let mut tally = Tally::default();
+        let mut progress = Progress::default();
         let mut files: Vec<PathBuf> =
             (1..=soak.reserving()).map(|number| history(&soak.dir, number)).collect();
         files.retain(|file| file.exists());
         for file in &files {
-            tally.read(file)?;
+            progress.read(file)?;
         }
-        tally.settle();
-        files.push(disturbed.faults.clone());
+        progress.sort();
+        files.push(run_log.faults.clone());
         Ok(Self {
             sequences: soak.sequences,
             check: lseq.check(&files, &soak.dir.join("check.json"))?,
             reserved: lseq.reserved(soak.sequences)?.saturating_sub(before),
-            after_heal: tally.longest_after(&disturbed.deeds.healed, disturbed.end),
-            tally,
+            after_heal: progress.longest_after(&run_log.injected.healed, run_log.end),
+            progress,
         })
     }
 
@@ -59,7 +59,7 @@ impl Ids {
         found.map_or(0, |found| found.values().filter_map(Value::as_u64).sum())
     }
 
-    /// Ids that were reserved and never given.
+    /// Returns the number of IDs that were reserved but never issued.
     pub(super) fn burned(&self) -> u64 {
         self.reserved.saturating_sub(self.summary("ids"))
     }
@@ -68,7 +68,7 @@ impl Ids {
         self.summary("reserved") + self.summary("failed") + self.summary("unknown")
     }
 
-    /// What must not be, and what is missing.
+    /// Returns the violations found and the coverage requirements missed.
     pub(super) fn problems(&self) -> Vec<String> {
         let mut problems = Vec::new();
         if self.violations() > 0 {
@@ -82,16 +82,16 @@ impl Ids {
         }
         if self.summary("stops") > 0 {
             let stops = self.summary("stops");
-            problems.push(format!("{stops} stops, and nothing was done that is one's cause"));
+            problems.push(format!("{stops} stops, although no injected fault loses data"));
         }
         if self.summary("unknown") == 0 {
-            problems.push("no outcome was unknown: the faults met nobody".to_owned());
+            problems.push("no outcome was unknown: no fault interrupted a write".to_owned());
         }
-        let active = self.tally.sequences();
+        let active = self.progress.sequences();
         if active < usize::from(self.sequences) {
-            problems.push(format!("only {active} of {} sequences gave ids", self.sequences));
+            problems.push(format!("only {active} of {} sequences issued IDs", self.sequences));
         }
-        problems.extend(self.after_heal.as_ref().and_then(|stall| stall.problem(PROGRESS_LIMIT)));
+        problems.extend(self.after_heal.as_ref().and_then(|stall| stall.problem(PROGRESS_TIMEOUT)));
         problems
     }
 
@@ -101,30 +101,32 @@ impl Ids {
             ("events", self.summary("events").to_string()),
             ("attempts", self.attempts().to_string()),
             ("reservations", self.summary("reserved").to_string()),
-            ("conflicts", self.tally.conflicts.to_string()),
+            ("conflicts", self.progress.conflicts.to_string()),
             ("unknown outcomes", self.summary("unknown").to_string()),
-            ("ids given", self.summary("ids").to_string()),
-            ("ids burned", self.burned().to_string()),
+            ("IDs issued", self.summary("ids").to_string()),
+            ("IDs burned", self.burned().to_string()),
             ("stops", self.summary("stops").to_string()),
-            ("longest after a heal", Stall::text(self.after_heal.as_ref())),
-            ("longest at any time", Stall::text(self.tally.longest().as_ref())),
+            ("longest recovery", Stall::text(self.after_heal.as_ref())),
+            ("longest stall", Stall::text(self.progress.longest().as_ref())),
             ("violations", self.violations().to_string()),
         ]
     }
 
     pub(super) fn json(&self) -> Value {
         let stall = |stall: &Option<Stall>| {
-            stall.as_ref().map(|it| json!({"seconds": it.lasted.as_secs_f64(), "what": it.what}))
+            stall
+                .as_ref()
+                .map(|it| json!({"seconds": it.duration.as_secs_f64(), "what": it.description}))
         };
         json!({
             "sequences": self.sequences,
             "attempts": self.attempts(),
-            "conflicts": self.tally.conflicts,
+            "conflicts": self.progress.conflicts,
             "unknown": self.summary("unknown"),
             "ids": self.summary("ids"),
             "burned": self.burned(),
             "longest_after_heal": stall(&self.after_heal),
-            "longest": stall(&self.tally.longest()),
+            "longest": stall(&self.progress.longest()),
             "violations": self.violations(),
             "check": self.check["summary"],
         })

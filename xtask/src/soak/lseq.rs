@@ -1,4 +1,4 @@
-//! The command `lseq`.
+//! Runs `lseq` commands against the soak's keyspace.
 
 use std::path::PathBuf;
 use std::process::{Command, Stdio};
@@ -7,20 +7,19 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 
-use crate::cluster::Shape;
+use crate::cargo::{self, PROFILE};
+use crate::cluster::ClusterSpec;
 use crate::exec::{self, Group};
-use crate::test::step::{self, PROFILE, cargo};
 
-const COMMAND_LIMIT: Duration = Duration::from_secs(150);
-/// For ten times as many events as a run of hours has.
-const CHECK_LIMIT: Duration = Duration::from_secs(600);
+const COMMAND_TIMEOUT: Duration = Duration::from_secs(150);
+/// Allows for ten times the events of a run of several hours.
+const CHECK_TIMEOUT: Duration = Duration::from_secs(600);
 
-/// Where the soak's sequences are.
 const KEYSPACE: &str = "soak";
-/// Where the sequences' values are.
+/// The table and column that ID clients write.
 pub(super) const VALUES: (&str, &str) = ("soak.counters", "value");
 
-/// The program and the store that it works on.
+/// The `lseq` binary and its store URL.
 #[derive(Clone)]
 pub(super) struct Lseq {
     program: PathBuf,
@@ -28,22 +27,22 @@ pub(super) struct Lseq {
 }
 
 impl Lseq {
-    /// As its users have it, which is built here, or as the tests have left it.
-    pub(super) fn build(shape: &Shape, release: bool) -> anyhow::Result<Self> {
+    /// Builds the release binary, or locates the test build.
+    pub(super) fn build(spec: &ClusterSpec, release: bool) -> anyhow::Result<Self> {
         if release {
             let mut build =
-                cargo(&["build", "--release", "--package", "lamport-seq-cli", "--locked"]);
-            exec::run(&mut build, step::BUILD_LIMIT)?;
+                cargo::command(&["build", "--release", "--package", "lamport-seq-cli", "--locked"]);
+            exec::run(&mut build, cargo::BUILD_TIMEOUT)?;
         }
-        let program = step::program(if release { "release" } else { PROFILE }, "lseq");
+        let program = cargo::program(if release { "release" } else { PROFILE }, "lseq");
         if !program.is_file() {
-            bail!("the build did not make {}", program.display());
+            bail!("the build did not produce {}", program.display());
         }
-        let store = format!("cassandra://{}/{KEYSPACE}", shape.contact_points());
+        let store = format!("cassandra://{}/{KEYSPACE}", spec.contact_points());
         Ok(Self { program, store })
     }
 
-    /// A command on the store. What a person has set for his own commands is not for these.
+    /// Returns a command for the soak's store, ignoring the user's configuration variables.
     pub(super) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
         command.env_remove("LSEQ_STORE").env_remove("LSEQ_CONFIG");
@@ -51,42 +50,42 @@ impl Lseq {
         command
     }
 
-    /// Makes the keyspace with three replicas, and the sequences `s1`, `s2`, ...
+    /// Creates the keyspace with three replicas and the sequences `s1`, `s2`, ...
     pub(super) fn prepare(&self, sequences: u16) -> anyhow::Result<()> {
-        exec::capture(&mut self.command(&["init", "--rf", "3"]), COMMAND_LIMIT)?;
+        exec::capture(&mut self.command(&["init", "--rf", "3"]), COMMAND_TIMEOUT)?;
         for number in 1..=sequences {
             let name = format!("s{number}");
             let arguments = ["--timeout", "60s", "create", &name, "--if-not-exists"];
-            exec::capture(&mut self.command(&arguments), COMMAND_LIMIT)?;
+            exec::capture(&mut self.command(&arguments), COMMAND_TIMEOUT)?;
         }
         Ok(())
     }
 
-    /// How far the sequences stand together: as many ids were reserved.
+    /// Returns the number of IDs reserved across all sequences.
     pub(super) fn reserved(&self, sequences: u16) -> anyhow::Result<u64> {
         let mut sum = 0_u64;
         for number in 1..=sequences {
             let name = format!("s{number}");
             let mut command = self.command(&["--json", "--timeout", "60s", "status", &name]);
-            let text = exec::capture(&mut command, COMMAND_LIMIT)?;
+            let text = exec::capture(&mut command, COMMAND_TIMEOUT)?;
             let status: Value = serde_json::from_str(text.trim())
-                .with_context(|| format!("what `lseq status` says: {text}"))?;
-            sum += status["value"].as_u64().context("`lseq status` names no value")?;
+                .with_context(|| format!("invalid `lseq status` output: {text}"))?;
+            sum += status["value"].as_u64().context("`lseq status` printed no value")?;
         }
         Ok(sum)
     }
 
-    /// What `lseq check --json` says of these histories, which it also leaves in `told`.
-    pub(super) fn check(&self, files: &[PathBuf], told: &PathBuf) -> anyhow::Result<Value> {
+    /// Runs `lseq check --json` on `files`, saves its report to `output` and returns it.
+    pub(super) fn check(&self, files: &[PathBuf], output: &PathBuf) -> anyhow::Result<Value> {
         let mut command = Command::new(&self.program);
-        let out = std::fs::File::create(told)?;
+        let out = std::fs::File::create(output)?;
         command.args(["check", "--json"]).args(files).stdout(Stdio::from(out));
-        let status = Group::spawn(&mut command)?.wait(CHECK_LIMIT)?;
-        // 1 is a violation, which the answer names; anything else is no verdict.
+        let status = Group::spawn(&mut command)?.wait(CHECK_TIMEOUT)?;
+        // Exit code 1 means that the report lists violations. Other failures produce no report.
         if !matches!(status.code(), Some(0 | 1)) {
-            bail!("`lseq check` gave no verdict: {status}");
+            bail!("`lseq check` failed with {status}");
         }
-        let text = std::fs::read(told)?;
-        serde_json::from_slice(&text).context("what `lseq check` says")
+        let text = std::fs::read(output)?;
+        serde_json::from_slice(&text).context("invalid `lseq check` output")
     }
 }

@@ -1,4 +1,4 @@
-//! Makes faults, makes sure that they really happened, and heals them.
+//! Injects faults, verifies that they took effect, and heals them.
 
 use std::collections::BTreeMap;
 use std::thread::sleep;
@@ -8,37 +8,37 @@ use anyhow::{Context as _, bail, ensure};
 use lamport_seq::history::Recorder;
 
 use super::clients::Clients;
-use super::kind::Kind;
+use super::fault::FaultKind;
 use super::plan::{Plan, Step, Target};
-use crate::cluster::{self, Condition, Fault, Shape};
-use crate::cut::Cut;
-use crate::interrupt::{self, CleaningUp};
+use crate::cluster::{self, ClusterSpec, Fault, NodeState};
+use crate::interrupt::{self, CleanupGuard};
 use crate::out;
+use crate::partition::Partition;
 
-const POLL: Duration = Duration::from_millis(100);
-/// How long a node may take to see that its clock was set.
-const CLOCK_LIMIT: Duration = Duration::from_secs(10);
-/// How much two readings of a clock may differ for other reasons.
+const POLL_INTERVAL: Duration = Duration::from_millis(100);
+/// How long a clock change may take to reach a node.
+const CLOCK_TIMEOUT: Duration = Duration::from_secs(10);
+/// The tolerance when comparing a node's clock with the expected time.
 const CLOCK_SLACK: Duration = Duration::from_millis(500);
-/// How long all is left alone at the end, so that progress after the last fault can be seen.
-pub(super) const TAIL: Duration = Duration::from_secs(15);
-/// A node that was killed, and all that comes after it.
+/// The fault-free period at the end of a run, in which recovery is measured.
+pub(super) const RECOVERY_PERIOD: Duration = Duration::from_secs(15);
+/// The time budgeted for killing and restarting a node.
 const LONGEST_STEP: Duration = Duration::from_secs(45);
 
-/// What has been done.
+/// The faults injected so far.
 #[derive(Default)]
-pub(super) struct Deeds {
-    /// Faults that were seen to happen.
-    pub(super) faults: BTreeMap<Kind, u64>,
-    /// When each was over, by the clock of the histories, and what it was, for people.
+pub(super) struct FaultLog {
+    /// The number of verified faults of each kind.
+    pub(super) faults: BTreeMap<FaultKind, u64>,
+    /// The time at which each fault healed, on the history clock, and its description.
     pub(super) healed: Vec<(u64, String)>,
-    /// How far ahead of its time a row was written, at most: whether a clock that was set was also used.
+    /// The largest write time skew observed, which shows that a skewed clock was actually used.
     pub(super) written_ahead: Duration,
 }
 
-/// Who does it, and to whom.
+/// Injects faults into a cluster and its clients.
 pub(super) struct Nemesis<'a> {
-    pub(super) shape: &'a Shape,
+    pub(super) spec: &'a ClusterSpec,
     pub(super) recorder: &'a Recorder,
     pub(super) clients: &'a Clients,
     /// A table that the clients write, and one of its columns.
@@ -46,50 +46,51 @@ pub(super) struct Nemesis<'a> {
 }
 
 impl Nemesis<'_> {
-    /// Carries out `plan` for so long, and longer if a kind of fault has not come yet. An error is a fault that could not be made, or not be healed.
+    /// Runs `plan` for `duration`, or until every fault kind has occurred if that takes longer.
+    /// Fails if a fault cannot be injected or healed.
     pub(super) fn work(
         &self,
         plan: Plan,
         duration: Duration,
-        deeds: &mut Deeds,
+        injected: &mut FaultLog,
     ) -> anyhow::Result<()> {
         let began = Instant::now();
-        let over = began + duration.saturating_sub(TAIL);
-        self.rest(Duration::from_secs(3))?;
+        let over = began + duration.saturating_sub(RECOVERY_PERIOD);
+        self.wait(Duration::from_secs(3))?;
         let kinds = plan.kinds().to_vec();
         for step in plan {
-            let needs = if step.kind == Kind::Kill { LONGEST_STEP } else { step.lasts };
-            // On a slow machine a node takes long to come back. Each kind has its first turn all the same.
-            let is_due = !deeds.faults.contains_key(&step.kind);
+            let needs = if step.kind == FaultKind::Kill { LONGEST_STEP } else { step.length };
+            // Run each kind at least once, even if slow node restarts have used up the time.
+            let is_due = !injected.faults.contains_key(&step.kind);
             if !is_due && Instant::now() + needs >= over {
-                let is_done = kinds.iter().all(|kind| deeds.faults.contains_key(kind));
+                let is_done = kinds.iter().all(|kind| injected.faults.contains_key(kind));
                 if is_done && Instant::now() >= over {
                     break;
                 }
-                // What takes less time may still fit.
-                self.rest(POLL)?;
+                // A shorter fault may still fit.
+                self.wait(POLL_INTERVAL)?;
                 continue;
             }
             let at = began.elapsed().as_secs();
             out::note(format_args!("{:>3}:{:02}  {step}", at / 60, at % 60));
-            self.carry_out(&step, deeds).with_context(|| format!("fault: {step}"))?;
-            self.rest(step.rest)?;
+            self.inject(&step, injected).with_context(|| format!("fault: {step}"))?;
+            self.wait(step.wait)?;
         }
-        // The clients go on to the end.
-        self.rest((began + duration).saturating_duration_since(Instant::now()).max(TAIL))
+        // Let the clients run undisturbed for the remaining time.
+        self.wait((began + duration).saturating_duration_since(Instant::now()).max(RECOVERY_PERIOD))
     }
 
-    fn carry_out(&self, step: &Step, deeds: &mut Deeds) -> anyhow::Result<()> {
+    fn inject(&self, step: &Step, injected: &mut FaultLog) -> anyhow::Result<()> {
         let target = step.to_string();
         let operation = self.recorder.nemesis(&step.kind.fault(), None, Some(&target));
         let happened = match (&step.target, step.kind) {
-            (Target::Node(node), Kind::Kill) => self.kill(*node, step.lasts),
-            (Target::Node(node), Kind::Pause) => self.pause(*node, step.lasts),
-            (Target::Node(node), Kind::Partition) => self.partition(*node, step.lasts),
-            (Target::Node(node), Kind::Clock) => self.clock(*node, step.ahead, step.lasts),
-            (Target::Clients(some), Kind::Pause) => self.pause_clients(some, step.lasts),
-            (Target::Clients(some), Kind::RestartClient) => Ok(self.clients.kill(some)? > 0),
-            (target, kind) => bail!("{kind:?} can't befall {target:?}"),
+            (Target::Node(node), FaultKind::Kill) => self.kill(*node, step.length),
+            (Target::Node(node), FaultKind::Pause) => self.pause(*node, step.length),
+            (Target::Node(node), FaultKind::Partition) => self.partition(*node, step.length),
+            (Target::Node(node), FaultKind::Clock) => self.clock(*node, step.ahead, step.length),
+            (Target::Clients(some), FaultKind::Pause) => self.pause_clients(some, step.length),
+            (Target::Clients(some), FaultKind::RestartClient) => Ok(self.clients.kill(some)? > 0),
+            (target, kind) => bail!("cannot apply {kind:?} to {target:?}"),
         };
         match happened {
             Ok(true) => operation.ok(),
@@ -103,105 +104,105 @@ impl Nemesis<'_> {
                 return Err(error);
             }
         }
-        deeds.healed.push((self.recorder.now(), target));
-        *deeds.faults.entry(step.kind).or_default() += 1;
-        // The others have to find it again; the next fault waits for that.
-        cluster::whole(self.shape)?;
-        if step.kind == Kind::Clock {
-            let ahead = cluster::written_ahead(self.shape, self.written.0, self.written.1)?;
-            deeds.written_ahead = deeds.written_ahead.max(ahead);
+        injected.healed.push((self.recorder.now(), target));
+        *injected.faults.entry(step.kind).or_default() += 1;
+        // Wait for the node to rejoin before injecting the next fault.
+        cluster::wait_until_ready(self.spec)?;
+        if step.kind == FaultKind::Clock {
+            let ahead = cluster::written_ahead(self.spec, self.written.0, self.written.1)?;
+            injected.written_ahead = injected.written_ahead.max(ahead);
         }
         Ok(())
     }
 
-    /// A pause between faults or while one lasts.
-    fn rest(&self, lasts: Duration) -> anyhow::Result<()> {
-        let until = Instant::now() + lasts;
+    /// Sleeps, but fails early on a signal or an unexpected client exit.
+    fn wait(&self, length: Duration) -> anyhow::Result<()> {
+        let until = Instant::now() + length;
         while let Some(left) = until.checked_duration_since(Instant::now()) {
             interrupt::check()?;
-            if let Some(complaint) = self.clients.complaint() {
-                bail!("{complaint}");
+            if let Some(failure) = self.clients.failure() {
+                bail!("{failure}");
             }
-            sleep(left.min(POLL));
+            sleep(left.min(POLL_INTERVAL));
         }
         Ok(())
     }
 
-    fn condition(&self, node: u8) -> anyhow::Result<Condition> {
+    fn node_state(&self, node: u8) -> anyhow::Result<NodeState> {
         let found =
-            cluster::conditions(self.shape)?.into_iter().find(|(number, _)| *number == node);
-        found.map(|(_, condition)| condition).context("no such node")
+            cluster::node_states(self.spec)?.into_iter().find(|(number, _)| *number == node);
+        found.map(|(_, node_state)| node_state).context("no such node")
     }
 
-    fn kill(&self, node: u8, lasts: Duration) -> anyhow::Result<bool> {
+    fn kill(&self, node: u8, length: Duration) -> anyhow::Result<bool> {
         cluster::fault(node, Fault::Kill)?;
-        self.rest(lasts)?;
-        let condition = self.condition(node)?;
-        ensure!(condition == Condition::Dead, "node {node} is not dead but {condition:?}");
+        self.wait(length)?;
+        let node_state = self.node_state(node)?;
+        ensure!(node_state == NodeState::Dead, "killed node {node} is {node_state:?}");
         cluster::start(node)?;
         Ok(true)
     }
 
-    fn pause(&self, node: u8, lasts: Duration) -> anyhow::Result<bool> {
+    fn pause(&self, node: u8, length: Duration) -> anyhow::Result<bool> {
         let paused = Heal::new(move || cluster::fault(node, Fault::Resume));
         cluster::fault(node, Fault::Pause)?;
-        self.rest(lasts)?;
-        let condition = self.condition(node)?;
-        ensure!(matches!(condition, Condition::Paused { .. }), "node {node} is {condition:?}");
+        self.wait(length)?;
+        let node_state = self.node_state(node)?;
+        ensure!(matches!(node_state, NodeState::Paused { .. }), "node {node} is {node_state:?}");
         paused.now()?;
         Ok(true)
     }
 
-    fn pause_clients(&self, some: &[u16], lasts: Duration) -> anyhow::Result<bool> {
+    fn pause_clients(&self, some: &[u16], length: Duration) -> anyhow::Result<bool> {
         let paused = self.clients.pause(some)?;
-        let standing = paused.standing();
-        self.rest(lasts)?;
+        let stopped = paused.stopped();
+        self.wait(length)?;
         drop(paused);
-        Ok(standing > 0)
+        Ok(stopped > 0)
     }
 
-    fn partition(&self, node: u8, lasts: Duration) -> anyhow::Result<bool> {
-        let until = Instant::now() + lasts;
-        let cut = Cut::node(self.shape.network, self.shape.address(node))?;
-        let alone = !cluster::reaches_another(self.shape, node)?;
-        self.rest(until.saturating_duration_since(Instant::now()))?;
-        let dropped = cut.dropped()?;
-        ensure!(alone && dropped > 0, "node {node} was not cut off ({dropped} packets dropped)");
-        drop(cut);
+    fn partition(&self, node: u8, length: Duration) -> anyhow::Result<bool> {
+        let until = Instant::now() + length;
+        let partition = Partition::node(self.spec.network, self.spec.address(node))?;
+        let alone = !cluster::reaches_another(self.spec, node)?;
+        self.wait(until.saturating_duration_since(Instant::now()))?;
+        let dropped = partition.dropped()?;
+        ensure!(alone && dropped > 0, "node {node} was not isolated ({dropped} packets dropped)");
+        drop(partition);
         Ok(true)
     }
 
-    fn clock(&self, node: u8, ahead: Duration, lasts: Duration) -> anyhow::Result<bool> {
+    fn clock(&self, node: u8, ahead: Duration, length: Duration) -> anyhow::Result<bool> {
         let skewed = Heal::new(move || cluster::set_clock(node, Duration::ZERO));
         cluster::set_clock(node, ahead)?;
-        self.see_clock(node, ahead)?;
-        self.rest(lasts)?;
+        self.wait_for_clock(node, ahead)?;
+        self.wait(length)?;
         skewed.now()?;
-        self.see_clock(node, Duration::ZERO)?;
+        self.wait_for_clock(node, Duration::ZERO)?;
         Ok(true)
     }
 
-    /// Waits until a node has the time that it was given.
-    fn see_clock(&self, node: u8, ahead: Duration) -> anyhow::Result<()> {
-        let deadline = Instant::now() + CLOCK_LIMIT;
+    /// Waits until a node's clock shows the expected offset.
+    fn wait_for_clock(&self, node: u8, ahead: Duration) -> anyhow::Result<()> {
+        let deadline = Instant::now() + CLOCK_TIMEOUT;
         loop {
             let off = |time: SystemTime| {
                 let wanted = SystemTime::now() + ahead;
                 wanted.duration_since(time).unwrap_or_else(|error| error.duration())
             };
-            match cluster::clock_of(self.shape, node).map(off) {
+            match cluster::clock_of(self.spec, node).map(off) {
                 Ok(off) if off < CLOCK_SLACK => return Ok(()),
                 Ok(off) if Instant::now() >= deadline => {
-                    bail!("the clock of node {node} is {off:?} from what it was set to")
+                    bail!("the clock of node {node} differs from the expected time by {off:?}")
                 }
                 Err(error) if Instant::now() >= deadline => return Err(error),
-                _ => self.rest(POLL)?,
+                _ => self.wait(POLL_INTERVAL)?,
             }
         }
     }
 }
 
-/// Heals a fault when it is dropped, however that comes, unless it was healed before.
+/// A guard that heals a fault on drop, unless it was healed explicitly.
 struct Heal<F: Fn() -> anyhow::Result<()>>(Option<F>);
 
 impl<F: Fn() -> anyhow::Result<()>> Heal<F> {
@@ -216,7 +217,7 @@ impl<F: Fn() -> anyhow::Result<()>> Heal<F> {
 
 impl<F: Fn() -> anyhow::Result<()>> Drop for Heal<F> {
     fn drop(&mut self) {
-        let _cleaning = CleaningUp::start();
+        let _cleaning = CleanupGuard::start();
         if let Some(Err(error)) = self.0.as_ref().map(|heal| heal()) {
             out::note(format_args!("error: a fault could not be healed: {error:#}"));
         }

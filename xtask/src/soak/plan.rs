@@ -1,24 +1,24 @@
-//! What happens, in which order, to whom and for how long: the seed decides it, before anything is done.
+//! The fault schedule, derived deterministically from the seed.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
 use fastrand::Rng;
 
-use super::kind::Kind;
+use super::fault::FaultKind;
 
-/// How long a fault lasts, in milliseconds. From four seconds on, requests of three seconds run out; from about eight on, the
-/// other nodes take one for dead.
-const BRIEF: RangeInclusive<u64> = 1000..=8000;
-const LONG: RangeInclusive<u64> = 4000..=16_000;
-/// How long all is well between a fault and the next.
-const REST: RangeInclusive<u64> = 2000..=6000;
-/// How far a clock goes ahead: each of these comes before one comes again. The library warns from a minute on.
+/// Fault durations in milliseconds. After 4 s, requests time out; after about 8 s, peers mark the
+/// node as down.
+const SHORT_MILLIS: RangeInclusive<u64> = 1000..=8000;
+const LONG_MILLIS: RangeInclusive<u64> = 4000..=16_000;
+/// The pause between faults, in milliseconds.
+const WAIT_MILLIS: RangeInclusive<u64> = 2000..=6000;
+/// Clock offsets, each used once per round. The library warns about offsets of a minute or more.
 const AHEAD_SECONDS: [u64; 4] = [1, 30, 120, 3600];
-/// Of so many clients one is disturbed at a time.
+/// A client fault affects one in this many clients.
 const CLIENTS_SHARE: u16 = 3;
 
-/// Whom a fault befalls. Never more than one node: a minority of three (design.md, section 3).
+/// The target of a fault. At most one node is affected, so that a quorum of three remains.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Target {
     Node(u8),
@@ -28,13 +28,13 @@ pub(super) enum Target {
 /// One fault.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Step {
-    pub(super) kind: Kind,
+    pub(super) kind: FaultKind,
     pub(super) target: Target,
-    pub(super) lasts: Duration,
-    /// How far a clock goes ahead, where it is one.
+    pub(super) length: Duration,
+    /// The clock offset, for a clock fault.
     pub(super) ahead: Duration,
-    /// What comes after it.
-    pub(super) rest: Duration,
+    /// The pause after the fault.
+    pub(super) wait: Duration,
 }
 
 impl std::fmt::Display for Step {
@@ -47,40 +47,39 @@ impl std::fmt::Display for Step {
                 write!(f, "clients {}", clients.join(" "))?;
             }
         }
-        if self.kind == Kind::Clock {
+        if self.kind == FaultKind::Clock {
             write!(f, " {} s ahead", self.ahead.as_secs())?;
         }
-        if self.kind != Kind::RestartClient {
-            write!(f, " for {:.1} s", self.lasts.as_secs_f64())?;
+        if self.kind != FaultKind::RestartClient {
+            write!(f, " for {:.1} s", self.length.as_secs_f64())?;
         }
         Ok(())
     }
 }
 
-/// All faults, without an end.
+/// An endless iterator of faults.
 pub(super) struct Plan {
     random: Rng,
-    kinds: Vec<Kind>,
-    /// What is left of a round, in which every kind comes once.
-    round: Vec<Kind>,
-    /// What is left of the seconds by which clocks go ahead.
+    kinds: Vec<FaultKind>,
+    /// The fault kinds remaining in this round. Each round contains every kind once.
+    round: Vec<FaultKind>,
+    /// The clock offsets not yet used in this round.
     ahead: Vec<u64>,
     nodes: u8,
     clients: u16,
 }
 
 impl Plan {
-    pub(super) fn new(seed: u64, kinds: &[Kind], nodes: u8, clients: u16) -> Self {
+    pub(super) fn new(seed: u64, kinds: &[FaultKind], nodes: u8, clients: u16) -> Self {
         let mut kinds = kinds.to_vec();
-        // The order in which somebody writes them is nobody's wish.
+        // The schedule must not depend on the order of the arguments.
         kinds.sort_unstable();
         kinds.dedup();
         let (round, ahead) = (Vec::new(), Vec::new());
         Self { random: Rng::with_seed(seed), kinds, round, ahead, nodes, clients }
     }
 
-    /// The kinds of faults that come.
-    pub(super) fn kinds(&self) -> &[Kind] {
+    pub(super) fn kinds(&self) -> &[FaultKind] {
         &self.kinds
     }
 
@@ -114,18 +113,18 @@ impl Iterator for Plan {
             self.random.shuffle(&mut self.round);
         }
         let kind = self.round.pop()?;
-        let clients =
-            kind == Kind::RestartClient || (kind == Kind::Pause && self.random.u8(1..=3) == 1);
+        let clients = kind == FaultKind::RestartClient
+            || (kind == FaultKind::Pause && self.random.u8(1..=3) == 1);
         let target = if clients { self.some_clients() } else { self.node() };
-        let lasts = match kind {
-            Kind::Kill | Kind::Pause => BRIEF,
-            Kind::Partition | Kind::Clock => LONG,
-            Kind::RestartClient => 0..=0,
+        let length = match kind {
+            FaultKind::Kill | FaultKind::Pause => SHORT_MILLIS,
+            FaultKind::Partition | FaultKind::Clock => LONG_MILLIS,
+            FaultKind::RestartClient => 0..=0,
         };
-        let lasts = Duration::from_millis(self.random.u64(lasts));
-        let ahead = if kind == Kind::Clock { self.ahead() } else { Duration::ZERO };
-        let rest = Duration::from_millis(self.random.u64(REST));
-        Some(Step { kind, target, lasts, ahead, rest })
+        let length = Duration::from_millis(self.random.u64(length));
+        let ahead = if kind == FaultKind::Clock { self.ahead() } else { Duration::ZERO };
+        let wait = Duration::from_millis(self.random.u64(WAIT_MILLIS));
+        Some(Step { kind, target, length, ahead, wait })
     }
 }
 
@@ -133,25 +132,30 @@ impl Iterator for Plan {
 mod tests {
     use super::*;
 
-    const ALL: [Kind; 5] =
-        [Kind::Kill, Kind::Pause, Kind::Partition, Kind::Clock, Kind::RestartClient];
+    const ALL: [FaultKind; 5] = [
+        FaultKind::Kill,
+        FaultKind::Pause,
+        FaultKind::Partition,
+        FaultKind::Clock,
+        FaultKind::RestartClient,
+    ];
 
-    fn steps(seed: u64, kinds: &[Kind]) -> Vec<Step> {
+    fn steps(seed: u64, kinds: &[FaultKind]) -> Vec<Step> {
         Plan::new(seed, kinds, 3, 16).take(100).collect()
     }
 
     #[test]
-    fn one_seed_is_one_schedule() {
-        let mut turned = ALL;
-        turned.reverse();
-        assert_eq!(steps(1, &ALL), steps(1, &turned));
+    fn seed_determines_the_schedule() {
+        let mut reversed = ALL;
+        reversed.reverse();
+        assert_eq!(steps(1, &ALL), steps(1, &reversed));
         assert_ne!(steps(1, &ALL), steps(2, &ALL));
     }
 
     #[test]
-    fn every_kind_comes_in_every_round() {
+    fn every_round_contains_every_kind() {
         for round in steps(3, &ALL).chunks(ALL.len()) {
-            let mut kinds: Vec<Kind> = round.iter().map(|step| step.kind).collect();
+            let mut kinds: Vec<FaultKind> = round.iter().map(|step| step.kind).collect();
             kinds.sort_unstable();
             assert_eq!(kinds, ALL);
         }
@@ -159,7 +163,7 @@ mod tests {
 
     #[test]
     fn a_clock_goes_ahead_by_an_hour_in_every_run() {
-        let clocks = |step: &Step| step.kind == Kind::Clock;
+        let clocks = |step: &Step| step.kind == FaultKind::Clock;
         let steps = steps(5, &ALL);
         let ahead = steps.iter().filter(|step| clocks(step)).take(AHEAD_SECONDS.len());
         assert!(ahead.into_iter().any(|step| step.ahead == Duration::from_secs(3600)));
@@ -167,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn every_node_and_every_client_has_its_turn_and_no_fault_takes_two_nodes() {
+    fn every_node_and_client_is_targeted() {
         let steps = steps(4, &ALL);
         for node in 1..=3 {
             assert!(steps.iter().any(|step| step.target == Target::Node(node)), "{node}");

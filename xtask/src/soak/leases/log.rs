@@ -1,4 +1,4 @@
-//! What the clients have written down, and what must be true of it.
+//! The lease clients' event logs and the invariants checked on them.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
@@ -6,27 +6,27 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 
-use crate::soak::tally::Tally;
+use crate::soak::progress::Progress;
 
-/// Where a client writes it down.
+/// Returns the path of a client's log.
 pub(super) fn path(dir: &Path, client: u16) -> PathBuf {
     dir.join(format!("leases-{client}.log"))
 }
 
-/// What happened under a lease. The number is the value of the row before it.
+/// An event under a lease. The number is the row's value before the update.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Event {
     Began,
     Sent(i64),
     Applied(i64),
-    /// The row has seen a higher token.
+    /// The row rejected the token as stale.
     Fenced,
 }
 
-/// One line, as `1200 1 33 applied 7`.
+/// A log line, such as `1200 1 33 applied 7`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Line {
-    /// In nanoseconds, by the clock of histories.
+    /// Nanoseconds on the history clock.
     pub(super) time: u64,
     pub(super) row: u16,
     pub(super) token: i64,
@@ -67,23 +67,23 @@ impl Line {
     }
 }
 
-/// All of it.
+/// The merged logs of all clients.
 #[derive(Default)]
 pub(super) struct Log {
     rows: BTreeMap<u16, Row>,
-    /// How often a row has refused a token.
+    /// The number of rejected tokens.
     pub(super) fenced: u64,
 }
 
 #[derive(Default)]
 struct Row {
     lines: Vec<Line>,
-    /// Its value in the end.
+    /// The row's final value.
     updates: i64,
 }
 
 impl Log {
-    /// Reads the lines of a client, which has none if it never got a lease.
+    /// Adds a client's log, which does not exist if the client never acquired a lease.
     pub(super) fn read(&mut self, path: &Path) -> anyhow::Result<()> {
         if !path.exists() {
             return Ok(());
@@ -100,25 +100,24 @@ impl Log {
         self.rows.entry(line.row).or_default().lines.push(line);
     }
 
-    /// Says which value a row has in the end. To be called for each, when all is read.
+    /// Records a row's final value. Call this for each row after reading all logs.
     pub(super) fn end(&mut self, row: u16, updates: i64) {
         let row = self.rows.entry(row).or_default();
         row.updates = updates;
         row.lines.sort_by_key(|line| line.time);
     }
 
-    /// How often a lease was held.
     pub(super) fn acquisitions(&self) -> usize {
         let began = |line: &&Line| line.event == Event::Began;
         self.rows.values().map(|row| row.lines.iter().filter(began).count()).sum()
     }
 
-    /// How often the rows were counted on.
+    /// Returns the total number of increments.
     pub(super) fn updates(&self) -> i64 {
         self.rows.values().map(|row| row.updates).sum()
     }
 
-    /// How many writes had no answer.
+    /// Returns the number of writes that were sent but not confirmed.
     pub(super) fn in_doubt(&self) -> usize {
         let count = |row: &Row, wanted: fn(&Event) -> bool| {
             row.lines.iter().filter(|line| wanted(&line.event)).count()
@@ -128,25 +127,25 @@ impl Log {
         self.rows.values().map(|row| sent(row).saturating_sub(applied(row))).sum()
     }
 
-    /// When each row was written.
-    pub(super) fn progress(&self) -> Tally {
-        let mut tally = Tally::default();
+    /// Returns the times at which each row was updated.
+    pub(super) fn progress(&self) -> Progress {
+        let mut progress = Progress::default();
         for (number, row) in &self.rows {
             let applied = row.lines.iter().filter(|line| matches!(line.event, Event::Applied(_)));
-            applied.for_each(|line| tally.add(&format!("row {number}"), line.time));
+            applied.for_each(|line| progress.add(&format!("row {number}"), line.time));
         }
-        tally.settle();
-        tally
+        progress.sort();
+        progress
     }
 
     pub(super) fn violations(&self) -> Vec<String> {
-        let told = |(number, row): (&u16, &Row)| {
+        let describe = |(number, row): (&u16, &Row)| {
             row.violations()
                 .into_iter()
-                .map(|what| format!("row {number}: {what}"))
+                .map(|description| format!("row {number}: {description}"))
                 .collect::<Vec<_>>()
         };
-        self.rows.iter().flat_map(told).collect()
+        self.rows.iter().flat_map(describe).collect()
     }
 }
 
@@ -160,28 +159,28 @@ impl Row {
             if *event == Event::Fenced {
                 continue;
             }
-            // The command of one holder is dead before that of the next begins.
+            // One holder's job must exit before the next holder's job starts.
             if *token < last {
-                found.push(format!("token {token} worked on at {time}, after {last} had begun"));
+                found.push(format!("token {token} was used at {time}, after token {last}"));
             }
             last = last.max(*token);
             match event {
                 Event::Began if !began.insert(token) => {
-                    found.push(format!("token {token} was given twice"));
+                    found.push(format!("token {token} was issued twice"));
                 }
                 Event::Sent(value) => drop(sent.insert(value)),
                 Event::Applied(value) => {
                     if let Some(other) = applied.insert(*value, *token) {
-                        found.push(format!("update {value} is lost: by {other}, and by {token}"));
+                        found.push(format!("lost update: {other} and {token} both read {value}"));
                     }
                 }
                 _ => {}
             }
         }
         let missing = (0..self.updates).filter(|value| !sent.contains(value));
-        found.extend(missing.map(|value| format!("nobody has sent update {value}")));
+        found.extend(missing.map(|value| format!("no client sent update {value}")));
         let gone = applied.keys().filter(|value| **value >= self.updates);
-        found.extend(gone.map(|value| format!("update {value} is lost in the end")));
+        found.extend(gone.map(|value| format!("the final value lacks update {value}")));
         if !applied.values().is_sorted() {
             found.push("a lower token was accepted after a higher one".to_owned());
         }
@@ -205,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn holders_that_follow_each_other_are_fine_and_a_write_in_doubt_may_count() {
+    fn accepts_consecutive_holders_and_unconfirmed_writes() {
         let good = [
             "1 1 33 began",
             "2 1 33 sent 0",
@@ -220,16 +219,16 @@ mod tests {
     }
 
     #[test]
-    fn whatever_a_lease_is_to_prevent_is_found() {
+    fn detects_each_kind_of_violation() {
         let first = ["1 1 33 began", "2 1 33 sent 0", "3 1 33 applied 0"];
         let with = |more: &[&str], updates| violations(&[&first, more].concat(), updates);
-        assert_eq!(with(&["4 1 33 began"], 1), "row 1: token 33 was given twice");
+        assert_eq!(with(&["4 1 33 began"], 1), "row 1: token 33 was issued twice");
         let late = with(&["4 1 34 began", "5 1 33 sent 1"], 1);
-        assert_eq!(late, "row 1: token 33 worked on at 5, after 34 had begun");
+        assert_eq!(late, "row 1: token 33 was used at 5, after token 34");
         let lost = with(&["4 1 34 began", "5 1 34 sent 0", "6 1 34 applied 0"], 1);
-        assert_eq!(lost, "row 1: update 0 is lost: by 33, and by 34");
-        assert_eq!(with(&[], 0), "row 1: update 0 is lost in the end");
-        assert_eq!(with(&[], 2), "row 1: nobody has sent update 1");
+        assert_eq!(lost, "row 1: lost update: 33 and 34 both read 0");
+        assert_eq!(with(&[], 0), "row 1: the final value lacks update 0");
+        assert_eq!(with(&[], 2), "row 1: no client sent update 1");
         let stale =
             with(&["4 1 34 began", "5 1 34 sent 1", "6 1 34 applied 1", "7 1 33 applied 2"], 3);
         assert!(stale.contains("a lower token was accepted after a higher one"), "{stale}");

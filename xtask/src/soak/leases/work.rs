@@ -1,36 +1,34 @@
-//! What a client does under its lease, as docs/leases.md says: it raises the fence, reads, and writes.
+//! The job run under a lease: raise the fence, read, then write, as docs/leases.md prescribes.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
-use anyhow::{Context as _, bail};
-
 use super::log::{Event, Line};
-use crate::cluster::{self, Connection, Consistency, Shape};
+use crate::cluster::{self, ClusterSpec, Connection, Consistency};
 use crate::out;
 
-/// How often a client counts on under one lease.
+/// The number of increments per lease.
 const UPDATES: u32 = 3;
-/// The exit codes of `lseq`: the outcome is unknown; the store is not available.
+/// Exit codes with the same meaning as those of `lseq`.
 const UNKNOWN: u8 = 3;
 const UNAVAILABLE: u8 = 4;
 
 #[derive(clap::Args)]
 pub(crate) struct Work {
-    /// The row that the lease is for
+    /// Row that the lease protects
     #[arg(long)]
     row: u16,
-    /// Where to write down what is done
+    /// File to append events to
     #[arg(long)]
     log: PathBuf,
-    /// What `lseq lease run` has given
+    /// Fencing token from `lseq lease run`
     #[arg(long, env = "LSEQ_FENCING_TOKEN")]
     token: i64,
 }
 
-/// What `lseq` would say.
+/// Runs the job and returns its exit code.
 pub(crate) fn exit_code(work: &Work) -> ExitCode {
     run(work).unwrap_or_else(|error| {
         out::note(format_args!("error: {error:#}"));
@@ -39,14 +37,14 @@ pub(crate) fn exit_code(work: &Work) -> ExitCode {
 }
 
 fn run(work: &Work) -> anyhow::Result<ExitCode> {
-    let shape = cluster::current_shape()?;
-    let mut log = Logbook {
+    let spec = cluster::current_spec()?;
+    let mut log = LogWriter {
         file: OpenOptions::new().create(true).append(true).open(&work.log)?,
         row: work.row,
         token: work.token,
     };
     log.add(Event::Began)?;
-    let Some((mut node, updates)) = work.begin(&shape) else {
+    let Some((node, updates)) = work.begin(&spec) else {
         return Ok(ExitCode::from(UNAVAILABLE));
     };
     let Some(mut updates) = updates else {
@@ -61,13 +59,14 @@ fn run(work: &Work) -> anyhow::Result<ExitCode> {
             work.row,
             work.token
         );
-        match is_applied(&mut node, &write) {
+        match is_applied(&node, &write) {
             Ok(true) => log.add(Event::Applied(updates))?,
             Ok(false) => {
                 log.add(Event::Fenced)?;
                 return Ok(ExitCode::from(UNKNOWN));
             }
-            // It may be applied later, and must not go back behind the next one: that is for the next holder's fence.
+            // The write could still be applied and overwrite a later one. Stop, and let the next
+            // holder's fence exclude it.
             Err(_) => return Ok(ExitCode::from(UNKNOWN)),
         }
         updates += 1;
@@ -76,21 +75,21 @@ fn run(work: &Work) -> anyhow::Result<ExitCode> {
 }
 
 impl Work {
-    /// Raises the fence and reads through any node: the first may be the one that is disturbed.
-    fn begin(&self, shape: &Shape) -> Option<(Connection, Option<i64>)> {
-        shape.numbers().find_map(|node| {
-            let mut node = Connection::open(shape, node).ok()?;
-            let updates = self.raise(&mut node).ok()?;
+    /// Raises the fence and reads the row, trying each node because one may be faulty.
+    fn begin(&self, spec: &ClusterSpec) -> Option<(Connection, Option<i64>)> {
+        spec.numbers().find_map(|node| {
+            let node = Connection::open(spec, node).ok()?;
+            let updates = self.raise(&node).ok()?;
             Some((node, updates))
         })
     }
 
-    /// Raises the fence, then reads. Can be repeated. `None`: a later holder has raised it further.
-    fn raise(&self, node: &mut Connection) -> anyhow::Result<Option<i64>> {
+    /// Raises the fence (idempotently) and reads the row. Returns `None` if the token is stale.
+    fn raise(&self, node: &Connection) -> anyhow::Result<Option<i64>> {
         let Self { row, token, .. } = self;
         if !is_applied(node, &format!("SET fence = {token} WHERE id = {row} IF fence < {token}"))? {
             let fence = format!("SELECT fence FROM soak.rows WHERE id = {row}");
-            if number(node, &fence)? != *token {
+            if node.value::<i64>(&fence, Consistency::Serial)? != *token {
                 return Ok(None);
             }
         }
@@ -98,36 +97,26 @@ impl Work {
     }
 }
 
-/// How far a row has come.
-pub(super) fn updates(node: &mut Connection, row: u16) -> anyhow::Result<i64> {
-    number(node, &format!("SELECT updates FROM soak.rows WHERE id = {row}"))
+/// Reads a row's current value.
+pub(super) fn updates(node: &Connection, row: u16) -> anyhow::Result<i64> {
+    node.value(&format!("SELECT updates FROM soak.rows WHERE id = {row}"), Consistency::Serial)
 }
 
-fn number(node: &mut Connection, select: &str) -> anyhow::Result<i64> {
-    let rows = node.rows(select, Consistency::Serial)?;
-    let value = rows.first().and_then(|row| row.first()?.as_deref()).context("no such row")?;
-    Ok(i64::from_be_bytes(value.try_into()?))
+fn is_applied(node: &Connection, change: &str) -> anyhow::Result<bool> {
+    node.value(&format!("UPDATE soak.rows {change}"), Consistency::Two)
 }
 
-fn is_applied(node: &mut Connection, change: &str) -> anyhow::Result<bool> {
-    let rows = node.rows(&format!("UPDATE soak.rows {change}"), Consistency::Two)?;
-    match rows.first().and_then(|row| row.first()?.as_deref()) {
-        Some([applied]) => Ok(*applied != 0),
-        _ => bail!("no answer to a conditional write"),
-    }
-}
-
-/// Where the client writes down what it does, before and after it.
-struct Logbook {
+/// Appends the job's events to its client's log.
+struct LogWriter {
     file: File,
     row: u16,
     token: i64,
 }
 
-impl Logbook {
-    /// One write: a client that is killed leaves whole lines.
+impl LogWriter {
+    /// Appends an event with a single write, so that a killed client leaves no partial line.
     fn add(&mut self, event: Event) -> anyhow::Result<()> {
-        // The clock of histories.
+        // Use the same clock as histories.
         let time = u64::try_from(lamport_seq::monotonic().as_nanos())?;
         let line = Line { time, row: self.row, token: self.token, event };
         Ok(self.file.write_all(format!("{line}\n").as_bytes())?)

@@ -1,0 +1,44 @@
+//! Cargo commands and the paths of their artifacts.
+
+use std::path::PathBuf;
+use std::process::Command;
+use std::time::Duration;
+
+use crate::{exec, paths};
+
+/// Allows for a cold build on two cores.
+pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_secs(30 * 60);
+
+/// The optimized profile that xtask tests.
+pub(crate) const PROFILE: &str = "ci";
+
+/// Returns a Cargo command that runs in the workspace root.
+pub(crate) fn command(arguments: &[&str]) -> Command {
+    let mut command = Command::new(std::env::var_os("CARGO").unwrap_or_else(|| "cargo".into()));
+    command.args(arguments).current_dir(paths::workspace());
+    command
+}
+
+/// Returns `cargo test` for the whole workspace. Selecting single packages would change the
+/// features of shared dependencies and rebuild them.
+pub(crate) fn test() -> Command {
+    command(&["test", "--workspace", "--locked", "--no-fail-fast", "--profile", PROFILE])
+}
+
+/// Builds the tests, and the binaries and examples that they run.
+pub(crate) fn build_tests() -> anyhow::Result<()> {
+    exec::run(test().arg("--no-run"), BUILD_TIMEOUT)
+}
+
+/// Returns the path of the binary `name` in a build with `profile`.
+pub(crate) fn program(profile: &str, name: &str) -> PathBuf {
+    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
+    paths::workspace().join(target).join(profile).join(name)
+}
+
+/// Returns a command that runs the ignored tests whose names contain `filter`.
+pub(crate) fn ignored_tests(filter: &str, threads: u8) -> Command {
+    let mut command = test();
+    command.args(["--tests", "--", "--ignored", filter, &format!("--test-threads={threads}")]);
+    command
+}

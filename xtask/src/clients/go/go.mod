@@ -1,9 +1,0 @@
-module clients
-
-go 1.24
-
-require (
-	github.com/jackc/pgx/v5 v5.13.0
-	github.com/lib/pq v1.12.3
-	github.com/redis/go-redis/v9 v9.24.1
-)

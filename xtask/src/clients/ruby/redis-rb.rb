@@ -1,3 +1,0 @@
-# ruby-redis: one id, then 9 in a pipeline
-EXAMPLE Redis.new
-puts ids.pipelined { |pipeline| 9.times { pipeline.incr("orders") } }

@@ -1,0 +1,198 @@
+//! `cargo xtask mutations`: introduces one bug at a time and checks that the tests catch it.
+
+mod sources;
+
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use anyhow::{Context as _, bail};
+
+use self::sources::Sources;
+use crate::databases::Databases;
+use crate::{interrupt, out};
+
+/// The suite that must catch a mutation.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum CaughtBy {
+    /// The sequence simulation.
+    Simulation,
+    /// The lease simulation.
+    LeaseSimulation,
+    /// The safety rule tests on an in-memory store.
+    RuleTests,
+    /// The CQL store's unit tests, because the simulation does not use CQL.
+    StatementTests,
+    /// Randomized migrations from SQLite, PostgreSQL, MariaDB and MySQL.
+    Migrations,
+}
+
+/// Each mutation is the patch `xtask/mutations/NAME.patch`.
+const MUTATIONS: [(&str, CaughtBy); 36] = [
+    ("advance-goes-back", CaughtBy::Simulation),
+    ("behind-accepted", CaughtBy::Simulation),
+    ("birth-unchecked", CaughtBy::RuleTests),
+    ("cancelled-block-reused", CaughtBy::Simulation),
+    ("clean-false-claimed", CaughtBy::Simulation),
+    ("driver-retry-policy", CaughtBy::StatementTests),
+    ("driver-serial-consistency", CaughtBy::StatementTests),
+    ("hint-raises-mark", CaughtBy::Simulation),
+    ("last-range-unclipped", CaughtBy::Simulation),
+    ("lease-any-renewal", CaughtBy::LeaseSimulation),
+    ("lease-held-from-answer", CaughtBy::LeaseSimulation),
+    ("lease-no-allowance", CaughtBy::LeaseSimulation),
+    ("lease-renewal-presumed", CaughtBy::LeaseSimulation),
+    ("lease-renewal-raises-token", CaughtBy::RuleTests),
+    ("lease-renewal-repeated", CaughtBy::LeaseSimulation),
+    ("lease-token-counted", CaughtBy::LeaseSimulation),
+    ("lease-token-kept", CaughtBy::LeaseSimulation),
+    ("lease-unfenced", CaughtBy::LeaseSimulation),
+    ("lease-watched-from-question", CaughtBy::LeaseSimulation),
+    ("mark-on-arrival", CaughtBy::Simulation),
+    ("migration-column-alone", CaughtBy::Migrations),
+    ("migration-counter-alone", CaughtBy::Migrations),
+    ("migration-fence-unchecked", CaughtBy::Migrations),
+    ("migration-line-passed", CaughtBy::Migrations),
+    ("migration-origin-unseen", CaughtBy::Migrations),
+    ("migration-unclear-passed", CaughtBy::Migrations),
+    ("missing-recreated", CaughtBy::Simulation),
+    ("no-cross-check", CaughtBy::Simulation),
+    ("node-alone", CaughtBy::Simulation),
+    ("observe-keeps-buffer", CaughtBy::Simulation),
+    ("other-hands-accepted", CaughtBy::RuleTests),
+    ("range-from-old-value", CaughtBy::Simulation),
+    ("stop-spares-buffer", CaughtBy::Simulation),
+    ("strict-buffered", CaughtBy::Simulation),
+    ("unknown-claimed", CaughtBy::Simulation),
+    ("uuid-shared", CaughtBy::Simulation),
+];
+
+#[derive(clap::Args)]
+#[command(after_help = "\
+Each mutation is a patch in xtask/mutations, applied to a copy of the sources in target/mutations.
+The run fails if a mutation survives or its patch no longer applies.")]
+pub(crate) struct Options {
+    /// Run only this mutation (repeatable)
+    #[arg(long = "bug", value_name = "BUG")]
+    bugs: Vec<String>,
+    /// Maximum number of simulation seeds per mutation
+    #[arg(long, default_value_t = 20_000)]
+    seeds: u32,
+}
+
+pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
+    interrupt::install()?;
+    let names = MUTATIONS.map(|(name, _)| name);
+    if let Some(unknown) = options.bugs.iter().find(|bug| !names.contains(&bug.as_str())) {
+        bail!("unknown mutation {unknown}; expected one of {}", names.join(", "));
+    }
+    let is_chosen =
+        |name: &str| options.bugs.is_empty() || options.bugs.iter().any(|bug| bug == name);
+    let bugs = MUTATIONS.iter().filter(|(name, _)| is_chosen(name));
+    let sources = Sources::copy()?;
+    let mut survivors = Vec::new();
+    for (name, by) in bugs {
+        interrupt::check()?;
+        let began = Instant::now();
+        let caught = sources.with(name, |sources| match by {
+            CaughtBy::Simulation => simulate(sources, name, &[], options.seeds),
+            CaughtBy::LeaseSimulation => simulate(sources, name, &["--leases"], options.seeds),
+            CaughtBy::RuleTests => {
+                // The examples are not built here, so their tests would fail without any mutation.
+                let arguments = ["lamport-seq", "--test", "core", "--", "--skip", "examples::"];
+                test(sources, name, &arguments)
+            }
+            CaughtBy::StatementTests => {
+                test(sources, name, &["lamport-seq", "--lib", "store::cql"])
+            }
+            CaughtBy::Migrations => migrate(sources, name),
+        })?;
+        let took = began.elapsed().as_secs();
+        match caught {
+            Some(how) => out::result(format_args!("{name:26} caught in {took:>3} s: {how}")),
+            None => {
+                out::result(format_args!("{name:26} SURVIVED after {took} s"));
+                survivors.push(*name);
+            }
+        }
+    }
+    if !survivors.is_empty() {
+        bail!("not caught: {}", survivors.join(", "));
+    }
+    Ok(())
+}
+
+/// Runs the simulation and returns the first violation, if any.
+fn simulate(
+    sources: &Sources,
+    bug: &str,
+    arguments: &[&str],
+    seeds: u32,
+) -> anyhow::Result<Option<String>> {
+    let package = "lamport-seq-simulate";
+    let mut command = sources.cargo("run");
+    command
+        .args(["--quiet", "--package", package, "--", "--seeds", &seeds.to_string()])
+        .args(arguments);
+    let output = command.stdout(Stdio::null()).output().context("cannot run cargo")?;
+    let printed = String::from_utf8_lossy(&output.stderr);
+    let violation = printed.lines().find(|line| line.starts_with("seed "));
+    match violation {
+        _ if output.status.success() => Ok(None),
+        Some(violation) => Ok(Some(violation.chars().take(150).collect())),
+        None => bail!("{bug}: {printed}"),
+    }
+}
+
+/// Runs the randomized migrations and returns the first failing test, if any.
+fn migrate(sources: &Sources, bug: &str) -> anyhow::Result<Option<String>> {
+    let databases = Databases::find()?;
+    let mut command = sources.cargo("test");
+    command.envs(databases.variables.iter().cloned());
+    let arguments =
+        ["lamport-seq-cli", "--test", "cli", "--", "--include-ignored", "migrate::random"];
+    first_failure(command, bug, &arguments)
+}
+
+fn test(sources: &Sources, bug: &str, arguments: &[&str]) -> anyhow::Result<Option<String>> {
+    first_failure(sources.cargo("test"), bug, arguments)
+}
+
+/// Runs `cargo test` and returns the first failing test, if any. `arguments` starts with the
+/// package.
+fn first_failure(
+    mut command: Command,
+    bug: &str,
+    arguments: &[&str],
+) -> anyhow::Result<Option<String>> {
+    command.args(["--quiet", "--all-features", "--package"]).args(arguments);
+    let output = command.output().context("cannot run cargo")?;
+    let printed = String::from_utf8_lossy(&output.stdout);
+    let named = printed.lines().skip_while(|line| *line != "failures:").find_map(|line| {
+        line.strip_prefix("---- ").and_then(|rest| rest.strip_suffix(" stdout ----"))
+    });
+    match named {
+        _ if output.status.success() => Ok(None),
+        Some(test) => Ok(Some(format!("test {test}"))),
+        None => bail!("{bug}: {}", String::from_utf8_lossy(&output.stderr)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::paths;
+
+    #[test]
+    fn every_patch_is_listed_and_applies() {
+        let mut found: Vec<_> = std::fs::read_dir(sources::dir())
+            .unwrap()
+            .map(|entry| entry.unwrap().path())
+            .filter(|path| path.extension().is_some_and(|extension| extension == "patch"))
+            .collect();
+        found.sort_unstable();
+        assert_eq!(found, MUTATIONS.map(|(name, _)| sources::patch(name)));
+        for (name, _) in MUTATIONS {
+            sources::apply(paths::workspace(), name, &["--check"]).unwrap();
+        }
+    }
+}

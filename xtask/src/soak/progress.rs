@@ -1,0 +1,209 @@
+//! History statistics that `lseq check` does not report: conflicts and reservation times.
+
+use std::collections::{BTreeMap, HashMap};
+use std::fs::File;
+use std::io::{BufRead as _, BufReader};
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use lamport_seq::history::event::Event;
+
+/// The failure reason recorded for an attempt that lost a race.
+const CONFLICT: &str = "conflict";
+
+/// Counts over any number of histories.
+#[derive(Debug, Default)]
+pub(super) struct Progress {
+    /// The number of attempts that lost a race with another client.
+    pub(super) conflicts: u64,
+    /// The times of successful reservations, by sequence. Sorted by [`Progress::sort`].
+    reserved: BTreeMap<String, Vec<u64>>,
+}
+
+/// A period in which a sequence made no progress.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub(super) struct Stall {
+    pub(super) duration: Duration,
+    /// The sequence and the preceding fault.
+    pub(super) description: String,
+}
+
+impl Stall {
+    /// Returns a failure message if the stall exceeded `timeout`.
+    pub(super) fn problem(&self, timeout: Duration) -> Option<String> {
+        let Self { duration, description } = self;
+        let is_long = *duration > timeout;
+        is_long.then(|| format!("no progress for {:.1} s: {description}", duration.as_secs_f64()))
+    }
+
+    /// Formats a stall for the summary table.
+    pub(super) fn text(stall: Option<&Self>) -> String {
+        let text =
+            |stall: &Self| format!("{:.2} s ({})", stall.duration.as_secs_f64(), stall.description);
+        stall.map_or_else(|| "-".to_owned(), text)
+    }
+}
+
+impl Progress {
+    pub(super) fn read(&mut self, path: &Path) -> anyhow::Result<()> {
+        let file = File::open(path).with_context(|| format!("open {}", path.display()))?;
+        let mut run = Run::default();
+        for line in BufReader::new(file).split(b'\n') {
+            // Skip lines truncated by a kill. `lseq check` reports any other malformed line.
+            let line = line?;
+            if let Ok(event) = serde_json::from_slice::<Event<'_>>(&line) {
+                self.count(&event, &mut run);
+            }
+        }
+        Ok(())
+    }
+
+    fn count(&mut self, event: &Event<'_>, run: &mut Run) {
+        match event {
+            Event::Process(_) => *run = Run::default(),
+            Event::Open(open) => {
+                run.sequences.insert(open.generator, open.sequence.to_string());
+            }
+            Event::Reserve(reserve) => {
+                run.attempts.insert(reserve.operation, reserve.generator);
+            }
+            Event::Ok(end) => {
+                let generator = run.attempts.remove(&end.operation);
+                if let Some(sequence) = generator.and_then(|it| run.sequences.get(&it)) {
+                    self.add(&sequence.clone(), end.time);
+                }
+            }
+            Event::Fail(end) if end.why.as_deref() == Some(CONFLICT) => self.conflicts += 1,
+            _ => {}
+        }
+    }
+
+    /// Records progress for a sequence or a lease row.
+    pub(super) fn add(&mut self, sequence: &str, time: u64) {
+        self.reserved.entry(sequence.to_owned()).or_default().push(time);
+    }
+
+    /// Sorts the recorded times. Call this after reading and before querying.
+    pub(super) fn sort(&mut self) {
+        self.reserved.values_mut().for_each(|times| times.sort_unstable());
+    }
+
+    /// Returns the number of sequences that made any progress.
+    pub(super) fn sequences(&self) -> usize {
+        self.reserved.len()
+    }
+
+    /// Returns the longest time from one of the sorted `moments` to a sequence's next reservation,
+    /// or to `end` if there is none. A stall that spans a later moment is measured from that
+    /// moment, because another fault intervened.
+    pub(super) fn longest_after(&self, moments: &[(u64, String)], end: u64) -> Option<Stall> {
+        let stalls = moments.iter().enumerate().flat_map(|(index, (moment, description))| {
+            let later = moments.get(index + 1).map_or(u64::MAX, |(later, _)| *later);
+            self.reserved.iter().filter_map(move |(sequence, times)| {
+                let next = times.partition_point(|time| time < moment);
+                let next = times.get(next).copied().unwrap_or(end);
+                let duration = Duration::from_nanos(next.saturating_sub(*moment));
+                (next <= later).then(|| Stall {
+                    duration,
+                    description: format!("{sequence} after {description}"),
+                })
+            })
+        });
+        stalls.max_by_key(|stall| stall.duration)
+    }
+
+    /// Returns the longest time between two reservations of one sequence.
+    pub(super) fn longest(&self) -> Option<Stall> {
+        let stalls = self.reserved.iter().flat_map(|(sequence, times)| {
+            times.windows(2).map(move |pair| {
+                let duration = Duration::from_nanos(pair[1] - pair[0]);
+                Stall { duration, description: sequence.clone() }
+            })
+        });
+        stalls.max_by_key(|stall| stall.duration)
+    }
+}
+
+/// Generator and operation numbers, which are only valid within one process.
+#[derive(Default)]
+struct Run {
+    sequences: HashMap<u32, String>,
+    attempts: HashMap<u64, u32>,
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    const PROCESS: &str = r#"{"process":{"format":1,"client":"a","run":"00000000-0000-8000-8000-000000000001","boot_id":"b","time_namespace":"n"}}"#;
+
+    fn open(generator: u32, sequence: &str) -> String {
+        format!(
+            r#"{{"open":{{"g":{generator},"h":1,"sequence":"{sequence}","definition":{{"start_value":1,"increment_by":1,"min_value":1,"max_value":9}},"value":0,"t":1}}}}"#
+        )
+    }
+
+    fn reserve(generator: u32, operation: u64) -> String {
+        format!(
+            r#"{{"reserve":{{"g":{generator},"n":{operation},"attempt":"00000000-0000-8000-8000-00000000000a","old":0,"value":5,"t":2}}}}"#
+        )
+    }
+
+    fn ok(operation: u64, time: u64) -> String {
+        format!(r#"{{"ok":{{"n":{operation},"t":{time}}}}}"#)
+    }
+
+    fn progress(lines: &[String]) -> Progress {
+        let file = tempfile::NamedTempFile::new().unwrap();
+        std::fs::write(&file, lines.join("\n")).unwrap();
+        let mut progress = Progress::default();
+        progress.read(file.path()).unwrap();
+        progress.sort();
+        progress
+    }
+
+    #[test]
+    fn finds_the_longest_stall_after_a_fault() {
+        let second = 1_000_000_000;
+        let progress = progress(&[
+            PROCESS.to_owned(),
+            open(1, "s1"),
+            open(2, "s2"),
+            reserve(1, 1),
+            ok(1, second),
+            reserve(2, 2),
+            ok(2, 2 * second),
+            PROCESS.to_owned(),
+            open(1, "s2"),
+            reserve(1, 1),
+            ok(1, 7 * second),
+        ]);
+        assert_eq!(progress.sequences(), 2);
+        let heals = [(second, "kill".to_owned()), (3 * second, "pause".to_owned())];
+        let stall = progress.longest_after(&heals[..1], 9 * second).unwrap();
+        assert_eq!((stall.duration.as_secs(), &*stall.description), (1, "s2 after kill"));
+        // s1 makes no progress from the second fault to the end.
+        let stall = progress.longest_after(&heals, 9 * second).unwrap();
+        assert_eq!((stall.duration.as_secs(), &*stall.description), (6, "s1 after pause"));
+        // A stall that spans two faults is measured from the later one.
+        let heals = [(3 * second, "kill".to_owned()), (8 * second, "pause".to_owned())];
+        let stall = progress.longest_after(&heals, 9 * second).unwrap();
+        assert_eq!((stall.duration.as_secs(), &*stall.description), (4, "s2 after kill"));
+        assert_eq!(progress.longest().unwrap().duration.as_secs(), 5);
+    }
+
+    #[test]
+    fn counts_conflicts_and_skips_truncated_lines() {
+        let progress = progress(&[
+            PROCESS.to_owned(),
+            open(1, "s1"),
+            reserve(1, 1),
+            r#"{"fail":{"n":1,"why":"conflict","t":3}}"#.to_owned(),
+            reserve(1, 2),
+            r#"{"fail":{"n":2,"why":"not applied","t":4}}"#.to_owned(),
+            r#"{"reserve":{"g":1,"n":3,"att"#.to_owned(),
+        ]);
+        assert_eq!(progress.conflicts, 1);
+    }
+}

@@ -1,0 +1,80 @@
+//! Runs one test step, printing its command, output and duration.
+
+use std::io::{BufRead as _, BufReader, Read, Write};
+use std::process::{Command, Stdio};
+use std::time::Instant;
+
+use anyhow::{Context as _, ensure};
+
+use crate::exec::{self, Group};
+use crate::{cargo, out};
+
+/// Runs a command and fails unless it succeeds.
+pub(crate) fn run(command: &mut Command) -> anyhow::Result<()> {
+    run_and_count(command).map(drop)
+}
+
+/// Runs Rust tests and returns how many passed. Fails if the filter matched no test.
+pub(crate) fn run_tests(command: &mut Command) -> anyhow::Result<usize> {
+    let passed = run_and_count(command)?;
+    ensure!(passed > 0, "no tests were run");
+    Ok(passed)
+}
+
+fn run_and_count(command: &mut Command) -> anyhow::Result<usize> {
+    let line = exec::display(command);
+    out::result(format_args!("\n==> {line}"));
+    let started = Instant::now();
+    let mut group = Group::spawn(command.stdout(Stdio::piped()))?;
+    let stdout = group.child().stdout.take().context("no stdout")?;
+    let reader = std::thread::spawn(move || count_passed(stdout, std::io::stdout()));
+    let status = group.wait(cargo::BUILD_TIMEOUT)?;
+    let passed = reader.join().ok().context("cannot read the command's output")??;
+    ensure!(status.success(), "`{line}` failed with {status}");
+    out::result(format_args!("<== passed in {:.1} s", started.elapsed().as_secs_f64()));
+    Ok(passed)
+}
+
+/// Copies test output to `through` and sums the pass counts of its summary lines.
+fn count_passed(output: impl Read, mut through: impl Write) -> std::io::Result<usize> {
+    let mut output = BufReader::new(output);
+    let mut passed = 0;
+    let mut line = Vec::new();
+    while output.read_until(b'\n', &mut line)? > 0 {
+        passed += passed_in(&String::from_utf8_lossy(&line)).unwrap_or(0);
+        // A closed stdout must not stop the tests.
+        let _ = through.write_all(&line);
+        line.clear();
+    }
+    Ok(passed)
+}
+
+/// Parses the pass count in `test result: ok. 12 passed; 0 failed; ...`.
+fn passed_in(line: &str) -> Option<usize> {
+    let rest = line.strip_prefix("test result: ")?;
+    let (before, _) = rest.split_once(" passed;")?;
+    before.rsplit(' ').next()?.parse().ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn passed_tests_are_counted_over_all_programs() {
+        let output = "\nrunning 2 tests\ntest a ... ok\n\
+            test result: ok. 2 passed; 0 failed; 1 ignored; 0 measured; 9 filtered out\n\
+            test result: FAILED. 3 passed; 1 failed; 0 ignored; 0 measured; 0 filtered out\n\
+            a test prints: test result: ok. 100 passed; and more\n";
+        let mut through = Vec::new();
+        assert_eq!(count_passed(output.as_bytes(), &mut through).unwrap(), 5);
+        assert_eq!(through, output.as_bytes());
+    }
+
+    #[test]
+    fn a_run_without_tests_is_a_failure() {
+        let mut command = Command::new("echo");
+        command.arg("test result: ok. 0 passed; 0 failed; 3 ignored");
+        assert_eq!(run_tests(&mut command).unwrap_err().to_string(), "no tests were run");
+    }
+}
