@@ -1,4 +1,4 @@
-# A tag `v1.2.3` becomes a release with binaries, which `cargo binstall` finds too.
+# Publishes binaries for a tag such as `v1.2.3`, in the layout that `cargo binstall` expects.
 name: release
 
 on:
@@ -10,13 +10,17 @@ permissions:
 
 env:
   CARGO_TERM_COLOR: never
+  RUSTUP_TOOLCHAIN: 1.95.0
 
 jobs:
+  ci:
+    uses: ./.github/workflows/ci.yml
+
   archive:
     strategy:
       matrix:
         include:
-          # Static: they run on any Linux.
+          # The Linux binaries are statically linked.
           - { target: x86_64-unknown-linux-musl, runner: ubuntu-24.04 }
           - { target: aarch64-unknown-linux-musl, runner: ubuntu-24.04-arm }
           - { target: aarch64-apple-darwin, runner: macos-15 }
@@ -25,14 +29,14 @@ jobs:
     timeout-minutes: 60
     steps:
       - uses: actions/checkout@v6
-      - name: The tag is the version
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal --target ${{ matrix.target }}
+      - name: Check that the tag matches the version
         run: |
           version="$(cargo pkgid --package lamport-seq-cli | sed 's/.*[#@]//')"
-          [[ $GITHUB_REF_NAME == "v$version" ]] || { echo "$GITHUB_REF_NAME is a tag of version $version"; exit 1; }
-      - name: A C compiler for static binaries
+          [[ $GITHUB_REF_NAME == "v$version" ]] || { echo "$GITHUB_REF_NAME does not match version $version"; exit 1; }
+      - name: Install the musl toolchain
         if: runner.os == 'Linux'
         run: sudo apt-get update && sudo apt-get install --yes musl-tools
-      - run: rustup target add ${{ matrix.target }}
       - run: .github/archive ${{ matrix.target }}
       - uses: actions/upload-artifact@v7
         with:
@@ -41,7 +45,7 @@ jobs:
           if-no-files-found: error
 
   release:
-    needs: archive
+    needs: [ci, archive]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
@@ -50,7 +54,7 @@ jobs:
         with:
           path: archives
           merge-multiple: true
-      - name: All or none
+      - name: Publish all archives
         run: gh release create "$GITHUB_REF_NAME" --repo "$GITHUB_REPOSITORY" --title "$GITHUB_REF_NAME" --generate-notes archives/*
         env:
           GH_TOKEN: ${{ github.token }}

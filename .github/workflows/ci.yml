@@ -1,0 +1,58 @@
+name: ci
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_call:
+
+permissions:
+  contents: read
+
+env:
+  CARGO_TERM_COLOR: never
+  # Must match release.yml, so that the gate tests the compiler that builds releases.
+  RUSTUP_TOOLCHAIN: 1.95.0
+
+jobs:
+  gate:
+    runs-on: ubuntu-24.04
+    # The gate installs its prerequisites as root on Debian. Some tests mount file systems.
+    container:
+      image: rust:1.95.0-bookworm
+      options: --init --privileged
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+      - uses: mamba-org/setup-micromamba@v2
+      - run: git config --global --add safe.directory "$PWD"
+      - run: apt-get update && apt-get install --yes python3-pip openjdk-17-jdk-headless
+      - run: .ci/run
+
+  msrv:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+      - run: rustup toolchain install 1.89.0 1.94.0 --profile minimal
+      - run: cargo +1.89.0 check --locked --package lamport-seq --all-features
+      - run: cargo +1.89.0 check --locked --package lamport-seq-cli --no-default-features --features bench,serve,tls
+      - run: cargo +1.94.0 check --locked --workspace
+
+  semver:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+        with:
+          fetch-depth: 0
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo install --locked cargo-semver-checks
+      - run: cargo semver-checks --release-type minor --all-features --baseline-rev 2076d05 --package lamport-seq
+      - run: cargo semver-checks --release-type minor --all-features --baseline-rev ee61f33 --workspace --exclude lamport-seq-cli
+
+  advisories:
+    runs-on: ubuntu-24.04
+    steps:
+      - uses: actions/checkout@v6
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo install --locked cargo-deny
+      - run: cargo deny check advisories
