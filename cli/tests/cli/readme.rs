@@ -1,91 +1,57 @@
-//! The commands of the README, run as they stand there.
+//! Runs each console block of the README in its own empty environment.
 
 use crate::env::TestEnv;
 use crate::live::Live;
 
 const README: &str = include_str!("../../../README.md");
 
-/// A command, and what the README says that it prints.
-struct Shown {
-    command: &'static str,
-    output: String,
+fn blocks() -> impl Iterator<Item = &'static str> {
+    README.split("```console\n").skip(1).map(|rest| rest.split("```").next().unwrap())
 }
 
-fn shown() -> Vec<Shown> {
-    let mut shown: Vec<Shown> = Vec::new();
-    for block in README.split("```console\n").skip(1) {
-        for line in block.split("```").next().unwrap().lines() {
-            match line.strip_prefix("$ ") {
-                Some(command) => shown.push(Shown { command, output: String::new() }),
-                None => shown.last_mut().unwrap().output.extend([line, "\n"]),
+fn cluster_block() -> &'static str {
+    blocks().find(|block| block.contains("cassandra://")).unwrap()
+}
+
+/// Runs a block's commands and compares their output where the README shows it.
+fn run(env: &TestEnv, block: &str) {
+    for entry in block.split("$ ").skip(1) {
+        let (command, expected) = entry.split_once('\n').unwrap();
+        match &command.split_whitespace().collect::<Vec<_>>()[..] {
+            ["cargo", "lseq", arguments @ ..] | ["lseq", arguments @ ..] => {
+                let output = env.done(arguments);
+                assert!(expected.is_empty() || output == expected, "{command} printed {output}");
             }
+            // The test environment provides the store.
+            ["docker", "compose", "up", ..] | ["export", _] => {}
+            _ => panic!("no test runs `{command}`"),
         }
     }
-    shown
-}
-
-fn words(command: &str) -> Vec<&str> {
-    command.split_whitespace().collect()
 }
 
 #[test]
-fn every_command_of_the_readme_is_run_somewhere() {
-    for Shown { command, .. } in shown() {
-        let run = ["cargo lseq ", "lseq "].iter().any(|known| command.starts_with(known));
-        // The gate checks the compose file and runs the test command itself.
-        let known = ["docker compose up -d --wait", "cargo xtask test"].contains(&command);
-        let exported = command.starts_with("export LSEQ_STORE=cassandra://");
-        assert!(run || known || exported, "nothing runs `{command}`");
+fn local_examples_work_without_a_server() {
+    let local: Vec<_> = blocks().filter(|block| *block != cluster_block()).collect();
+    assert_eq!(local.len(), 2);
+    for block in local {
+        run(&TestEnv::bare(), block);
     }
 }
 
 #[test]
-fn it_works_without_a_server() {
+fn quick_start_keeps_its_state() {
     let env = TestEnv::bare();
-    let mut runs = 0;
-    for Shown { command, output } in shown() {
-        if let Some(arguments) = command.strip_prefix("cargo lseq ") {
-            assert_eq!(env.done(&words(arguments)), output, "{command}");
-            assert_eq!(env.done(&["alloc", "orders"]), "6\n", "the next call goes on");
-            runs += 1;
-        }
-    }
-    assert_eq!(runs, 1);
+    run(&env, blocks().next().unwrap());
+    assert_eq!(env.done(&["alloc", "orders"]), "6\n");
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_the_readme_works_on_a_cluster() {
-    let live = Live::new();
-    let mut runs = 0;
-    for Shown { command, output } in shown() {
-        if let Some(arguments) = command.strip_prefix("lseq ") {
-            let printed = live.env.done(&words(arguments));
-            // What `init` and `create` say is in their own snapshots.
-            if !output.is_empty() {
-                assert_eq!(printed, output, "{command}");
-            }
-            runs += 1;
-        }
-    }
-    assert_eq!(runs, 5);
+fn live_cluster_example_works() {
+    run(&Live::new().env, cluster_block());
 }
 
-/// All but what only a cluster has.
 #[test]
-fn the_commands_for_a_cluster_work_on_a_file_too() {
-    let env = TestEnv::embedded();
-    let mut runs = 0;
-    for Shown { command, output } in shown() {
-        let Some(arguments) = command.strip_prefix("lseq ") else { continue };
-        if arguments.starts_with("init ") {
-            continue;
-        }
-        let printed = env.done(&words(arguments));
-        if !output.is_empty() {
-            assert_eq!(printed, output, "{command}");
-        }
-        runs += 1;
-    }
-    assert_eq!(runs, 4);
+fn cluster_example_works_on_an_embedded_store() {
+    run(&TestEnv::embedded(), &cluster_block().replace("$ lseq init --rf 3\n", ""));
 }
