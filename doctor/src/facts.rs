@@ -1,4 +1,4 @@
-//! What was read, before anybody judges it. The tests of the checks write it themselves.
+//! The data read from a store, which is the input of the checks.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,37 +6,36 @@ use std::time::Duration;
 use lamport_seq::store::Listed;
 use uuid::Uuid;
 
-/// What could be read, or why it couldn't.
-pub(crate) type Seen<T> = Result<T, Unseen>;
+pub(crate) type ReadResult<T> = Result<T, Unreadable>;
 
-/// Why something could not be read.
+/// The reason a read failed.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Unseen {
-    pub(crate) why: String,
-    /// The statement after which it can be, or the command that reads it.
+pub(crate) struct Unreadable {
+    pub(crate) reason: String,
+    /// The `GRANT` statement or command that makes the data readable.
     pub(crate) grant: Option<String>,
 }
 
-impl Unseen {
-    pub(crate) fn new(why: impl Into<String>) -> Self {
-        Self { why: why.into(), grant: None }
+impl Unreadable {
+    pub(crate) fn new(reason: impl Into<String>) -> Self {
+        Self { reason: reason.into(), grant: None }
     }
 }
 
-/// All that is known of a store.
+/// Everything read from one store.
 #[derive(Clone, Debug)]
 pub(crate) struct Facts {
-    /// Microseconds since 1970, by this machine's clock.
+    /// The local Unix time, in microseconds.
     pub(crate) now_us: i64,
-    pub(crate) rows: Seen<Vec<Listed>>,
-    /// `None`: this store keeps none that can be listed.
-    pub(crate) creations: Option<Seen<Creations>>,
+    pub(crate) rows: ReadResult<Vec<Listed>>,
+    /// `None` if the store cannot list its creation records.
+    pub(crate) creations: Option<ReadResult<Creations>>,
     pub(crate) cluster: Option<Cluster>,
-    /// What is wrong with the file, if it is one.
-    pub(crate) damage: Option<Seen<Vec<String>>>,
+    /// SQLite integrity check errors; `None` for other stores.
+    pub(crate) damage: Option<ReadResult<Vec<String>>>,
 }
 
-/// The creation records, by name, as they were before and after the rows were read: meanwhile, sequences may be created.
+/// Creation records by name, read before and after the rows to allow for concurrent creation.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Creations {
     pub(crate) before: BTreeMap<String, Creation>,
@@ -46,7 +45,7 @@ pub(crate) struct Creations {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Creation {
     pub(crate) created: Uuid,
-    /// Microseconds since 1970.
+    /// The Unix time of creation, in microseconds.
     pub(crate) at_us: i64,
 }
 
@@ -55,25 +54,25 @@ pub(crate) struct Cluster {
     pub(crate) is_scylladb: bool,
     pub(crate) nodes: Vec<Node>,
     pub(crate) keyspace: Keyspace,
-    /// How many replicas users and rights have, over all datacenters; `None` where no keyspace holds them.
-    pub(crate) login_replicas: Seen<Option<u32>>,
-    /// How long a request of ours may take.
+    /// The total replication factor of `system_auth`, if that keyspace exists.
+    pub(crate) login_replicas: ReadResult<Option<u32>>,
+    /// The client's timeout for one request.
     pub(crate) request_timeout: Duration,
-    /// `None`: nobody has logged in, or it is not known who.
+    /// `None` if the connection is anonymous or its role is unknown.
     pub(crate) role: Option<Role>,
-    pub(crate) replicas: Seen<Replicas>,
-    pub(crate) repairs: Seen<Vec<Repair>>,
+    pub(crate) replicas: ReadResult<Replicas>,
+    pub(crate) repairs: ReadResult<Vec<Repair>>,
 }
 
 impl Cluster {
-    /// The nodes that can have the replicas which the keyspace counts for `datacenter`.
+    /// Returns the nodes that can hold the replicas configured for `datacenter`.
     pub(crate) fn nodes_for(&self, datacenter: &str) -> impl Iterator<Item = &Node> {
         self.nodes
             .iter()
             .filter(move |node| self.keyspace.is_simple || node.datacenter == datacenter)
     }
 
-    /// The datacenters that can have a replica.
+    /// Returns the datacenters that can hold a replica.
     pub(crate) fn datacenters(&self) -> BTreeSet<&str> {
         if self.keyspace.is_simple {
             return self.nodes.iter().map(|node| node.datacenter.as_str()).collect();
@@ -85,19 +84,19 @@ impl Cluster {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Node {
-    /// Its address.
+    /// The node's address.
     pub(crate) name: String,
     pub(crate) datacenter: String,
     pub(crate) is_connected: bool,
-    pub(crate) version: Seen<Version>,
-    /// What a ScyllaDB says that it can do.
+    pub(crate) version: ReadResult<Version>,
+    /// ScyllaDB's comma-separated `supported_features`.
     pub(crate) features: String,
-    pub(crate) settings: Seen<BTreeMap<String, String>>,
-    /// How far its clock is ahead of this machine's, in microseconds.
-    pub(crate) ahead_us: Seen<i64>,
+    pub(crate) settings: ReadResult<BTreeMap<String, String>>,
+    /// How far the node's clock is ahead of the local clock, in microseconds.
+    pub(crate) clock_offset_us: ReadResult<i64>,
 }
 
-/// A server's version. They are compared by their numbers.
+/// A server version, ordered numerically.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Version {
     pub(crate) numbers: [u32; 3],
@@ -105,7 +104,7 @@ pub(crate) struct Version {
 }
 
 impl Version {
-    /// From `5.0.9`, `4.1-beta1` or `2025.4.0-0.20251201`.
+    /// Parses a version such as `5.0.9`, `4.1-beta1` or `2025.4.0-0.20251201`.
     pub(crate) fn parse(text: &str) -> Self {
         let (release, _) = text.split_once(['-', '~']).unwrap_or((text, ""));
         let mut numbers = release.split('.').map(|number| number.parse().unwrap_or(0));
@@ -115,94 +114,93 @@ impl Version {
 }
 
 #[derive(Clone, Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "each is a thing of its own")]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub(crate) struct Keyspace {
     pub(crate) name: String,
-    /// It is not there yet.
+    /// Whether the keyspace has yet to be created.
     pub(crate) is_planned: bool,
     pub(crate) is_simple: bool,
-    /// By datacenter. With `SimpleStrategy`, one entry stands for the whole cluster.
+    /// Replication factors by datacenter. `SimpleStrategy` has one entry for the whole cluster.
     pub(crate) replicas: BTreeMap<String, u32>,
     pub(crate) durable_writes: bool,
     pub(crate) has_tablets: bool,
-    /// When its replication was written, in microseconds since 1970.
+    /// The write timestamp of the replication settings, in microseconds.
     pub(crate) changed_us: Option<i64>,
     /// `gc_grace_seconds` of `counters`.
-    pub(crate) memory: Option<Duration>,
-    /// The table `counters` as it stands in CQL.
+    pub(crate) gc_grace: Option<Duration>,
+    /// The qualified CQL name of the `counters` table.
     pub(crate) counters: String,
-    /// The table `sequences`, alike.
+    /// The qualified CQL name of the `sequences` table.
     pub(crate) sequences: String,
 }
 
 impl Keyspace {
-    /// How many replicas each row has.
-    pub(crate) fn all_replicas(&self) -> u32 {
+    /// Returns the replication factor summed over all datacenters.
+    pub(crate) fn total_replicas(&self) -> u32 {
         self.replicas.values().sum()
     }
 }
 
-/// The role that asks.
+/// The logged-in role.
 #[derive(Clone, Debug)]
 pub(crate) struct Role {
     pub(crate) name: String,
     pub(crate) is_encrypted: bool,
-    pub(crate) is_superuser: Seen<bool>,
-    pub(crate) own: Seen<Vec<Permission>>,
-    /// What anybody may do with `counters`.
-    pub(crate) on_counters: Seen<Vec<Permission>>,
+    pub(crate) is_superuser: ReadResult<bool>,
+    pub(crate) own: ReadResult<Vec<Permission>>,
+    /// The permissions of all roles on `counters`.
+    pub(crate) on_counters: ReadResult<Vec<Permission>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Permission {
     pub(crate) role: String,
-    /// As in `<table shop.counters>`.
+    /// The resource name, such as `<table shop.counters>`.
     pub(crate) resource: String,
     pub(crate) name: String,
 }
 
-/// What the replicas hold, as each says by itself.
+/// The rows read from each replica individually.
 #[derive(Clone, Debug)]
 pub(crate) struct Replicas {
-    pub(crate) first: Look,
-    /// After all that was under way has arrived.
-    pub(crate) last: Look,
-    /// Nodes that did not say.
-    pub(crate) unseen: BTreeMap<String, Unseen>,
-    /// How many sequences were not looked at.
-    pub(crate) left_out: usize,
-    pub(crate) commits: Seen<Commits>,
+    pub(crate) first: Snapshot,
+    /// A later snapshot, taken once in-flight writes have had time to arrive.
+    pub(crate) last: Snapshot,
+    /// The nodes that could not be read.
+    pub(crate) unreadable: BTreeMap<String, Unreadable>,
+    /// The number of sequences that were not compared.
+    pub(crate) skipped: usize,
+    pub(crate) commits: ReadResult<Commits>,
 }
 
-/// By sequence, then by node; `None` where the row is missing.
-pub(crate) type Look = BTreeMap<String, BTreeMap<String, Option<Held>>>;
+/// Rows by sequence, then by node; `None` where the row is missing.
+pub(crate) type Snapshot = BTreeMap<String, BTreeMap<String, Option<ReplicaRow>>>;
 
-/// When each replica has last taken part in a transaction on a sequence: by sequence, then by node. In steps of 100 ns, of
-/// which the last digit tells who decided. `None`: it does not remember one.
+/// The last Paxos commit time by sequence, then by node; `None` without Paxos state. Times are in
+/// 100 ns ticks, and the last digit encodes the serial consistency level.
 pub(crate) type Commits = BTreeMap<String, BTreeMap<String, Option<u64>>>;
 
 /// One row of `counters` on one replica.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Held {
+pub(crate) struct ReplicaRow {
     pub(crate) value: Option<i64>,
     pub(crate) node: Option<Uuid>,
     pub(crate) created: Option<Uuid>,
     pub(crate) increment_by: Option<i64>,
-    /// Microseconds since 1970.
     pub(crate) value_written_us: Option<i64>,
     pub(crate) node_written_us: Option<i64>,
-    /// In how many seconds the value or its node ends.
-    pub(crate) timestamp_ends: Option<i32>,
-    /// The same of the other columns.
-    pub(crate) definition_ends: Option<i32>,
+    /// The shorter remaining TTL of `value` and `node`, in seconds.
+    pub(crate) timestamp_ttl: Option<i32>,
+    /// The shortest remaining TTL of the other columns, in seconds.
+    pub(crate) definition_ttl: Option<i32>,
 }
 
-/// A repair of the whole content of our tables, as far as it has succeeded.
+/// The successful part of a full repair.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Repair {
-    /// Microseconds since 1970.
-    pub(crate) began_us: i64,
-    /// Each without its first token and with its last.
+    /// The Unix time at which the repair started, in microseconds.
+    pub(crate) started_us: i64,
+    /// The repaired `(start, end]` token ranges.
     pub(crate) ranges: Vec<(i64, i64)>,
 }
 

@@ -1,28 +1,29 @@
-//! What was found, and how to mend it.
+//! Findings and their suggested fixes.
 
+use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
 use serde::Serialize;
 
-use crate::facts::Unseen;
-use crate::words::listed;
+use crate::facts::Unreadable;
+use crate::format::join_names;
 
-/// How bad a finding is, the worst first.
+/// The severity of a finding, ordered from most to least severe.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Level {
-    /// One event away from ids that come twice.
+    /// A single failure can cause duplicate IDs.
     Danger,
-    /// Ids have stopped, or will.
+    /// Allocation has stopped or will stop.
     Outage,
-    /// It could not be checked. It may be anything.
+    /// The check could not run, so its result is unknown.
     Unseen,
-    /// It works, and could be better.
+    /// The store works, but an improvement is recommended.
     Advice,
 }
 
 impl Level {
-    /// As it is printed.
+    /// Returns the lowercase name used in output.
     pub fn as_str(self) -> &'static str {
         match self {
             Self::Danger => "danger",
@@ -39,48 +40,68 @@ impl fmt::Display for Level {
     }
 }
 
-/// One thing that is not as it should be. `Serialize` gives the members of `lseq doctor --json`.
+/// A problem found by a check. Serializes to one line of `lseq doctor --json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Finding {
-    /// How bad it is.
+    /// The severity.
     pub level: Level,
-    /// The check that has found it, as in `commitlog-periodic`; `docs/doctor.md` explains each.
+    /// The ID of the check, such as `commitlog-periodic`. See `docs/doctor.md`.
     pub id: &'static str,
-    /// The nodes that it is about; none if it is about the whole store.
+    /// The affected nodes; empty if the finding applies to the whole store.
     pub nodes: Vec<String>,
-    /// The sequences that it is about; none if it is about all.
+    /// The affected sequences; empty if the finding applies to all of them.
     pub sequences: Vec<String>,
-    /// What is wrong, and what comes of it.
+    /// The problem and its consequence.
     pub problem: String,
-    /// How to mend it, for people: what to write or run, and where. May have several lines.
+    /// Human-readable instructions for the fix, possibly on several lines.
     pub how: String,
-    /// The same for programs, each for itself: lines of `cassandra.yaml`, or commands for a shell or a CQL prompt.
+    /// The machine-readable fix: `cassandra.yaml` lines, shell commands or CQL statements.
     pub mend: Vec<String>,
     /// Keys to delete from `cassandra.yaml`.
     pub remove: Vec<String>,
 }
 
-/// A finding of a check that knows its own name and level.
+/// A finding that does not yet have its check's ID and default level.
 #[derive(Clone, Debug)]
-pub(crate) struct Found {
+pub(crate) struct Draft {
     level: Option<Level>,
     nodes: Vec<String>,
     sequences: Vec<String>,
     problem: String,
-    mend: Mend,
+    fix: Fix,
 }
 
-impl Found {
-    pub(crate) fn new(problem: impl Into<String>, mend: Mend) -> Self {
+impl Draft {
+    pub(crate) fn new(problem: impl Into<String>, fix: Fix) -> Self {
         let (nodes, sequences) = (Vec::new(), Vec::new());
-        Self { level: None, nodes, sequences, problem: problem.into(), mend }
+        Self { level: None, nodes, sequences, problem: problem.into(), fix }
     }
 
-    /// What could not be seen, and why.
-    pub(crate) fn unseen(unseen: &Unseen) -> Self {
-        let mend = unseen.grant.clone().map_or_else(Mend::default, |grant| Mend::run([grant]));
-        Self { level: Some(Level::Unseen), ..Self::new(unseen.why.clone(), mend) }
+    /// Reports a failed read.
+    pub(crate) fn unreadable(unreadable: &Unreadable) -> Self {
+        let fix = unreadable.grant.clone().map_or_else(Fix::default, |grant| Fix::run([grant]));
+        Self { level: Some(Level::Unseen), ..Self::new(unreadable.reason.clone(), fix) }
+    }
+
+    /// Reports failed reads, grouping the nodes that failed for the same reason.
+    pub(crate) fn unreadable_nodes<'n>(
+        errors: impl Iterator<Item = (&'n str, &'n Unreadable)>,
+    ) -> Vec<Self> {
+        let mut groups: BTreeMap<&Unreadable, Vec<&str>> = BTreeMap::new();
+        for (node, error) in errors {
+            groups.entry(error).or_default().push(node);
+        }
+        let found = groups.into_iter().map(|(error, nodes)| {
+            let reason = format!("{}: {}", join_names(&nodes), error.reason);
+            Self::unreadable(&Unreadable { reason, ..error.clone() }).nodes(&nodes)
+        });
+        found.collect()
+    }
+
+    /// Returns this finding if `condition` holds, and no findings otherwise.
+    pub(crate) fn when(self, condition: bool) -> Vec<Self> {
+        if condition { vec![self] } else { Vec::new() }
     }
 
     pub(crate) fn nodes<T: ToString>(mut self, nodes: &[T]) -> Self {
@@ -93,7 +114,7 @@ impl Found {
         self
     }
 
-    /// Less bad than the check's other findings.
+    /// Lowers the level to advice if `is_advice` is true.
     pub(crate) fn advice_if(mut self, is_advice: bool) -> Self {
         if is_advice {
             self.level = Some(Level::Advice);
@@ -102,82 +123,82 @@ impl Found {
     }
 
     pub(crate) fn finding(self, id: &'static str, level: Level) -> Finding {
-        let Self { level: own, nodes, sequences, problem, mend } = self;
-        let Mend { how, lines: mend, remove } = mend;
+        let Self { level: own, nodes, sequences, problem, fix } = self;
+        let Fix { how, lines: mend, remove } = fix;
         let level = own.unwrap_or(level);
         Finding { level, id, nodes, sequences, problem, how, mend, remove }
     }
 }
 
-/// How to mend something.
+/// A suggested fix, in human-readable and machine-readable form.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Mend {
+pub(crate) struct Fix {
     how: String,
     lines: Vec<String>,
     remove: Vec<String>,
 }
 
-/// How many commands of one kind a person is shown.
-const SHOWN: usize = 5;
+/// The maximum number of similar commands in human-readable output.
+const MAX_COMMANDS_SHOWN: usize = 5;
 
-impl Mend {
-    /// What no command does.
-    pub(crate) fn words(how: impl Into<String>) -> Self {
+impl Fix {
+    /// Creates a fix that has instructions but no runnable command.
+    pub(crate) fn manual(how: impl Into<String>) -> Self {
         Self { how: how.into(), ..Self::default() }
     }
 
-    /// Commands, one after another.
+    /// Creates a fix from commands to run in order.
     pub(crate) fn run(commands: impl IntoIterator<Item = String>) -> Self {
         let lines: Vec<_> = commands.into_iter().collect();
-        let mut how = lines[..lines.len().min(SHOWN)].join("\n");
-        if let Some(more) = lines.len().checked_sub(SHOWN).filter(|more| *more > 0) {
+        let mut how = lines[..lines.len().min(MAX_COMMANDS_SHOWN)].join("\n");
+        if let Some(more) = lines.len().checked_sub(MAX_COMMANDS_SHOWN).filter(|more| *more > 0) {
             // Writing to a string does not fail.
-            let _ = write!(how, "\nand {more} more like these, which --json names");
+            let _ = write!(how, "\nand {more} similar commands; --json lists them all");
         }
         Self { how, lines, remove: Vec::new() }
     }
 
-    /// A command for a shell on a node.
+    /// Creates a fix from a shell command to run on `node`.
     pub(crate) fn on(node: &str, command: impl Into<String>) -> Self {
         let command = command.into();
         Self { how: format!("on {node}: {command}"), lines: vec![command], remove: Vec::new() }
     }
 
-    /// Lines of `cassandra.yaml` to write, and keys to delete.
+    /// Creates a fix that sets `lines` and deletes the keys in `remove` in `cassandra.yaml`.
     pub(crate) fn settings(nodes: &[String], lines: &[&str], remove: &[&str]) -> Self {
         let quoted = |texts: &[&str]| texts.iter().map(|t| format!("`{t}`")).collect::<Vec<_>>();
         let mut steps = quoted(lines);
         if !remove.is_empty() {
             steps.push(format!("and delete the line {}", quoted(remove).join(" or ")));
         }
-        let restart = if nodes.len() == 1 { "it" } else { "them, one after the other" };
-        let (nodes, steps) = (listed(nodes), steps.join(", "));
+        let restart = if nodes.len() == 1 { "it" } else { "them one at a time" };
+        let (nodes, steps) = (join_names(nodes), steps.join(", "));
         let how = format!("in cassandra.yaml of {nodes}: {steps}; then restart {restart}");
         let own = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
         Self { how, lines: own(lines), remove: own(remove) }
     }
 
-    /// Something to do before.
+    /// Prepends a manual step.
     pub(crate) fn after(mut self, first: &str) -> Self {
         self.how = format!("{first}\n{}", self.how);
         self
     }
 
-    /// What a person decides after it.
+    /// Appends a manual step.
     pub(crate) fn and(mut self, last: &str) -> Self {
         self.how = format!("{}\n{last}", self.how);
         self
     }
 
-    /// A command that comes next.
+    /// Appends a command.
     pub(crate) fn then(mut self, command: String) -> Self {
         let _ = write!(self.how, "\n{command}");
         self.lines.push(command);
         self
     }
 
-    /// A command that comes next, for a shell on every node.
-    pub(crate) fn then_everywhere(mut self, command: String) -> Self {
+    /// Appends a shell command to run on every node.
+    pub(crate) fn then_on_all_nodes(mut self, command: String) -> Self {
         let _ = write!(self.how, "\non every node: {command}");
         self.lines.push(command);
         self

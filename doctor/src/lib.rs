@@ -1,11 +1,11 @@
-//! Says what would make ids of [`lamport_seq`] come twice, or stop, before it happens; and how to mend it.
+//! Checks a [`lamport_seq`] store for risks of duplicate IDs and outages, and suggests fixes.
 //!
-//! "No id twice" holds while no replica of the tables forgets what it has acknowledged. Whether a cluster is one event
-//! away from that can be seen: in the settings of its nodes, in its keyspace, and above all in what its replicas hold.
-//! `lseq doctor` prints what [`examine()`] finds; `docs/doctor.md` explains each finding.
+//! IDs are unique only as long as no replica loses an acknowledged write. [`examine()`] looks for
+//! that risk in the node settings, the keyspace and the data on each replica. `lseq doctor` prints
+//! the findings, and `docs/doctor.md` explains them.
 //!
-//! It only reads, and asks every node by itself. Each check stands alone: what can't be read makes its own check
-//! [unseen](Level::Unseen), never passed.
+//! All checks are read-only and independent. A check that cannot read its input is reported as
+//! [`Level::Unseen`], never as passed.
 //!
 //! ```no_run
 //! use lamport_seq::StoreHandle;
@@ -24,10 +24,10 @@
 mod checks;
 mod facts;
 mod finding;
+mod format;
 mod metrics;
 mod read;
 mod report;
-mod words;
 
 pub use self::checks::ids;
 pub use self::finding::{Finding, Level};

@@ -1,4 +1,4 @@
-//! All findings of one examination, and what follows from them.
+//! The report of one run, and its verdict.
 
 use std::collections::BTreeSet;
 
@@ -8,26 +8,26 @@ use serde::Serialize;
 use crate::checks::CHECKS;
 use crate::facts::{Cluster, Facts, Node};
 use crate::finding::{Finding, Level};
-use crate::words::{count, listed};
+use crate::format::{count, join_names};
 
-/// How many sequences are told how full they are: metrics are kept for each.
-const FULLEST: usize = 10;
+/// Limits the number of sequences with usage metrics, to bound the number of time series.
+const MAX_USAGE_SERIES: usize = 10;
 
-/// What [`examine()`](crate::examine()) has found.
+/// The result of [`examine()`](crate::examine()).
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Report {
-    /// What was examined, as in `Cassandra 5.0.9, 3 nodes in dc1, 2 sequences`.
+    /// A description of the store, such as `Cassandra 5.0.9, 3 nodes in dc1, 2 sequences`.
     pub subject: String,
-    /// Each node in a line, as in `10.0.0.1: Cassandra 5.0.9 in dc1, clock +0.4 ms`.
+    /// One line per node, such as `10.0.0.1: Cassandra 5.0.9 in dc1, clock +0.4 ms`.
     pub nodes: Vec<String>,
-    /// The worst first, without those that are [accepted](Self::accept).
+    /// The findings, most severe first, excluding [accepted](Self::accept) ones.
     pub findings: Vec<Finding>,
-    /// Findings that the operator knows of.
+    /// The findings that the operator has accepted.
     pub accepted: Vec<Finding>,
-    /// The fullest sequences, ten at most.
+    /// The ten sequences with the highest [`Usage::used_ratio`].
     pub fullest: Vec<Usage>,
-    /// Every check that applies to this store, with the level that its findings usually have.
+    /// The ID and default level of every check that applies to this store.
     pub checks: Vec<(&'static str, Level)>,
 }
 
@@ -35,29 +35,29 @@ pub struct Report {
 #[derive(Clone, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Usage {
-    /// The sequence.
+    /// The sequence name.
     pub sequence: String,
-    /// The share of its ids that is reserved, from its start on, 0 to 1.
+    /// The reserved fraction of the range from the start value to the limit, from 0 to 1.
     pub used_ratio: f64,
 }
 
-/// The last line of `lseq doctor --json`.
+/// A summary of a report. Serializes to the last line of `lseq doctor --json`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Verdict {
-    /// The worst level that was found, or `healthy`.
+    /// The most severe level found, or `healthy`.
     pub verdict: &'static str,
-    /// How many findings there are of this level.
+    /// The number of [`Level::Danger`] findings.
     pub danger: usize,
-    /// How many findings there are of this level.
+    /// The number of [`Level::Outage`] findings.
     pub outage: usize,
-    /// How many checks could not be made, or not everywhere.
+    /// The number of checks that could not run completely.
     pub unseen: usize,
-    /// How many findings there are of this level.
+    /// The number of [`Level::Advice`] findings.
     pub advice: usize,
     /// The checks whose findings are accepted.
     pub accepted: Vec<&'static str>,
-    /// How many checks there are for this store.
+    /// The number of checks that apply to this store.
     pub checks: usize,
 }
 
@@ -65,16 +65,16 @@ impl Report {
     pub(crate) fn of(facts: &Facts) -> Self {
         let (mut findings, mut checks) = (Vec::new(), Vec::new());
         for check in &CHECKS {
-            if let Some(found) = check.make(facts) {
+            if let Some(found) = check.run(facts) {
                 checks.push((check.id, check.level));
                 findings.extend(found);
             }
         }
-        // Stable: within a level, the order of the checks.
+        // The stable sort keeps the order of the checks within each level.
         findings.sort_by_key(|finding| finding.level);
         let nodes = facts.cluster.iter().flat_map(|cluster| {
             let product = product(cluster);
-            cluster.nodes.iter().map(move |node| about(product, node))
+            cluster.nodes.iter().map(move |node| describe_node(product, node))
         });
         Self {
             subject: subject(facts),
@@ -86,24 +86,24 @@ impl Report {
         }
     }
 
-    /// Sets the findings of these checks apart: they are known.
+    /// Moves the findings with these IDs to [`Self::accepted`].
     pub fn accept<T: AsRef<str>>(&mut self, ids: &[T]) {
         let is_known = |finding: &mut Finding| ids.iter().any(|id| id.as_ref() == finding.id);
         self.accepted.extend(self.findings.extract_if(.., is_known));
     }
 
-    /// Whether anything is as bad as `level`, or worse.
+    /// Returns whether any finding that is not accepted is at least as severe as `level`.
     pub fn has(&self, level: Level) -> bool {
         self.findings.iter().any(|finding| finding.level <= level)
     }
 
-    /// The checks that found nothing.
+    /// Returns the IDs of the checks that passed.
     pub fn passed(&self) -> impl Iterator<Item = &'static str> {
         let found = |id| self.findings.iter().chain(&self.accepted).any(|found| found.id == id);
         self.checks.iter().map(|(id, _)| *id).filter(move |id| !found(*id))
     }
 
-    /// The numbers of it.
+    /// Summarizes the report.
     pub fn verdict(&self) -> Verdict {
         let count = |level| self.findings.iter().filter(|found| found.level == level).count();
         let unseen = self.findings.iter().filter(|found| found.level == Level::Unseen);
@@ -121,22 +121,17 @@ impl Report {
 }
 
 impl std::fmt::Display for Verdict {
-    /// In a sentence.
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         let Self { danger, outage, unseen, advice, accepted, checks, .. } = self;
-        let found = [
-            (*danger, count(*danger, "danger")),
-            (*outage, count(*outage, "outage")),
-            (*advice, count(*advice, "piece") + " of advice"),
-        ];
-        let found = found.into_iter().filter(|(number, _)| *number > 0).map(|(_, text)| text);
-        let found: Vec<_> = found.collect();
-        let left_out = format!("{unseen} of {checks} checks could not be made");
+        let found = [(*danger, "danger"), (*outage, "outage"), (*advice, "recommendation")];
+        let found = found.into_iter().filter(|(number, _)| *number > 0);
+        let found: Vec<_> = found.map(|(number, noun)| count(number, noun)).collect();
+        let skipped = format!("{unseen} of {checks} checks could not run");
         match (&found[..], unseen) {
-            ([], 0) => write!(f, "healthy: all {checks} checks were made")?,
-            ([], _) => write!(f, "nothing found, but {left_out}")?,
-            (found, 0) => write!(f, "{}; all {checks} checks were made", found.join(", "))?,
-            (found, _) => write!(f, "{}; {left_out}", found.join(", "))?,
+            ([], 0) => write!(f, "healthy: all {checks} checks ran")?,
+            ([], _) => write!(f, "nothing found, but {skipped}")?,
+            (found, 0) => write!(f, "{}; all {checks} checks ran", found.join(", "))?,
+            (found, _) => write!(f, "{}; {skipped}", found.join(", "))?,
         }
         if accepted.is_empty() { Ok(()) } else { write!(f, "; accepted: {}", accepted.join(", ")) }
     }
@@ -155,24 +150,24 @@ fn subject(facts: &Facts) -> String {
         let versions = cluster.nodes.iter().filter_map(|node| node.version.as_ref().ok());
         let versions: BTreeSet<_> = versions.map(|version| version.text.as_str()).collect();
         let versions: Vec<_> = versions.into_iter().collect();
-        let places: BTreeSet<_> =
+        let datacenters: BTreeSet<_> =
             cluster.nodes.iter().map(|node| node.datacenter.as_str()).collect();
-        let places: Vec<_> = places.into_iter().collect();
+        let datacenters: Vec<_> = datacenters.into_iter().collect();
         let (product, nodes) = (product(cluster), count(cluster.nodes.len(), "node"));
-        let product = format!("{product} {}", listed(&versions));
-        format!("{}, {nodes} in {}", product.trim_end(), listed(&places))
+        let product = format!("{product} {}", join_names(&versions));
+        format!("{}, {nodes} in {}", product.trim_end(), join_names(&datacenters))
     });
     cluster.into_iter().chain(sequences).collect::<Vec<_>>().join(", ")
 }
 
-fn about(product: &str, node: &Node) -> String {
-    let Node { name, datacenter, is_connected, version, ahead_us, .. } = node;
+fn describe_node(product: &str, node: &Node) -> String {
+    let Node { name, datacenter, is_connected, version, clock_offset_us, .. } = node;
     if !is_connected {
-        return format!("{name}: away, in {datacenter}");
+        return format!("{name}: unreachable, in {datacenter}");
     }
     let version = version.as_ref().map_or("of unknown version", |version| version.text.as_str());
-    #[expect(clippy::cast_precision_loss, reason = "it is for people")]
-    let clock = match ahead_us {
+    #[expect(clippy::cast_precision_loss, reason = "the value is rounded for display")]
+    let clock = match clock_offset_us {
         Ok(ahead) => format!("clock {:+.1} ms", *ahead as f64 / 1000.0),
         Err(_) => "clock unknown".to_owned(),
     };
@@ -190,6 +185,6 @@ fn fullest(rows: &[Listed]) -> Vec<Usage> {
     all.sort_by(|a, b| {
         b.used_ratio.total_cmp(&a.used_ratio).then_with(|| a.sequence.cmp(&b.sequence))
     });
-    all.truncate(FULLEST);
+    all.truncate(MAX_USAGE_SERIES);
     all
 }

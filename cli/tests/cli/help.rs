@@ -25,7 +25,7 @@ fn the_command() {
       drop         Drop a sequence for good
       check        Check recorded histories: that no id was given twice, and all else that is promised
       explain      Say who took an id, when, and why one is missing
-      doctor       Say what would make ids come twice or stop, and how to mend it
+      doctor       Check a store for risks of duplicate IDs or outages, and suggest fixes
       lease        Let one host at a time run a command: cron jobs, migrations, a leader
       bench        Measure how many ids the store gives, how fast, and what that costs it
       migrate      Move tables off autoincrement: from PostgreSQL, MySQL, MariaDB or SQLite

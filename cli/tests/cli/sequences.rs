@@ -230,7 +230,7 @@ fn a_sequence_at_the_end_of_bigint_is_not_advised_to_be_widened() {
         let shown = env.run(&["status", name, "--fail-above", "80"]);
         assert!(shown.contains("hint: the sequence ends at the bigint limit"), "{shown}");
         let found = env.run(&["doctor"]);
-        assert!(found.contains("no bigint lies beyond its end: go on under a new name"), "{found}");
+        assert!(found.contains("end of the bigint range: switch to a new sequence"), "{found}");
     }
 }
 

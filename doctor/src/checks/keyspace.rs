@@ -1,25 +1,20 @@
-//! How the keyspace is replicated, and what it forgets.
+//! Replication and durability checks for the keyspace.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lamport_seq::store::cql::CqlStore;
 
-use super::{Answer, here};
+use super::{CheckResult, applicable};
 use crate::facts::{Cluster, Facts, Keyspace};
-use crate::finding::{Found, Mend};
-use crate::words::{count, listed};
+use crate::finding::{Draft, Fix};
+use crate::format::{count, format_duration, join_names};
 
-/// What `gc_grace_seconds` is where nobody has changed it, and the least that gives time for a repair.
-const MEMORY: (u32, Duration) = (864_000, Duration::from_secs(86_400));
+const DEFAULT_GC_GRACE_SECONDS: u32 = 864_000;
+/// The shortest `gc_grace_seconds` that leaves time for a repair.
+const MIN_GC_GRACE: Duration = Duration::from_secs(86_400);
 
-/// A check that finds one thing or none.
-fn one(found: Option<Found>) -> Vec<Found> {
-    found.into_iter().collect()
-}
-
-/// How many nodes each datacenter has.
-fn nodes_of(cluster: &Cluster) -> BTreeMap<&str, u32> {
+fn nodes_per_datacenter(cluster: &Cluster) -> BTreeMap<&str, u32> {
     let mut nodes = BTreeMap::new();
     for node in &cluster.nodes {
         *nodes.entry(node.datacenter.as_str()).or_insert(0) += 1;
@@ -27,11 +22,12 @@ fn nodes_of(cluster: &Cluster) -> BTreeMap<&str, u32> {
     nodes
 }
 
-/// The statement that gives `keyspace` this replication, between two repairs.
+/// Returns an `ALTER KEYSPACE` statement with a full repair before and after it.
 ///
-/// A replica that moves is empty where it goes, and nobody asks for it where it was, not even a repair: what it alone held
-/// would be lost. `SimpleStrategy` has other replicas than its successor even within one datacenter, if that has racks.
-fn alter(keyspace: &str, replicas: &BTreeMap<&str, u32>) -> Mend {
+/// A new replica starts empty, and not even a repair reads the old one, so data held only there
+/// would be lost. Leaving `SimpleStrategy` can move replicas even within one datacenter, if it has
+/// several racks.
+fn alter(keyspace: &str, replicas: &BTreeMap<&str, u32>) -> Fix {
     let replicas =
         replicas.iter().map(|(name, n)| format!(", '{}': {n}", name.replace('\'', "''")));
     let statement = format!(
@@ -40,171 +36,160 @@ fn alter(keyspace: &str, replicas: &BTreeMap<&str, u32>) -> Mend {
         replicas.collect::<String>()
     );
     let repair = format!("nodetool repair --full {keyspace}");
-    Mend::on("every node", repair.clone()).then(statement).then_everywhere(repair)
+    Fix::on("every node", repair.clone()).then(statement).then_on_all_nodes(repair)
 }
 
-const STOPPED: &str = "stop all clients until this is done";
+const STOP_CLIENTS: &str = "stop all clients until this is done";
 
-/// So many replicas in each datacenter that can have one now, as far as there are nodes. If one were left out, it could be
-/// the one that has all of them.
-fn in_each(cluster: &Cluster, most: u32) -> BTreeMap<&str, u32> {
-    let nodes = nodes_of(cluster);
-    let wanted = |name: &str| nodes.get(name).map_or(most, |nodes| *nodes.min(&most));
+/// Assigns up to `max` replicas to every datacenter that may hold one now. None can be omitted,
+/// because it might hold all replicas of a sequence.
+fn replicas_per_datacenter(cluster: &Cluster, max: u32) -> BTreeMap<&str, u32> {
+    let nodes = nodes_per_datacenter(cluster);
+    let wanted = |name: &str| nodes.get(name).map_or(max, |nodes| *nodes.min(&max));
     cluster.datacenters().into_iter().map(|name| (name, wanted(name))).collect()
 }
 
-fn three(cluster: &Cluster) -> Mend {
+fn use_three_replicas(cluster: &Cluster) -> Fix {
     let keyspace = &cluster.keyspace;
-    let replicas = in_each(cluster, 3);
+    let replicas = replicas_per_datacenter(cluster, 3);
     if replicas.values().sum::<u32>() < 3 {
-        return Mend::words("add nodes until there are 3; then `lseq doctor` says how to use them");
+        return Fix::manual("grow the cluster to 3 nodes, then run `lseq doctor` again");
     }
     if keyspace.is_planned {
-        return Mend::run(["lseq init --rf 3".to_owned()]);
+        return Fix::run(["lseq init --rf 3".to_owned()]);
     }
-    alter(&keyspace.name, &replicas).after(STOPPED)
+    alter(&keyspace.name, &replicas).after(STOP_CLIENTS)
 }
 
-/// Where the replicas are that the keyspace counts for this datacenter.
-fn place(keyspace: &Keyspace, datacenter: &str) -> String {
+/// Names the scope of a replication factor: one datacenter, or the whole cluster.
+fn scope(keyspace: &Keyspace, datacenter: &str) -> String {
     if keyspace.is_simple {
         return "the cluster".to_owned();
     }
     format!("datacenter {datacenter}")
 }
 
-/// `1 replica in datacenter dc1`.
-fn replicas_of(keyspace: &Keyspace) -> String {
+/// Formats the replication, such as `1 replica in datacenter dc1`.
+fn describe_replication(keyspace: &Keyspace) -> String {
     let replicas = keyspace.replicas.iter();
     let replicas: Vec<_> = replicas
-        .map(|(name, n)| format!("{} in {}", count(*n as usize, "replica"), place(keyspace, name)))
+        .map(|(name, n)| format!("{} in {}", count(*n as usize, "replica"), scope(keyspace, name)))
         .collect();
-    listed(&replicas)
+    join_names(&replicas)
 }
 
-pub(super) fn one_replica(facts: &Facts) -> Answer {
-    let cluster = here(facts.cluster.as_ref())?;
+pub(super) fn one_replica(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
     let keyspace = &cluster.keyspace;
-    Ok(one((keyspace.all_replicas() <= 1).then(|| {
-        let problem = format!(
-            "{}: a lost disk loses the sequences, and no ids come while the node is away",
-            replicas_of(keyspace)
-        );
-        Found::new(problem, three(cluster))
-    })))
+    let problem = format!(
+        "{}: a disk failure loses the sequences, and allocation stops while the node is down",
+        describe_replication(keyspace)
+    );
+    Ok(Draft::new(problem, use_three_replicas(cluster)).when(keyspace.total_replicas() <= 1))
 }
 
-pub(super) fn two_replicas(facts: &Facts) -> Answer {
-    let cluster = here(facts.cluster.as_ref())?;
+pub(super) fn two_replicas(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
     let keyspace = &cluster.keyspace;
-    Ok(one((keyspace.all_replicas() == 2).then(|| {
-        let problem = format!("{}: no ids come while one node is away", replicas_of(keyspace));
-        Found::new(problem, three(cluster))
-    })))
+    let problem =
+        format!("{}: allocation stops while one node is down", describe_replication(keyspace));
+    Ok(Draft::new(problem, use_three_replicas(cluster)).when(keyspace.total_replicas() == 2))
 }
 
-pub(super) fn too_few_nodes(facts: &Facts) -> Answer {
-    let cluster = here(facts.cluster.as_ref())?;
+pub(super) fn too_few_nodes(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
     let lacking = cluster.keyspace.replicas.iter().filter_map(|(name, replicas)| {
         let (nodes, replicas) = (cluster.nodes_for(name).count(), *replicas as usize);
         (nodes < replicas).then(|| {
-            let place = place(&cluster.keyspace, name);
+            let scope = scope(&cluster.keyspace, name);
             let problem = format!(
-                "{place} has {} for {}: fewer may go away than it seems, and creating a sequence fails",
+                "{scope} has {} for {}: fault tolerance is reduced, and sequences cannot be \
+                 created",
                 count(nodes, "node"),
                 count(replicas, "replica"),
             );
             let missing = count(replicas - nodes, "node");
-            Found::new(problem, Mend::words(format!("add {missing} to {place}")))
+            Draft::new(problem, Fix::manual(format!("add {missing} to {scope}")))
         })
     });
     Ok(lacking.collect())
 }
 
-pub(super) fn durable_writes(facts: &Facts) -> Answer {
-    let Keyspace { name, durable_writes, .. } = &here(facts.cluster.as_ref())?.keyspace;
-    Ok(one((!durable_writes).then(|| {
-        let problem = format!(
-            "keyspace {name} has durable_writes = false: a crash sets its sequences back, and clients refuse it"
-        );
-        let mend = format!("ALTER KEYSPACE {} WITH durable_writes = true;", CqlStore::quoted(name));
-        Found::new(problem, Mend::run([mend]))
-    })))
+pub(super) fn durable_writes(facts: &Facts) -> CheckResult {
+    let Keyspace { name, durable_writes, .. } = &applicable(facts.cluster.as_ref())?.keyspace;
+    let problem = format!(
+        "keyspace {name} has durable_writes = false: a crash can roll back its sequences, so \
+         clients refuse to use it"
+    );
+    let fix = format!("ALTER KEYSPACE {} WITH durable_writes = true;", CqlStore::quoted(name));
+    Ok(Draft::new(problem, Fix::run([fix])).when(!durable_writes))
 }
 
-pub(super) fn short_memory(facts: &Facts) -> Answer {
-    let Keyspace { memory, counters, .. } = &here(facts.cluster.as_ref())?.keyspace;
-    let short = memory.filter(|memory| *memory < MEMORY.1);
-    Ok(one(short.map(|memory| {
-        let problem = format!(
-            "replicas forget the state of transactions after {} (`gc_grace_seconds`): one that was away for longer can \
-             make ids come twice",
-            crate::words::time(memory)
-        );
-        let mend = format!("ALTER TABLE {counters} WITH gc_grace_seconds = {};", MEMORY.0);
-        Found::new(problem, Mend::run([mend]))
-    })))
+pub(super) fn short_memory(facts: &Facts) -> CheckResult {
+    let Keyspace { gc_grace, counters, .. } = &applicable(facts.cluster.as_ref())?.keyspace;
+    let Some(gc_grace) = *gc_grace else { return Ok(Vec::new()) };
+    let problem = format!(
+        "Paxos state expires after {} (`gc_grace_seconds`): a replica that is down for longer can \
+         cause duplicate IDs",
+        format_duration(gc_grace)
+    );
+    let fix = format!("ALTER TABLE {counters} WITH gc_grace_seconds = {DEFAULT_GC_GRACE_SECONDS};");
+    Ok(Draft::new(problem, Fix::run([fix])).when(gc_grace < MIN_GC_GRACE))
 }
 
-pub(super) fn login_replicas(facts: &Facts) -> Answer {
-    let cluster = here(facts.cluster.as_ref())?;
-    here(cluster.role.as_ref())?;
-    let replicas = here(*cluster.login_replicas.as_ref()?)?;
-    let nodes = nodes_of(cluster);
+pub(super) fn login_replicas(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
+    applicable(cluster.role.as_ref())?;
+    let replicas = applicable(*cluster.login_replicas.as_ref()?)?;
+    let nodes = nodes_per_datacenter(cluster);
     let enough = nodes.values().sum::<u32>().min(3);
-    Ok(one((replicas < enough).then(|| {
-        let problem = format!(
-            "users and rights have {} in `system_auth`: while one is away, nobody may log in and no ids come",
-            count(replicas as usize, "replica")
-        );
-        let replicas = nodes.iter().map(|(name, nodes)| (*name, *nodes.min(&3))).collect();
-        Found::new(problem, alter("system_auth", &replicas))
-    })))
+    let problem = format!(
+        "roles and permissions have {} in `system_auth`: one node failure can block logins and \
+         stop allocation",
+        count(replicas as usize, "replica")
+    );
+    let wanted = nodes.iter().map(|(name, nodes)| (*name, *nodes.min(&3))).collect();
+    Ok(Draft::new(problem, alter("system_auth", &wanted)).when(replicas < enough))
 }
 
-pub(super) fn tablets(facts: &Facts) -> Answer {
-    let cluster = here(facts.cluster.as_ref().filter(|cluster| cluster.is_scylladb))?;
-    let able = |features: &String| features.split(',').any(|name| name == "LWT_WITH_TABLETS");
-    let unable = cluster.nodes.iter().any(|node| node.is_connected && !able(&node.features));
-    Ok(one((cluster.keyspace.has_tablets && unable).then(|| {
-        let problem = format!(
-            "keyspace {} has tablets, on which this version of ScyllaDB has no lightweight transactions: no ids come",
-            cluster.keyspace.name
-        );
-        Found::new(
-            problem,
-            Mend::words(
-                "make another keyspace with `AND tablets = {'enabled': false}`, which `lseq init` does, or upgrade to \
-                 2025.4 or later",
-            ),
-        )
-    })))
+pub(super) fn tablets(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref().filter(|cluster| cluster.is_scylladb))?;
+    let supports_lwt =
+        |features: &String| features.split(',').any(|name| name == "LWT_WITH_TABLETS");
+    let is_unsupported =
+        cluster.nodes.iter().any(|node| node.is_connected && !supports_lwt(&node.features));
+    let problem = format!(
+        "keyspace {} uses tablets, on which this ScyllaDB version does not support lightweight \
+         transactions: allocation fails",
+        cluster.keyspace.name
+    );
+    let how = "create a keyspace with `AND tablets = {'enabled': false}`, as `lseq init` does, or \
+        upgrade to 2025.4 or later";
+    Ok(Draft::new(problem, Fix::manual(how)).when(cluster.keyspace.has_tablets && is_unsupported))
 }
 
-pub(super) fn two_datacenters(facts: &Facts) -> Answer {
-    let cluster = here(facts.cluster.as_ref())?;
+pub(super) fn two_datacenters(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
     let Keyspace { name, is_simple, .. } = &cluster.keyspace;
     let names: Vec<_> = cluster.datacenters().into_iter().collect();
-    Ok(one((names.len() == 2 && !is_simple).then(|| {
-        let problem = format!(
-            "the sequences are replicated to the datacenters {}: the loss of either can stop all ids",
-            listed(&names)
-        );
-        let how = "replicate the keyspace to three datacenters, or to the one whose loss stops the application anyway";
-        let order = format!(
-            "stop all clients for that, and run `nodetool repair --full {name}` on every node before and after"
-        );
-        Found::new(problem, Mend::words(how).and(&order))
-    })))
+    let problem = format!(
+        "the sequences are replicated to datacenters {}: losing either can stop allocation",
+        join_names(&names)
+    );
+    let how = format!(
+        "replicate the keyspace to three datacenters, or to the one that the application already \
+         depends on\n\
+         stop all clients first, and run `nodetool repair --full {name}` on every node before and \
+         after the change"
+    );
+    Ok(Draft::new(problem, Fix::manual(how)).when(names.len() == 2 && !is_simple))
 }
 
-pub(super) fn simple_strategy(facts: &Facts) -> Answer {
-    let cluster = here(facts.cluster.as_ref())?;
+pub(super) fn simple_strategy(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
     let keyspace = &cluster.keyspace;
-    Ok(one(keyspace.is_simple.then(|| {
-        let problem =
-            format!("keyspace {} has SimpleStrategy, which knows no datacenters", keyspace.name);
-        let replicas = in_each(cluster, keyspace.all_replicas().max(3));
-        Found::new(problem, alter(&keyspace.name, &replicas).after(STOPPED))
-    })))
+    let name = &keyspace.name;
+    let problem = format!("keyspace {name} uses SimpleStrategy, which ignores datacenters");
+    let replicas = replicas_per_datacenter(cluster, keyspace.total_replicas().max(3));
+    Ok(Draft::new(problem, alter(name, &replicas).after(STOP_CLIENTS)).when(keyspace.is_simple))
 }

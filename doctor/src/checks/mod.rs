@@ -1,75 +1,74 @@
-//! Every check: what was read goes in, findings come out. Nothing here asks a server.
+//! The checks: pure functions from [`Facts`] to findings.
 
 mod keyspace;
 mod nodes;
+mod privileges;
 mod repairs;
 mod replicas;
-mod rights;
 mod rows;
 mod settings;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use self::replicas::behind;
+pub(crate) use self::replicas::lagging_replicas;
 pub(crate) use self::settings::{COMMIT_LOG, READ as SETTINGS};
-use crate::facts::{Facts, Unseen};
-use crate::finding::{Finding, Found, Level};
+use crate::facts::{Facts, Unreadable};
+use crate::finding::{Draft, Finding, Level};
 
-/// What a check finds; nothing if all is well.
-type Answer = Result<Vec<Found>, Silence>;
+/// The findings of a check; empty if it passed.
+type CheckResult = Result<Vec<Draft>, SkipReason>;
 
-/// Why a check can't say whether all is well.
-enum Silence {
-    /// There is nothing to look at in this store.
-    NotHere,
-    /// What it looks at could not be read.
-    Unseen(Unseen),
+/// The reason a check did not run.
+enum SkipReason {
+    /// The check does not apply to this store.
+    NotApplicable,
+    /// The check's input could not be read.
+    Unreadable(Unreadable),
 }
 
-impl From<&Unseen> for Silence {
-    fn from(unseen: &Unseen) -> Self {
-        Self::Unseen(unseen.clone())
+impl From<&Unreadable> for SkipReason {
+    fn from(unreadable: &Unreadable) -> Self {
+        Self::Unreadable(unreadable.clone())
     }
 }
 
-/// What a store may have or not.
-fn here<T>(thing: Option<T>) -> Result<T, Silence> {
-    thing.ok_or(Silence::NotHere)
+/// Skips the check as not applicable if `input` is `None`.
+fn applicable<T>(input: Option<T>) -> Result<T, SkipReason> {
+    input.ok_or(SkipReason::NotApplicable)
 }
 
-/// One check.
 pub(crate) struct Check {
     pub(crate) id: &'static str,
-    /// How bad a finding is, unless it says otherwise.
+    /// The default severity of the check's findings.
     pub(crate) level: Level,
-    judge: fn(&Facts) -> Answer,
+    evaluate: fn(&Facts) -> CheckResult,
 }
 
 impl Check {
-    /// The findings; `None` if this store has nothing to look at.
-    pub(crate) fn make(&self, facts: &Facts) -> Option<Vec<Finding>> {
-        let found = match (self.judge)(facts) {
+    /// Runs the check. Returns `None` if it does not apply to this store.
+    pub(crate) fn run(&self, facts: &Facts) -> Option<Vec<Finding>> {
+        let found = match (self.evaluate)(facts) {
             Ok(found) => found,
-            Err(Silence::Unseen(unseen)) => vec![Found::unseen(&unseen)],
-            Err(Silence::NotHere) => return None,
+            Err(SkipReason::Unreadable(unreadable)) => vec![Draft::unreadable(&unreadable)],
+            Err(SkipReason::NotApplicable) => return None,
         };
         Some(found.into_iter().map(|found| found.finding(self.id, self.level)).collect())
     }
 }
 
-const fn danger(id: &'static str, judge: fn(&Facts) -> Answer) -> Check {
-    Check { id, level: Level::Danger, judge }
+const fn danger(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check {
+    Check { id, level: Level::Danger, evaluate }
 }
 
-const fn outage(id: &'static str, judge: fn(&Facts) -> Answer) -> Check {
-    Check { id, level: Level::Outage, judge }
+const fn outage(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check {
+    Check { id, level: Level::Outage, evaluate }
 }
 
-const fn advice(id: &'static str, judge: fn(&Facts) -> Answer) -> Check {
-    Check { id, level: Level::Advice, judge }
+const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check {
+    Check { id, level: Level::Advice, evaluate }
 }
 
-/// In the order in which findings of one level are told.
+/// All checks, in report order within each level.
 pub(crate) const CHECKS: [Check; 36] = [
     danger("two-histories", replicas::two_histories),
     danger("replica-behind", replicas::replica_behind),
@@ -103,13 +102,13 @@ pub(crate) const CHECKS: [Check; 36] = [
     advice("simple-strategy", keyspace::simple_strategy),
     advice("mixed-versions", nodes::mixed_versions),
     advice("slow-server", settings::slow_server),
-    advice("superuser", rights::superuser),
-    advice("wide-rights", rights::wide_rights),
-    advice("other-writers", rights::other_writers),
-    advice("password-in-clear", rights::password_in_clear),
+    advice("superuser", privileges::superuser),
+    advice("wide-rights", privileges::wide_rights),
+    advice("other-writers", privileges::other_writers),
+    advice("password-in-clear", privileges::password_in_clear),
 ];
 
-/// What can be said of a cluster before it has any sequence.
+/// The checks that apply to a cluster that has no sequences yet.
 pub(crate) const BEFORE_USE: [&str; 8] = [
     "commitlog-periodic",
     "paxos-v1",
@@ -121,7 +120,7 @@ pub(crate) const BEFORE_USE: [&str; 8] = [
     "simple-strategy",
 ];
 
-/// The names of all checks, as findings have them.
+/// Returns the IDs of all checks, as used in [`Finding::id`].
 pub fn ids() -> impl Iterator<Item = &'static str> {
     CHECKS.iter().map(|check| check.id)
 }

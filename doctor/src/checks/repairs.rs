@@ -1,51 +1,52 @@
-//! Whether all replicas were compared by the servers themselves, lately enough.
+//! Checks that the keyspace had a recent full repair.
 
 use std::time::Duration;
 
-use super::{Answer, Silence, here};
+use super::{CheckResult, SkipReason, applicable};
 use crate::facts::{Facts, Repair};
-use crate::finding::{Found, Mend};
-use crate::words::time;
+use crate::finding::{Draft, Fix};
+use crate::format::format_duration;
 
-/// What `gc_grace_seconds` is where nobody has changed it: for so long replicas remember.
-const LATELY_US: i64 = 10 * 86_400 * 1_000_000;
+/// Equal to the default `gc_grace_seconds`, after which Paxos state expires.
+const REPAIR_INTERVAL_US: i64 = 10 * 86_400 * 1_000_000;
 
-pub(super) fn repair_old(facts: &Facts) -> Answer {
-    let cluster = here(facts.cluster.as_ref())?;
-    if cluster.keyspace.all_replicas() < 2 {
-        return Err(Silence::NotHere);
+pub(super) fn repair_old(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
+    if cluster.keyspace.total_replicas() < 2 {
+        return Err(SkipReason::NotApplicable);
     }
-    let creations = here(facts.creations.as_ref())?.as_ref()?;
+    let creations = applicable(facts.creations.as_ref())?.as_ref()?;
     let repairs = cluster.repairs.as_ref()?;
-    let Some(born) = creations.after.values().map(|record| record.at_us).min() else {
+    let Some(created_us) = creations.after.values().map(|record| record.at_us).min() else {
         return Ok(Vec::new());
     };
-    let moved = cluster.keyspace.changed_us.filter(|changed| born < *changed);
-    let lately = Some(facts.now_us - LATELY_US).filter(|lately| born < *lately);
-    let Some(since) = moved.max(lately) else { return Ok(Vec::new()) };
-    let done = repairs.iter().filter(|repair| repair.began_us >= since);
-    if is_whole(done.flat_map(|repair: &Repair| repair.ranges.iter().copied()).collect()) {
+    let changed = cluster.keyspace.changed_us.filter(|changed| created_us < *changed);
+    let due = Some(facts.now_us - REPAIR_INTERVAL_US).filter(|due| created_us < *due);
+    let Some(since) = changed.max(due) else { return Ok(Vec::new()) };
+    let done = repairs.iter().filter(|repair| repair.started_us >= since);
+    if covers_ring(done.flat_map(|repair: &Repair| repair.ranges.iter().copied()).collect()) {
         return Ok(Vec::new());
     }
     let ago = Duration::from_micros(u64::try_from(facts.now_us - since).unwrap_or(0));
-    let why = if moved > lately { ", when its replication or its tables changed" } else { "" };
+    let reason = if changed > due { ", since its replication or tables changed" } else { "" };
     let keyspace = &cluster.keyspace.name;
     let problem = format!(
-        "keyspace {keyspace} had no full repair in the last {}{why}: replicas may lack ids without anybody noticing",
-        time(ago)
+        "keyspace {keyspace} had no full repair in the last {}{reason}: replicas may be missing \
+         reservations",
+        format_duration(ago)
     );
-    let mend = Mend::on("every node", format!("nodetool repair --full {keyspace}"));
-    Ok(vec![Found::new(problem, mend)])
+    let fix = Fix::on("every node", format!("nodetool repair --full {keyspace}"));
+    Ok(vec![Draft::new(problem, fix)])
 }
 
-/// Whether these ranges of tokens, each without its first and with its last, are the whole ring.
-fn is_whole(ranges: Vec<(i64, i64)>) -> bool {
+/// Returns whether the `(start, end]` token ranges cover the whole ring.
+fn covers_ring(ranges: Vec<(i64, i64)>) -> bool {
     let mut pieces = Vec::with_capacity(ranges.len() + 1);
     for (start, end) in ranges {
         if start < end {
             pieces.push((start, end));
         } else {
-            // Over the end of the ring, or all of it.
+            // The range wraps around, or is the whole ring.
             pieces.extend([(start, i64::MAX), (i64::MIN, end)]);
         }
     }
@@ -63,17 +64,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_range_from_a_token_to_itself_is_the_ring() {
-        assert!(is_whole(vec![(7, 7)]));
-        assert!(is_whole(vec![(5, -5), (-5, 5)]));
-        assert!(!is_whole(vec![(5, -5), (-5, 4)]));
-        assert!(!is_whole(Vec::new()));
+    fn wrapping_ranges_cover_the_ring() {
+        assert!(covers_ring(vec![(7, 7)]));
+        assert!(covers_ring(vec![(5, -5), (-5, 5)]));
+        assert!(!covers_ring(vec![(5, -5), (-5, 4)]));
+        assert!(!covers_ring(Vec::new()));
     }
 
     proptest! {
-        /// The ranges of any tokens are the whole ring, in any order, and no longer without one of them.
         #[test]
-        fn a_ring_lacks_nothing_but_what_is_left_out(
+        fn ring_is_covered_only_if_no_range_is_missing(
             tokens in proptest::collection::btree_set(any::<i64>(), 2..40),
             at in any::<prop::sample::Index>(),
         ) {
@@ -82,9 +82,9 @@ mod tests {
             let mut ranges: Vec<_> = tokens.iter().copied().zip(next.copied()).collect();
             let first = at.index(ranges.len());
             ranges.rotate_left(first);
-            prop_assert!(is_whole(ranges.clone()));
+            prop_assert!(covers_ring(ranges.clone()));
             ranges.pop();
-            prop_assert!(!is_whole(ranges));
+            prop_assert!(!covers_ring(ranges));
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What the replicas hold, compared with each other: it shows a missing repair, a lost disk and a restored node alike.
+//! Replica comparison, which detects missed repairs, lost disks and restored nodes.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -7,51 +7,58 @@ use lamport_seq::text::visible_name;
 use lamport_seq::{SequenceName, store::Listed};
 use uuid::Uuid;
 
-use super::settings::unseen;
-use super::{Answer, Silence, here};
-use crate::facts::{Cluster, Commits, Facts, Held, Look, Replicas, Unseen};
-use crate::finding::{Found, Mend};
-use crate::words::{count, listed, time, verb};
+use super::{CheckResult, SkipReason, applicable};
+use crate::facts::{Cluster, Commits, Facts, ReplicaRow, Replicas, Snapshot, Unreadable};
+use crate::finding::{Draft, Fix};
+use crate::format::{count, format_duration, join_names};
 
-/// The replicas, with what was not seen of them.
-fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Found>), Silence> {
-    let cluster = here(facts.cluster.as_ref())?;
+/// Returns the replica data, and findings for the nodes and sequences that were not compared.
+fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>), SkipReason> {
+    let cluster = applicable(facts.cluster.as_ref())?;
     let replicas = cluster.replicas.as_ref()?;
-    let hidden = replicas.unseen.iter().map(|(node, unseen)| (node.as_str(), unseen));
-    let mut found = unseen(hidden);
-    if replicas.left_out > 0 {
-        let sequences = count(replicas.left_out, "sequence");
-        let why = format!("{sequences} were not compared, since there are so many");
+    let errors = replicas.unreadable.iter().map(|(node, unreadable)| (node.as_str(), unreadable));
+    let mut found = Draft::unreadable_nodes(errors);
+    if replicas.skipped > 0 {
+        let sequences = count(replicas.skipped, "sequence");
+        let reason = format!("{sequences} were not compared, since there are so many");
         let grant = Some("lseq doctor --all".to_owned());
-        found.push(Found::unseen(&Unseen { why, grant }));
+        found.push(Draft::unreadable(&Unreadable { reason, grant }));
     }
     Ok((cluster, replicas, found))
 }
 
-/// As a person reads them.
+/// Escapes sequence names for display.
 fn visible(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| visible_name(name).into_owned()).collect()
 }
 
-/// `lseq VERB NAME` for each of them, ready for a shell.
-pub(super) fn commands(verb: &str, names: &[&str]) -> Mend {
+/// Returns a shell-quoted `lseq VERB NAME` command for each sequence.
+pub(super) fn commands(verb: &str, names: &[&str]) -> Fix {
     let names = names.iter().filter_map(|name| SequenceName::new(*name).ok());
-    Mend::run(names.map(|name| format!("lseq {verb} {}", name.shell_argument())))
+    Fix::run(names.map(|name| format!("lseq {verb} {}", name.shell_argument())))
 }
 
-/// The replicas that lack, at the last look, what any of them held at the first: by sequence.
-pub(crate) fn behind(first: &Look, last: &Look) -> BTreeMap<String, Vec<String>> {
+/// Returns, by sequence, the replicas that in `last` still trail the high-water mark in `first`.
+pub(crate) fn lagging_replicas(first: &Snapshot, last: &Snapshot) -> BTreeMap<String, Vec<String>> {
     let mut found = BTreeMap::new();
     for (sequence, nodes) in last {
-        let held = first.get(sequence).into_iter().flat_map(BTreeMap::values).flatten();
-        let held: Vec<&Held> = held.collect();
-        let falls = held.iter().any(|held| held.increment_by.is_some_and(|by| by < 0));
-        // Larger is further on.
-        let place = |held: &Held| held.value.map(|value| if falls { !value } else { value });
-        let Some(furthest) = held.iter().map(|held| place(held)).max() else { continue };
-        let lacks = |held: &Option<Held>| held.as_ref().is_none_or(|held| place(held) < furthest);
-        let nodes: Vec<_> =
-            nodes.iter().filter(|(_, held)| lacks(held)).map(|(node, _)| node.clone()).collect();
+        let stored = first.get(sequence).into_iter().flat_map(BTreeMap::values).flatten();
+        let stored: Vec<&ReplicaRow> = stored.collect();
+        let is_descending =
+            stored.iter().any(|stored| stored.increment_by.is_some_and(|by| by < 0));
+        // Bitwise NOT reverses the order for descending sequences without overflow.
+        let position = |stored: &ReplicaRow| {
+            stored.value.map(|value| if is_descending { !value } else { value })
+        };
+        let Some(high_water) = stored.iter().map(|stored| position(stored)).max() else { continue };
+        let lacks = |stored: &Option<ReplicaRow>| {
+            stored.as_ref().is_none_or(|stored| position(stored) < high_water)
+        };
+        let nodes: Vec<_> = nodes
+            .iter()
+            .filter(|(_, stored)| lacks(stored))
+            .map(|(node, _)| node.clone())
+            .collect();
         if !nodes.is_empty() {
             found.insert(sequence.clone(), nodes);
         }
@@ -59,126 +66,135 @@ pub(crate) fn behind(first: &Look, last: &Look) -> BTreeMap<String, Vec<String>>
     found
 }
 
-pub(super) fn replica_behind(facts: &Facts) -> Answer {
+pub(super) fn replica_behind(facts: &Facts) -> CheckResult {
     let (cluster, replicas, mut found) = replicas(facts)?;
-    let behind = behind(&replicas.first, &replicas.last);
+    let lagging_replicas = lagging_replicas(&replicas.first, &replicas.last);
     let is_majority = |(sequence, nodes): (&String, &Vec<String>)| {
         nodes.len() * 2 > replicas.last.get(sequence).map_or(0, BTreeMap::len)
     };
-    let is_majority = behind.iter().any(is_majority);
+    let is_majority = lagging_replicas.iter().any(is_majority);
     let mut by_node: BTreeMap<&String, Vec<&str>> = BTreeMap::new();
-    for (sequence, nodes) in &behind {
+    for (sequence, nodes) in &lagging_replicas {
         for node in nodes {
             by_node.entry(node).or_default().push(sequence);
         }
     }
     for (node, sequences) in by_node {
         let problem = format!(
-            "{node} lacks the last ids of {}; if another replica forgets them too, ids come twice",
-            listed(&visible(&sequences))
+            "{node} is missing the latest reservations of {}; if another replica loses them too, \
+             IDs will be duplicated",
+            join_names(&visible(&sequences))
         );
         let keyspace = &cluster.keyspace;
         let repair = if keyspace.has_tablets { "cluster repair" } else { "repair --full" };
-        let mut mend = Mend::on(node, format!("nodetool {repair} {}", keyspace.name));
+        let mut fix = Fix::on(node, format!("nodetool {repair} {}", keyspace.name));
         if is_majority {
-            mend = mend.after("most replicas lack some: stop all clients until this is done");
+            fix =
+                fix.after("a majority of replicas is behind: stop all clients until this is done");
         }
-        found.push(Found::new(problem, mend).nodes(&[node]).sequences(&sequences));
+        found.push(Draft::new(problem, fix).nodes(&[node]).sequences(&sequences));
     }
     Ok(found)
 }
 
-/// Replicas that hold one value by different attempts: both were acknowledged, so its ids were given twice.
-fn divided(nodes: &BTreeMap<String, Option<Held>>) -> Option<(&String, &String, i64)> {
-    let held = nodes.iter().filter_map(|(node, held)| Some((node, held.as_ref()?)));
-    let held: Vec<_> = held.filter(|(_, held)| held.value.is_some()).collect();
-    held.iter().enumerate().find_map(|(index, (node, one))| {
-        let differs = |(_, other): &&(&String, &Held)| {
+/// Finds two replicas that hold the same value from different attempts. Both writes were
+/// acknowledged, so the IDs were issued twice.
+fn divergent(nodes: &BTreeMap<String, Option<ReplicaRow>>) -> Option<(&String, &String, i64)> {
+    let stored = nodes.iter().filter_map(|(node, stored)| Some((node, stored.as_ref()?)));
+    let stored: Vec<_> = stored.filter(|(_, stored)| stored.value.is_some()).collect();
+    stored.iter().enumerate().find_map(|(index, (node, one))| {
+        let differs = |(_, other): &&(&String, &ReplicaRow)| {
             (other.value, other.created) == (one.value, one.created) && other.node != one.node
         };
-        let (other, _) = held[index + 1..].iter().find(differs)?;
+        let (other, _) = stored[index + 1..].iter().find(differs)?;
         Some((*node, *other, one.value?))
     })
 }
 
-pub(super) fn two_histories(facts: &Facts) -> Answer {
+pub(super) fn two_histories(facts: &Facts) -> CheckResult {
     let (cluster, replicas, mut found) = replicas(facts)?;
-    let divided = replicas.last.iter().filter_map(|(name, nodes)| Some((name, divided(nodes)?)));
-    for (sequence, (one, other, value)) in divided {
+    let divergent =
+        replicas.last.iter().filter_map(|(name, nodes)| Some((name, divergent(nodes)?)));
+    for (sequence, (one, other, value)) in divergent {
         let problem = format!(
-            "{one} and {other} have {} at {value} by different writers: its last ids were given twice",
+            "{one} and {other} have {} at {value} from different writers: its latest IDs were \
+             issued twice",
             visible_name(sequence)
         );
         let name = SequenceName::new(sequence.as_str()).map(|name| name.shell_argument());
-        let mend = Mend::words("stop all clients, and look for ids in your data that came twice")
-            .then_everywhere(format!("nodetool repair --full {}", cluster.keyspace.name));
+        let fix = Fix::manual("stop all clients, and search your data for duplicate IDs")
+            .then_on_all_nodes(format!("nodetool repair --full {}", cluster.keyspace.name));
         let advance = format!(
-            "go on beyond each id ever given: `lseq advance --above N {}`",
+            "advance past every ID ever issued: `lseq advance --above N {}`",
             name.unwrap_or_default()
         );
-        let found_here = Found::new(problem, mend.and(&advance));
+        let found_here = Draft::new(problem, fix.and(&advance));
         found.push(found_here.nodes(&[one, other]).sequences(&[sequence]));
     }
     Ok(found)
 }
 
-/// From the epoch of UUIDs, in 1582, to that of Unix, in steps of 100 ns.
+/// The number of 100 ns ticks from the UUID epoch (1582) to the Unix epoch.
 const UUID_EPOCH: u64 = 0x01b2_1dd2_1381_4000;
 
-/// Whether the row was written after the last transaction that any replica remembers.
-fn is_after_all(held: &[&Held], commits: Option<&BTreeMap<String, Option<u64>>>) -> bool {
-    // A replica that remembers none may be the one that has decided last.
+/// Returns whether the row was written after the last Paxos commit on any replica.
+fn is_newer_than_commits(
+    stored: &[&ReplicaRow],
+    commits: Option<&BTreeMap<String, Option<u64>>>,
+) -> bool {
+    // A replica without Paxos state may have lost the latest commit, so nothing can be proved.
     let Some(commits) =
         commits.and_then(|nodes| nodes.values().copied().collect::<Option<Vec<_>>>())
     else {
         return false;
     };
     let decided = commits.iter().max().map(|ticks| ticks.saturating_sub(UUID_EPOCH) / 10);
-    let written = held.iter().filter_map(|held| held.value_written_us).max();
+    let written = stored.iter().filter_map(|stored| stored.value_written_us).max();
     let written = written.and_then(|written| u64::try_from(written).ok());
     decided.is_some_and(|decided| written > Some(decided))
 }
 
-/// S7: a transaction writes the value and its node at one time.
-fn is_half_written(held: &Held) -> bool {
-    let is_ours = held.created.is_some() || held.node.is_some_and(is_attempt);
-    is_ours && held.value.is_some() && held.value_written_us != held.node_written_us
+/// S7: a transaction writes `value` and `node` with the same timestamp.
+fn is_half_written(stored: &ReplicaRow) -> bool {
+    let is_ours = stored.created.is_some() || stored.node.is_some_and(is_attempt);
+    is_ours && stored.value.is_some() && stored.value_written_us != stored.node_written_us
 }
 
-/// S2: what a client of this protocol writes.
+/// S2: clients write an attempt UUID (version 8) to `node`; an unused row holds the nil UUID.
 pub(super) fn is_attempt(node: Uuid) -> bool {
     node.is_nil() || node.get_version_num() == 8
 }
 
-pub(super) fn plain_write(facts: &Facts) -> Answer {
+pub(super) fn plain_write(facts: &Facts) -> CheckResult {
     let (_, replicas, mut found) = replicas(facts)?;
     let commits = replicas.commits.as_ref().ok();
-    let is_plain = |(sequence, nodes): &(&String, &BTreeMap<String, Option<Held>>)| {
-        let held: Vec<_> = nodes.values().flatten().collect();
+    let is_plain = |(sequence, nodes): &(&String, &BTreeMap<String, Option<ReplicaRow>>)| {
+        let stored: Vec<_> = nodes.values().flatten().collect();
         let commits = commits.and_then(|commits| commits.get(*sequence));
-        held.iter().any(|held| is_half_written(held)) || is_after_all(&held, commits)
+        stored.iter().any(|stored| is_half_written(stored))
+            || is_newer_than_commits(&stored, commits)
     };
     let names = replicas.first.iter().filter(is_plain).map(|(name, _)| name.as_str());
     let names: Vec<_> = names.collect();
     if !names.is_empty() {
         let problem = format!(
-            "a program has written {} without a condition: ids can come twice",
-            listed(&visible(&names))
+            "a program wrote {} without a condition, which can cause duplicate IDs",
+            join_names(&visible(&names))
         );
-        let how = "find that program and stop it, and all clients; then go on beyond each id ever given: \
-                   `lseq advance --above N NAME`";
-        found.push(Found::new(problem, Mend::words(how)).sequences(&names));
+        let how = "stop that program and all clients, then advance past every ID ever issued: \
+            `lseq advance --above N NAME`";
+        found.push(Draft::new(problem, Fix::manual(how)).sequences(&names));
     }
     Ok(found)
 }
 
-/// Cassandra writes into the last digit of a transaction's time who has decided, from 4.1 on.
-fn tells_deciders(cluster: &Cluster) -> bool {
+/// Since 4.1, Cassandra encodes the serial consistency level in a ballot's last timestamp digit.
+fn records_serial_level(cluster: &Cluster) -> bool {
     let mut versions = cluster.nodes.iter().filter_map(|node| node.version.as_ref().ok());
     !cluster.is_scylladb && versions.all(|version| version.numbers >= [4, 1, 0])
 }
 
-fn decided_locally(commits: &Commits) -> Vec<&str> {
+fn committed_at_local_serial(commits: &Commits) -> Vec<&str> {
     let is_local = |nodes: &BTreeMap<String, Option<u64>>| {
         nodes.values().flatten().max().is_some_and(|ticks| ticks % 10 == 1)
     };
@@ -186,66 +202,71 @@ fn decided_locally(commits: &Commits) -> Vec<&str> {
     local.map(|(sequence, _)| sequence.as_str()).collect()
 }
 
-pub(super) fn local_serial(facts: &Facts) -> Answer {
-    here(facts.cluster.as_ref().filter(|cluster| tells_deciders(cluster)))?;
+pub(super) fn local_serial(facts: &Facts) -> CheckResult {
+    applicable(facts.cluster.as_ref().filter(|cluster| records_serial_level(cluster)))?;
     let (cluster, replicas, mut found) = replicas(facts)?;
     let commits = replicas.commits.as_ref()?;
-    let names = decided_locally(commits);
+    let names = committed_at_local_serial(commits);
     if !names.is_empty() {
         let problem = format!(
-            "a program has written {} at LOCAL_SERIAL: it asks another majority than lamport-seq, and ids can come twice",
-            listed(&visible(&names))
+            "a program wrote {} at LOCAL_SERIAL, which uses a different quorum than lamport-seq \
+             and can cause duplicate IDs",
+            join_names(&visible(&names))
         );
-        let mend = Mend::words("find that program, and set its serial consistency to SERIAL");
+        let fix = Fix::manual("find that program, and set its serial consistency to SERIAL");
         let is_harmless = cluster.datacenters().len() < 2;
-        found.push(Found::new(problem, mend).sequences(&names).advice_if(is_harmless));
+        found.push(Draft::new(problem, fix).sequences(&names).advice_if(is_harmless));
     }
     Ok(found)
 }
 
-/// The sequences of which something ends, and when the first does.
-fn ending(look: &Look, ends: impl Fn(&Held) -> Option<i32>) -> Option<(Vec<&str>, Duration)> {
-    let soonest =
-        |nodes: &BTreeMap<String, Option<Held>>| nodes.values().flatten().filter_map(&ends).min();
-    let ending = look.iter().filter_map(|(name, nodes)| Some((soonest(nodes)?, name.as_str())));
-    let ending: BTreeSet<(i32, &str)> = ending.collect();
-    let (seconds, _) = ending.first()?;
-    let first = Duration::from_secs(u64::try_from(*seconds).unwrap_or(0));
-    Some((ending.into_iter().map(|(_, name)| name).collect(), first))
-}
-
-pub(super) fn expiring_row(facts: &Facts) -> Answer {
-    let (cluster, replicas, mut found) = replicas(facts)?;
-    let mut tell = |(names, first): (Vec<&str>, Duration), what: &str, mend: Mend| {
-        let problem = format!(
-            "{} {} {what} in {}, and {} then; a program has written with a time to live",
-            listed(&visible(&names)),
-            verb(&names, "loses", "lose"),
-            time(first),
-            verb(&names, "stops", "stop"),
-        );
-        found.push(Found::new(problem, mend).sequences(&names));
+/// Returns the sequences that have a TTL, and the time until the first one expires.
+fn expiring(
+    snapshot: &Snapshot,
+    ttl: impl Fn(&ReplicaRow) -> Option<i32>,
+) -> Option<(Vec<&str>, Duration)> {
+    let soonest = |nodes: &BTreeMap<String, Option<ReplicaRow>>| {
+        nodes.values().flatten().filter_map(&ttl).min()
     };
-    if let Some(ending) = ending(&replicas.last, |held| held.timestamp_ends) {
-        let mend = commands("alloc", &ending.0);
-        tell(ending, "the value", mend);
+    let expiring =
+        snapshot.iter().filter_map(|(name, nodes)| Some((soonest(nodes)?, name.as_str())));
+    let expiring: BTreeSet<(i32, &str)> = expiring.collect();
+    let (seconds, _) = expiring.first()?;
+    let first = Duration::from_secs(u64::try_from(*seconds).unwrap_or(0));
+    Some((expiring.into_iter().map(|(_, name)| name).collect(), first))
+}
+
+pub(super) fn expiring_row(facts: &Facts) -> CheckResult {
+    let (cluster, replicas, mut found) = replicas(facts)?;
+    let mut report = |(names, first): (Vec<&str>, Duration), what: &str, fix: Fix| {
+        let problem = format!(
+            "{} will lose {what} in {} and stop: a program wrote the row with a TTL",
+            join_names(&visible(&names)),
+            format_duration(first),
+        );
+        found.push(Draft::new(problem, fix).sequences(&names));
+    };
+    if let Some(expiring) = expiring(&replicas.last, |stored| stored.timestamp_ttl) {
+        let fix = commands("alloc", &expiring.0);
+        report(expiring, "the value", fix);
     }
-    if let Some(ending) = ending(&replicas.last, |held| held.definition_ends) {
+    if let Some(expiring) = expiring(&replicas.last, |stored| stored.definition_ttl) {
         let rows = facts.rows.as_deref().unwrap_or_default();
-        let rows = rows.iter().filter(|row| ending.0.contains(&row.name.as_str()));
-        let mend = Mend::run(rows.filter_map(|row| rewrite(&cluster.keyspace.counters, row)));
-        tell(ending, "a part of the definition", mend);
+        let rows = rows.iter().filter(|row| expiring.0.contains(&row.name.as_str()));
+        let fix = Fix::run(rows.filter_map(|row| rewrite(&cluster.keyspace.counters, row)));
+        report(expiring, "part of the definition", fix);
     }
     Ok(found)
 }
 
-/// The statement that writes a definition anew, without an end.
+/// Returns a statement that rewrites the definition without a TTL.
 fn rewrite(counters: &str, listed: &Listed) -> Option<String> {
     let row = listed.row.as_ref().ok()?;
     let (created, definition) = (row.created?, row.definition?);
     Some(format!(
-        "UPDATE {counters} SET created = {created}, start_value = {}, increment_by = {}, min_value = {}, max_value = {}, \
-         strict = {}, retired = {} WHERE name = '{}' IF created = {created};",
+        "UPDATE {counters} SET created = {created}, start_value = {}, increment_by = {}, \
+         min_value = {}, max_value = {}, strict = {}, retired = {} WHERE name = '{}' IF created = \
+         {created};",
         definition.start_value(),
         definition.increment_by(),
         definition.min_value(),

@@ -1,14 +1,17 @@
-//! The settings of Cassandra's nodes. ScyllaDB has others: it syncs conditional writes in every mode, and has one Paxos.
+//! Checks of Cassandra node settings.
+//!
+//! These do not apply to ScyllaDB, which syncs conditional writes in every commit log mode and has
+//! only one Paxos variant.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::{Answer, Silence, here};
-use crate::facts::{Cluster, Facts, Node, Unseen};
-use crate::finding::{Found, Mend};
-use crate::words::{listed, time, verb};
+use super::{CheckResult, SkipReason, applicable};
+use crate::facts::{Cluster, Facts, Node, ReadResult};
+use crate::finding::{Draft, Fix};
+use crate::format::{format_duration, join_names, verb};
 
-/// The settings that are read. A server leaves out those that it does not have.
+/// The settings to read. A server omits those that it does not have.
 pub(crate) const READ: [&str; 14] = [
     COMMIT_LOG,
     "commitlog_sync_period",
@@ -26,7 +29,7 @@ pub(crate) const READ: [&str; 14] = [
     "cluster_name",
 ];
 
-/// Every Cassandra has this one: an answer without it says nothing of the others either.
+/// Present in every Cassandra version, so a response without it is incomplete.
 pub(crate) const COMMIT_LOG: &str = "commitlog_sync";
 const PAXOS: &str = "paxos_variant";
 const SKIP_REPAIR: &str = "skip_paxos_repair_on_topology_change";
@@ -34,53 +37,47 @@ const SKIP_KEYSPACES: &str = "skip_paxos_repair_on_topology_change_keyspaces";
 
 type Settings = BTreeMap<String, String>;
 
-fn of_cassandra(facts: &Facts) -> Result<&Cluster, Silence> {
-    here(facts.cluster.as_ref().filter(|cluster| !cluster.is_scylladb))
+fn cassandra_only(facts: &Facts) -> Result<&Cluster, SkipReason> {
+    applicable(facts.cluster.as_ref().filter(|cluster| !cluster.is_scylladb))
 }
 
-/// What could not be read, once for each reason, with its nodes.
-pub(super) fn unseen<'n>(nodes: impl Iterator<Item = (&'n str, &'n Unseen)>) -> Vec<Found> {
-    let mut reasons: BTreeMap<&Unseen, Vec<&str>> = BTreeMap::new();
-    for (node, unseen) in nodes {
-        reasons.entry(unseen).or_default().push(node);
-    }
-    let found = reasons.into_iter().map(|(unseen, nodes)| {
-        let why = format!("{}: {}", listed(&nodes), unseen.why);
-        Found::unseen(&Unseen { why, ..unseen.clone() }).nodes(&nodes)
-    });
-    found.collect()
-}
-
-/// Looks for a fault in the settings of each node. `told` says it of all nodes that have the same.
-fn judge<F: Ord>(
+/// Runs `detect` on each node, and calls `describe` once per group of nodes with the same fault.
+pub(super) fn by_node<F: Ord>(
     cluster: &Cluster,
-    fault: impl Fn(&Settings) -> Option<F>,
-    told: impl Fn(&F, &[String]) -> (String, Mend),
-) -> Vec<Found> {
+    detect: impl Fn(&Node) -> ReadResult<Option<F>>,
+    describe: impl Fn(&F, &[String]) -> (String, Fix),
+) -> Vec<Draft> {
     let mut faults: BTreeMap<F, Vec<String>> = BTreeMap::new();
-    let mut hidden = Vec::new();
-    for Node { name, settings, .. } in &cluster.nodes {
-        match settings {
-            Ok(settings) => {
-                if let Some(fault) = fault(settings) {
-                    faults.entry(fault).or_default().push(name.clone());
-                }
-            }
-            Err(unseen) => hidden.push((name.as_str(), unseen)),
+    let mut errors = Vec::new();
+    for node in &cluster.nodes {
+        match detect(node) {
+            Ok(Some(fault)) => faults.entry(fault).or_default().push(node.name.clone()),
+            Ok(None) => {}
+            Err(error) => errors.push((node.name.as_str(), error)),
         }
     }
     let found = faults.iter().map(|(fault, nodes)| {
-        let (problem, mend) = told(fault, nodes);
-        Found::new(problem, mend).nodes(nodes)
+        let (problem, fix) = describe(fault, nodes);
+        Draft::new(problem, fix).nodes(nodes)
     });
-    found.chain(unseen(hidden.into_iter())).collect()
+    let errors = errors.iter().map(|(node, error)| (*node, error));
+    found.chain(Draft::unreadable_nodes(errors)).collect()
+}
+
+/// Like [`by_node`], for faults that depend only on a node's settings.
+fn by_settings<F: Ord>(
+    cluster: &Cluster,
+    detect: impl Fn(&Settings) -> Option<F>,
+    describe: impl Fn(&F, &[String]) -> (String, Fix),
+) -> Vec<Draft> {
+    by_node(cluster, |node| node.settings.as_ref().map(&detect).map_err(Clone::clone), describe)
 }
 
 fn is(settings: &Settings, name: &str, value: &str) -> bool {
     settings.get(name).is_some_and(|found| found.eq_ignore_ascii_case(value))
 }
 
-/// `10000ms`, `10s`, or a number of milliseconds.
+/// Parses a setting such as `10000ms` or `10s`, or its legacy `_in_ms` form.
 fn duration(settings: &Settings, name: &str) -> Option<Duration> {
     let text = settings.get(name).or_else(|| settings.get(&format!("{name}_in_ms")))?;
     let unit = text.trim_start_matches(|c: char| c.is_ascii_digit());
@@ -93,157 +90,158 @@ fn duration(settings: &Settings, name: &str) -> Option<Duration> {
     }
 }
 
-pub(super) fn commitlog_periodic(facts: &Facts) -> Answer {
+pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
     let period = |settings: &Settings| {
         let period = duration(settings, "commitlog_sync_period");
         is(settings, COMMIT_LOG, "periodic")
             .then(|| period.filter(|period| !period.is_zero()).unwrap_or(Duration::from_secs(10)))
     };
-    Ok(judge(of_cassandra(facts)?, period, |period, nodes| {
+    Ok(by_settings(cassandra_only(facts)?, period, |period, nodes| {
         let problem = format!(
-            "{} {} writes up to {} before they are on disk; if {} power, ids come twice",
-            listed(nodes),
+            "{} {} writes up to {} before they are on disk; a process crash or a power failure \
+             can cause duplicate IDs",
+            join_names(nodes),
             verb(nodes, "acknowledges", "acknowledge"),
-            time(*period),
-            verb(nodes, "it loses", "one of them loses"),
+            format_duration(*period),
         );
-        // With a period beside any other mode the node does not start.
+        // Cassandra refuses to start if a period is set in any other mode.
         let remove = ["commitlog_sync_period", "commitlog_sync_period_in_ms"];
-        (problem, Mend::settings(nodes, &["commitlog_sync: batch"], &remove))
+        (problem, Fix::settings(nodes, &["commitlog_sync: batch"], &remove))
     }))
 }
 
-pub(super) fn disk_errors_ignored(facts: &Facts) -> Answer {
+pub(super) fn disk_errors_ignored(facts: &Facts) -> CheckResult {
     let ignores =
         |settings: &Settings| is(settings, "commit_failure_policy", "ignore").then_some(());
-    Ok(judge(of_cassandra(facts)?, ignores, |(), nodes| {
+    Ok(by_settings(cassandra_only(facts)?, ignores, |(), nodes| {
         let problem = format!(
-            "{} {} on after the disk has failed to sync the commit log: what is acknowledged then may be lost, and ids \
-             come twice",
-            listed(nodes),
-            verb(nodes, "goes", "go"),
+            "{} {} commit log disk errors: acknowledged writes may be lost, causing duplicate IDs",
+            join_names(nodes),
+            verb(nodes, "ignores", "ignore"),
         );
-        (problem, Mend::settings(nodes, &["commit_failure_policy: stop"], &[]))
+        (problem, Fix::settings(nodes, &["commit_failure_policy: stop"], &[]))
     }))
 }
 
-pub(super) fn paxos_v1(facts: &Facts) -> Answer {
-    let cluster = of_cassandra(facts)?;
-    // The setting came with v2, in 4.1. Whether it is there is the fault's own kind.
+pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
+    let cluster = cassandra_only(facts)?;
+    // The setting was added in 4.1, so its presence shows whether v2 is available.
     let is_v1 = |settings: &Settings| match settings.get(PAXOS) {
         Some(variant) => variant.starts_with("v1").then_some(true),
         None => Some(false),
     };
-    Ok(judge(cluster, is_v1, |has_v2, nodes| {
+    Ok(by_settings(cluster, is_v1, |has_v2, nodes| {
         let problem = format!(
-            "{} {} Paxos v1: ids can come twice when nodes are added, removed or replaced, and every reservation costs \
-             two round trips more",
-            listed(nodes),
+            "{} {} Paxos v1: adding, removing or replacing a node can cause duplicate IDs, and \
+             each reservation takes two extra round trips",
+            join_names(nodes),
             verb(nodes, "runs", "run"),
         );
-        let mend = if *has_v2 {
+        let fix = if *has_v2 {
             paxos_v2(cluster, nodes)
         } else {
-            Mend::words(
-                "stop all clients while nodes are added, removed or replaced, or upgrade to Cassandra 4.1 or later and \
-                 set `paxos_variant: v2`",
+            Fix::manual(
+                "stop all clients while nodes are added, removed or replaced, or upgrade to \
+                 Cassandra 4.1 or later and set `paxos_variant: v2`",
             )
         };
-        (problem, mend)
+        (problem, fix)
     }))
 }
 
-fn paxos_v2(cluster: &Cluster, nodes: &[String]) -> Mend {
+fn paxos_v2(cluster: &Cluster, nodes: &[String]) -> Fix {
     let repair = format!("nodetool repair --paxos-only {}", cluster.keyspace.name);
-    Mend::settings(nodes, &["paxos_variant: v2"], &[]).then_everywhere(repair)
+    Fix::settings(nodes, &["paxos_variant: v2"], &[]).then_on_all_nodes(repair)
 }
 
-pub(super) fn paxos_lax_reads(facts: &Facts) -> Answer {
-    let cluster = of_cassandra(facts)?;
+pub(super) fn paxos_lax_reads(facts: &Facts) -> CheckResult {
+    let cluster = cassandra_only(facts)?;
     let is_lax = |settings: &Settings| {
         let variant = settings.get(PAXOS)?;
         variant.contains("without_linearizable").then(|| variant.clone())
     };
-    Ok(judge(cluster, is_lax, |variant, nodes| {
+    Ok(by_settings(cluster, is_lax, |variant, nodes| {
         let problem = format!(
-            "on {}, reads may miss the last write (`paxos_variant: {variant}`), and ids can come twice",
-            listed(nodes)
+            "on {}, reads may miss the last write (`paxos_variant: {variant}`), which can cause \
+             duplicate IDs",
+            join_names(nodes)
         );
         (problem, paxos_v2(cluster, nodes))
     }))
 }
 
-pub(super) fn paxos_repair_off(facts: &Facts) -> Answer {
-    let cluster = of_cassandra(facts)?;
+pub(super) fn paxos_repair_off(facts: &Facts) -> CheckResult {
+    let cluster = cassandra_only(facts)?;
     let keyspace = &cluster.keyspace.name;
     let is_off = |settings: &Settings| {
-        let skips = settings.get(SKIP_KEYSPACES).is_some_and(|list| names(list, keyspace));
+        let skips = settings.get(SKIP_KEYSPACES).is_some_and(|list| list_contains(list, keyspace));
         let faults = [
             (is(settings, "paxos_repair_enabled", "false"), "paxos_repair_enabled: true"),
             (is(settings, SKIP_REPAIR, "true"), "skip_paxos_repair_on_topology_change: false"),
             (skips, ""),
         ];
-        let faults = faults.into_iter().filter(|(is_there, _)| *is_there);
+        let faults = faults.into_iter().filter(|(applies, _)| *applies);
         let lines: Vec<_> = faults.map(|(_, line)| line).collect();
         (!lines.is_empty()).then_some(lines)
     };
-    Ok(judge(cluster, is_off, |lines, nodes| {
+    Ok(by_settings(cluster, is_off, |lines, nodes| {
         let problem = format!(
-            "{} {} no repair of Paxos when nodes are added, removed or replaced: ids can come twice then",
-            listed(nodes),
-            verb(nodes, "makes", "make"),
+            "{} {} Paxos repair when nodes are added, removed or replaced, which can cause \
+             duplicate IDs",
+            join_names(nodes),
+            verb(nodes, "skips", "skip"),
         );
-        // A list of exceptions that nobody needs.
+        // The empty entry stands for the keyspace exclusion list, which must be deleted.
         let remove: &[&str] = if lines.contains(&"") { &[SKIP_KEYSPACES] } else { &[] };
         let lines: Vec<_> = lines.iter().copied().filter(|line| !line.is_empty()).collect();
-        (problem, Mend::settings(nodes, &lines, remove))
+        (problem, Fix::settings(nodes, &lines, remove))
     }))
 }
 
-/// Whether a list such as `[ALL, QUORUM]` has this word.
-fn names(list: &str, word: &str) -> bool {
+/// Returns whether a list such as `[ALL, QUORUM]` contains `word`.
+fn list_contains(list: &str, word: &str) -> bool {
     let words = list.split(|c: char| !c.is_alphanumeric() && c != '_');
     words.into_iter().any(|found| found.eq_ignore_ascii_case(word))
 }
 
-pub(super) fn consistency_refused(facts: &Facts) -> Answer {
+pub(super) fn consistency_refused(facts: &Facts) -> CheckResult {
     let refuses = |settings: &Settings| {
         let refused = |name: &str, levels: &[&str]| {
             let list = settings.get(name)?;
-            let level = levels.iter().find(|level| names(list, level))?;
+            let level = levels.iter().find(|level| list_contains(list, level))?;
             Some(format!("{level} in `{name}`"))
         };
         refused("write_consistency_levels_disallowed", &["QUORUM", "SERIAL"])
             .or_else(|| refused("read_consistency_levels_disallowed", &["SERIAL", "QUORUM", "ALL"]))
     };
-    Ok(judge(of_cassandra(facts)?, refuses, |level, nodes| {
+    Ok(by_settings(cassandra_only(facts)?, refuses, |level, nodes| {
         let problem = format!(
-            "{} {} requests that reserve ids or create sequences: {level}",
-            listed(nodes),
-            verb(nodes, "refuses", "refuse"),
+            "{} {} requests that reserve IDs or create sequences: {level}",
+            join_names(nodes),
+            verb(nodes, "rejects", "reject"),
         );
-        let how = format!("in cassandra.yaml of {}: take out {level}; then restart", listed(nodes));
-        (problem, Mend::words(how))
+        let how =
+            format!("in cassandra.yaml of {}: remove {level}; then restart", join_names(nodes));
+        (problem, Fix::manual(how))
     }))
 }
 
-pub(super) fn slow_server(facts: &Facts) -> Answer {
-    let cluster = of_cassandra(facts)?;
-    let ours = cluster.request_timeout;
-    let theirs = |settings: &Settings| {
-        duration(settings, "write_request_timeout").filter(|theirs| *theirs >= ours)
+pub(super) fn slow_server(facts: &Facts) -> CheckResult {
+    let cluster = cassandra_only(facts)?;
+    let client_timeout = cluster.request_timeout;
+    let server_timeout = |settings: &Settings| {
+        duration(settings, "write_request_timeout")
+            .filter(|server_timeout| *server_timeout >= client_timeout)
     };
-    Ok(judge(cluster, theirs, |theirs, nodes| {
+    Ok(by_settings(cluster, server_timeout, |server_timeout, nodes| {
         let problem = format!(
-            "{} may answer a write after {}, and clients wait {}: ids are burned though the write went well",
-            listed(nodes),
-            time(*theirs),
-            time(ours),
+            "writes on {} time out after {}, but clients wait {}: a slow successful write burns \
+             its IDs",
+            join_names(nodes),
+            format_duration(*server_timeout),
+            format_duration(client_timeout),
         );
-        let longer = theirs.as_secs() + 1;
-        (
-            problem,
-            Mend::words(format!("in the store's URL of all clients: `request_timeout={longer}s`")),
-        )
+        let longer = server_timeout.as_secs() + 1;
+        (problem, Fix::manual(format!("set `request_timeout={longer}s` in every store URL")))
     }))
 }

@@ -1,4 +1,4 @@
-//! A file of SQLite.
+//! Reads the facts about a SQLite file.
 
 use std::collections::BTreeMap;
 
@@ -6,13 +6,13 @@ use lamport_seq::store::sqlite::SqliteStore;
 use lamport_seq::store::{StoreError, StoreErrorKind};
 
 use super::{Options, now_us, sequences};
-use crate::facts::{Creation, Creations, Facts, Seen, Unseen};
+use crate::facts::{Creation, Creations, Facts, ReadResult, Unreadable};
 
 pub(super) async fn read(file: &SqliteStore, options: Options) -> Facts {
     let damage = match file.damage(options.deadline()).await {
-        // Too damaged to be searched for damage.
+        // The file is too damaged for the integrity check to run.
         Err(error) if error.kind() == StoreErrorKind::Corrupt => Ok(vec![error.to_string()]),
-        searched => searched.map_err(|error| unseen(&error)),
+        searched => searched.map_err(|error| unreadable(&error)),
     };
     let before = creations(file, options).await;
     let rows = sequences::rows(file, options).await;
@@ -22,14 +22,14 @@ pub(super) async fn read(file: &SqliteStore, options: Options) -> Facts {
     Facts { now_us: now_us(), rows, creations, cluster: None, damage }
 }
 
-async fn creations(file: &SqliteStore, options: Options) -> Seen<BTreeMap<String, Creation>> {
-    let records = file.creations(options.deadline()).await.map_err(|error| unseen(&error))?;
+async fn creations(file: &SqliteStore, options: Options) -> ReadResult<BTreeMap<String, Creation>> {
+    let records = file.creations(options.deadline()).await.map_err(|error| unreadable(&error))?;
     let records = records.into_iter().map(|(name, created, at_ms)| {
         (name, Creation { created, at_us: at_ms.saturating_mul(1000) })
     });
     Ok(records.collect())
 }
 
-fn unseen(error: &StoreError) -> Unseen {
-    Unseen::new(format!("the file can't be read: {error}"))
+fn unreadable(error: &StoreError) -> Unreadable {
+    Unreadable::new(format!("cannot read the file: {error}"))
 }

@@ -1,4 +1,4 @@
-//! The keyspace and its tables, as the system tables describe them.
+//! Reads keyspace and table metadata from the system tables.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -9,8 +9,8 @@ use lamport_seq::store::cql::{CqlStore, Replication};
 use lamport_seq::store::{Store as _, StoreError, StoreErrorKind};
 use uuid::Uuid;
 
-use super::{DeserializeRow, Options, any_node, unseen};
-use crate::facts::{Keyspace, Node, Seen};
+use super::{DeserializeRow, Options, any_node, unreadable};
+use crate::facts::{Keyspace, Node, ReadResult};
 
 async fn ask<T>(
     store: &CqlStore,
@@ -24,19 +24,19 @@ where
     any_node(options, |deadline| store.ask(None, Consistency::One, cql, (name,), deadline)).await
 }
 
-type Described = (BTreeMap<String, String>, Option<bool>, Option<i64>);
+type KeyspaceRow = (BTreeMap<String, String>, Option<bool>, Option<i64>);
 
-const DESCRIBED: &str = "SELECT replication, durable_writes, WRITETIME(replication) FROM system_schema.keyspaces \
-                         WHERE keyspace_name = ?";
+const SELECT_KEYSPACE: &str = "SELECT replication, durable_writes, WRITETIME(replication) FROM \
+    system_schema.keyspaces WHERE keyspace_name = ?";
 
-/// The keyspace, and the id of `counters` if that is there: transactions on it are kept under that.
+/// Returns the keyspace and, if `counters` exists, the table ID that keys its Paxos state.
 pub(super) async fn read(
     store: &CqlStore,
     options: Options,
 ) -> Result<(Keyspace, Option<Uuid>), Error> {
     let failed = |error| failed(store, error, options);
     let name = store.keyspace();
-    let found = ask::<Described>(store, DESCRIBED, name, options).await.map_err(failed)?;
+    let found = ask::<KeyspaceRow>(store, SELECT_KEYSPACE, name, options).await.map_err(failed)?;
     let Some((replication, durable_writes, changed_us)) = found.into_iter().next() else {
         return Err(missing(store, &format!("keyspace {}", CqlStore::quoted(name))));
     };
@@ -46,14 +46,14 @@ pub(super) async fn read(
         ask(store, cql, name, options).await.map_err(failed)?;
     let counters = store.table_name("counters");
     let counters = tables.into_iter().find(|(table, ..)| *table == counters);
-    let memory = counters.as_ref().and_then(|(_, _, seconds)| u64::try_from((*seconds)?).ok());
+    let gc_grace = counters.as_ref().and_then(|(_, _, seconds)| u64::try_from((*seconds)?).ok());
     let keyspace = Keyspace {
         is_simple: is_simple(&replication),
         replicas: replicas(&replication),
         durable_writes: durable_writes.unwrap_or(true),
         has_tablets: has_tablets(store, options).await,
         changed_us,
-        memory: memory.map(Duration::from_secs),
+        gc_grace: gc_grace.map(Duration::from_secs),
         ..empty(store)
     };
     Ok((keyspace, counters.map(|(_, counters, _)| counters)))
@@ -67,10 +67,10 @@ fn failed(store: &CqlStore, source: StoreError, options: Options) -> Error {
     }
 }
 
-/// Nothing can be examined without this.
+/// Returns the error for a missing keyspace or table.
 pub(super) fn missing(store: &CqlStore, what: &str) -> Error {
-    let source = StoreError::new(StoreErrorKind::Refused, format!("there is no {what}"))
-        .with_hint("create what is missing with `lseq init --rf 3`");
+    let source = StoreError::new(StoreErrorKind::Refused, format!("{what} does not exist"))
+        .with_hint("create it with `lseq init --rf 3`");
     Error::Refused { location: store.location().into(), source }
 }
 
@@ -83,13 +83,13 @@ fn empty(store: &CqlStore) -> Keyspace {
         durable_writes: true,
         has_tablets: false,
         changed_us: None,
-        memory: None,
+        gc_grace: None,
         counters: store.table("counters"),
         sequences: store.table("sequences"),
     }
 }
 
-/// A keyspace that is to be made.
+/// Describes a keyspace that has yet to be created.
 pub(super) fn planned(store: &CqlStore, replication: &Replication, nodes: &[Node]) -> Keyspace {
     let replicas = match replication {
         Replication::PerDatacenter(replicas) => replicas.clone(),
@@ -104,21 +104,21 @@ fn is_simple(replication: &BTreeMap<String, String>) -> bool {
     replication.get("class").is_some_and(|class| class.ends_with("SimpleStrategy"))
 }
 
-/// How many replicas each datacenter has; with `SimpleStrategy`, the whole cluster.
+/// Returns the replication factor of each datacenter, or of the cluster for `SimpleStrategy`.
 fn replicas(replication: &BTreeMap<String, String>) -> BTreeMap<String, u32> {
     let options = replication.iter().filter(|(option, _)| *option != "class");
-    options.filter_map(|(option, value)| Some((option.clone(), number(value)?))).collect()
+    options.filter_map(|(option, value)| Some((option.clone(), parse_factor(value)?))).collect()
 }
 
-/// `3`, `3/1` with a transient one, or the racks `[r1, r2, r3]`.
-fn number(value: &str) -> Option<u32> {
+/// Parses a replication factor: `3`, `3/1` (one transient replica) or a rack list `[r1, r2, r3]`.
+fn parse_factor(value: &str) -> Option<u32> {
     if let Some(racks) = value.strip_prefix('[') {
         return u32::try_from(racks.split(',').count()).ok();
     }
     value.split('/').next()?.trim().parse().ok()
 }
 
-/// Only a ScyllaDB has the table that says so.
+/// Returns whether the keyspace uses ScyllaDB tablets.
 async fn has_tablets(store: &CqlStore, options: Options) -> bool {
     let cql = "SELECT initial_tablets FROM system_schema.scylla_keyspaces WHERE keyspace_name = ?";
     if !store.is_scylladb() {
@@ -128,11 +128,12 @@ async fn has_tablets(store: &CqlStore, options: Options) -> bool {
     rows.is_ok_and(|rows| rows.iter().any(|(tablets,)| tablets.is_some()))
 }
 
-/// How many replicas the keyspace of users and rights has. ScyllaDB has none since 6.0: it keeps them on all nodes.
-pub(super) async fn login_replicas(store: &CqlStore, options: Options) -> Seen<Option<u32>> {
-    let found = ask::<Described>(store, DESCRIBED, "system_auth", options).await;
-    let right = "SELECT ON system_schema.keyspaces";
-    let found = found.map_err(unseen(store, "the keyspaces", right))?;
+/// Returns the replication factor of `system_auth`. ScyllaDB 6.0 and later has no such keyspace and
+/// stores roles on all nodes.
+pub(super) async fn login_replicas(store: &CqlStore, options: Options) -> ReadResult<Option<u32>> {
+    let found = ask::<KeyspaceRow>(store, SELECT_KEYSPACE, "system_auth", options).await;
+    let privilege = "SELECT ON system_schema.keyspaces";
+    let found = found.map_err(unreadable(store, "the keyspaces", privilege))?;
     Ok(found.first().map(|(replication, ..)| replicas(replication).values().sum()))
 }
 
@@ -141,10 +142,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn replicas_are_counted_however_they_are_written() {
-        assert_eq!(number("3"), Some(3));
-        assert_eq!(number("3/1"), Some(3));
-        assert_eq!(number("[r1, r2]"), Some(2));
-        assert_eq!(number("many"), None);
+    fn parses_every_replication_factor_format() {
+        assert_eq!(parse_factor("3"), Some(3));
+        assert_eq!(parse_factor("3/1"), Some(3));
+        assert_eq!(parse_factor("[r1, r2]"), Some(2));
+        assert_eq!(parse_factor("many"), None);
     }
 }

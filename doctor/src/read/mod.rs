@@ -1,11 +1,11 @@
-//! Reads all that the checks judge. Nothing here writes, and what can't be read ends nothing else.
+//! Gathers the input of the checks. A failed read does not abort the other reads.
 
 mod file;
 mod keyspace;
 mod nodes;
+mod privileges;
 mod repairs;
 mod replicas;
-mod rights;
 mod sequences;
 
 use std::error::Error as _;
@@ -19,14 +19,13 @@ use lamport_seq::{Error, StoreHandle};
 use tokio::time::Instant;
 
 use crate::checks::{BEFORE_USE, CHECKS};
-use crate::facts::{Cluster, Facts, Keyspace, Node, Seen, Unseen};
+use crate::facts::{Cluster, Facts, Keyspace, Node, ReadResult, Unreadable};
 use crate::finding::Finding;
 use crate::report::Report;
 
-/// After how long a question is asked again.
-const AGAIN: Duration = Duration::from_millis(100);
+const RETRY_DELAY: Duration = Duration::from_millis(100);
 
-/// How to examine a store.
+/// Options for [`examine()`].
 #[derive(Clone, Copy, Debug)]
 #[must_use]
 pub struct Options {
@@ -35,20 +34,20 @@ pub struct Options {
 }
 
 impl Default for Options {
-    /// 10 seconds a question, and the replicas of 1,000 sequences.
+    /// Allows 10 seconds per query and compares the replicas of up to 1,000 sequences.
     fn default() -> Self {
         Self { timeout: Duration::from_secs(10), all: false }
     }
 }
 
 impl Options {
-    /// How long to wait for the answer to one question, 1 ms to 1 h. The default is 10 seconds.
+    /// Sets the timeout per query, clamped to between 1 ms and 1 h. The default is 10 seconds.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout.clamp(Duration::from_millis(1), Duration::from_secs(3600));
         self
     }
 
-    /// Compares the replicas of all sequences. The default is 1,000 of them.
+    /// Compares the replicas of all sequences instead of a batch of 1,000.
     pub fn all(mut self) -> Self {
         self.all = true;
         self
@@ -59,23 +58,25 @@ impl Options {
     }
 }
 
-/// Examines a store: one on Cassandra, ScyllaDB or SQLite thoroughly, another as far as it lists its rows.
+/// Runs all applicable checks on a store, without writing to it.
 ///
-/// It only reads. It takes half a second and what the answers take, and 10 seconds more if a replica seems to lack
-/// something, since that may be on its way.
+/// For stores other than Cassandra, ScyllaDB and SQLite, only the listed rows are checked. On a
+/// cluster, the call takes half a second plus query time. If a replica appears to lag, it waits
+/// another 10 seconds for hinted handoff.
 ///
 /// # Errors
 ///
-/// [`Error::Unavailable`]: no node answers. [`Error::Refused`]: there is no keyspace, or no tables in it. Whatever else
-/// can't be read is a finding of its own, of level [`Unseen`](crate::Level::Unseen).
+/// Returns [`Error::Unavailable`] if no node responds, and [`Error::Refused`] if the keyspace or
+/// its tables do not exist. Any other failed read becomes a finding of level
+/// [`Level::Unseen`](crate::Level::Unseen).
 pub fn examine(
     store: &StoreHandle,
     options: Options,
 ) -> impl Future<Output = Result<Report, Error>> + Send {
     Box::pin(async move {
         let facts = if let Some(cluster) = store.downcast::<CqlStore>() {
-            // Many questions are under way at once.
-            Box::pin(of_cluster(cluster, options)).await?
+            // The future holds many concurrent queries, so it is large.
+            Box::pin(read_cluster(cluster, options)).await?
         } else {
             match store.downcast::<SqliteStore>() {
                 Some(file) => file::read(file, options).await,
@@ -89,13 +90,13 @@ pub fn examine(
     })
 }
 
-/// What can be said of a cluster before it has sequences: its settings and replication. `lseq init` warns of it.
+/// Checks only the node settings and replication of a cluster, as `lseq init` does.
 ///
-/// `planned` is the replication of a keyspace that is to be made; `None` if it is there.
+/// `planned` is the replication of a keyspace that has yet to be created, or `None` if it exists.
 ///
 /// # Errors
 ///
-/// As [`examine()`].
+/// Fails for the same reasons as [`examine()`].
 pub fn before_use<'a>(
     store: &'a CqlStore,
     planned: Option<&'a Replication>,
@@ -110,13 +111,13 @@ pub fn before_use<'a>(
         };
         let facts = Facts {
             now_us: now_us(),
-            rows: Err(Unseen::new("no row was read")),
+            rows: Err(Unreadable::new("no row was read")),
             creations: None,
             cluster: Some(cluster(store, nodes, keyspace)),
             damage: None,
         };
         let checks = CHECKS.iter().filter(|check| BEFORE_USE.contains(&check.id));
-        Ok(checks.filter_map(|check| check.make(&facts)).flatten().collect())
+        Ok(checks.filter_map(|check| check.run(&facts)).flatten().collect())
     })
 }
 
@@ -128,18 +129,18 @@ fn cluster(store: &CqlStore, nodes: Vec<Node>, keyspace: Keyspace) -> Cluster {
         login_replicas: Ok(None),
         request_timeout: store.request_timeout(),
         role: None,
-        replicas: Err(Unseen::new("the replicas were not asked")),
+        replicas: Err(Unreadable::new("the replicas were not read")),
         repairs: Ok(Vec::new()),
     }
 }
 
-async fn of_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error> {
-    let began = Instant::now();
+async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error> {
+    let started = Instant::now();
     let (nodes, keyspace) =
         tokio::join!(nodes::read(store, options), keyspace::read(store, options));
-    if let Some(silence) = silence(&nodes) {
-        let source = Some(StoreError::new(StoreErrorKind::NotApplied, silence));
-        let (location, waited) = (store.location().into(), began.elapsed());
+    if let Some(unavailability) = unavailability(&nodes) {
+        let source = Some(StoreError::new(StoreErrorKind::NotApplied, unavailability));
+        let (location, waited) = (store.location().into(), started.elapsed());
         return Err(Error::Unavailable { location, waited, source });
     }
     let (keyspace, counters) = keyspace?;
@@ -147,11 +148,11 @@ async fn of_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error> 
     let counters = counters.ok_or_else(|| keyspace::missing(store, &table))?;
     let (replicas, role, login_replicas, repairs) = tokio::join!(
         replicas::read(store, counters, options),
-        rights::read(store, options),
+        privileges::read(store, options),
         keyspace::login_replicas(store, options),
         repairs::read(store, counters, options),
     );
-    // Replicas that answer together mend each other. So they are asked one by one before.
+    // Quorum reads trigger read repair, so they must follow the replica comparison.
     let (rows, creations) = sequences::read(store, options).await;
     let cluster =
         Cluster { login_replicas, role, replicas, repairs, ..cluster(store, nodes, keyspace) };
@@ -159,64 +160,60 @@ async fn of_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error> 
     Ok(Facts { now_us: now_us(), rows, creations, cluster, damage: None })
 }
 
-/// Asks what any node can answer. One may be silent, and then another is asked.
+/// Runs a query on any node, retrying transient errors until the timeout.
 async fn any_node<T, F>(options: Options, ask: impl Fn(Instant) -> F) -> Result<T, StoreError>
 where
     F: Future<Output = Result<T, StoreError>>,
 {
     let deadline = options.deadline();
     loop {
-        let answer = ask(deadline).await;
-        let is_transient = answer.as_ref().is_err_and(|error| {
+        let response = ask(deadline).await;
+        let is_transient = response.as_ref().is_err_and(|error| {
             matches!(error.kind(), StoreErrorKind::NotApplied | StoreErrorKind::Unknown)
         });
-        if !is_transient || Instant::now() + AGAIN >= deadline {
-            return answer;
+        if !is_transient || Instant::now() + RETRY_DELAY >= deadline {
+            return response;
         }
-        tokio::time::sleep(AGAIN).await;
+        tokio::time::sleep(RETRY_DELAY).await;
     }
 }
 
-/// Why nobody answers, if nobody does.
-fn silence(nodes: &[Node]) -> Option<String> {
-    let silence = nodes.iter().map(|node| node.ahead_us.as_ref().err().map(|e| e.why.clone()));
-    let silence: Option<Vec<_>> = silence.collect();
-    silence.map(|reasons| reasons.into_iter().next().unwrap_or("no node is known".to_owned()))
+/// Returns the reason if no node responded.
+fn unavailability(nodes: &[Node]) -> Option<String> {
+    let unavailability =
+        nodes.iter().map(|node| node.clock_offset_us.as_ref().err().map(|e| e.reason.clone()));
+    let unavailability: Option<Vec<_>> = unavailability.collect();
+    unavailability
+        .map(|reasons| reasons.into_iter().next().unwrap_or("no node is known".to_owned()))
 }
 
-/// Microseconds since 1970.
+/// Returns the Unix time in microseconds.
 fn now_us() -> i64 {
     let now = SystemTime::now().duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default();
     i64::try_from(now.as_micros()).unwrap_or(i64::MAX)
 }
 
-/// Why `what` could not be read, and the `right` that the role lacks if it is that, as in `SELECT ON system.paxos`.
-fn unseen(store: &CqlStore, what: &str, right: &str) -> impl Fn(StoreError) -> Unseen {
+/// Converts an error from reading `what`. If access was denied, suggests granting `privilege`, such
+/// as `SELECT ON system.paxos`.
+fn unreadable(store: &CqlStore, what: &str, privilege: &str) -> impl Fn(StoreError) -> Unreadable {
     move |error| {
         let cause = error.source().map_or_else(|| error.to_string(), ToString::to_string);
-        let is_right =
+        let is_denied =
             ["permission", "authorized", "privilege"].iter().any(|word| cause.contains(word));
-        if error.kind() != StoreErrorKind::Refused || !is_right {
-            return Unseen::new(format!("{what} can't be read: {cause}"));
+        if error.kind() != StoreErrorKind::Refused || !is_denied {
+            return Unreadable::new(format!("cannot read {what}: {cause}"));
         }
         let role =
             store.login().map_or_else(|| "ROLE".to_owned(), |login| CqlStore::quoted(&login.user));
-        let grant = Some(format!("GRANT {right} TO {role};"));
-        Unseen { why: format!("this role may not read {what}"), grant }
+        let grant = Some(format!("GRANT {privilege} TO {role};"));
+        Unreadable { reason: format!("this role lacks permission to read {what}"), grant }
     }
 }
 
-/// What some of the nodes say; an error if all have failed.
-fn of_some<T>(all: Vec<Seen<T>>) -> Seen<Vec<T>> {
-    let (mut seen, mut hidden) = (Vec::new(), None);
-    for one in all {
-        match one {
-            Ok(one) => seen.push(one),
-            Err(unseen) => hidden = hidden.or(Some(unseen)),
-        }
+/// Keeps the successful responses. Fails only if all nodes failed.
+fn successes<T>(all: Vec<ReadResult<T>>) -> ReadResult<Vec<T>> {
+    if all.iter().all(Result::is_err) {
+        return all.into_iter().collect();
     }
-    match hidden {
-        Some(unseen) if seen.is_empty() => Err(unseen),
-        _ => Ok(seen),
-    }
+    Ok(all.into_iter().flatten().collect())
 }

@@ -1,4 +1,4 @@
-//! Each node, asked by itself.
+//! Reads the version, settings and clock of each node.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,26 +11,26 @@ use lamport_seq::store::cql::scylla::statement::Consistency;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::{DeserializeRow, Options, now_us, unseen};
+use super::{DeserializeRow, Options, now_us, unreadable};
 use crate::checks::{COMMIT_LOG, SETTINGS};
-use crate::facts::{Node, Seen, Unseen, Version};
+use crate::facts::{Node, ReadResult, Unreadable, Version};
 
-/// How often a node is asked for its time: the quickest answer is the most exact one.
+/// The number of clock samples per node. The fastest round trip gives the best estimate.
 const CLOCK_READS: u32 = 5;
 
-/// All nodes of the cluster, by name.
+/// Reads all nodes concurrently and returns them sorted by name.
 pub(super) async fn read(store: &CqlStore, options: Options) -> Vec<Node> {
     let is_scylladb = store.is_scylladb();
-    let mut asked = JoinSet::new();
+    let mut tasks = JoinSet::new();
     for peer in Peer::all(store, options) {
-        asked.spawn(async move { peer.read(is_scylladb).await });
+        tasks.spawn(async move { peer.read(is_scylladb).await });
     }
-    let mut nodes = asked.join_all().await;
+    let mut nodes = tasks.join_all().await;
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
     nodes
 }
 
-/// A node that is asked itself. It answers from its own data.
+/// Queries one node at consistency `ONE`, so that it responds from its local data.
 #[derive(Clone)]
 pub(super) struct Peer {
     pub(super) store: CqlStore,
@@ -45,7 +45,6 @@ impl Peer {
         nodes.map(|node| Self { store: store.clone(), node, options }).collect()
     }
 
-    /// All that can be reached.
     pub(super) fn connected(store: &CqlStore, options: Options) -> impl Iterator<Item = Self> {
         Self::all(store, options).into_iter().filter(|peer| peer.node.is_connected())
     }
@@ -63,23 +62,23 @@ impl Peer {
     }
 
     async fn read(&self, is_scylladb: bool) -> Node {
-        let away = || Unseen::new("the node can't be reached from here");
+        let unreachable = || Unreadable::new("the node is unreachable");
         let mut seen = Node {
             name: CqlStore::name_of(&self.node),
             datacenter: self.node.datacenter.clone().unwrap_or_default(),
             is_connected: self.node.is_connected(),
-            version: Err(away()),
+            version: Err(unreachable()),
             features: String::new(),
-            settings: Err(away()),
-            ahead_us: Err(away()),
+            settings: Err(unreachable()),
+            clock_offset_us: Err(unreachable()),
         };
         if !seen.is_connected {
             return seen;
         }
-        seen.ahead_us = self.ahead().await;
-        // A node that does not tell the time tells nothing else, and each question would wait for it.
-        if let Err(unseen) = &seen.ahead_us {
-            (seen.version, seen.settings) = (Err(unseen.clone()), Err(unseen.clone()));
+        seen.clock_offset_us = self.ahead().await;
+        // The node is unresponsive, so further queries would only time out too.
+        if let Err(unreadable) = &seen.clock_offset_us {
+            (seen.version, seen.settings) = (Err(unreadable.clone()), Err(unreadable.clone()));
             return seen;
         }
         seen.version = self.version(is_scylladb).await;
@@ -93,23 +92,24 @@ impl Peer {
         seen
     }
 
-    /// How far its clock is ahead of this machine's, in microseconds.
-    async fn ahead(&self) -> Seen<i64> {
+    /// Measures how far the node's clock is ahead of the local clock, in microseconds.
+    async fn ahead(&self) -> ReadResult<i64> {
         let mut best: Option<(u128, i64)> = None;
         for _ in 0..CLOCK_READS {
-            let (sent_us, began) = (now_us(), Instant::now());
-            let told = self.ask("SELECT toUnixTimestamp(now()) FROM system.local", ()).await;
-            let took = began.elapsed().as_micros();
-            let told: Vec<(i64,)> =
-                told.map_err(unseen(&self.store, "the time", "SELECT ON system.local"))?;
-            let Some((millis,)) = told.first() else { continue };
+            let (sent_us, started) = (now_us(), Instant::now());
+            let response = self.ask("SELECT toUnixTimestamp(now()) FROM system.local", ()).await;
+            let took = started.elapsed().as_micros();
+            let response: Vec<(i64,)> =
+                response.map_err(unreadable(&self.store, "the time", "SELECT ON system.local"))?;
+            let Some((millis,)) = response.first() else { continue };
             let half = i64::try_from(took / 2).unwrap_or(i64::MAX);
             let ahead = millis.saturating_mul(1000).saturating_sub(sent_us.saturating_add(half));
             if best.is_none_or(|(quickest, _)| took < quickest) {
                 best = Some((took, ahead));
             }
         }
-        best.map(|(_, ahead)| ahead).ok_or_else(|| Unseen::new("the node does not tell the time"))
+        best.map(|(_, ahead)| ahead)
+            .ok_or_else(|| Unreadable::new("the node did not report its time"))
     }
 
     async fn text(&self, column: &str, table: &str) -> Result<String, StoreError> {
@@ -118,31 +118,30 @@ impl Peer {
         Ok(rows.into_iter().next().and_then(|(text,)| text).unwrap_or_default())
     }
 
-    async fn version(&self, is_scylladb: bool) -> Seen<Version> {
-        // `system.local` of ScyllaDB names the Cassandra that it is compatible with.
+    async fn version(&self, is_scylladb: bool) -> ReadResult<Version> {
+        // On ScyllaDB, `system.local` reports the compatible Cassandra version.
         let (column, table) = if is_scylladb {
             ("version", "system.versions")
         } else {
             ("release_version", "system.local")
         };
         let text = self.text(column, table).await;
-        let right = format!("SELECT ON {table}");
-        Ok(Version::parse(&text.map_err(unseen(&self.store, "the version", &right))?))
+        let privilege = format!("SELECT ON {table}");
+        Ok(Version::parse(&text.map_err(unreadable(&self.store, "the version", &privilege))?))
     }
 
-    async fn settings(&self) -> Seen<BTreeMap<String, String>> {
+    async fn settings(&self) -> ReadResult<BTreeMap<String, String>> {
         let names = SETTINGS.map(|name| format!("'{name}'")).join(", ");
         let cql = format!("SELECT name, value FROM system_views.settings WHERE name IN ({names})");
-        let right = "SELECT ON system_views.settings";
+        let privilege = "SELECT ON system_views.settings";
         let rows: Vec<(String, Option<String>)> =
-            self.ask(&cql, ()).await.map_err(unseen(&self.store, "the settings", right))?;
+            self.ask(&cql, ()).await.map_err(unreadable(&self.store, "the settings", privilege))?;
         let settings: BTreeMap<_, _> =
             rows.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
-        // Every Cassandra has this one: an answer without it says nothing of the others either.
         if settings.contains_key(COMMIT_LOG) {
             Ok(settings)
         } else {
-            Err(Unseen::new(format!("the node does not tell its `{COMMIT_LOG}`")))
+            Err(Unreadable::new(format!("the node did not report `{COMMIT_LOG}`")))
         }
     }
 }

@@ -1,4 +1,4 @@
-//! Which repairs the cluster remembers.
+//! Reads the repair history.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -8,25 +8,29 @@ use lamport_seq::store::cql::scylla::value::CqlTimestamp;
 use uuid::Uuid;
 
 use super::nodes::Peer;
-use super::{Options, of_some, unseen};
-use crate::facts::{Repair, Seen};
+use super::{Options, successes, unreadable};
+use crate::facts::{ReadResult, Repair};
 
-/// The full repairs of our tables. Each node is asked, since each may have kept what others have not.
-pub(super) async fn read(store: &CqlStore, counters: Uuid, options: Options) -> Seen<Vec<Repair>> {
+/// Returns the full repairs of `counters`. Queries every node, since their histories may differ.
+pub(super) async fn read(
+    store: &CqlStore,
+    counters: Uuid,
+    options: Options,
+) -> ReadResult<Vec<Repair>> {
     let is_scylladb = store.is_scylladb();
     let table = if is_scylladb {
         "system.repair_history"
     } else {
         "system_distributed.parent_repair_history"
     };
-    let right = format!("SELECT ON {table}");
-    let mut answers = Vec::new();
+    let privilege = format!("SELECT ON {table}");
+    let mut responses = Vec::new();
     for peer in Peer::connected(store, options) {
-        let answer =
+        let response =
             if is_scylladb { scylladb(&peer, counters).await } else { cassandra(&peer).await };
-        answers.push(answer.map_err(unseen(store, "the repair history", &right)));
+        responses.push(response.map_err(unreadable(store, "the repair history", &privilege)));
     }
-    Ok(of_some(answers)?.into_iter().flatten().collect())
+    Ok(successes(responses)?.into_iter().flatten().collect())
 }
 
 async fn cassandra(peer: &Peer) -> Result<Vec<Repair>, StoreError> {
@@ -36,39 +40,40 @@ async fn cassandra(peer: &Peer) -> Result<Vec<Repair>, StoreError> {
         Option<BTreeMap<String, String>>,
         Option<BTreeSet<String>>,
     );
-    let cql = "SELECT started_at, columnfamily_names, options, successful_ranges \
-               FROM system_distributed.parent_repair_history WHERE keyspace_name = ? ALLOW FILTERING";
+    let cql = "SELECT started_at, columnfamily_names, options, successful_ranges FROM \
+        system_distributed.parent_repair_history WHERE keyspace_name = ? ALLOW FILTERING";
     let rows: Vec<Row> = peer.ask(cql, (peer.store.keyspace(),)).await?;
     let counters = peer.store.table_name("counters");
-    let repairs = rows.into_iter().filter_map(|(began, tables, options, ranges)| {
+    let repairs = rows.into_iter().filter_map(|(started, tables, options, ranges)| {
         let is_ours = tables.is_some_and(|tables| tables.contains(&counters));
         let ranges = ranges.unwrap_or_default();
         let ranges = ranges.iter().filter_map(|range| tokens(range)).collect();
-        let CqlTimestamp(millis) = began?;
-        let began_us = millis.saturating_mul(1000);
-        (is_ours && is_full(&options.unwrap_or_default())).then_some(Repair { began_us, ranges })
+        let CqlTimestamp(millis) = started?;
+        let started_us = millis.saturating_mul(1000);
+        (is_ours && is_full(&options.unwrap_or_default())).then_some(Repair { started_us, ranges })
     });
     Ok(repairs.collect())
 }
 
 async fn scylladb(peer: &Peer, counters: Uuid) -> Result<Vec<Repair>, StoreError> {
-    let cql = "SELECT repair_time, range_start, range_end FROM system.repair_history WHERE table_uuid = ?";
+    let cql = "SELECT repair_time, range_start, range_end FROM system.repair_history WHERE \
+        table_uuid = ?";
     let rows: Vec<(CqlTimestamp, i64, i64)> = peer.ask(cql, (counters,)).await?;
     let repairs = rows.into_iter().map(|(CqlTimestamp(millis), start, end)| Repair {
-        began_us: millis.saturating_mul(1000),
+        started_us: millis.saturating_mul(1000),
         ranges: vec![(start, end)],
     });
     Ok(repairs.collect())
 }
 
-/// Whether data was compared, and all of it. A repair of Paxos alone looks like a full one otherwise.
+/// Returns whether a repair covered all data: not Paxos-only, incremental or a preview.
 fn is_full(options: &BTreeMap<String, String>) -> bool {
     let is = |name: &str, value: &str| options.get(name).is_some_and(|found| found == value);
     let is_preview = options.get("previewKind").is_some_and(|kind| kind != "NONE");
     !is("paxosOnly", "true") && !is("incremental", "true") && !is_preview
 }
 
-/// `(-9223372036854775808,-3074457345618258603]`
+/// Parses a token range such as `(-9223372036854775808,-3074457345618258603]`.
 fn tokens(range: &str) -> Option<(i64, i64)> {
     let (start, end) = range.strip_prefix('(')?.strip_suffix(']')?.split_once(',')?;
     Some((start.trim().parse().ok()?, end.trim().parse().ok()?))
@@ -81,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_repair_of_paxos_alone_is_none_of_the_data() {
+    fn partial_repairs_are_not_full() {
         let of = |pairs: &[(&str, &str)]| {
             is_full(&pairs.iter().map(|(k, v)| ((*k).to_owned(), (*v).to_owned())).collect())
         };
@@ -93,11 +98,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn ranges_are_read_as_they_are_written(start: i64, end: i64, cut in 0..48usize) {
+        fn token_ranges_round_trip_and_reject_truncation(start: i64, end: i64, cut in 0..48usize) {
             let text = format!("({start},{end}]");
             prop_assert_eq!(tokens(&text), Some((start, end)));
-            // Whatever is cut off, it is another range or none.
-            let _ = tokens(&text[..cut.min(text.len())]);
+            prop_assert_eq!(tokens(&text[..cut % text.len()]), None);
         }
     }
 }

@@ -1,4 +1,4 @@
-//! What each replica holds of each sequence. One that is asked itself, for one answer, answers from its own data.
+//! Reads each sequence's row and Paxos state from each replica individually.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -10,58 +10,62 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::nodes::Peer;
-use super::sequences::PAGE;
-use super::{Options, of_some, unseen};
-use crate::checks::behind;
-use crate::facts::{Commits, Held, Look, Replicas, Seen, Unseen};
+use super::sequences::PAGE_SIZE;
+use super::{Options, successes, unreadable};
+use crate::checks::lagging_replicas;
+use crate::facts::{Commits, ReadResult, ReplicaRow, Replicas, Snapshot, Unreadable};
 
-/// How many sequences are compared, unless all are.
-const MOST: usize = 1000;
-/// How many rows are asked for at once. Servers can be told to refuse many.
-const AT_ONCE: usize = 20;
-/// What was written a moment ago is on its way to the other replicas,
-const ON_ITS_WAY: Duration = Duration::from_millis(500);
-/// and what a replica has missed is sent to it again about so much later.
-const HINTED: Duration = Duration::from_secs(10);
+/// The number of sequences compared in one run by default.
+const BATCH_SIZE: usize = 1000;
+/// Kept small because servers can limit the number of partition keys in a query.
+const KEYS_PER_QUERY: usize = 20;
+/// The time for an in-flight write to reach all replicas.
+const REPLICATION_DELAY: Duration = Duration::from_millis(500);
+/// The approximate time for hinted handoff to deliver a missed write.
+const HINT_DELAY: Duration = Duration::from_secs(10);
 
-/// Which sequences each node has, by the node's name.
-type Places = BTreeMap<String, (Peer, Vec<String>)>;
+/// The sequences that each node replicates, by node name.
+type Placement = BTreeMap<String, (Peer, Vec<String>)>;
 
-pub(super) async fn read(store: &CqlStore, counters: Uuid, options: Options) -> Seen<Replicas> {
+pub(super) async fn read(
+    store: &CqlStore,
+    counters: Uuid,
+    options: Options,
+) -> ReadResult<Replicas> {
     let mut names = names(store, options).await?;
-    let left_out = if options.all { 0 } else { names.len().saturating_sub(MOST) };
-    names.truncate(names.len() - left_out);
-    let mut places = places(store, &names, options)?;
-    let mut unseen = BTreeMap::new();
-    let first = look(&mut places, &mut unseen).await;
-    tokio::time::sleep(ON_ITS_WAY).await;
-    let mut last = look(&mut places, &mut unseen).await;
-    let late = behind(&first, &last);
+    let skipped = if options.all { 0 } else { names.len().saturating_sub(BATCH_SIZE) };
+    names.truncate(names.len() - skipped);
+    let mut placement = placement(store, &names, options)?;
+    let mut unreadable = BTreeMap::new();
+    let first = snapshot(&mut placement, &mut unreadable).await;
+    tokio::time::sleep(REPLICATION_DELAY).await;
+    let mut last = snapshot(&mut placement, &mut unreadable).await;
+    let late = lagging_replicas(&first, &last);
     if !late.is_empty() {
-        tokio::time::sleep(HINTED).await;
-        for (_, sequences) in places.values_mut() {
+        tokio::time::sleep(HINT_DELAY).await;
+        for (_, sequences) in placement.values_mut() {
             sequences.retain(|sequence| late.contains_key(sequence));
         }
-        last.extend(look(&mut places, &mut unseen).await);
+        last.extend(snapshot(&mut placement, &mut unreadable).await);
     }
     let commits = if store.is_scylladb() {
         Ok(Commits::new())
     } else {
-        commits(counters, self::places(store, &names, options)?).await
+        commits(counters, self::placement(store, &names, options)?).await
     };
-    Ok(Replicas { first, last, unseen, left_out, commits })
+    Ok(Replicas { first, last, unreadable, skipped, commits })
 }
 
-/// The sequences that any node knows of: a majority may lack one.
-async fn names(store: &CqlStore, options: Options) -> Seen<Vec<String>> {
-    let mut asked = JoinSet::new();
+/// Returns the sorted names found on any node, since a quorum read could miss some.
+async fn names(store: &CqlStore, options: Options) -> ReadResult<Vec<String>> {
+    let mut tasks = JoinSet::new();
     for peer in Peer::connected(store, options) {
-        asked.spawn(async move {
-            let right = format!("SELECT ON {}", peer.store.table("counters"));
-            names_on(&peer).await.map_err(unseen(&peer.store, "the sequences", &right))
+        tasks.spawn(async move {
+            let privilege = format!("SELECT ON {}", peer.store.table("counters"));
+            names_on(&peer).await.map_err(unreadable(&peer.store, "the sequences", &privilege))
         });
     }
-    let names: BTreeSet<_> = of_some(asked.join_all().await)?.into_iter().flatten().collect();
+    let names: BTreeSet<_> = successes(tasks.join_all().await)?.into_iter().flatten().collect();
     Ok(names.into_iter().collect())
 }
 
@@ -69,12 +73,13 @@ async fn names_on(peer: &Peer) -> Result<Vec<String>, StoreError> {
     let mut names: Vec<String> = Vec::new();
     loop {
         let after = if names.is_empty() { "" } else { "WHERE token(name) > token(?) " };
-        let cql = format!("SELECT name FROM {} {after}LIMIT {PAGE}", peer.store.table("counters"));
+        let cql =
+            format!("SELECT name FROM {} {after}LIMIT {PAGE_SIZE}", peer.store.table("counters"));
         let page: Vec<(String,)> = match names.last() {
             Some(last) => peer.ask(&cql, (last,)).await?,
             None => peer.ask(&cql, ()).await?,
         };
-        let is_last = page.len() < PAGE as usize;
+        let is_last = page.len() < PAGE_SIZE as usize;
         names.extend(page.into_iter().map(|(name,)| name));
         if is_last {
             return Ok(names);
@@ -82,109 +87,115 @@ async fn names_on(peer: &Peer) -> Result<Vec<String>, StoreError> {
     }
 }
 
-/// Where the driver knows each sequence to be.
-fn places(store: &CqlStore, names: &[String], options: Options) -> Seen<Places> {
+/// Groups the sequences by replica, using the driver's token map.
+fn placement(store: &CqlStore, names: &[String], options: Options) -> ReadResult<Placement> {
     let cluster = store.session().get_cluster_state();
     let (keyspace, table) = (store.keyspace(), store.table_name("counters"));
-    let mut places = Places::new();
+    let mut placement = Placement::new();
     for name in names {
         let replicas = cluster.get_endpoints(keyspace, &table, &(name,));
         let replicas = replicas.map_err(|error| {
-            Unseen::new(format!("it is not known which nodes have which sequence: {error}"))
+            Unreadable::new(format!("cannot determine the replicas of a sequence: {error}"))
         })?;
         for (node, _) in replicas {
-            let place = places.entry(CqlStore::name_of(&node));
+            let place = placement.entry(CqlStore::name_of(&node));
             let peer = || Peer { store: store.clone(), node, options };
             place.or_insert_with(|| (peer(), Vec::new())).1.push(name.clone());
         }
     }
-    Ok(places)
+    Ok(placement)
 }
 
-/// Asks all nodes at once. One that does not answer becomes `silent`, and is not asked again.
-async fn look(places: &mut Places, silent: &mut BTreeMap<String, Unseen>) -> Look {
-    let mut asked = JoinSet::new();
-    for (name, (peer, sequences)) in &*places {
+/// Reads all replicas concurrently. Moves nodes that fail from `placement` to `failed`.
+async fn snapshot(
+    placement: &mut Placement,
+    failed: &mut BTreeMap<String, Unreadable>,
+) -> Snapshot {
+    let mut tasks = JoinSet::new();
+    for (name, (peer, sequences)) in &*placement {
         let (name, peer, sequences) = (name.clone(), peer.clone(), sequences.clone());
-        asked.spawn(async move {
-            let right = format!("SELECT ON {}", peer.store.table("counters"));
-            let held = held(&peer, &sequences).await;
-            (name, sequences, held.map_err(unseen(&peer.store, "the sequences", &right)))
+        tasks.spawn(async move {
+            let privilege = format!("SELECT ON {}", peer.store.table("counters"));
+            let stored = stored(&peer, &sequences).await;
+            (name, sequences, stored.map_err(unreadable(&peer.store, "the sequences", &privilege)))
         });
     }
-    let mut look = Look::new();
-    for (node, sequences, held) in asked.join_all().await {
-        match held {
-            Ok(mut held) => {
+    let mut snapshot = Snapshot::new();
+    for (node, sequences, stored) in tasks.join_all().await {
+        match stored {
+            Ok(mut stored) => {
                 for sequence in sequences {
-                    let row = held.remove(&sequence);
-                    look.entry(sequence).or_default().insert(node.clone(), row);
+                    let row = stored.remove(&sequence);
+                    snapshot.entry(sequence).or_default().insert(node.clone(), row);
                 }
             }
-            Err(unseen) => drop(silent.insert(node, unseen)),
+            Err(unreadable) => drop(failed.insert(node, unreadable)),
         }
     }
-    places.retain(|node, _| !silent.contains_key(node));
-    look
+    placement.retain(|node, _| !failed.contains_key(node));
+    snapshot
 }
 
-/// What the cells of a row are, and in how many seconds each ends.
-type Ends = Option<i32>;
-#[rustfmt::skip] // As they stand in the statement.
+/// The remaining time to live of a cell, in seconds.
+type Ttl = Option<i32>;
+#[rustfmt::skip] // One type per selected column.
 type Row = (
-    String, Option<Uuid>, Option<i64>, Option<Uuid>, Option<i64>, Option<i64>, Option<i64>, Ends, Ends,
-    Ends, Ends, Ends, Ends, Ends, Ends, Ends,
+    String, Option<Uuid>, Option<i64>, Option<Uuid>, Option<i64>, Option<i64>, Option<i64>, Ttl, Ttl,
+    Ttl, Ttl, Ttl, Ttl, Ttl, Ttl, Ttl,
 );
 
-/// What one node holds.
-async fn held(peer: &Peer, sequences: &[String]) -> Result<BTreeMap<String, Held>, StoreError> {
+/// Reads the rows of `sequences` from one node.
+async fn stored(
+    peer: &Peer,
+    sequences: &[String],
+) -> Result<BTreeMap<String, ReplicaRow>, StoreError> {
     let cql = format!(
-        "SELECT name, node, value, created, increment_by, WRITETIME(value), WRITETIME(node), TTL(value), TTL(node), \
-         TTL(created), TTL(start_value), TTL(increment_by), TTL(min_value), TTL(max_value), TTL(strict), TTL(retired) \
-         FROM {} WHERE name IN ?",
+        "SELECT name, node, value, created, increment_by, WRITETIME(value), WRITETIME(node), \
+         TTL(value), TTL(node), TTL(created), TTL(start_value), TTL(increment_by), \
+         TTL(min_value), TTL(max_value), TTL(strict), TTL(retired) FROM {} WHERE name IN ?",
         peer.store.table("counters")
     );
     let mut all = BTreeMap::new();
-    for names in sequences.chunks(AT_ONCE) {
+    for names in sequences.chunks(KEYS_PER_QUERY) {
         all.extend(peer.ask(&cql, (names,)).await?.into_iter().map(decoded));
     }
     Ok(all)
 }
 
-fn decoded(row: Row) -> (String, Held) {
+fn decoded(row: Row) -> (String, ReplicaRow) {
     let (name, node, value, identity, increment_by, value_written_us, node_written_us, ..) = row;
-    let (.., value_ends, node_ends, created, start, increment, min, max, strict, retired) = row;
-    let definition_ends = [created, start, increment, min, max, strict, retired];
-    let soonest = |ends: &[Ends]| ends.iter().flatten().min().copied();
-    let held = Held {
+    let (.., value_ttl, node_ttl, created, start, increment, min, max, strict, retired) = row;
+    let definition_ttl = [created, start, increment, min, max, strict, retired];
+    let soonest = |ttls: &[Ttl]| ttls.iter().flatten().min().copied();
+    let stored = ReplicaRow {
         value,
         node,
         created: identity,
         increment_by,
         value_written_us,
         node_written_us,
-        timestamp_ends: soonest(&[value_ends, node_ends]),
-        definition_ends: soonest(&definition_ends),
+        timestamp_ttl: soonest(&[value_ttl, node_ttl]),
+        definition_ttl: soonest(&definition_ttl),
     };
-    (name, held)
+    (name, stored)
 }
 
-/// The key of a row, the id of its table, and when its last transaction was decided.
+/// A `system.paxos` row: partition key, table ID and last commit time.
 type Commit = (Vec<u8>, Uuid, Option<CqlTimeuuid>);
 
-/// When each replica has last taken part in a transaction on each sequence.
-async fn commits(counters: Uuid, places: Places) -> Seen<Commits> {
+/// Reads the last Paxos commit time of each sequence on each replica.
+async fn commits(counters: Uuid, placement: Placement) -> ReadResult<Commits> {
     let cql = "SELECT row_key, cf_id, most_recent_commit_at FROM system.paxos WHERE row_key IN ?";
     let mut commits = Commits::new();
-    let places = places.into_iter().filter(|(_, (peer, _))| peer.node.is_connected());
-    for (name, (peer, sequences)) in places {
-        let unseen = unseen(&peer.store, "the state of transactions", "SELECT ON system.paxos");
-        for names in sequences.chunks(AT_ONCE) {
+    let placement = placement.into_iter().filter(|(_, (peer, _))| peer.node.is_connected());
+    for (name, (peer, sequences)) in placement {
+        let unreadable = unreadable(&peer.store, "the Paxos state", "SELECT ON system.paxos");
+        for names in sequences.chunks(KEYS_PER_QUERY) {
             for sequence in names {
                 commits.entry(sequence.clone()).or_default().insert(name.clone(), None);
             }
             let keys: Vec<_> = names.iter().map(|name| name.as_bytes().to_vec()).collect();
-            let rows: Vec<Commit> = peer.ask(cql, (keys,)).await.map_err(&unseen)?;
+            let rows: Vec<Commit> = peer.ask(cql, (keys,)).await.map_err(&unreadable)?;
             let ours = rows.into_iter().filter(|(_, table, _)| *table == counters);
             for (key, _, at) in ours {
                 let sequence = String::from_utf8_lossy(&key).into_owned();

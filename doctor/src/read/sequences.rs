@@ -1,4 +1,4 @@
-//! The rows of the sequences and their creation records, as a majority of replicas has them.
+//! Reads sequence rows and creation records at quorum.
 
 use std::collections::BTreeMap;
 
@@ -8,26 +8,26 @@ use lamport_seq::store::cql::scylla::value::CqlTimestamp;
 use lamport_seq::store::{Listed, Row, Store, StoreError};
 use uuid::Uuid;
 
-use super::{Options, any_node, unseen};
-use crate::facts::{Creation, Creations, Seen, Unseen};
+use super::{Options, any_node, unreadable};
+use crate::facts::{Creation, Creations, ReadResult, Unreadable};
 
-/// How many rows are asked for at once.
-pub(super) const PAGE: u32 = 1000;
+pub(super) const PAGE_SIZE: u32 = 1000;
 
-pub(super) type Read = (Seen<Vec<Listed>>, Seen<Creations>);
+pub(super) type Read = (ReadResult<Vec<Listed>>, ReadResult<Creations>);
 
-/// The rows of any store.
-pub(super) async fn rows(store: &dyn Store, options: Options) -> Seen<Vec<Listed>> {
+/// Lists all rows through the generic [`Store`] interface.
+pub(super) async fn rows(store: &dyn Store, options: Options) -> ReadResult<Vec<Listed>> {
     let rows = list(store, options).await;
-    rows.map_err(|error| Unseen::new(format!("the rows can't be read: {error}")))
+    rows.map_err(|error| Unreadable::new(format!("cannot read the rows: {error}")))
 }
 
 async fn list(store: &dyn Store, options: Options) -> Result<Vec<Listed>, StoreError> {
     let mut rows: Vec<Listed> = Vec::new();
     loop {
         let after = rows.last().map(|row| row.name.clone());
-        let page = any_node(options, |deadline| store.list(after.as_ref(), PAGE, deadline)).await?;
-        let is_last = page.len() < PAGE as usize;
+        let page =
+            any_node(options, |deadline| store.list(after.as_ref(), PAGE_SIZE, deadline)).await?;
+        let is_last = page.len() < PAGE_SIZE as usize;
         rows.extend(page.into_iter().map(|Listed { name, row }| {
             let row = row.and_then(Row::checked);
             Listed { name, row }
@@ -38,23 +38,23 @@ async fn list(store: &dyn Store, options: Options) -> Result<Vec<Listed>, StoreE
     }
 }
 
-/// The creation records before and after the rows.
+/// Reads the rows, and the creation records both before and after them.
 pub(super) async fn read(store: &CqlStore, options: Options) -> Read {
     let counters = format!("SELECT ON {}", store.table("counters"));
     let before = creations(store, options).await;
     let rows = list(store, options).await;
-    let rows = rows.map_err(unseen(store, "the sequences", &counters));
+    let rows = rows.map_err(unreadable(store, "the sequences", &counters));
     let after = match before {
         Ok(_) => creations(store, options).await,
-        Err(ref unseen) => Err(unseen.clone()),
+        Err(ref unreadable) => Err(unreadable.clone()),
     };
     (rows, before.and_then(|before| Ok(Creations { before, after: after? })))
 }
 
-async fn creations(store: &CqlStore, options: Options) -> Seen<BTreeMap<String, Creation>> {
+async fn creations(store: &CqlStore, options: Options) -> ReadResult<BTreeMap<String, Creation>> {
     let table = store.table("sequences");
     let all = all_creations(store, &table, options).await;
-    all.map_err(unseen(store, "the creation records", &format!("SELECT ON {table}")))
+    all.map_err(unreadable(store, "the creation records", &format!("SELECT ON {table}")))
 }
 
 async fn all_creations(
@@ -67,7 +67,7 @@ async fn all_creations(
     let mut last: Option<String> = None;
     loop {
         let after = if last.is_some() { "WHERE token(name) > token(?) " } else { "" };
-        let cql = format!("SELECT name, created, created_at FROM {table} {after}LIMIT {PAGE}");
+        let cql = format!("SELECT name, created, created_at FROM {table} {after}LIMIT {PAGE_SIZE}");
         let (level, cql, beyond) = (Consistency::Quorum, &cql, &last);
         let ask = |deadline| async move {
             match beyond {
@@ -76,7 +76,7 @@ async fn all_creations(
             }
         };
         let page: Vec<Record> = any_node(options, ask).await?;
-        let is_last = page.len() < PAGE as usize;
+        let is_last = page.len() < PAGE_SIZE as usize;
         last = page.last().map(|(name, ..)| name.clone());
         all.extend(page.into_iter().map(|(name, created, at)| {
             let at_us = at.map_or(0, |CqlTimestamp(millis)| millis.saturating_mul(1000));

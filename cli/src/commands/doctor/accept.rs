@@ -1,18 +1,20 @@
-//! Which findings are known, by the command line and by the configuration file.
+//! Accepted findings, from `--accept` and the configuration file.
 
 use lamport_seq_doctor::ids;
 
 use super::Context;
 use crate::failure::Failure;
 
-/// The ids of both. One that no check has is a mistake: it would accept nothing.
-pub(super) fn all(given: &[String], context: &Context) -> Result<Vec<String>, Failure> {
-    let mut accepted = given.to_vec();
+/// Returns the accepted finding IDs. Rejects unknown IDs so that typos are noticed.
+pub(super) fn all(from_flags: &[String], context: &Context) -> Result<Vec<String>, Failure> {
+    let mut accepted = from_flags.to_vec();
     for setting in &context.file()?.doctor {
         if setting.name != "accept" {
             let (line, name) = (&setting.line, &setting.name);
-            let message = format!("the configuration file, {line}: [doctor] has no key `{name}`");
-            return Err(Failure::usage(message).hint("its one key is accept = [\"ID\", ...]"));
+            let message = format!("configuration file, {line}: unknown key `{name}` in [doctor]");
+            return Err(
+                Failure::usage(message).hint("the only valid key is accept = [\"ID\", ...]")
+            );
         }
         accepted.extend(setting.values.iter().cloned());
     }
@@ -20,8 +22,8 @@ pub(super) fn all(given: &[String], context: &Context) -> Result<Vec<String>, Fa
         None => Ok(accepted),
         Some(unknown) => {
             let known: Vec<_> = ids().collect();
-            Err(Failure::usage(format!("there is no check `{unknown}` to accept findings of"))
-                .hint(format!("the checks are {}", known.join(", "))))
+            Err(Failure::usage(format!("cannot accept unknown check `{unknown}`"))
+                .hint(format!("valid checks: {}", known.join(", "))))
         }
     }
 }

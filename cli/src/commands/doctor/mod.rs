@@ -16,46 +16,45 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
 
-/// Say what would make ids come twice or stop, and how to mend it
+/// Check a store for risks of duplicate IDs or outages, and suggest fixes
 ///
-/// It asks every node by itself and compares what the replicas hold. It only reads, so it can run from cron at any
-/// time: with -q it prints findings alone. -v also names the nodes, and the checks that found nothing. What can't be
-/// checked is `unseen`, with the right that would show it. docs/doctor.md explains each finding.
+/// Queries each node and compares the replicas. The command is read-only and safe to run from cron.
+/// -q prints only findings; -v also lists the nodes and the checks that passed. A check that cannot
+/// run is reported as `unseen`, with the privilege it needs. docs/doctor.md explains each finding.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Exits with 0 if nothing is as bad as --fail-on says, 1 if something is or if the store can't be
-examined, 4 if no node answers.
+Exits with 0 if no finding reaches the --fail-on level, 1 if one does or the store cannot be
+examined, and 4 if no node responds.
 
 With --json: {\"level\":..,\"id\":..,\"nodes\":[..],\"sequences\":[..],\"problem\":..,\"how\":..,
 \"mend\":[..],\"remove\":[..]} for each finding, then {\"verdict\":..,\"danger\":..,\"outage\":..,
-\"unseen\":..,\"advice\":..,\"accepted\":[..],\"checks\":..}. mend has commands and lines of cassandra.yaml,
-remove has keys to delete there.")]
+\"unseen\":..,\"advice\":..,\"accepted\":[..],\"checks\":..}. `mend` lists commands to run and
+cassandra.yaml lines to set; `remove` lists cassandra.yaml keys to delete.")]
 pub(crate) struct Args {
-    /// From which level on a finding makes it exit with 1
+    /// Exit with 1 if a finding is at least this severe
     #[arg(long, value_name = "LEVEL", value_enum, default_value_t = FailOn::Outage)]
     fail_on: FailOn,
-    /// A finding that is known, by its id: it is named, and does not count. Also `accept` in the table `[doctor]` of the
+    /// Exclude a known finding from the exit code; adds to `accept` under `[doctor]` in the
     /// configuration file
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     accept: Vec<String>,
-    /// Write the findings to this file, for Prometheus
+    /// Write the findings to this file in the Prometheus text format
     #[arg(long, value_name = "FILE")]
     metrics: Option<PathBuf>,
-    /// Compare the replicas of all sequences, however many there are; by default of 1,000
+    /// Compare the replicas of all sequences instead of a batch of 1,000
     #[arg(long)]
     all: bool,
 }
 
-/// The levels, as `--fail-on` names them.
 #[derive(Clone, Copy, Debug, ValueEnum)]
 enum FailOn {
-    /// Ids may come twice
+    /// IDs may be duplicated
     Danger,
-    /// Ids have stopped, or will
+    /// Allocation has stopped or will stop
     Outage,
-    /// A check could not be made
+    /// A check could not run
     Unseen,
-    /// It could be better
+    /// An improvement is recommended
     Advice,
 }
 
@@ -76,21 +75,21 @@ impl Args {
         let (location, mut report) = match self.examine(context) {
             Ok(examined) => examined,
             Err(error) => {
-                // No verdict is neither good nor bad news, and not the news of the last run.
+                // Replace the previous run's metrics so that they are not taken as current.
                 if let Err(unwritten) = self.write_metrics(|| NO_ANSWER.to_owned()) {
-                    // Also to cron, whose -q wants no notes.
+                    // Print this even with -q, which cron jobs use.
                     context.printer.important_note(&unwritten.to_string());
                 }
                 return Err(error);
             }
         };
         report.accept(&accepted);
-        text::name_the_store(&mut report, context);
+        text::add_store_options(&mut report, context);
         let printed = print(&report, &location, context);
         self.write_metrics(|| report.metrics(SystemTime::now()))?;
         let has_failed = report.has(self.fail_on.into());
         let found =
-            if has_failed { "there are findings" } else { "there is no finding that counts" };
+            if has_failed { "the store failed the checks" } else { "the store passed the checks" };
         super::verdict(printed, !has_failed, found)
     }
 
@@ -116,6 +115,6 @@ fn print(report: &Report, location: &str, context: &Context) -> Result<(), Outpu
         let lines = lines.chain([json!(report.verdict())]).map(|object| format!("{object}\n"));
         return Printer::lines(&lines.collect::<String>());
     }
-    let text = text::text(report, location, context.printer.is_quiet(), context.verbose > 0);
+    let text = text::render(report, location, context.printer.is_quiet(), context.verbose > 0);
     context.printer.answer(text, &json!(null))
 }

@@ -1,13 +1,13 @@
-//! What a person reads.
+//! Human-readable output of `lseq doctor`.
 
 use lamport_seq_doctor::{Finding, Report};
 
 use super::Context;
 use crate::report::on_the_same_store;
 
-/// Lets each command of ours that can be pasted mean the store that this one was told of.
-pub(super) fn name_the_store(report: &mut Report, context: &Context) {
-    // A line that is a command has no quotation marks of its own.
+/// Adds this invocation's store options to suggested `lseq` commands, so they can be pasted.
+pub(super) fn add_store_options(report: &mut Report, context: &Context) {
+    // Commands are recognized by a leading backtick, which a bare command line lacks.
     let command = |line: &str| on_the_same_store(&format!("`{line}"), context).split_off(1);
     for finding in report.findings.iter_mut().chain(&mut report.accepted) {
         finding.how = finding.how.lines().map(command).collect::<Vec<_>>().join("\n");
@@ -15,8 +15,8 @@ pub(super) fn name_the_store(report: &mut Report, context: &Context) {
     }
 }
 
-/// Everything, or only what was found; and with `verbose` what was not.
-pub(super) fn text(report: &Report, location: &str, quiet: bool, verbose: bool) -> String {
+/// Renders the report. `quiet` keeps only findings; `verbose` adds nodes and passed checks.
+pub(super) fn render(report: &Report, location: &str, quiet: bool, verbose: bool) -> String {
     let mut lines = Vec::new();
     if !quiet {
         lines.push(format!("{location}: {}", report.subject));
@@ -24,9 +24,9 @@ pub(super) fn text(report: &Report, location: &str, quiet: bool, verbose: bool) 
     if verbose {
         lines.extend(report.nodes.iter().map(|node| format!("node    {node}")));
         let passed: Vec<_> = report.passed().collect();
-        lines.extend(passed.chunks(6).map(|ids| format!("fine    {}", ids.join(", "))));
+        lines.extend(passed.chunks(6).map(|ids| format!("passed  {}", ids.join(", "))));
     }
-    for (finding, ids) in told(&report.findings) {
+    for (finding, ids) in grouped(&report.findings) {
         lines.push(format!("{}  {}: {}", finding.level, ids.join(", "), finding.problem));
         lines.extend(finding.how.lines().map(|line| format!("        {line}")));
     }
@@ -36,18 +36,18 @@ pub(super) fn text(report: &Report, location: &str, quiet: bool, verbose: bool) 
     lines.join("\n")
 }
 
-/// Each finding once, with the checks that say the same: one thing that can't be read leaves several without an answer.
-fn told(findings: &[Finding]) -> Vec<(&Finding, Vec<&str>)> {
-    let mut told: Vec<(&Finding, Vec<&str>)> = Vec::new();
+/// Groups identical findings, since one failed read can block several checks.
+fn grouped(findings: &[Finding]) -> Vec<(&Finding, Vec<&str>)> {
+    let mut grouped: Vec<(&Finding, Vec<&str>)> = Vec::new();
     for finding in findings {
         let is_same = |first: &Finding| {
             (first.level, &first.problem, &first.how)
                 == (finding.level, &finding.problem, &finding.how)
         };
-        match told.iter_mut().find(|(first, _)| is_same(first)) {
+        match grouped.iter_mut().find(|(first, _)| is_same(first)) {
             Some((_, ids)) => ids.push(finding.id),
-            None => told.push((finding, vec![finding.id])),
+            None => grouped.push((finding, vec![finding.id])),
         }
     }
-    told
+    grouped
 }

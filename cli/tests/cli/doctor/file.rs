@@ -1,10 +1,10 @@
-//! On a file, which needs no cluster.
+//! `lseq doctor` on a SQLite store.
 
 use insta::assert_snapshot;
 
 use crate::env::{TestEnv, closed_pipe, exists, full_disk};
 
-/// With a sequence that is nearly used up.
+/// Returns a store with a sequence that will soon be exhausted.
 fn nearly_full() -> TestEnv {
     let env = TestEnv::embedded();
     env.done(&["create", "orders", "--max", "100"]);
@@ -18,43 +18,43 @@ fn a_healthy_file() {
     env.done(&["create", "orders"]);
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence
-    healthy: all 5 checks were made
+    healthy: all 5 checks ran
     ");
     assert_snapshot!(env.run(&["doctor", "--json"]), @r#"{"verdict":"healthy","danger":0,"outage":0,"unseen":0,"advice":0,"accepted":[],"checks":5}"#);
     assert_snapshot!(env.run(&["doctor", "-q"]), @"");
     let verbose = env.done(&["doctor", "-v"]);
-    assert!(verbose.contains("\nfine    damaged-file, missing-row, corrupt-row"), "{verbose}");
+    assert!(verbose.contains("\npassed  damaged-file, missing-row, corrupt-row"), "{verbose}");
 }
 
-/// npm/cli#1226 and EnterpriseDB/repmgr#481: a command that had found something exited with 0.
+/// npm/cli#1226 and EnterpriseDB/repmgr#481: a check found problems but exited with 0.
 #[test]
-fn a_finding_is_no_success() {
+fn finding_exits_with_1() {
     let env = nearly_full();
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence
-    outage  exhaustion: orders has ids for 16 h more at its pace since it was created; then it ends at 100
-            if the column that takes the ids can hold more, and nobody else gives those: `lseq alter --max N orders`
-    1 outage; all 5 checks were made
+    outage  exhaustion: orders reaches its limit of 100 in 16 h at its average rate
+            if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`
+    1 outage; all 5 checks ran
     --- exit 1
     ");
     assert_snapshot!(env.run(&["doctor", "-q"]), @"
-    outage  exhaustion: orders has ids for 16 h more at its pace since it was created; then it ends at 100
-            if the column that takes the ids can hold more, and nobody else gives those: `lseq alter --max N orders`
+    outage  exhaustion: orders reaches its limit of 100 in 16 h at its average rate
+            if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`
     --- exit 1
     ");
     assert_snapshot!(env.run(&["doctor", "--json"]), @r#"
-    {"level":"outage","id":"exhaustion","nodes":[],"sequences":["orders"],"problem":"orders has ids for 16 h more at its pace since it was created; then it ends at 100","how":"if the column that takes the ids can hold more, and nobody else gives those: `lseq alter --max N orders`","mend":[],"remove":[]}
+    {"level":"outage","id":"exhaustion","nodes":[],"sequences":["orders"],"problem":"orders reaches its limit of 100 in 16 h at its average rate","how":"if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`","mend":[],"remove":[]}
     {"verdict":"outage","danger":0,"outage":1,"unseen":0,"advice":0,"accepted":[],"checks":5}
     --- exit 1
     "#);
     env.done(&["doctor", "-q", "--fail-on", "danger"]);
-    // A reader that has gone changes nothing of it.
+    // A closed pipe does not change the exit code.
     assert_eq!(env.run_into(closed_pipe(), &["doctor"]), "--- exit 1\n");
 }
 
-/// Homebrew/homebrew-brew-vulns#79: "found something" and "could not look" had one exit code.
+/// Homebrew/homebrew-brew-vulns#79: findings and failures to check shared one exit code.
 #[test]
-fn no_answer_is_another_end_than_a_finding() {
+fn unreachable_store_exits_with_4() {
     let env = nearly_full();
     env.write("lseq.prom", "lamport_seq_doctor_up 1\n");
     let absent = ["doctor", "--store", "cassandra://127.0.0.1:1/shop", "--timeout", "300ms"];
@@ -66,9 +66,9 @@ fn no_answer_is_another_end_than_a_finding() {
     );
 }
 
-/// Cron has another environment than the person who tried the line out.
+/// A cron job may lack the environment variable that selects the store.
 #[test]
-fn without_a_store_there_is_no_verdict_and_no_new_file() {
+fn missing_default_store_fails_and_is_not_created() {
     let env = TestEnv::bare();
     env.refuses(1, "lseq.db", &["doctor", "-q", "--metrics", "lseq.prom"]);
     env.refuses(1, "lseq.db", &["explain", "orders", "1"]);
@@ -76,20 +76,19 @@ fn without_a_store_there_is_no_verdict_and_no_new_file() {
     assert!(std::fs::read_to_string(env.path("lseq.prom")).unwrap().ends_with("_up 0\n"));
 }
 
-/// The store's own error matters more than that of the file beside it.
 #[test]
-fn a_missing_store_is_named_though_the_metrics_can_not_be_written() {
+fn metrics_error_does_not_hide_a_missing_store() {
     let env = TestEnv::bare().with("LSEQ_STORE", "sqlite:none.db");
     let shown = env.run(&["doctor", "-q", "--metrics", "nowhere/lseq.prom"]);
     assert!(shown.contains("none.db") && shown.contains("nowhere/lseq.prom"), "{shown}");
 }
 
 #[test]
-fn a_finding_that_is_known_is_named_and_does_not_count() {
+fn accepted_finding_is_listed_but_does_not_fail() {
     let env = nearly_full();
     assert_snapshot!(env.run(&["doctor", "--accept", "exhaustion"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence
-    healthy: all 5 checks were made; accepted: exhaustion
+    healthy: all 5 checks ran; accepted: exhaustion
     ");
     let verdict = env.done(&["doctor", "--accept", "exhaustion", "--json"]);
     assert!(verdict.starts_with("{\"verdict\":\"healthy\""), "{verdict}");
@@ -99,19 +98,22 @@ fn a_finding_that_is_known_is_named_and_does_not_count() {
 }
 
 #[test]
-fn what_can_not_be_accepted_is_refused() {
+fn invalid_options_are_rejected() {
     let env = nearly_full();
     let shown = env.run(&["doctor", "--accept", "exhausted"]);
-    assert!(shown.starts_with("--- exit 2\nerror: there is no check `exhausted`"), "{shown}");
-    assert!(shown.contains("hint: the checks are two-histories, "), "{shown}");
+    assert!(
+        shown.starts_with("--- exit 2\nerror: cannot accept unknown check `exhausted`"),
+        "{shown}"
+    );
+    assert!(shown.contains("hint: valid checks: two-histories, "), "{shown}");
     env.write("lseq.toml", "store = 'sqlite:ids.db'\n\n[doctor]\nexcept = 'exhaustion'\n");
-    let key = "line 4: [doctor] has no key `except`";
+    let key = "line 4: unknown key `except` in [doctor]";
     env.refuses(2, key, &["doctor", "--config", "lseq.toml"]);
     env.refuses(2, "", &["doctor", "--fail-on", "never"]);
 }
 
 #[test]
-fn metrics_are_replaced_whole() {
+fn metrics_file_is_replaced_atomically() {
     let env = nearly_full();
     env.write("lseq.prom", &"lamport_seq_doctor_up 1\n".repeat(1000));
     env.refuses(1, "", &["doctor", "-q", "--metrics", "lseq.prom"]);
@@ -126,9 +128,8 @@ fn metrics_are_replaced_whole() {
     assert!(!exists(&env.path("no")));
 }
 
-/// Once it took the place of a device, and of the store itself.
 #[test]
-fn metrics_replace_nothing_but_metrics() {
+fn metrics_never_overwrite_other_files() {
     let env = nearly_full();
     let store = std::fs::read(env.path("ids.db")).unwrap();
     let refuses = |file: &str| {
@@ -150,12 +151,12 @@ fn metrics_replace_nothing_but_metrics() {
     }
 }
 
-/// The check for damage could not be made, and that was no finding.
+/// The integrity check itself fails on such a file, which must count as damage.
 #[test]
-fn a_file_with_pages_of_something_else_is_damaged() {
+fn overwritten_pages_are_reported_as_damage() {
     let env = nearly_full();
     let mut file = std::fs::read(env.path("ids.db")).unwrap();
-    // All but the first page, which says what the tables are.
+    // Keep the first page, which holds the schema.
     file[4096..].fill(0x5a);
     std::fs::write(env.path("ids.db"), file).unwrap();
     let shown = env.run(&["doctor"]);
@@ -164,16 +165,18 @@ fn a_file_with_pages_of_something_else_is_damaged() {
 }
 
 #[test]
-fn a_verdict_that_can_not_be_printed_is_none() {
+fn output_error_is_not_success() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     let healthy = env.run_into(full_disk().unwrap(), &["doctor"]);
-    assert!(healthy.starts_with("--- exit 2\nerror: there is no finding that counts, and "));
-    let sick = nearly_full().run_into(full_disk().unwrap(), &["doctor"]);
-    assert!(sick.starts_with("--- exit 1\nerror: there are findings, and "), "{sick}");
+    assert!(healthy.starts_with("--- exit 2\nerror: the store passed the checks, "));
+    let misconfigured = nearly_full().run_into(full_disk().unwrap(), &["doctor"]);
+    assert!(
+        misconfigured.starts_with("--- exit 1\nerror: the store failed the checks, "),
+        "{misconfigured}"
+    );
 }
 
-/// What a person did to the file at a SQLite prompt.
 #[test]
 fn rows_and_creation_records_are_compared() {
     let env = TestEnv::embedded();
@@ -188,22 +191,22 @@ fn rows_and_creation_records_are_compared() {
     .unwrap();
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 2 sequences
-    outage  missing-row: lost was created, and the row is missing: no ids come
-            stop all clients, find the largest id in your data (the smallest of a falling sequence), and go on beyond it: `lseq advance --above N --recreate lost` with the flags that `lseq create` had
-    outage  unborn-row: unborn has a row and no creation record: clients refuse to open it
-            find out what wrote it; then stop all clients and restore it from a backup, then move every sequence beyond each id ever given: `lseq advance --above N NAME`, for one that the backup lacks with `--recreate` and the flags that `lseq create` had
-    2 outages; all 5 checks were made
+    outage  missing-row: lost was created, but the row is missing: allocation fails
+            stop all clients, find the largest ID in your data (the smallest for a descending sequence), and run `lseq advance --above N --recreate lost` with the original `lseq create` flags
+    outage  unborn-row: unborn has a row but no creation record: clients refuse to open it
+            find out what wrote the row; then stop all clients, restore from a backup, and advance every sequence past every ID ever issued: `lseq advance --above N NAME`; for a sequence missing from the backup, add `--recreate` and its original `lseq create` flags
+    2 outages; all 5 checks ran
     --- exit 1
     ");
-    // What it says is done, word for word.
+    // Apply the suggested fix.
     env.done(&["advance", "--above", "500", "--recreate", "lost"]);
     let shown = env.run(&["doctor"]);
     assert!(!shown.contains("missing-row") && shown.contains("unborn-row"), "{shown}");
 }
 
-/// Rows were not missed for a minute after their creation, and a value before the start was taken for one.
+/// SQLite creates sequences atomically, so new sequences get no grace period.
 #[test]
-fn a_sequence_that_stops_a_moment_after_its_creation_is_found() {
+fn damage_to_new_sequences_is_reported() {
     let env = TestEnv::embedded();
     for name in ["a", "b"] {
         env.done(&["create", name]);
@@ -216,11 +219,11 @@ fn a_sequence_that_stops_a_moment_after_its_creation_is_found() {
     drop(file);
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence
-    outage  missing-row: a was created, and the row is missing: no ids come
-            stop all clients, find the largest id in your data (the smallest of a falling sequence), and go on beyond it: `lseq advance --above N --recreate a` with the flags that `lseq create` had
-    outage  corrupt-row: the row of b is no sequence's: its value is -5, but its IDs start at 1; no ids come
-            stop its clients, find out what wrote the row, and mend its columns by a conditional update, `value` beyond each id ever given (docs/protocol.md has them)
-    2 outages; all 5 checks were made
+    outage  missing-row: a was created, but the row is missing: allocation fails
+            stop all clients, find the largest ID in your data (the smallest for a descending sequence), and run `lseq advance --above N --recreate a` with the original `lseq create` flags
+    outage  corrupt-row: the row of b is corrupt: its value is -5, but its IDs start at 1; allocation fails
+            stop its clients, find out what wrote the row, and fix the columns with a conditional update that sets `value` past every ID ever issued (see docs/protocol.md)
+    2 outages; all 5 checks ran
     --- exit 1
     ");
     for command in ["alloc", "status"] {
@@ -231,7 +234,7 @@ fn a_sequence_that_stops_a_moment_after_its_creation_is_found() {
 }
 
 #[test]
-fn a_pasted_command_means_the_same_store() {
+fn suggested_commands_include_the_store_option() {
     let env = nearly_full();
     let hint = "`lseq --store sqlite:ids.db alter --max N orders`";
     env.refuses(1, hint, &["doctor", "--store", "sqlite:ids.db"]);

@@ -1,4 +1,4 @@
-//! On a real cluster, as it is.
+//! `lseq doctor` on a cluster with unmodified nodes.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -7,7 +7,7 @@ use lamport_seq::store::cql::scylla::statement::{SerialConsistency, Statement};
 use lamport_seq::store::cql::scylla::value::{CqlValue, Row};
 use serde_json::Value;
 
-use super::healing::{findings, heal, of, texts};
+use super::fixes::{apply_fixes, findings, texts, with_id};
 use crate::live::{Live, contact_points, plain};
 
 #[test]
@@ -41,30 +41,30 @@ fn live_doctor_finds_replicas_that_were_never_repaired() {
         live.env.done(&["alloc", &name, "--count", "20", "--range"]);
     }
     let found = findings(&live.env);
-    let few = of(&found, "one-replica");
+    let few = with_id(&found, "one-replica");
     assert_eq!(few.len(), 1, "{found:#?}");
-    // What it prints is an ALTER KEYSPACE between two repairs. Somebody forgets those.
+    // Run the suggested ALTER KEYSPACE, but skip the repairs before and after it.
     let steps = texts(&few[0]["mend"]);
     let alter = steps.into_iter().find(|step| step.starts_with("ALTER KEYSPACE ")).unwrap();
     plain(&[alter]).unwrap();
     let found = findings(&live.env);
-    assert_eq!(of(&found, "repair-old").len(), 1, "{found:#?}");
-    let behind = of(&found, "replica-behind");
+    assert_eq!(with_id(&found, "repair-old").len(), 1, "{found:#?}");
+    let behind = with_id(&found, "replica-behind");
     let mut names: Vec<_> =
         behind.iter().flat_map(|found| found["sequences"].as_array().unwrap()).collect();
     names.sort_by_key(|name| name.as_str());
     names.dedup();
     assert_eq!(names.len(), 8, "{found:#?}");
-    heal(&live, &behind);
+    apply_fixes(&live, &behind);
     let found = findings(&live.env);
-    assert_eq!(of(&found, "replica-behind"), Vec::<Value>::new());
-    assert_eq!(of(&found, "repair-old"), Vec::<Value>::new(), "the history has it");
+    assert_eq!(with_id(&found, "replica-behind"), Vec::<Value>::new());
+    assert_eq!(with_id(&found, "repair-old"), Vec::<Value>::new(), "the repair should be recorded");
     assert!(live.env.done(&["doctor"]).contains("\nhealthy: "));
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_takes_no_write_under_way_for_a_missing_one() {
+fn live_doctor_does_not_report_in_flight_writes_as_lag() {
     let live = Live::ready();
     live.env.done(&["create", "busy"]);
     let is_over = AtomicBool::new(false);
@@ -74,15 +74,15 @@ fn live_doctor_takes_no_write_under_way_for_a_missing_one() {
                 live.env.done(&["alloc", "busy", "--count", "200", "--block", "1"]);
             }
         });
-        let looks: Vec<_> = (0..20).map(|_| findings(&live.env)).collect();
+        let runs: Vec<_> = (0..20).map(|_| findings(&live.env)).collect();
         is_over.store(true, Ordering::Relaxed);
-        for found in looks {
-            assert_eq!(of(&found, "replica-behind"), Vec::<Value>::new());
+        for found in runs {
+            assert_eq!(with_id(&found, "replica-behind"), Vec::<Value>::new());
         }
     });
 }
 
-/// As another program writes, with a driver whose default is `LOCAL_SERIAL`.
+/// Runs a conditional write as a third-party program would.
 fn write(cql: &str, level: SerialConsistency) {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     let hosts: Vec<String> = contact_points().split(',').map(str::to_owned).collect();
@@ -94,13 +94,13 @@ fn write(cql: &str, level: SerialConsistency) {
         let answer =
             session.query_unpaged(statement, ()).await.unwrap().into_rows_result().unwrap();
         let row = answer.first_row::<Row>().unwrap();
-        assert_eq!(row.columns[0], Some(CqlValue::Boolean(true)), "it was applied");
+        assert_eq!(row.columns[0], Some(CqlValue::Boolean(true)), "the write was not applied");
     });
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_finds_what_another_program_has_written() {
+fn live_doctor_finds_third_party_writes() {
     let live = Live::ready();
     let table = format!("\"{}\".counters", live.keyspace());
     for name in ["local", "ending"] {
@@ -109,18 +109,19 @@ fn live_doctor_finds_what_another_program_has_written() {
     }
     let update = |using: &str, name: &str| {
         format!(
-            "UPDATE {table} {using} SET node = uuid(), value = 50 WHERE name = '{name}' IF value = 1"
+            "UPDATE {table} {using} SET node = uuid(), value = 50 WHERE name = '{name}' IF value \
+             = 1"
         )
     };
     write(&update("", "local"), SerialConsistency::LocalSerial);
     write(&update("USING TTL 300", "ending"), SerialConsistency::Serial);
     let found = findings(&live.env);
-    let local = of(&found, "local-serial");
+    let local = with_id(&found, "local-serial");
     assert_eq!(local[0]["sequences"], serde_json::json!(["local"]), "{found:#?}");
     assert_eq!(local[0]["level"], "advice", "there is one datacenter");
-    let ending = of(&found, "expiring-row");
+    let ending = with_id(&found, "expiring-row");
     assert_eq!(ending[0]["sequences"], serde_json::json!(["ending"]), "{found:#?}");
-    heal(&live, &ending);
-    assert_eq!(of(&findings(&live.env), "expiring-row"), Vec::<Value>::new());
-    assert_eq!(live.env.done(&["alloc", "ending"]), "52\n", "it goes on");
+    apply_fixes(&live, &ending);
+    assert_eq!(with_id(&findings(&live.env), "expiring-row"), Vec::<Value>::new());
+    assert_eq!(live.env.done(&["alloc", "ending"]), "52\n", "allocation should continue");
 }

@@ -1,9 +1,9 @@
-//! What `lseq doctor` says, and how it ends. What each check finds is tested beside the checks.
+//! End-to-end tests of `lseq doctor`. The doctor crate has unit tests for each check.
 
 mod file;
-mod healing;
+mod fixes;
 mod live;
+mod misconfigured;
 mod node;
 mod nodes;
-mod rights;
-mod sick;
+mod privileges;

@@ -1,52 +1,53 @@
-//! One node of the test cluster, whose configuration can be changed as an operator changes it.
+//! Edits the configuration of a test cluster node.
 
 use std::path::{Path, PathBuf};
 
 use serde_json::Value;
 use test_support::cluster;
 
-use super::healing::texts;
+use super::fixes::texts;
 
-/// A node that is put back as it was in the end.
+/// A node whose configuration is restored on drop.
 pub(super) struct Node {
     number: u8,
-    folder: PathBuf,
-    /// The files that were changed, as they were.
+    directory: PathBuf,
+    /// The original contents of the editable files.
     before: Vec<(&'static str, Option<String>)>,
 }
 
 const CHANGED: [&str; 4] = ["cassandra.yaml", "jvm.args", "environment", "clock"];
 
 impl Node {
-    /// Where nodes are containers, their files are out of reach: a test that calls this has `_files_` in its name.
+    /// Locates the node's files. They are inaccessible in containers, so tests that call this must
+    /// have `_files_` in their names.
     pub(super) fn find(number: u8) -> Self {
         let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
-        let folder = workspace.join(format!("target/cassandra/n{number}"));
-        assert!(folder.join("jvm.args").exists(), "it needs a cluster of `--backend maven`");
-        let read = |file| (file, std::fs::read_to_string(folder.join(file)).ok());
-        Self { number, before: CHANGED.map(read).into(), folder }
+        let directory = workspace.join(format!("target/cassandra/n{number}"));
+        assert!(directory.join("jvm.args").exists(), "requires a cluster with `--backend maven`");
+        let read = |file| (file, std::fs::read_to_string(directory.join(file)).ok());
+        Self { number, before: CHANGED.map(read).into(), directory }
     }
 
     pub(super) fn read(&self, file: &str) -> String {
-        std::fs::read_to_string(self.folder.join(file)).unwrap()
+        std::fs::read_to_string(self.directory.join(file)).unwrap()
     }
 
     pub(super) fn write(&self, file: &str, text: &str) {
-        std::fs::write(self.folder.join(file), text).unwrap();
+        std::fs::write(self.directory.join(file), text).unwrap();
     }
 
     pub(super) fn path(&self, file: &str) -> String {
-        self.folder.join(file).display().to_string()
+        self.directory.join(file).display().to_string()
     }
 
-    /// Writes a line into `cassandra.yaml`, in place of one with the same key.
+    /// Sets a line in `cassandra.yaml`, replacing any line with the same key.
     pub(super) fn set(&self, line: &str) {
         let (key, _) = line.split_once(':').unwrap();
         self.delete(key);
         self.write("cassandra.yaml", &format!("{}{line}\n", self.read("cassandra.yaml")));
     }
 
-    /// Deletes a line of `cassandra.yaml`, and what the test cluster says instead of it.
+    /// Deletes a key from `cassandra.yaml`, and its override from `jvm.args`.
     pub(super) fn delete(&self, key: &str) {
         let without = |file, start: String| {
             let text = self.read(file);
@@ -57,21 +58,22 @@ impl Node {
         without("jvm.args", format!("\"-Dcassandra.settings.{key}="));
     }
 
-    /// Changes `cassandra.yaml` as a finding says.
-    pub(super) fn obey(&self, finding: &Value) {
+    /// Applies the `cassandra.yaml` changes that a finding suggests.
+    pub(super) fn apply_settings(&self, finding: &Value) {
         for key in texts(&finding["remove"]) {
             self.delete(&key);
         }
-        // The others are commands.
+        // Entries that are not `key: value` pairs are commands.
         for line in texts(&finding["mend"]).iter().filter(|line| line.contains(": ")) {
             self.set(line);
         }
     }
 
-    /// Starts it again, and returns when it answers. An error says why it is not as the test cluster is meant to be.
+    /// Restarts the node and waits for it. Fails if its settings are not the test cluster's usual
+    /// ones.
     pub(super) fn restart(&self) -> Result<(), String> {
         let number = self.number.to_string();
-        // It may have ended by itself.
+        // The node may already have exited.
         let _ = cluster().args(["kill", &number]).output().unwrap();
         let started = cluster().args(["start", &number]).output().unwrap();
         let why = || String::from_utf8_lossy(&started.stderr).into_owned();
@@ -84,14 +86,13 @@ impl Drop for Node {
         for (file, text) in &self.before {
             match text {
                 Some(text) => self.write(file, text),
-                // It was not there.
-                None => drop(std::fs::remove_file(self.folder.join(file))),
+                None => drop(std::fs::remove_file(self.directory.join(file))),
             }
         }
         let restarted = self.restart();
         assert!(
             restarted.is_ok() || std::thread::panicking(),
-            "the node is as it was: {restarted:?}"
+            "failed to restore the node: {restarted:?}"
         );
     }
 }

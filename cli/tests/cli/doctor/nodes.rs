@@ -1,20 +1,20 @@
-//! Tests that change nodes, or stop them: they have the cluster for themselves.
+//! Tests that reconfigure or stop nodes, and so need exclusive use of the cluster.
 
 use std::time::Duration;
 
 use serde_json::Value;
 use test_support::Fault;
 
-use super::healing::{findings, heal, of};
+use super::fixes::{apply_fixes, findings, with_id};
 use super::node::Node;
 use crate::env::wait_until;
 use crate::live::{Live, contact_points};
 
-/// Of each finding of these checks, that it names this node alone.
+/// Asserts that each check in `ids` has one finding, which affects only `node`.
 #[track_caller]
-fn names(found: &[Value], ids: &[&str], node: &str) {
+fn assert_affects(found: &[Value], ids: &[&str], node: &str) {
     for id in ids {
-        let of_id = of(found, id);
+        let of_id = with_id(found, id);
         assert_eq!(of_id.len(), 1, "{id}: {found:#?}");
         assert_eq!(of_id[0]["nodes"], serde_json::json!([node]));
     }
@@ -22,7 +22,7 @@ fn names(found: &[Value], ids: &[&str], node: &str) {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_long_files_doctor_heals_a_node() {
+fn live_long_files_doctor_fixes_node_settings() {
     let node = Node::find(3);
     let live = Live::ready();
     live.env.done(&["create", "orders"]);
@@ -37,39 +37,39 @@ fn live_long_files_doctor_heals_a_node() {
     ] {
         node.set(line);
     }
-    assert!(node.restart().is_err(), "the cluster is not as promised");
+    assert!(node.restart().is_err(), "the cluster tool should report the changed settings");
     let contact_points = contact_points();
     let address = contact_points.rsplit(',').next().unwrap();
     let found = findings(&live.env);
     let by_settings = ["commitlog-periodic", "disk-errors-ignored", "paxos-v1", "paxos-repair-off"];
-    names(&found, &by_settings, address);
-    names(&found, &["slow-server", "consistency-refused"], address);
+    assert_affects(&found, &by_settings, address);
+    assert_affects(&found, &["slow-server", "consistency-refused"], address);
     live.env.refuses(1, "", &["doctor", "-q"]);
 
     for finding in &found {
-        node.obey(finding);
+        node.apply_settings(finding);
     }
-    // Which levels may be refused is for a person to say.
+    // `consistency-refused` has only a manual fix.
     node.delete("write_consistency_levels_disallowed");
     node.restart().unwrap();
-    let of_paxos = of(&found, "paxos-v1").remove(0);
+    let of_paxos = with_id(&found, "paxos-v1").remove(0);
     let repair = serde_json::json!({ "nodes": [], "mend": [of_paxos["mend"][1]] });
-    heal(&live, &[repair]);
+    apply_fixes(&live, &[repair]);
     let shown = live.env.run(&["doctor", "-q", "--accept", "slow-server"]);
     assert_eq!(shown, "");
 
     node.set("paxos_variant: v2_without_linearizable_reads");
     assert!(node.restart().is_err());
-    names(&findings(&live.env), &["paxos-lax-reads"], address);
+    assert_affects(&findings(&live.env), &["paxos-lax-reads"], address);
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_long_files_doctor_names_a_clock_that_is_ahead() {
+fn live_long_files_doctor_reports_clock_skew() {
     let node = Node::find(3);
     let live = Live::ready();
-    let folders = std::fs::read_dir("/usr/lib").unwrap().flatten();
-    let library = folders.map(|folder| folder.path().join("faketime/libfaketimeMT.so.1"));
+    let directories = std::fs::read_dir("/usr/lib").unwrap().flatten();
+    let library = directories.map(|directory| directory.path().join("faketime/libfaketimeMT.so.1"));
     let library = library.into_iter().find(|library| library.exists());
     let library = library.expect("libfaketime, which `cargo xtask cluster prepare` installs");
     node.write(
@@ -84,11 +84,11 @@ fn live_long_files_doctor_names_a_clock_that_is_ahead() {
     );
     node.write("clock", "+0\n");
     node.restart().unwrap();
-    assert_eq!(of(&findings(&live.env), "clocks"), Vec::<Value>::new());
+    assert_eq!(with_id(&findings(&live.env), "clocks"), Vec::<Value>::new());
     node.write("clock", "+5\n");
-    // It looks at the file once a second.
+    // libfaketime rereads the file once a second.
     std::thread::sleep(Duration::from_secs(3));
-    let found = of(&findings(&live.env), "clocks").remove(0);
+    let found = with_id(&findings(&live.env), "clocks").remove(0);
     let problem = found["problem"].as_str().unwrap();
     assert!(problem.contains(" is 5.0 s ahead of the others"), "{problem}");
     assert!(problem.contains(contact_points().rsplit(',').next().unwrap()), "{problem}");
@@ -97,19 +97,19 @@ fn live_long_files_doctor_names_a_clock_that_is_ahead() {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_long_doctor_names_a_node_that_is_away() {
+fn live_long_doctor_reports_an_unreachable_node() {
     let live = Live::ready();
     live.env.done(&["create", "orders"]);
-    let away = Fault::kill(2);
+    let outage = Fault::kill(2);
     let found = findings(&live.env);
     let contact_points = contact_points();
     let address = contact_points.split(',').nth(1).unwrap();
-    names(&found, &["node-away"], address);
-    let problem = of(&found, "node-away")[0]["problem"].to_string();
-    assert!(problem.contains("if another one goes, no ids come"), "{problem}");
-    names(&found, &["commitlog-periodic", "replica-behind"], address);
-    // Ids are reserved without it, and it lacks them until it is told.
+    assert_affects(&found, &["node-away"], address);
+    let problem = with_id(&found, "node-away")[0]["problem"].to_string();
+    assert!(problem.contains("one more node failure stops allocation"), "{problem}");
+    assert_affects(&found, &["commitlog-periodic", "replica-behind"], address);
+    // The stopped node misses these reservations until hinted handoff delivers them.
     live.env.done(&["alloc", "orders", "--count", "50", "--block", "1"]);
-    drop(away);
-    wait_until("the node has what it missed", || findings(&live.env).is_empty());
+    drop(outage);
+    wait_until("the node has caught up", || findings(&live.env).is_empty());
 }

@@ -1,50 +1,50 @@
-//! Nodes, keyspaces, rights and repairs.
+//! Tests of the node, keyspace, privilege and repair checks.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lamport_seq::Definition;
 
-use super::{DAY, NOW, SECOND, healthy, no_right, node};
-use crate::facts::{Facts, Permission, Repair, Unseen, Version};
-use crate::finding::Level::{Advice, Danger, Outage, Unseen as Hidden};
+use super::{DAY, NOW, SECOND, denied, healthy, node};
+use crate::facts::{Facts, Permission, Repair, Unreadable, Version};
+use crate::finding::Level::{Advice, Danger, Outage, Unseen};
 
 #[test]
-fn few_replicas() {
+fn too_few_replicas() {
     let mut facts = healthy();
     facts.keyspace().replicas.insert("dc1".to_owned(), 1);
     let alter =
         "ALTER KEYSPACE shop WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 3};";
-    facts.shows(
+    facts.assert_finding(
         "one-replica",
         Danger,
-        "1 replica in datacenter dc1: a lost disk",
+        "1 replica in datacenter dc1: a disk failure",
         "stop all clients",
     );
     let repair = "nodetool repair --full shop";
-    assert_eq!(facts.only().mend, [repair, alter, repair]);
+    assert_eq!(facts.only_finding().mend, [repair, alter, repair]);
     facts.keyspace().replicas.insert("dc1".to_owned(), 2);
-    facts.shows("two-replicas", Outage, "no ids come while one node is away", alter);
+    facts.assert_finding("two-replicas", Outage, "allocation stops while one node is down", alter);
     facts.keyspace().name = "Order".to_owned();
-    assert!(facts.only().mend[1].starts_with("ALTER KEYSPACE \"Order\""));
-    // Nobody can have more replicas than nodes.
+    assert!(facts.only_finding().mend[1].starts_with("ALTER KEYSPACE \"Order\""));
+    // The fix cannot ask for more replicas than there are nodes.
     facts.cluster().nodes.truncate(2);
-    facts.shows("two-replicas", Outage, "2 replicas", "add nodes until there are 3");
+    facts.assert_finding("two-replicas", Outage, "2 replicas", "grow the cluster to 3 nodes");
 }
 
 #[test]
-fn a_keyspace_that_is_to_be_made_gets_another_wish() {
+fn planned_keyspace_is_fixed_with_an_init_flag() {
     let mut facts = healthy();
     facts.keyspace().replicas.insert("dc1".to_owned(), 1);
     facts.keyspace().is_planned = true;
-    facts.shows("one-replica", Danger, "1 replica", "lseq init --rf 3");
+    facts.assert_finding("one-replica", Danger, "1 replica", "lseq init --rf 3");
 }
 
 #[test]
 fn more_replicas_than_nodes() {
     let mut facts = healthy();
     facts.cluster().nodes.truncate(2);
-    facts.shows(
+    facts.assert_finding(
         "too-few-nodes",
         Outage,
         "dc1 has 2 nodes for 3 replicas",
@@ -53,30 +53,35 @@ fn more_replicas_than_nodes() {
 }
 
 #[test]
-fn a_keyspace_that_forgets() {
+fn non_durable_writes_and_short_gc_grace() {
     let mut facts = healthy();
     facts.keyspace().durable_writes = false;
-    let mend = "ALTER KEYSPACE shop WITH durable_writes = true;";
-    facts.shows("durable-writes", Danger, "a crash sets its sequences back", mend);
+    let fix = "ALTER KEYSPACE shop WITH durable_writes = true;";
+    facts.assert_finding("durable-writes", Danger, "a crash can roll back its sequences", fix);
     let mut facts = healthy();
-    facts.keyspace().memory = Some(Duration::from_secs(3600));
-    let mend = "ALTER TABLE shop.counters WITH gc_grace_seconds = 864000;";
-    facts.shows("short-memory", Danger, "after 60 min", mend);
+    facts.keyspace().gc_grace = Some(Duration::from_secs(3600));
+    let fix = "ALTER TABLE shop.counters WITH gc_grace_seconds = 864000;";
+    facts.assert_finding("short-memory", Danger, "after 60 min", fix);
 }
 
 #[test]
-fn datacenters() {
+fn two_datacenters_and_simple_strategy() {
     let mut facts = healthy();
     facts.keyspace().replicas.insert("dc2".to_owned(), 3);
     facts.second_datacenter();
-    facts.shows("two-datacenters", Advice, "dc1 and dc2", "to three datacenters, or to the one");
+    facts.assert_finding(
+        "two-datacenters",
+        Advice,
+        "dc1 and dc2",
+        "to three datacenters, or to the one",
+    );
     let mut facts = healthy();
     facts.simple(3);
-    facts.shows("simple-strategy", Advice, "knows no datacenters", "'dc1': 3}");
+    facts.assert_finding("simple-strategy", Advice, "ignores datacenters", "'dc1': 3}");
 }
 
 impl Facts {
-    /// Replicates the keyspace by `SimpleStrategy`.
+    /// Switches the keyspace to `SimpleStrategy`.
     fn simple(&mut self, replicas: u32) {
         let keyspace = self.keyspace();
         keyspace.is_simple = true;
@@ -84,9 +89,9 @@ impl Facts {
     }
 }
 
-/// The statement left out the second datacenter, where some sequences had all their replicas.
+/// With `SimpleStrategy`, all replicas of a sequence may be in the second datacenter.
 #[test]
-fn a_sequence_that_only_the_second_datacenter_has_stays() {
+fn replication_fix_includes_every_datacenter() {
     let mut facts = healthy();
     facts.second_datacenter();
     let alter = "ALTER KEYSPACE shop WITH replication = \
@@ -107,13 +112,12 @@ fn a_sequence_that_only_the_second_datacenter_has_stays() {
     }
 }
 
-/// Five replicas on six nodes were too many for the three of the first datacenter.
 #[test]
-fn nodes_of_all_datacenters_count_where_any_can_have_a_replica() {
+fn simple_strategy_counts_nodes_in_all_datacenters() {
     let mut facts = healthy();
     facts.second_datacenter();
     facts.simple(5);
-    assert_eq!(facts.only().id, "simple-strategy");
+    assert_eq!(facts.only_finding().id, "simple-strategy");
     facts.simple(7);
     let findings = facts.findings();
     let few = findings.iter().find(|found| found.id == "too-few-nodes").unwrap();
@@ -125,21 +129,21 @@ fn nodes_of_all_datacenters_count_where_any_can_have_a_replica() {
     }
     let findings = facts.findings();
     let away = findings.iter().find(|found| found.id == "node-away").unwrap();
-    assert!(away.problem.ends_with("a majority of replicas may be away, and then no ids come"));
+    assert!(away.problem.ends_with("a majority of replicas may be down, which stops allocation"));
 }
 
 #[test]
-fn a_login_that_hangs_on_one_node() {
+fn under_replicated_system_auth() {
     let mut facts = healthy();
     facts.cluster().login_replicas = Ok(Some(1));
-    facts.shows(
+    facts.assert_finding(
         "login-replicas",
         Outage,
         "1 replica in `system_auth`",
         "ALTER KEYSPACE system_auth",
     );
-    assert_eq!(facts.only().mend[2], "nodetool repair --full system_auth");
-    // ScyllaDB keeps users on all nodes since 6.0.
+    assert_eq!(facts.only_finding().mend[2], "nodetool repair --full system_auth");
+    // Since 6.0, ScyllaDB stores roles on all nodes.
     facts.cluster().login_replicas = Ok(None);
     assert_eq!(facts.findings(), []);
 }
@@ -150,14 +154,14 @@ fn scylladb_without_transactions_on_tablets() {
     facts.scylladb("6.2.0", "LWT,TABLETS");
     assert_eq!(facts.findings(), []);
     facts.keyspace().has_tablets = true;
-    facts.shows("tablets", Outage, "has tablets", "tablets = {'enabled': false}");
+    facts.assert_finding("tablets", Outage, "uses tablets", "tablets = {'enabled': false}");
     facts.scylladb("2025.4.1", "LWT,LWT_WITH_TABLETS,TABLETS");
     assert_eq!(facts.findings(), []);
 }
 
 #[test]
-fn versions_whose_transactions_forget() {
-    for (version, mended) in
+fn versions_with_paxos_bugs() {
+    for (version, fixed_in) in
         [("3.0.23", "3.0.24"), ("3.11.9", "3.11.10"), ("2.2.19", "3.0.24"), ("4.1.3", "4.1.6")]
     {
         let mut facts = healthy();
@@ -169,7 +173,7 @@ fn versions_whose_transactions_forget() {
         let faulty = found.iter().find(|found| found.id == "faulty-version").unwrap();
         assert_eq!(
             (faulty.level, &*faulty.how),
-            (Danger, &*format!("upgrade to {mended} or later"))
+            (Danger, &*format!("upgrade to {fixed_in} or later"))
         );
     }
     for version in ["3.0.30", "3.11.10", "4.0.0", "4.1.3", "4.1.6", "5.0.0"] {
@@ -179,23 +183,23 @@ fn versions_whose_transactions_forget() {
     }
     let mut facts = healthy();
     facts.scylladb("4.2.0", "LWT");
-    facts.shows("faulty-version", Danger, "version 4.2.0", "upgrade to 4.2.1");
+    facts.assert_finding("faulty-version", Danger, "version 4.2.0", "upgrade to 4.2.1");
     for node in &mut facts.cluster().nodes {
-        node.version = Err(no_right("the version", "SELECT ON system.versions"));
+        node.version = Err(denied("the version", "SELECT ON system.versions"));
     }
-    facts.shows(
+    facts.assert_finding(
         "faulty-version",
-        Hidden,
-        "may not read the version",
+        Unseen,
+        "permission to read the version",
         "GRANT SELECT ON system.versions",
     );
 }
 
 #[test]
-fn an_upgrade_under_way() {
+fn mixed_versions() {
     let mut facts = healthy();
     facts.cluster().nodes[0].version = Ok(Version::parse("5.0.8"));
-    facts.shows(
+    facts.assert_finding(
         "mixed-versions",
         Advice,
         "5.0.8 on 10.0.0.1; 5.0.9 on 10.0.0.2 and",
@@ -204,82 +208,101 @@ fn an_upgrade_under_way() {
 }
 
 #[test]
-fn a_node_that_is_away() {
+fn unreachable_nodes() {
     let mut facts = healthy();
     facts.cluster().nodes[1].is_connected = false;
-    facts.shows(
+    facts.assert_finding(
         "node-away",
         Outage,
-        "10.0.0.2 can't be reached from here: if another one goes",
-        "start it",
+        "cannot reach 10.0.0.2: one more node failure",
+        "start or replace it",
     );
     facts.cluster().nodes[2].is_connected = false;
-    facts.shows("node-away", Outage, "a majority of replicas may be away", "start them");
+    facts.assert_finding(
+        "node-away",
+        Outage,
+        "a majority of replicas may be down",
+        "start or replace them",
+    );
     let mut facts = healthy();
     facts.keyspace().replicas.insert("dc1".to_owned(), 5);
     facts.cluster().nodes.extend([node(4), node(5)]);
     facts.cluster().nodes[1].is_connected = false;
-    facts.shows("node-away", Outage, "1 node more may go before no ids come", "start it");
+    facts.assert_finding(
+        "node-away",
+        Outage,
+        "can survive 1 more node failure",
+        "start or replace it",
+    );
 }
 
 #[test]
-fn clocks_are_compared_with_each_other_and_not_with_ours() {
+fn clock_skew_is_relative_to_other_nodes() {
     let mut facts = healthy();
     for node in &mut facts.cluster().nodes {
-        node.ahead_us = Ok(90 * SECOND);
+        node.clock_offset_us = Ok(90 * SECOND);
     }
-    assert_eq!(facts.findings(), [], "this machine is behind");
-    facts.cluster().nodes[2].ahead_us = Ok(95 * SECOND);
+    assert_eq!(facts.findings(), [], "only the local clock is wrong");
+    facts.cluster().nodes[2].clock_offset_us = Ok(95 * SECOND);
     let problem = "the clock of 10.0.0.3 is 5.0 s ahead of the others";
-    facts.shows("clocks", Outage, problem, "on 10.0.0.3: chronyc makestep");
-    facts.cluster().nodes[2].ahead_us = Ok(89 * SECOND);
-    facts.shows("clocks", Advice, "1.0 s behind the others", "chronyc makestep");
-    facts.cluster().nodes[2].ahead_us = Ok(90 * SECOND + 100_000);
+    facts.assert_finding("clocks", Outage, problem, "on 10.0.0.3: chronyc makestep");
+    facts.cluster().nodes[2].clock_offset_us = Ok(89 * SECOND);
+    facts.assert_finding("clocks", Advice, "1.0 s behind the others", "chronyc makestep");
+    facts.cluster().nodes[2].clock_offset_us = Ok(90 * SECOND + 100_000);
     assert_eq!(facts.findings(), []);
-    facts.cluster().nodes[2].ahead_us = Err(Unseen::new("no answer within 3s"));
-    facts.shows("clocks", Hidden, "10.0.0.3: no answer within 3s", "");
+    facts.cluster().nodes[2].clock_offset_us = Err(Unreadable::new("no response within 3s"));
+    facts.assert_finding("clocks", Unseen, "10.0.0.3: no response within 3s", "");
 }
 
 #[test]
-fn a_keyspace_without_a_repair() {
+fn no_repair_since_replication_changed() {
     let mut facts = healthy();
     facts.sequence("orders", Definition::default(), 100);
     facts.keyspace().changed_us = Some(NOW - 3600 * SECOND);
-    facts.shows(
+    facts.assert_finding(
         "repair-old",
         Advice,
-        "in the last 60 min, when its replication",
+        "in the last 60 min, since its replication",
         "nodetool repair --full shop",
     );
-    let half = |began_us, range| Repair { began_us, ranges: vec![range] };
+    let half = |started_us, range| Repair { started_us, ranges: vec![range] };
     let repairs = vec![half(NOW - 60 * SECOND, (0, 5)), half(NOW - 2 * DAY, (5, 0))];
     facts.cluster().repairs = Ok(repairs);
-    assert_eq!(facts.only().id, "repair-old", "half of it was before the change");
-    // Tools repair piece by piece.
-    facts.cluster().repairs.as_mut().unwrap()[1].began_us = NOW - 50 * SECOND;
+    assert_eq!(
+        facts.only_finding().id,
+        "repair-old",
+        "half the ring was repaired before the change"
+    );
+    // Repair tools work on one token range at a time.
+    facts.cluster().repairs.as_mut().unwrap()[1].started_us = NOW - 50 * SECOND;
     assert_eq!(facts.findings(), []);
     facts.cluster().repairs =
-        Err(no_right("the repair history", "SELECT ON system_distributed.parent_repair_history"));
-    facts.shows(
+        Err(denied("the repair history", "SELECT ON system_distributed.parent_repair_history"));
+    facts.assert_finding(
         "repair-old",
-        Hidden,
-        "may not read the repair history",
+        Unseen,
+        "permission to read the repair history",
         "GRANT SELECT ON system_dist",
     );
 }
 
 #[test]
-fn a_sequence_that_is_older_than_the_last_repair_may_be() {
+fn no_repair_in_ten_days() {
     let mut facts = healthy();
     facts.sequence("orders", Definition::default(), 100);
     let records = facts.creations.as_mut().unwrap().as_mut().unwrap();
     records.after.get_mut("orders").unwrap().at_us = NOW - 40 * DAY;
     facts.keyspace().changed_us = Some(NOW - 50 * DAY);
-    facts.shows("repair-old", Advice, "had no full repair in the last 10 days:", "on every node");
+    facts.assert_finding(
+        "repair-old",
+        Advice,
+        "had no full repair in the last 10 days:",
+        "on every node",
+    );
 }
 
 #[test]
-fn rights_that_no_client_needs() {
+fn excessive_privileges() {
     let permission = |role: &str, name: &str, resource: &str| Permission {
         role: role.to_owned(),
         resource: resource.to_owned(),
@@ -287,7 +310,7 @@ fn rights_that_no_client_needs() {
     };
     let mut facts = healthy();
     facts.role().is_superuser = Ok(true);
-    facts.shows("superuser", Advice, "shop is a superuser", "cql/grants.cql");
+    facts.assert_finding("superuser", Advice, "shop is a superuser", "cql/grants.cql");
     let mut facts = healthy();
     facts.role().own = Ok(vec![
         permission("shop", "MODIFY", "<table shop.counters>"),
@@ -296,34 +319,39 @@ fn rights_that_no_client_needs() {
     ]);
     assert_eq!(facts.findings(), []);
     facts.role().own.as_mut().unwrap().push(permission("shop", "MODIFY", "<keyspace shop>"));
-    facts.shows("wide-rights", Advice, "MODIFY on <keyspace shop>", "cql/grants.cql");
+    facts.assert_finding("wide-rights", Advice, "MODIFY on <keyspace shop>", "cql/grants.cql");
     let mut facts = healthy();
     let table = "<table shop.counters>";
     facts.role().on_counters =
         Ok(vec![permission("shop", "MODIFY", table), permission("doctor", "SELECT", table)]);
     assert_eq!(facts.findings(), []);
     facts.role().on_counters.as_mut().unwrap().push(permission("old", "MODIFY", table));
-    facts.shows(
+    facts.assert_finding(
         "other-writers",
         Advice,
-        "old and shop may write",
+        "old and shop can modify",
         "REVOKE MODIFY ON shop.counters",
     );
-    facts.role().on_counters = Err(no_right("who may write", "DESCRIBE ON ALL ROLES"));
-    facts.shows("other-writers", Hidden, "may not read", "GRANT DESCRIBE ON ALL ROLES");
+    facts.role().on_counters = Err(denied("who may write", "DESCRIBE ON ALL ROLES"));
+    facts.assert_finding(
+        "other-writers",
+        Unseen,
+        "permission to read",
+        "GRANT DESCRIBE ON ALL ROLES",
+    );
     let mut facts = healthy();
     facts.role().is_encrypted = false;
-    facts.shows("password-in-clear", Advice, "the password of shop", "tls=true");
+    facts.assert_finding("password-in-clear", Advice, "the password of shop", "tls=true");
     facts.cluster().role = None;
-    assert_eq!(facts.findings(), [], "nobody has logged in");
+    assert_eq!(facts.findings(), [], "authentication is disabled");
 }
 
 #[test]
-fn names_of_datacenters_are_escaped() {
+fn datacenter_names_are_escaped() {
     let mut facts = healthy();
     for node in &mut facts.cluster().nodes {
         node.datacenter = "o'dc".to_owned();
     }
     facts.keyspace().replicas = BTreeMap::from([("o'dc".to_owned(), 2)]);
-    assert!(facts.only().mend[1].contains("'o''dc': 3"), "{:?}", facts.only().mend);
+    assert!(facts.only_finding().mend[1].contains("'o''dc': 3"), "{:?}", facts.only_finding().mend);
 }

@@ -1,5 +1,5 @@
-//! Every finding by what servers answer, also those that no cluster of ours can be: ScyllaDB, Cassandra 4.0, an upgrade
-//! under way. The first test of all: whatever is not made sick here is healthy.
+//! Tests each check on constructed facts, which also covers clusters that the live tests lack:
+//! ScyllaDB, Cassandra 4.0 and mixed versions. Each test adds a fault to a healthy cluster.
 
 mod cluster;
 mod reports;
@@ -15,19 +15,20 @@ use uuid::{Builder, Uuid};
 
 use super::CHECKS;
 use crate::facts::{
-    Cluster, Creation, Creations, Facts, Held, Keyspace, Node, Replicas, Role, Unseen, Version,
+    Cluster, Creation, Creations, Facts, Keyspace, Node, ReplicaRow, Replicas, Role, Unreadable,
+    Version,
 };
 use crate::finding::{Finding, Level};
 use crate::report::Report;
 
 const SECOND: i64 = 1_000_000;
 const DAY: i64 = 86_400 * SECOND;
-/// In December 2026.
+/// A fixed time in December 2026.
 const NOW: i64 = 1_797_757_115 * SECOND;
-/// Ticks of 100 ns since 1582, at which `NOW` is.
+/// `NOW` in 100 ns ticks since the UUID epoch.
 const NOW_TICKS: u64 = 0x01b2_1dd2_1381_4000 + NOW.cast_unsigned() * 10;
 
-/// What a client of ours writes into `node`.
+/// Returns an attempt UUID, as clients write to `node`.
 fn attempt(number: u8) -> Uuid {
     Builder::from_custom_bytes([number; 16]).into_uuid()
 }
@@ -52,11 +53,11 @@ fn node(number: u8) -> Node {
         version: Ok(Version::parse("5.0.9")),
         features: String::new(),
         settings: Ok(settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into()),
-        ahead_us: Ok(300),
+        clock_offset_us: Ok(300),
     }
 }
 
-/// Three nodes of Cassandra 5.0 with everything as it should be, and no sequence yet.
+/// Returns a correctly configured three-node Cassandra 5.0 cluster without sequences.
 fn healthy() -> Facts {
     let keyspace = Keyspace {
         name: "shop".to_owned(),
@@ -66,7 +67,7 @@ fn healthy() -> Facts {
         durable_writes: true,
         has_tablets: false,
         changed_us: Some(NOW - 5 * DAY),
-        memory: Some(Duration::from_secs(864_000)),
+        gc_grace: Some(Duration::from_secs(864_000)),
         counters: "shop.counters".to_owned(),
         sequences: "shop.sequences".to_owned(),
     };
@@ -80,8 +81,8 @@ fn healthy() -> Facts {
     let replicas = Replicas {
         first: BTreeMap::new(),
         last: BTreeMap::new(),
-        unseen: BTreeMap::new(),
-        left_out: 0,
+        unreadable: BTreeMap::new(),
+        skipped: 0,
         commits: Ok(BTreeMap::new()),
     };
     let cluster = Cluster {
@@ -120,24 +121,24 @@ impl Facts {
         self.cluster().role.as_mut().unwrap()
     }
 
-    /// Another value of a setting on one node, from 1 on.
+    /// Changes a setting on one node. Nodes are numbered from 1.
     fn set(&mut self, node: usize, name: &str, value: &str) {
         let settings = self.cluster().nodes[node - 1].settings.as_mut().unwrap();
         settings.insert(name.to_owned(), value.to_owned());
     }
 
-    /// Three more nodes, in `dc2`.
+    /// Adds three nodes in `dc2`.
     fn second_datacenter(&mut self) {
         let nodes = (4..=6).map(|number| Node { datacenter: "dc2".to_owned(), ..node(number) });
         self.cluster().nodes.extend(nodes);
     }
 
-    /// Another version of all nodes.
+    /// Sets the version of all nodes.
     fn version(&mut self, text: &str) {
         self.cluster().nodes.iter_mut().for_each(|node| node.version = Ok(Version::parse(text)));
     }
 
-    /// Makes it a ScyllaDB.
+    /// Turns the cluster into a ScyllaDB cluster.
     fn scylladb(&mut self, version: &str, features: &str) {
         self.version(version);
         let cluster = self.cluster();
@@ -147,7 +148,7 @@ impl Facts {
         }
     }
 
-    /// A sequence that was created yesterday, and has reserved up to `value` a second ago: everywhere, by a transaction.
+    /// Adds a day-old sequence that was reserved up to `value` on all replicas a second ago.
     fn sequence(&mut self, name: &str, definition: Definition, value: i64) {
         let (created, written) = (attempt(9), Some(NOW - SECOND));
         let row = Row {
@@ -160,36 +161,36 @@ impl Facts {
         for records in [&mut records.before, &mut records.after] {
             records.insert(name.to_owned(), Creation { created, at_us: NOW - DAY });
         }
-        let held = Held {
+        let row = ReplicaRow {
             value: Some(value),
             node: Some(attempt(1)),
             created: Some(created),
             increment_by: Some(definition.increment_by()),
             value_written_us: written,
             node_written_us: written,
-            ..Held::default()
+            ..ReplicaRow::default()
         };
         let names: Vec<_> = self.cluster().nodes.iter().map(|node| node.name.clone()).collect();
-        let everywhere: BTreeMap<_, _> = names.iter().map(|n| (n.clone(), Some(held))).collect();
+        let everywhere: BTreeMap<_, _> = names.iter().map(|n| (n.clone(), Some(row))).collect();
         let replicas = self.replicas();
         replicas.first.insert(name.to_owned(), everywhere.clone());
         replicas.last.insert(name.to_owned(), everywhere);
-        // Decided by SERIAL.
+        // A final digit of 2 marks a SERIAL ballot.
         let ticks = NOW_TICKS - 10_000_000 + 2;
         let commits = names.into_iter().map(|node| (node, Some(ticks))).collect();
         replicas.commits.as_mut().unwrap().insert(name.to_owned(), commits);
     }
 
-    /// What one replica holds of a sequence, from the first look on.
-    fn on_replica(&mut self, name: &str, node: u8, change: impl Fn(&mut Option<Held>)) {
+    /// Changes one replica's row in both snapshots.
+    fn on_replica(&mut self, name: &str, node: u8, change: impl Fn(&mut Option<ReplicaRow>)) {
         let node = format!("10.0.0.{node}");
         let replicas = self.replicas();
-        for look in [&mut replicas.first, &mut replicas.last] {
-            change(look.get_mut(name).unwrap().get_mut(&node).unwrap());
+        for snapshot in [&mut replicas.first, &mut replicas.last] {
+            change(snapshot.get_mut(name).unwrap().get_mut(&node).unwrap());
         }
     }
 
-    /// The row as a majority has it.
+    /// Returns the row that a quorum read sees.
     fn row(&mut self, name: &str) -> &mut Listed {
         let mut rows = self.rows.as_mut().unwrap().iter_mut();
         rows.find(|row| row.name.as_str() == name).unwrap()
@@ -199,27 +200,26 @@ impl Facts {
         Report::of(self).findings
     }
 
-    /// The one finding there is.
     #[track_caller]
-    fn only(&self) -> Finding {
+    fn only_finding(&self) -> Finding {
         let mut findings = self.findings();
         assert_eq!(findings.len(), 1, "{findings:#?}");
         findings.remove(0)
     }
 
-    /// Checks that there is one finding, of this check and level, which says this and mends it so.
+    /// Asserts that there is exactly one finding, and that it contains `problem` and `how`.
     #[track_caller]
-    fn shows(&self, id: &str, level: Level, problem: &str, how: &str) {
-        let finding = self.only();
+    fn assert_finding(&self, id: &str, level: Level, problem: &str, how: &str) {
+        let finding = self.only_finding();
         assert_eq!((finding.id, finding.level), (id, level), "{finding:#?}");
         assert!(finding.problem.contains(problem), "{}", finding.problem);
         assert!(finding.how.contains(how), "{}", finding.how);
     }
 }
 
-fn no_right(what: &str, right: &str) -> Unseen {
+fn denied(what: &str, right: &str) -> Unreadable {
     let grant = Some(format!("GRANT {right} TO shop;"));
-    Unseen { why: format!("this role may not read {what}"), grant }
+    Unreadable { reason: format!("this role lacks permission to read {what}"), grant }
 }
 
 #[test]
@@ -227,21 +227,20 @@ fn a_healthy_cluster_has_no_finding() {
     let mut facts = healthy();
     assert_eq!(facts.findings(), []);
     facts.sequence("orders", Definition::default(), 100);
-    facts.sequence("falling", Definition::builder().increment_by(-1).build().unwrap(), -100);
+    facts.sequence("descending", Definition::builder().increment_by(-1).build().unwrap(), -100);
     assert_eq!(facts.findings(), []);
     let verdict = Report::of(&facts).verdict().to_string();
-    assert_eq!(verdict, "healthy: all 34 checks were made");
+    assert_eq!(verdict, "healthy: all 34 checks ran");
 }
 
 #[test]
-fn every_check_has_a_name_of_its_own() {
+fn check_ids_are_unique() {
     let ids: BTreeSet<_> = CHECKS.iter().map(|check| check.id).collect();
     assert_eq!(ids.len(), CHECKS.len());
     let unknown = super::BEFORE_USE.iter().find(|id| !ids.contains(*id));
     assert_eq!(unknown, None);
 }
 
-/// The manual explains each finding.
 #[test]
 fn every_check_is_in_the_manual() {
     let manual = include_str!("../../../../docs/doctor.md");

@@ -1,16 +1,16 @@
-//! The role that asks, and who else may write the sequences.
+//! Reads the privileges of the logged-in role and the permissions on `counters`.
 
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::scylla::value::{CqlValue, Row};
 
-use super::{Options, unseen};
+use super::{Options, unreadable};
 use crate::facts::{Permission, Role};
 
 const DESCRIBE: &str = "DESCRIBE ON ALL ROLES";
 
-/// `None`: nobody has logged in, or the cluster asks for no login.
+/// Returns `None` if there are no credentials or the cluster does not use authentication.
 pub(super) async fn read(store: &CqlStore, options: Options) -> Option<Role> {
     let login = store.login()?;
     let role = CqlStore::quoted(&login.user);
@@ -31,13 +31,13 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> Option<Role> {
     Some(Role {
         name: login.user.clone(),
         is_encrypted: login.encrypted,
-        is_superuser: is_superuser.map_err(unseen(store, "its own roles", DESCRIBE)),
-        own: own.map_err(unseen(store, "its own rights", DESCRIBE)),
-        on_counters: on.map_err(unseen(store, "who may write the sequences", DESCRIBE)),
+        is_superuser: is_superuser.map_err(unreadable(store, "its own roles", DESCRIBE)),
+        own: own.map_err(unreadable(store, "its own privileges", DESCRIBE)),
+        on_counters: on.map_err(unreadable(store, "the permissions of other roles", DESCRIBE)),
     })
 }
 
-/// A cluster without passwords ignores the one that it is told.
+/// A cluster without authentication ignores credentials and treats the client as anonymous.
 fn is_anonymous(error: &StoreError) -> bool {
     let cause = std::error::Error::source(error).map(ToString::to_string).unwrap_or_default();
     cause.contains("not anonymous") || cause.contains("logged in")
@@ -53,7 +53,7 @@ async fn permissions(
     options: Options,
 ) -> Result<Vec<Permission>, StoreError> {
     let rows = list(store, cql, options).await?;
-    // The first column is the role, the last two are what it may do with what; servers have others in between.
+    // The role comes first, and the resource and permission last. Other columns vary by server.
     let permission = |row: Row| {
         let texts = row.columns.into_iter().map(|cell| match cell {
             Some(CqlValue::Text(text) | CqlValue::Ascii(text)) => text,

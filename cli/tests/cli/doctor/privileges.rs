@@ -1,23 +1,23 @@
-//! What a role may not see is told, with what would show it; what it may do goes on.
+//! Tests with restricted roles on a cluster that requires a password and TLS.
 
 use std::io::{BufRead as _, BufReader, Read as _};
 
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use serde_json::Value;
 
-use super::healing::{findings, nodetool, of, texts};
+use super::fixes::{findings, nodetool, texts, with_id};
 use super::node::Node;
 use crate::env::{TestEnv, wait_until};
 use crate::live::encrypted;
 
 const KEYSPACE: &str = "doctor_rights";
 
-/// The store's URL for `user`, on the node that wants a password and TLS.
+/// Returns the TLS store URL for `user`.
 fn url(user: &str) -> String {
-    format!("{}?{}", url_in_clear(user), encrypted("ca.pem"))
+    format!("{}?{}", plaintext_url(user), encrypted("ca.pem"))
 }
 
-fn url_in_clear(user: &str) -> String {
+fn plaintext_url(user: &str) -> String {
     let host = std::env::var("LSEQ_TEST_SECURED").expect("LSEQ_TEST_SECURED is a secured node");
     format!("cassandra://{user}@{host}/{KEYSPACE}")
 }
@@ -26,7 +26,7 @@ fn env(user: &str, password: &str) -> TestEnv {
     TestEnv::bare().with("LSEQ_STORE", &url(user)).with("LSEQ_PASSWORD", password)
 }
 
-/// As the superuser.
+/// Runs statements as the superuser.
 fn administer(statements: &[String]) {
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     runtime.block_on(async {
@@ -39,7 +39,7 @@ fn administer(statements: &[String]) {
     });
 }
 
-/// The statements of cql/grants.cql.
+/// Returns the statements in `cql/grants.cql`.
 fn grants() -> Vec<String> {
     let text =
         include_str!("../../../../cql/grants.cql").replace(" lseq.", &format!(" {KEYSPACE}."));
@@ -48,7 +48,7 @@ fn grants() -> Vec<String> {
     text.split(';').map(str::trim).filter(|cql| !cql.is_empty()).map(str::to_owned).collect()
 }
 
-/// A sequence, and the role that may use it. As the superuser sees it.
+/// Creates a sequence and a client role, and returns the superuser's environment.
 fn prepared() -> TestEnv {
     let superuser = env("cassandra", "cassandra");
     superuser.done(&["init", "--rf", "1", "-q"]);
@@ -57,65 +57,68 @@ fn prepared() -> TestEnv {
     superuser
 }
 
-fn clear_away() {
+fn clean_up() {
     administer(&[format!("DROP KEYSPACE {KEYSPACE}"), "DROP ROLE lseq_client".to_owned()]);
 }
 
-/// Drakon-Systems-Ltd/ShieldCortex#132: a check that could not read anything reported that all was well.
+/// Drakon-Systems-Ltd/ShieldCortex#132: a check passed when it could not read its input.
 #[test]
 #[ignore = "secured: needs a Cassandra with password and TLS"]
-fn secured_files_doctor_says_which_right_shows_what_it_can_not_see() {
+fn secured_files_doctor_suggests_the_missing_grants() {
     let node = Node::find(1);
     node.set("commitlog_sync: periodic");
     node.set("commitlog_sync_period: 10000ms");
-    let encrypted_alone = node.read("jvm.args");
-    node.write("jvm.args", &encrypted_alone.replace("optional=false", "optional=true"));
-    assert!(node.restart().is_err(), "the node is not as promised");
+    let tls_only = node.read("jvm.args");
+    node.write("jvm.args", &tls_only.replace("optional=false", "optional=true"));
+    assert!(node.restart().is_err(), "the cluster tool should report the changed settings");
     let superuser = prepared();
     let found = findings(&superuser);
-    assert_eq!(of(&found, "superuser").len(), 1);
-    assert_eq!(of(&found, "password-in-clear"), Vec::<Value>::new());
-    let in_clear = superuser.with("LSEQ_STORE", &url_in_clear("cassandra"));
-    assert_eq!(of(&findings(&in_clear), "password-in-clear").len(), 1);
+    assert_eq!(with_id(&found, "superuser").len(), 1);
+    assert_eq!(with_id(&found, "password-in-clear"), Vec::<Value>::new());
+    let plaintext = superuser.with("LSEQ_STORE", &plaintext_url("cassandra"));
+    assert_eq!(with_id(&findings(&plaintext), "password-in-clear").len(), 1);
 
     let client = env("lseq_client", "change me");
     let found = findings(&client);
-    let periodic = of(&found, "commitlog-periodic");
+    let periodic = with_id(&found, "commitlog-periodic");
     assert_eq!(periodic[0]["level"], "unseen", "{found:#?}");
     let verdict = client.output(&["doctor", "--json"]).stdout;
     let verdict = String::from_utf8(verdict).unwrap();
     assert!(!verdict.contains("healthy"), "{verdict}");
 
     let is_unseen = |finding: &&Value| finding["level"] == "unseen";
-    let mut rights: Vec<_> =
+    let mut privileges: Vec<_> =
         found.iter().filter(is_unseen).flat_map(|finding| texts(&finding["mend"])).collect();
-    rights.sort();
-    rights.dedup();
-    assert!(rights.iter().all(|right| right.starts_with("GRANT ")), "{rights:?}");
-    administer(&rights);
-    // Nodes remember rights for two seconds.
-    wait_until("everything is seen", || !findings(&client).iter().any(|found| is_unseen(&found)));
+    privileges.sort();
+    privileges.dedup();
+    assert!(privileges.iter().all(|grant| grant.starts_with("GRANT ")), "{privileges:?}");
+    administer(&privileges);
+    // Nodes cache permissions for two seconds.
+    wait_until("all checks can run", || !findings(&client).iter().any(|found| is_unseen(&found)));
     let found = findings(&client);
-    let periodic = of(&found, "commitlog-periodic");
+    let periodic = with_id(&found, "commitlog-periodic");
     assert_eq!(periodic[0]["level"], "danger", "{found:#?}");
-    assert_eq!(of(&found, "superuser"), Vec::<Value>::new());
+    assert_eq!(with_id(&found, "superuser"), Vec::<Value>::new());
 
     administer(&[format!("GRANT ALTER ON KEYSPACE {KEYSPACE} TO lseq_client")]);
-    wait_until("it may do too much", || !of(&findings(&client), "wide-rights").is_empty());
+    wait_until("the grant is reported", || !with_id(&findings(&client), "wide-rights").is_empty());
     administer(&[format!("REVOKE ALTER ON KEYSPACE {KEYSPACE} FROM lseq_client")]);
-    wait_until("it may do less", || of(&findings(&client), "wide-rights").is_empty());
-    clear_away();
+    wait_until("the revocation takes effect", || {
+        with_id(&findings(&client), "wide-rights").is_empty()
+    });
+    clean_up();
 }
 
-/// As many clusters are: nobody has told Cassandra where to keep its users.
+/// Many clusters keep the default replication of `system_auth`.
 #[test]
 #[ignore = "secured: needs a Cassandra with password and TLS"]
-fn secured_doctor_heals_a_login_that_one_node_can_take_away() {
+fn secured_doctor_fixes_under_replicated_system_auth() {
     let superuser = prepared();
-    assert_eq!(of(&findings(&superuser), "login-replicas"), Vec::<Value>::new());
-    let few = "ALTER KEYSPACE system_auth WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 1}";
+    assert_eq!(with_id(&findings(&superuser), "login-replicas"), Vec::<Value>::new());
+    let few = "ALTER KEYSPACE system_auth WITH replication = {'class': 'NetworkTopologyStrategy', \
+        'dc1': 1}";
     administer(&[few.to_owned()]);
-    let found = of(&findings(&superuser), "login-replicas");
+    let found = with_id(&findings(&superuser), "login-replicas");
     assert_eq!(found.len(), 1);
     for step in texts(&found[0]["mend"]) {
         let Some(arguments) = step.strip_prefix("nodetool ") else {
@@ -126,14 +129,14 @@ fn secured_doctor_heals_a_login_that_one_node_can_take_away() {
             nodetool(node, arguments);
         }
     }
-    assert_eq!(of(&findings(&superuser), "login-replicas"), Vec::<Value>::new());
-    clear_away();
+    assert_eq!(with_id(&findings(&superuser), "login-replicas"), Vec::<Value>::new());
+    clean_up();
 }
 
-/// Records are written behind the callers' back: without the right to write them, ids come as before.
+/// Reservation records are written in the background, so failures must not affect allocation.
 #[test]
 #[ignore = "secured: needs a Cassandra with password and TLS"]
-fn secured_a_right_to_the_records_that_is_taken_away_costs_no_id() {
+fn secured_revoking_access_to_reservation_records_loses_no_ids() {
     prepared();
     let client = env("lseq_client", "change me").with("RUST_LOG", "lamport_seq=warn");
     let mut lseq = client.spawn(&["alloc", "orders", "--count", "3000", "--block", "1"]);
@@ -141,22 +144,22 @@ fn secured_a_right_to_the_records_that_is_taken_away_costs_no_id() {
     let mut ids = ids.map(|id| id.unwrap().parse::<i64>().unwrap());
     assert_eq!(ids.by_ref().take(100).last(), Some(100));
     administer(&[format!("REVOKE MODIFY ON {KEYSPACE}.reservations FROM lseq_client")]);
-    let mut told = BufReader::new(lseq.stderr.take().unwrap());
+    let mut stderr = BufReader::new(lseq.stderr.take().unwrap());
     let mut first = String::new();
-    // Read beside the ids, which would otherwise fill their pipe.
+    // Keep draining stdout while waiting, so that its pipe does not fill.
     std::thread::scope(|threads| {
-        let reader = threads.spawn(|| told.read_line(&mut first));
+        let reader = threads.spawn(|| stderr.read_line(&mut first));
         while !reader.is_finished() {
             assert!(ids.next().is_some());
         }
     });
     assert!(first.contains("a record of reserved ids can't be written"), "{first}");
     let next = ids.next().unwrap();
-    assert_eq!(ids.by_ref().take(500).last(), Some(next + 500), "no id was lost");
+    assert_eq!(ids.by_ref().take(500).last(), Some(next + 500), "IDs were skipped");
     lseq.kill().unwrap();
     lseq.wait().unwrap();
     let mut rest = String::new();
-    told.read_to_string(&mut rest).unwrap();
-    assert_eq!(rest, "", "it is said once");
-    clear_away();
+    stderr.read_to_string(&mut rest).unwrap();
+    assert_eq!(rest, "", "the warning should be logged only once");
+    clean_up();
 }

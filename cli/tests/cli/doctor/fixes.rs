@@ -1,4 +1,4 @@
-//! Does word for word what a finding says.
+//! Helpers that collect findings and apply their suggested fixes verbatim.
 
 use std::process::Command;
 
@@ -8,7 +8,7 @@ use test_support::cluster;
 use crate::env::TestEnv;
 use crate::live::{Live, plain};
 
-/// What `lseq doctor` finds: a JSON object each.
+/// Runs `lseq doctor --json`, checks its exit code and returns the findings.
 pub(super) fn findings(env: &TestEnv) -> Vec<Value> {
     let output = env.output(&["doctor", "--json"]);
     let text = String::from_utf8(output.stdout).unwrap();
@@ -22,8 +22,7 @@ pub(super) fn findings(env: &TestEnv) -> Vec<Value> {
     lines
 }
 
-/// Those of one check.
-pub(super) fn of(findings: &[Value], id: &str) -> Vec<Value> {
+pub(super) fn with_id(findings: &[Value], id: &str) -> Vec<Value> {
     findings.iter().filter(|finding| finding["id"] == id).cloned().collect()
 }
 
@@ -32,18 +31,18 @@ pub(super) fn texts(list: &Value) -> Vec<String> {
     list.map(|text| text.as_str().unwrap().to_owned()).collect()
 }
 
-/// The number of the node with this address.
+/// Returns the test cluster's number for the node with this address.
 fn number(node: &str) -> &str {
     node.rsplit('.').next().unwrap()
 }
 
-pub(super) fn heal(live: &Live, findings: &[Value]) {
-    assert!(!findings.is_empty(), "there is something to mend");
+pub(super) fn apply_fixes(live: &Live, findings: &[Value]) {
+    assert!(!findings.is_empty(), "no findings to fix");
     for finding in findings {
         let lines = texts(&finding["mend"]);
         assert!(!lines.is_empty(), "{finding}");
         for line in lines {
-            carry_out(live, finding, &line);
+            run_step(live, finding, &line);
         }
     }
 }
@@ -56,19 +55,19 @@ pub(super) fn nodetool(node: &str, arguments: &str) {
     assert!(output.status.success(), "{tool:?}: {}", String::from_utf8_lossy(&output.stderr));
 }
 
-fn carry_out(live: &Live, finding: &Value, step: &str) {
+fn run_step(live: &Live, finding: &Value, step: &str) {
     if let Some(arguments) = step.strip_prefix("nodetool ") {
         let named = texts(&finding["nodes"]);
         let all = crate::live::contact_points().split(',').map(str::to_owned).collect();
-        // Without a name it is for every node.
+        // A finding without nodes applies to all of them.
         for node in if named.is_empty() { all } else { named } {
             nodetool(number(&node), arguments);
         }
     } else if step.starts_with("lseq ") {
         let mut shell = Command::new("/bin/sh");
         shell.args(["-c", step]);
-        let folder = std::path::Path::new(crate::env::LSEQ).parent().unwrap();
-        let output = live.env.isolate(shell).env("PATH", folder).output().unwrap();
+        let directory = std::path::Path::new(crate::env::LSEQ).parent().unwrap();
+        let output = live.env.isolate(shell).env("PATH", directory).output().unwrap();
         assert!(output.status.success(), "{step}: {}", String::from_utf8_lossy(&output.stderr));
     } else {
         plain(&[step.to_owned()]).unwrap();

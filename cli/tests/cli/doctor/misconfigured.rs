@@ -1,11 +1,11 @@
-//! Each test makes a keyspace sick in one way, and does what the finding says.
+//! Tests that misconfigure a keyspace or damage its rows, then apply the suggested fix.
 
 use serde_json::Value;
 
-use super::healing::{findings, heal, of, texts};
+use super::fixes::{apply_fixes, findings, texts, with_id};
 use crate::live::{Live, plain};
 
-/// A keyspace with one sequence that has given some ids.
+/// Returns a keyspace with one sequence that has issued some IDs.
 fn with_orders() -> Live {
     let live = Live::ready();
     live.env.done(&["create", "orders"]);
@@ -14,7 +14,7 @@ fn with_orders() -> Live {
 }
 
 impl Live {
-    /// Runs statements that hold `{k}` for the keyspace.
+    /// Runs statements after replacing `{k}` with the keyspace name.
     fn plain(&self, statements: &[&str]) {
         let keyspace = format!("\"{}\"", self.keyspace());
         let statements: Vec<_> =
@@ -26,19 +26,19 @@ impl Live {
         self.plain(&[&format!("ALTER KEYSPACE {{k}} WITH replication = {how}")]);
     }
 
-    /// That there is a finding, and that doing what it says ends it.
+    /// Asserts that finding `id` is reported and that its suggested fix clears it.
     #[track_caller]
-    fn is_healed_of(&self, id: &str) {
-        heal(self, &self.finds(id));
+    fn assert_fixes(&self, id: &str) {
+        apply_fixes(self, &self.finds(id));
         let found = findings(&self.env);
-        assert_eq!(of(&found, id), Vec::<Value>::new());
+        assert_eq!(with_id(&found, id), Vec::<Value>::new());
         self.env.done(&["alloc", "orders"]);
     }
 
     #[track_caller]
     fn finds(&self, id: &str) -> Vec<Value> {
         let found = findings(&self.env);
-        let of_id = of(&found, id);
+        let of_id = with_id(&found, id);
         assert!(!of_id.is_empty(), "no {id}: {found:#?}");
         of_id
     }
@@ -46,46 +46,47 @@ impl Live {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_heals_a_keyspace_with_one_replica() {
+fn live_doctor_fixes_a_single_replica() {
     let live = with_orders();
     live.replicate("{'class': 'NetworkTopologyStrategy', 'dc1': 1}");
-    live.is_healed_of("one-replica");
+    live.assert_fixes("one-replica");
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_heals_a_keyspace_that_knows_no_datacenters() {
+fn live_doctor_fixes_simple_strategy() {
     let live = with_orders();
     live.replicate("{'class': 'SimpleStrategy', 'replication_factor': 3}");
-    live.is_healed_of("simple-strategy");
+    live.assert_fixes("simple-strategy");
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_heals_what_a_keyspace_forgets() {
+fn live_doctor_fixes_durability_settings() {
     let live = with_orders();
     live.plain(&["ALTER KEYSPACE {k} WITH durable_writes = false"]);
-    live.is_healed_of("durable-writes");
+    live.assert_fixes("durable-writes");
     live.plain(&["ALTER TABLE {k}.counters WITH gc_grace_seconds = 3600"]);
-    live.is_healed_of("short-memory");
+    live.assert_fixes("short-memory");
     live.replicate("{'class': 'NetworkTopologyStrategy', 'dc1': 4}");
     assert_eq!(live.finds("too-few-nodes")[0]["how"], "add 1 node to datacenter dc1");
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_heals_rows() {
+fn live_doctor_fixes_rows() {
     let live = with_orders();
     live.plain(&["DELETE FROM {k}.sequences WHERE name = 'orders'"]);
-    live.is_healed_of("unborn-row");
-    live.plain(&["UPDATE {k}.counters USING TTL 500 SET max_value = 9223372036854775807 WHERE name = 'orders'"]);
-    live.is_healed_of("expiring-row");
+    live.assert_fixes("unborn-row");
+    live.plain(&["UPDATE {k}.counters USING TTL 500 SET max_value = 9223372036854775807 WHERE \
+        name = 'orders'"]);
+    live.assert_fixes("expiring-row");
 }
 
-/// What is left where a replica has come back with the data of a minute ago, and the same ids were given once more.
+/// Reproduces the state after a replica was rolled back and its IDs were reissued.
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_finds_replicas_that_two_clients_have_moved_to_one_value() {
+fn live_doctor_finds_divergent_replicas() {
     let live = Live::new();
     live.env.done(&["init", "--rf", "1", "-q"]);
     let written = |using: &str, node: &str| {
@@ -96,7 +97,7 @@ fn live_doctor_finds_replicas_that_two_clients_have_moved_to_one_value() {
     live.plain(&[
         &written("", "00000000-0000-8000-8000-000000000001"),
         "ALTER KEYSPACE {k} WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 3}",
-        // The first replica has something newer.
+        // The old timestamp lets the first replica keep its own version.
         &written("USING TIMESTAMP 1", "00000000-0000-8000-8000-000000000002"),
     ]);
     let found = live.finds("two-histories");
@@ -104,14 +105,14 @@ fn live_doctor_finds_replicas_that_two_clients_have_moved_to_one_value() {
     assert_eq!(texts(&found[0]["nodes"]).len(), 2);
 }
 
-/// What a person has to decide is told, and can't be carried out word for word.
+/// These findings have only manual fixes.
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_finds_rows_that_were_written_by_hand() {
     let live = with_orders();
     live.plain(&["UPDATE {k}.counters SET value = 5 WHERE name = 'orders'"]);
     assert_eq!(live.finds("plain-write")[0]["sequences"], serde_json::json!(["orders"]));
-    // Both halves at once: only what the replicas remember of transactions tells.
+    // With both columns written together, only the Paxos state reveals the plain write.
     live.plain(&["UPDATE {k}.counters SET value = 7, node = uuid() WHERE name = 'orders'"]);
     assert_eq!(live.finds("plain-write")[0]["sequences"], serde_json::json!(["orders"]));
     live.finds("other-writers");
@@ -123,13 +124,13 @@ fn live_doctor_finds_rows_that_were_written_by_hand() {
     ]);
     live.finds("missing-row");
     live.env.done(&["advance", "orders", "--above", "500", "--recreate"]);
-    assert_eq!(of(&findings(&live.env), "missing-row"), Vec::<Value>::new());
+    assert_eq!(with_id(&findings(&live.env), "missing-row"), Vec::<Value>::new());
 
     live.env.done(&["create", "small", "--max", "100"]);
     live.env.done(&["alloc", "small", "--count", "90", "--range"]);
     live.finds("exhaustion");
     live.env.done(&["alter", "small", "--max", "1000000"]);
-    assert_eq!(of(&findings(&live.env), "exhaustion"), Vec::<Value>::new());
+    assert_eq!(with_id(&findings(&live.env), "exhaustion"), Vec::<Value>::new());
     live.plain(&[
         "UPDATE {k}.counters USING TIMESTAMP 4102444800000000 SET value = 90 WHERE name = 'small'",
     ]);
@@ -140,6 +141,6 @@ fn live_doctor_finds_rows_that_were_written_by_hand() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_needs_a_keyspace() {
     let live = Live::new();
-    live.env.refuses(1, "there is no keyspace", &["doctor"]);
+    live.env.refuses(1, "does not exist", &["doctor"]);
     live.env.refuses(1, "lseq init --rf 3", &["doctor"]);
 }

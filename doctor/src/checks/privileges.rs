@@ -1,0 +1,106 @@
+//! Privilege and authentication checks.
+
+use std::collections::BTreeSet;
+
+use super::replicas::is_attempt;
+use super::{CheckResult, SkipReason, applicable};
+use crate::facts::{Cluster, Facts, Permission, Role};
+use crate::finding::{Draft, Fix};
+use crate::format::{join_names, verb};
+
+const LEAST_PRIVILEGE: &str =
+    "give clients a dedicated role with only the privileges in cql/grants.cql";
+
+fn role(facts: &Facts) -> Result<(&Cluster, &Role), SkipReason> {
+    let cluster = applicable(facts.cluster.as_ref())?;
+    Ok((cluster, applicable(cluster.role.as_ref())?))
+}
+
+pub(super) fn superuser(facts: &Facts) -> CheckResult {
+    let (_, role) = role(facts)?;
+    let problem = format!("{} is a superuser: a mistake can damage any data", role.name);
+    Ok(Draft::new(problem, Fix::manual(LEAST_PRIVILEGE)).when(*role.is_superuser.as_ref()?))
+}
+
+/// Returns whether `permission` grants more on `keyspace` than a client needs.
+fn is_excessive(permission: &Permission, keyspace: &str) -> bool {
+    let Permission { resource, name, .. } = permission;
+    let is_inherited = *resource == "<all keyspaces>"
+        || *resource == format!("<keyspace {keyspace}>")
+        || *resource == format!("<all tables in {keyspace}>");
+    let is_ours = is_inherited || resource.starts_with(&format!("<table {keyspace}."));
+    is_ours
+        && match name.as_str() {
+            "ALTER" | "DROP" | "AUTHORIZE" => true,
+            "MODIFY" => is_inherited,
+            _ => false,
+        }
+}
+
+pub(super) fn wide_rights(facts: &Facts) -> CheckResult {
+    let (cluster, role) = role(facts)?;
+    let own = role.own.as_ref()?;
+    let excessive =
+        own.iter().filter(|permission| is_excessive(permission, &cluster.keyspace.name));
+    let excessive: BTreeSet<_> =
+        excessive.map(|p| format!("{} on {}", p.name, p.resource)).collect();
+    let excessive: Vec<_> = excessive.into_iter().collect();
+    let problem = format!(
+        "{} has more privileges than a client needs: {}",
+        role.name,
+        join_names(&excessive)
+    );
+    Ok(Draft::new(problem, Fix::manual(LEAST_PRIVILEGE)).when(!excessive.is_empty()))
+}
+
+/// Reports sequences whose last writer did not use an attempt UUID.
+fn foreign_writers(facts: &Facts) -> Option<Draft> {
+    let rows = facts.rows.as_ref().ok()?.iter();
+    let written = rows.filter(|listed| {
+        let row = listed.row.as_ref().ok();
+        row.is_some_and(|row| row.created.is_some() && !is_attempt(row.timestamp.node))
+    });
+    let names: Vec<_> = written.map(|listed| listed.name.as_str()).collect();
+    let shown: Vec<_> = names.iter().map(|name| lamport_seq::text::visible_name(name)).collect();
+    let problem = format!(
+        "{} {} last written by a program that does not follow docs/protocol.md (`node` is not a \
+         UUIDv8)",
+        join_names(&shown),
+        verb(&names, "was", "were")
+    );
+    let fix = Fix::manual("stop that program, or make it follow the protocol");
+    (!names.is_empty()).then(|| Draft::new(problem, fix).sequences(&names))
+}
+
+pub(super) fn other_writers(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
+    let mut found: Vec<_> = foreign_writers(facts).into_iter().collect();
+    let Some(role) = &cluster.role else { return Ok(found) };
+    let permissions = match &role.on_counters {
+        Ok(permissions) => permissions,
+        Err(unreadable) => {
+            found.push(Draft::unreadable(unreadable));
+            return Ok(found);
+        }
+    };
+    let writers = permissions.iter().filter(|permission| permission.name == "MODIFY");
+    let writers: BTreeSet<_> = writers.map(|permission| permission.role.as_str()).collect();
+    let writers: Vec<_> = writers.into_iter().collect();
+    // One writing role is expected: that of the clients.
+    if writers.len() > 1 {
+        let problem = format!("roles {} can modify the sequences", join_names(&writers));
+        let how = format!(
+            "for each role that no lamport-seq client uses: `REVOKE MODIFY ON {} FROM ROLE;`",
+            cluster.keyspace.counters
+        );
+        found.push(Draft::new(problem, Fix::manual(how)));
+    }
+    Ok(found)
+}
+
+pub(super) fn password_in_clear(facts: &Facts) -> CheckResult {
+    let (_, role) = role(facts)?;
+    let problem = format!("the password of {} is sent unencrypted", role.name);
+    let how = "enable TLS on the cluster's CQL port, and add `?tls=true&ca=FILE` to the store URL";
+    Ok(Draft::new(problem, Fix::manual(how)).when(!role.is_encrypted))
+}
