@@ -1,7 +1,6 @@
-//! Which clock the times of a history are of.
+//! The clock that timestamps events, and its identity.
 
 use std::borrow::Cow;
-use std::fmt;
 use std::path::Path;
 
 use uuid::Uuid;
@@ -10,10 +9,10 @@ use super::event::{FORMAT, Process};
 use crate::runtime::clock::monotonic;
 
 impl Process<'static> {
-    /// This process, on this host.
+    /// Describes the current process.
     ///
-    /// Elsewhere than on Linux, and where the host doesn't say which boot or which time namespace this is, an id that
-    /// was drawn for this run stands for it: its times are then compared with nobody else's.
+    /// If the boot ID or time namespace is unavailable, as on systems other than Linux, the random
+    /// run ID replaces it. The run's times are then not compared with those of other processes.
     pub fn current(client: impl Into<Cow<'static, str>>) -> Self {
         let run = random();
         let boot_id = boot_id().unwrap_or_else(|| run.to_string());
@@ -28,30 +27,21 @@ impl Process<'static> {
     }
 }
 
-/// A monotonic time in nanoseconds, which all processes of one boot and one time namespace share.
+/// A source of monotonic time in nanoseconds.
 pub(super) enum Clock {
-    /// The host's.
+    /// The host clock, shared by all processes with the same boot ID and time namespace.
     Host,
-    /// A simulation's.
-    Given(Box<dyn Fn() -> u64 + Send + Sync>),
+    /// A caller-supplied clock, for simulations.
+    Custom(Box<dyn Fn() -> u64 + Send + Sync>),
 }
 
 impl Clock {
     pub(super) fn now(&self) -> u64 {
         match self {
-            // `Instant` reads the same clock, and does not tell what it read.
+            // `Instant` reads the same clock but does not expose the value.
             Self::Host => u64::try_from(monotonic().as_nanos()).unwrap_or(u64::MAX),
-            Self::Given(clock) => clock(),
+            Self::Custom(clock) => clock(),
         }
-    }
-}
-
-impl fmt::Debug for Clock {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Host => "Host",
-            Self::Given(_) => "Given",
-        })
     }
 }
 
@@ -61,7 +51,7 @@ fn boot_id() -> Option<String> {
     (!id.is_empty()).then(|| id.to_owned())
 }
 
-/// The time namespace; a kernel that has other namespaces and not this one has one time for all.
+/// Returns the time namespace, or `none` if the kernel does not support time namespaces.
 fn time_namespace() -> Option<String> {
     match std::fs::read_link("/proc/self/ns/time") {
         Ok(namespace) => Some(namespace.to_string_lossy().into_owned()),
@@ -73,7 +63,7 @@ fn time_namespace() -> Option<String> {
     }
 }
 
-/// Without randomness the run can't be told from another; nothing else depends on it.
+/// Generates a run ID. The nil fallback only makes runs indistinguishable from each other.
 fn random() -> Uuid {
     let mut bytes = [0; 16];
     let drawn = getrandom::fill(&mut bytes);
@@ -85,7 +75,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn two_processes_of_one_host_share_their_clock_and_no_run() {
+    fn runs_on_one_host_share_a_clock_but_not_a_run_id() {
         let (one, other) = (Process::current("a"), Process::current("b"));
         assert_ne!(one.run, other.run);
         if cfg!(target_os = "linux") && Path::new("/proc/sys/kernel/random/boot_id").exists() {
@@ -95,7 +85,7 @@ mod tests {
     }
 
     #[test]
-    fn the_host_clock_never_goes_back() {
+    fn host_clock_is_monotonic() {
         let clock = Clock::Host;
         let mut last = clock.now();
         for _ in 0..10_000 {

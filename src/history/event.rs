@@ -1,7 +1,7 @@
-//! The events of a history: one JSON object a line. docs/checking-histories.md describes them for people.
+//! History events, stored as one JSON object per line. See `docs/checking-histories.md`.
 //!
-//! An event is here only if a checker needs it. What can't be misjudged leaves no line: a call that gave no id,
-//! a read of the row, an opening that was refused.
+//! Only operations that a checker needs are recorded. Reads, failed opens and calls that issue no
+//! ID are omitted. All times are in nanoseconds on the process's monotonic clock.
 
 use std::borrow::Cow;
 use std::num::NonZeroI64;
@@ -17,34 +17,36 @@ pub const FORMAT: u32 = 1;
 
 /// One line of a history.
 ///
-/// An operation whose effect can outlive its caller is two lines: an invoke ([`Reserve`](Self::Reserve),
-/// [`Nemesis`](Self::Nemesis)), written before anything is sent, and later one of [`Ok`](Self::Ok),
-/// [`Fail`](Self::Fail) and [`Info`](Self::Info) with the same number. Without the second, the outcome is not
-/// known. Every other operation is one line, written when it is done and before its caller hears of it.
+/// An operation whose effect can outlive its caller has two events. The invocation
+/// ([`Reserve`](Self::Reserve) or [`Nemesis`](Self::Nemesis)) is written before anything is sent.
+/// The completion ([`Ok`](Self::Ok), [`Fail`](Self::Fail) or [`Info`](Self::Info)) has the same
+/// number; if it is missing, the outcome is unknown. Any other operation has one event, written
+/// just before it returns.
 ///
-/// Numbers (`generator`, `handle`, `operation`) and times belong to the [`Process`](Self::Process) line above.
+/// Generator, handle and operation numbers and times are scoped to the preceding
+/// [`Process`](Self::Process) event.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Event<'a> {
-    /// A process starts recording; all lines up to the next one of these are its own.
+    /// A process started recording. It owns all events up to the next `Process` event.
     #[serde(borrow)]
     Process(Process<'a>),
-    /// An incarnation begins: a generator was opened.
+    /// A generator was opened.
     Open(Open<'a>),
-    /// Invoke: a conditional write that moves the row is about to be sent.
+    /// A conditional write is about to be sent to reserve IDs.
     Reserve(Reserve),
-    /// The operation was done.
+    /// The operation succeeded.
     Ok(End<'a>),
-    /// The operation certainly did not happen, and never will.
+    /// The operation did not take effect and never will.
     Fail(End<'a>),
-    /// It is not known whether the operation happened, or will happen.
+    /// The operation may have taken effect, or may do so later.
     Info(End<'a>),
-    /// Ids are handed to a caller.
+    /// IDs were issued to a caller.
     Give(Give),
-    /// A generator gives only ids beyond this one from now on (S14).
+    /// A generator will issue only IDs beyond the observed one (S14).
     Observe(Observe),
-    /// All generators of one handle give only ids beyond this one from now on.
+    /// All generators of a handle will issue only IDs beyond the given one.
     Advance(Advance),
     /// The sequence stops on one handle (S5).
     Stop(Stop),
@@ -52,12 +54,12 @@ pub enum Event<'a> {
     Close(Close),
     /// The bounds of a sequence are about to be widened.
     Alter(Alter<'a>),
-    /// Invoke: something is about to be done to the system under test.
+    /// A fault is about to be injected.
     Nemesis(Nemesis<'a>),
 }
 
 impl Event<'_> {
-    /// When the line was written; a [`Process`] has no time.
+    /// Returns the time at which the event was written, or 0 for a [`Process`].
     pub fn time(&self) -> u64 {
         match self {
             Self::Process(_) => 0,
@@ -75,62 +77,63 @@ impl Event<'_> {
     }
 }
 
-/// One run of one process: its name, and what tells which other processes share its clock.
+/// Identifies one run of a process and its clock.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Process<'a> {
     /// The version of the format, [`FORMAT`].
     pub format: u32,
-    /// What people call it.
+    /// A human-readable name for the process.
     #[serde(borrow)]
     pub client: Cow<'a, str>,
-    /// This run alone, so that one history is not taken for two.
+    /// A unique ID for this run, used to detect a history that is passed twice.
     pub run: Uuid,
-    /// The boot of the host. Times are comparable where this and `time_namespace` are equal, and nowhere else.
+    /// The host's boot ID. Times are comparable only if this and `time_namespace` both match.
     pub boot_id: Cow<'a, str>,
     /// The time namespace of the process.
     pub time_namespace: Cow<'a, str>,
 }
 
-/// An incarnation: one life of one generator.
+/// The opening of a generator.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Open<'a> {
-    /// Its number, new for every incarnation of the process.
+    /// The generator number, unique within the process.
     #[serde(rename = "g")]
     pub generator: u32,
-    /// Generators of one sequence with the same number share a store handle: mark, stop and floor are common.
+    /// The store handle number. Generators with the same handle and sequence share a watermark, a
+    /// stop state and a floor.
     #[serde(rename = "h")]
     pub handle: u32,
-    /// The sequence.
+    /// The sequence name.
     #[serde(borrow)]
     pub sequence: Cow<'a, str>,
-    /// What the sequence is.
+    /// The sequence definition.
     pub definition: Shape,
-    /// The value of the row when it was opened.
+    /// The row's value when the generator was opened.
     pub value: i64,
-    /// How long it took, in nanoseconds.
-    #[serde(rename = "d", default, skip_serializing_if = "is_zero")]
+    /// The duration of the call, in nanoseconds.
+    #[serde(rename = "d", default, skip_serializing_if = "is_default")]
     pub duration: u64,
-    /// When it was done.
+    /// The time at which the call completed.
     #[serde(rename = "t")]
     pub time: u64,
 }
 
-/// A [`Definition`] as a history holds it: not checked, since a history may tell of anything.
+/// An unvalidated [`Definition`], since a history can contain invalid ones.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Shape {
-    /// The first id.
+    /// The first ID.
     pub start_value: i64,
-    /// The distance from one id to the next.
+    /// The difference between consecutive IDs.
     pub increment_by: NonZeroI64,
-    /// The smallest id.
+    /// The lower bound, inclusive.
     pub min_value: i64,
-    /// The largest id.
+    /// The upper bound, inclusive.
     pub max_value: i64,
-    /// Whether the ids are linearizable over all clients.
-    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    /// Whether IDs are linearizable across all clients.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub strict: bool,
 }
 
@@ -140,7 +143,7 @@ impl From<&Definition> for Shape {
     fn from(definition: &Definition) -> Self {
         Self {
             start_value: definition.start_value(),
-            // A definition's increment is never 0, and its getter does not say so.
+            // A definition's increment is never 0, so the fallback is unreachable.
             increment_by: NonZeroI64::new(definition.increment_by()).unwrap_or(ONE),
             min_value: definition.min_value(),
             max_value: definition.max_value(),
@@ -149,123 +152,116 @@ impl From<&Definition> for Shape {
     }
 }
 
-/// Invoke of an attempt: one conditional write that moves the row from `old` to `value`.
+/// The invocation of a conditional write that moves the row from `old` to `value`.
 ///
-/// If it was applied and claimed ([`Event::Ok`]), the ids after `old` up to `value` are the generator's own.
+/// If it completes with [`Event::Ok`], the generator owns the IDs after `old` up to `value`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Reserve {
-    /// The incarnation.
+    /// The generator number.
     #[serde(rename = "g")]
     pub generator: u32,
-    /// The number by which the second line names it.
+    /// The number that links this invocation to its completion.
     #[serde(rename = "n")]
     pub operation: u64,
-    /// The attempt's uuid, that of the row's `node` (S2).
+    /// The attempt UUID, which is written to the row's `node` column (S2).
     pub attempt: Uuid,
     /// The value that the row must have for the write to be applied.
     pub old: i64,
-    /// The value that it has after it.
+    /// The row's value after the write.
     pub value: i64,
-    /// When it was about to be sent.
+    /// The time just before the write was sent.
     #[serde(rename = "t")]
     pub time: u64,
 }
 
-/// The end of an operation of two lines.
+/// The completion of a reservation or a fault.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct End<'a> {
-    /// The number of the invoke.
+    /// The operation number of the invocation.
     #[serde(rename = "n")]
     pub operation: u64,
-    /// Why, for people.
+    /// A human-readable reason for the outcome.
     #[serde(borrow, default, skip_serializing_if = "Option::is_none")]
     pub why: Option<Cow<'a, str>>,
-    /// When its outcome was known, or was given up.
+    /// The time at which the operation completed or was abandoned.
     #[serde(rename = "t")]
     pub time: u64,
 }
 
-/// One id or one range of ids that a caller gets. All its ids lie in one reservation.
+/// An ID or a range of IDs issued to a caller from a single reservation.
 ///
-/// An incarnation's lines of this kind are in the order in which its ids leave the buffer. A local handle has an order
-/// of its own.
+/// A generator writes these events in the order in which IDs leave its buffer. Each local handle is
+/// ordered independently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Give {
-    /// The incarnation.
+    /// The generator number.
     #[serde(rename = "g")]
     pub generator: u32,
-    /// Which of its local handles gives it; 0 if none does.
-    #[serde(rename = "l", default, skip_serializing_if = "is_none")]
+    /// The issuing local handle, or 0 for the generator itself.
+    #[serde(rename = "l", default, skip_serializing_if = "is_default")]
     pub local: u32,
-    /// The id, or the first of the range.
+    /// The ID, or the first ID of a range.
     pub id: i64,
-    /// The last of the range.
+    /// The last ID of a range.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub to: Option<i64>,
-    /// The call.
-    #[serde(default, skip_serializing_if = "How::is_next_id")]
+    /// The method that issued the IDs.
+    #[serde(default, skip_serializing_if = "is_default")]
     pub how: How,
     /// How long before `time` the call began, in nanoseconds.
-    #[serde(rename = "d", default, skip_serializing_if = "is_zero")]
+    #[serde(rename = "d", default, skip_serializing_if = "is_default")]
     pub duration: u64,
-    /// When it was done.
+    /// The time at which the call completed.
     #[serde(rename = "t")]
     pub time: u64,
 }
 
-/// The call that gave ids.
+/// The method that issued IDs.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 pub enum How {
-    /// One id.
+    /// `next_id`: a single ID.
     #[default]
     NextId,
-    /// Some ids. One line holds those of one block.
+    /// `next_ids`: several IDs, with one event per block.
     NextIds,
-    /// One range, straight from the store.
+    /// `reserve`: one range reserved directly in the store.
     Reserve,
 }
 
-impl How {
-    #[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-    fn is_next_id(&self) -> bool {
-        *self == Self::NextId
-    }
-}
-
-/// A generator was told of an id, or of a timestamp.
+/// A generator observed an ID or a timestamp.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Observe {
-    /// The incarnation.
+    /// The generator number.
     #[serde(rename = "g")]
     pub generator: u32,
-    /// The id.
+    /// The observed ID.
     pub id: i64,
-    /// The attempt that the timestamp names: it was sent before it could be observed.
+    /// The attempt UUID of an observed timestamp. That attempt was sent before this event.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub attempt: Option<Uuid>,
     /// How long before `time` the call began, in nanoseconds.
-    #[serde(rename = "d", default, skip_serializing_if = "is_zero")]
+    #[serde(rename = "d", default, skip_serializing_if = "is_default")]
     pub duration: u64,
-    /// When it was done.
+    /// The time at which the call completed.
     #[serde(rename = "t")]
     pub time: u64,
 }
 
-/// An advance went through a handle, so that its generators give nothing lower any more.
+/// An advance that raised the floor of all generators of a handle.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Advance {
-    /// The incarnation that advanced; the others of its handle and sequence are bound as well.
+    /// The advancing generator, which identifies the handle and sequence.
     #[serde(rename = "g")]
     pub generator: u32,
-    /// The id that all ids lie beyond from now on.
+    /// All later IDs must be beyond this one.
     pub id: i64,
-    /// When it was done.
+    /// The time at which the call completed.
     #[serde(rename = "t")]
     pub time: u64,
 }
@@ -274,12 +270,12 @@ pub struct Advance {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Stop {
-    /// An incarnation of that handle and sequence.
+    /// A generator of the stopped handle and sequence.
     #[serde(rename = "g")]
     pub generator: u32,
-    /// Why.
+    /// The reason for the stop.
     pub cause: Cause,
-    /// When.
+    /// The time of the event.
     #[serde(rename = "t")]
     pub time: u64,
 }
@@ -288,57 +284,51 @@ pub struct Stop {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Close {
-    /// The incarnation.
+    /// The generator number.
     #[serde(rename = "g")]
     pub generator: u32,
-    /// When.
+    /// The time of the event.
     #[serde(rename = "t")]
     pub time: u64,
 }
 
-/// Bounds that a sequence has from now on, or may have: the widest of all that were recorded count.
+/// A possible change of bounds. The checker uses the widest bounds recorded.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Alter<'a> {
-    /// The sequence.
+    /// The sequence name.
     #[serde(borrow)]
     pub sequence: Cow<'a, str>,
-    /// The smallest id.
+    /// The lower bound, inclusive.
     pub min_value: i64,
-    /// The largest id.
+    /// The upper bound, inclusive.
     pub max_value: i64,
-    /// When.
+    /// The time of the event.
     #[serde(rename = "t")]
     pub time: u64,
 }
 
-/// Invoke of a fault. One that never ends lasts until the history does.
+/// The invocation of a fault. Without a completion, the fault lasts until the end of the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Nemesis<'a> {
-    /// The number by which the second line names it.
+    /// The number that links this invocation to its completion.
     #[serde(rename = "n")]
     pub operation: u64,
-    /// What is done.
+    /// The kind of fault.
     #[serde(borrow)]
     pub fault: Fault<'a>,
-    /// The sequence it is done to; all of them where there is none.
+    /// The affected sequence, or `None` for all sequences.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub sequence: Option<Cow<'a, str>>,
-    /// The node, client or statement it is done to, for people.
+    /// A human-readable name of the affected node, client or statement.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub target: Option<Cow<'a, str>>,
-    /// When it was about to begin.
+    /// The time just before the fault was injected.
     #[serde(rename = "t")]
     pub time: u64,
 }
 
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_none(handle: &u32) -> bool {
-    *handle == 0
-}
-
-#[expect(clippy::trivially_copy_pass_by_ref, reason = "serde passes a reference")]
-fn is_zero(duration: &u64) -> bool {
-    *duration == 0
+fn is_default<T: Default + PartialEq>(value: &T) -> bool {
+    *value == T::default()
 }

@@ -1,4 +1,4 @@
-//! What a nemesis does, why a sequence stops, and which of the one explains which of the other.
+//! Injected faults and the stop causes that they explain.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -7,28 +7,28 @@ use serde::{Deserialize, Serialize};
 
 use crate::error::StopCause;
 
-/// What a nemesis does to the system. Only those that a checker has to know have a variant.
+/// A fault injected by a nemesis. Only faults that affect the checker have their own variant.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Fault<'a> {
-    /// The row goes back to what it was: a backup is restored, a replica forgets, a file is replaced. A new epoch.
+    /// The row is rolled back by a restore, a lost write or a replaced file. Starts a new epoch.
     Restore,
-    /// The row is written without a condition. A new epoch.
+    /// The row is written without a condition. Starts a new epoch.
     PlainWrite,
     /// The row is deleted, truncated or expires.
     RowDeleted,
-    /// The sequence is dropped, as an operator does it.
+    /// An operator drops the sequence.
     Drop,
-    /// The sequence is created anew with another identity, as an operator does it.
+    /// An operator recreates the sequence with a new identity.
     Recreate,
-    /// Any other: `kill`, `pause`, `clock`, `partition`, `answer_lost`. It excuses nothing.
+    /// Any other fault, such as `kill`, `pause` or `partition`. All guarantees must still hold.
     #[serde(untagged, borrow)]
     Other(Cow<'a, str>),
 }
 
 impl Fault<'_> {
-    /// The same, with a text of its own.
+    /// Converts this fault to one that owns its name.
     pub fn into_owned(self) -> Fault<'static> {
         match self {
             Self::Restore => Fault::Restore,
@@ -40,12 +40,13 @@ impl Fault<'_> {
         }
     }
 
-    /// Whether ids are unique only between two of these: nothing is promised across a roll-back of the row.
+    /// Returns whether this fault can roll back the row, so that uniqueness does not hold across
+    /// it.
     pub fn begins_epoch(&self) -> bool {
         matches!(self, Self::Restore | Self::PlainWrite)
     }
 
-    /// Whether a stop for `cause` is right after this.
+    /// Returns whether this fault justifies a stop with `cause`.
     pub fn explains(&self, cause: Cause) -> bool {
         match self {
             Self::Restore => true,
@@ -69,23 +70,23 @@ impl fmt::Display for Fault<'_> {
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Cause {
-    /// The row is not there.
+    /// The row is missing.
     Missing,
-    /// The row is behind what was seen.
+    /// The row is behind the watermark.
     Regressed,
-    /// The sequence was created anew.
+    /// The sequence was recreated.
     Recreated,
     /// The sequence was dropped.
     Retired,
-    /// An applied write does not show.
+    /// An applied write is not visible.
     Shadowed,
-    /// The write times tell of a plain write.
+    /// The write timestamps reveal an unconditional write.
     PlainWrite,
-    /// The definition changed as no `alter` does it.
+    /// The definition changed in a way that `alter` does not allow.
     Redefined,
-    /// The row is not a sequence's.
+    /// The row is invalid.
     Corrupt,
-    /// The store has gone.
+    /// The store no longer exists.
     Gone,
 }
 

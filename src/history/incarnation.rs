@@ -1,11 +1,11 @@
-//! What one generator records.
+//! Per-generator recording.
 
 use super::event::{Advance, Close, Event, Give, How, Observe, Open, Reserve, Stop};
 use super::fault::Cause;
 use super::recorder::{Operation, Recorder};
 use crate::values::{Definition, IdRange, LamportTimestamp};
 
-/// The recording of one life of one generator, from [`Recorder::open`].
+/// Records the events of one generator. Created by [`Recorder::open`].
 #[derive(Clone, Debug)]
 pub struct Incarnation {
     recorder: Recorder,
@@ -13,7 +13,7 @@ pub struct Incarnation {
 }
 
 impl Recorder {
-    /// Records that a generator was opened, by a call that began at `began`, and found `value` in the row.
+    /// Records an open call that started at `began` and read `value` from the row.
     pub fn open(
         &self,
         handle: u32,
@@ -39,13 +39,15 @@ impl Recorder {
 }
 
 impl Incarnation {
-    /// Now, for a call that begins and may end with [`give`](Self::give) or [`observe`](Self::observe).
+    /// Returns the current time, to pass as `began` when recording a call.
     pub fn now(&self) -> u64 {
         self.recorder.now()
     }
 
-    /// Records that the row is about to be moved from `old` to `target`. Call it before anything is sent; end it with
-    /// ok before an id of the range is given, and only if the range is this generator's own (S1).
+    /// Records an attempt to move the row from `old` to `target`.
+    ///
+    /// Call this before sending the write. Call [`Operation::ok`] only if this generator owns the
+    /// range, and before issuing any of its IDs (S1).
     pub fn reserve(&self, old: i64, target: LamportTimestamp) -> Operation {
         let (generator, attempt, value) = (self.generator, target.node, target.value);
         self.recorder.begin(|operation, time| {
@@ -53,14 +55,14 @@ impl Incarnation {
         })
     }
 
-    /// Records one id, before the caller of `next_id` gets it.
+    /// Records one issued ID. Call this before returning the ID.
     ///
-    /// Call it while no other caller can take an id from this generator, so that lines have the order of ids.
+    /// The caller must have exclusive access to the generator, so that events are in ID order.
     pub fn give(&self, id: i64, began: u64) {
         self.recorder.write(|time| Event::Give(self.given(How::NextId, id, None, began, time)));
     }
 
-    /// Records one id that a local handle gives, as [`give`](Self::give) does; `handle` is its number, not 0.
+    /// Records one ID issued by the nonzero local `handle`. See [`give`](Self::give).
     pub fn give_locally(&self, id: i64, handle: u32, began: u64) {
         self.recorder.write(|time| {
             let given = self.given(How::NextId, id, None, began, time);
@@ -68,7 +70,7 @@ impl Incarnation {
         });
     }
 
-    /// Records the ranges that one call gives, as [`give`](Self::give) does; each lies in one reservation.
+    /// Records the ranges issued by one call, each from one reservation. See [`give`](Self::give).
     pub fn give_ranges(&self, how: How, ranges: &[IdRange], began: u64) {
         self.recorder.write_all(|time| {
             let given = move |range: &IdRange| {
@@ -84,7 +86,8 @@ impl Incarnation {
         Give { generator, local: 0, id, to, how, duration, time }
     }
 
-    /// Records that only ids beyond `seen` leave the buffer from now on (S14). Call it as [`give`](Self::give).
+    /// Records that only IDs beyond `seen` will be issued (S14). Requires exclusive access to the
+    /// generator.
     pub fn observe(&self, seen: LamportTimestamp, began: u64) {
         let (generator, id) = (self.generator, seen.value);
         let attempt = (!seen.node.is_nil()).then_some(seen.node);
@@ -94,7 +97,7 @@ impl Incarnation {
         });
     }
 
-    /// Records that generators of this handle give only ids beyond `id` to calls that begin after this.
+    /// Records that later calls on this handle will get only IDs beyond `id`.
     pub fn advance(&self, id: i64) {
         let generator = self.generator;
         self.recorder.write(|time| Event::Advance(Advance { generator, id, time }));
@@ -106,7 +109,7 @@ impl Incarnation {
         self.recorder.write(|time| Event::Stop(Stop { generator, cause, time }));
     }
 
-    /// Records that this generator was closed. Call it as [`give`](Self::give).
+    /// Records that the generator was closed. Requires exclusive access to the generator.
     pub fn close(&self) {
         let generator = self.generator;
         self.recorder.write(|time| Event::Close(Close { generator, time }));

@@ -14,17 +14,17 @@ use super::fault::Fault;
 use super::read::{HistoryError, Source};
 use crate::values::Definition;
 
-/// Records what happens to one store's sequences in this process, for [`check`](super::check()) to judge.
+/// Records this process's operations on one store, for [`check`](super::check()).
 ///
-/// Give it to every generator of the store, from any thread; clones write to one place. Use one recorder per store: a
-/// history knows sequences by their names.
+/// Share one recorder among all generators of a store. It is thread-safe, and clones write to the
+/// same output. Use a separate recorder for each store, since sequences are identified by name.
 ///
-/// An event reaches `write(2)` before its caller hears of what it tells: an id that was given is in the file, also if
-/// the process is killed in the next instant. Nothing is synced to the disk, so a crash of the *host* may cut off the
-/// end. That costs a system call for every call that gives ids, of about a microsecond.
+/// Each event reaches `write(2)` before the call returns, so every issued ID is in the file even if
+/// the process is killed. This costs one system call, about a microsecond, per call that issues
+/// IDs. The file is not synced, so a *host* crash can truncate it.
 ///
-/// If a write fails the recorder says so once in the log, records nothing more, and ids are given all the same:
-/// [`failure`](Self::failure) tells. What was recorded until then is a history as good as any.
+/// If a write fails, the recorder logs the error once and stops recording; see
+/// [`failure`](Self::failure). IDs are still issued, and the history up to that point is valid.
 #[derive(Clone, Debug)]
 pub struct Recorder(Arc<Inner>);
 
@@ -44,13 +44,13 @@ struct Output {
 }
 
 impl Recorder {
-    /// Records to a file, which is created, or appended to if it is a history. Only one process at a time can record to
-    /// it.
+    /// Creates a history file or appends to an existing one, and locks it exclusively.
     ///
     /// # Errors
     ///
-    /// What the file system says; [`io::ErrorKind::WouldBlock`] if another recorder has the file, and
-    /// [`io::ErrorKind::InvalidData`] if it holds anything else than a history. It is left as it was.
+    /// Returns [`io::ErrorKind::WouldBlock`] if another recorder holds the lock, and
+    /// [`io::ErrorKind::InvalidData`] if the file is not a history. In both cases the file is
+    /// unchanged. Other I/O errors are passed through.
     pub fn to_file(path: impl AsRef<Path>) -> io::Result<Self> {
         let program = std::env::args_os().next().unwrap_or_default();
         let program = Path::new(&program).file_name().unwrap_or_default().to_string_lossy();
@@ -58,38 +58,38 @@ impl Recorder {
         Self::to_file_as(path, Process::current(client))
     }
 
-    /// [`to_file`](Self::to_file) under a name of your own: `Process::current("web-1")`.
+    /// Like [`to_file`](Self::to_file), with a custom identity such as `Process::current("web-1")`.
     ///
     /// # Errors
     ///
-    /// As [`to_file`](Self::to_file).
+    /// Fails for the same reasons as [`to_file`](Self::to_file).
     pub fn to_file_as(path: impl AsRef<Path>, process: Process<'_>) -> io::Result<Self> {
         appendable(path.as_ref())?;
         let mut file = OpenOptions::new().read(true).append(true).create(true).open(path)?;
         file.try_lock().map_err(|error| match error {
             TryLockError::WouldBlock => {
-                io::Error::new(io::ErrorKind::WouldBlock, "another recorder has this file")
+                io::Error::new(io::ErrorKind::WouldBlock, "the file is locked by another recorder")
             }
             TryLockError::Error(error) => error,
         })?;
-        // What an earlier run left torn stays as it is, on a line of its own.
+        // Terminate any torn line left by an earlier run.
         let before: &[u8] = if ends_torn(&mut file)? { b"\n" } else { b"" };
         Self::start(Box::new(file), before, process, Clock::Host)
     }
 
-    /// Records to anything, by a clock of your own that gives nanoseconds. For simulations.
+    /// Records to any writer with a custom nanosecond clock. Intended for simulations.
     ///
-    /// The clock should never give the same time twice: what happens at one time has no order.
+    /// The clock should be strictly increasing, since events with equal times are unordered.
     ///
     /// # Errors
     ///
-    /// What `out` says to the first line.
+    /// Fails if the first line cannot be written.
     pub fn to_writer(
         out: impl Write + Send + 'static,
         process: Process<'_>,
         clock: impl Fn() -> u64 + Send + Sync + 'static,
     ) -> io::Result<Self> {
-        Self::start(Box::new(out), b"", process, Clock::Given(Box::new(clock)))
+        Self::start(Box::new(out), b"", process, Clock::Custom(Box::new(clock)))
     }
 
     fn start(
@@ -112,29 +112,29 @@ impl Recorder {
         })))
     }
 
-    /// Now, in nanoseconds, as the history has it.
+    /// Returns the current time on the history's clock, in nanoseconds.
     pub fn now(&self) -> u64 {
         self.0.clock.now()
     }
 
-    /// Why recording has ended early, if it has.
+    /// Returns the write error that stopped the recording, if any.
     pub fn failure(&self) -> Option<&str> {
         self.0.failure.get().map(String::as_str)
     }
 
-    /// Whether this and `other` write to one place.
+    /// Returns whether both recorders share the same output.
     pub(crate) fn is(&self, other: &Self) -> bool {
         Arc::ptr_eq(&self.0, &other.0)
     }
 
-    /// A number for what the generators of one sequence on one store handle share (S5).
+    /// Allocates a handle number, shared by the generators of one sequence on a store handle (S5).
     pub fn handle(&self) -> u32 {
         self.0.handles.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Records that something is about to be done to the system, to one sequence or to all.
+    /// Records a fault that affects one sequence, or all of them if `sequence` is `None`.
     ///
-    /// Call it before it is done, and end the operation afterwards.
+    /// Call this before injecting the fault, and complete the returned operation afterward.
     pub fn nemesis(
         &self,
         fault: &Fault<'_>,
@@ -160,24 +160,24 @@ impl Recorder {
         });
     }
 
-    /// A number for another generator.
+    /// Allocates a generator number.
     pub(super) fn generator(&self) -> u32 {
         self.0.generators.fetch_add(1, Ordering::Relaxed)
     }
 
-    /// Writes the first line of an operation, with a new number.
+    /// Writes an invocation. `event` receives the operation number and the time.
     pub(super) fn begin<'a>(&self, event: impl FnOnce(u64, u64) -> Event<'a>) -> Operation {
         let number = self.0.operations.fetch_add(1, Ordering::Relaxed);
         self.write(|time| event(number, time));
         Operation { recorder: self.clone(), number }
     }
 
-    /// Writes one event, made for the time at which it is written.
+    /// Writes one event. `event` receives the current time.
     pub(super) fn write<'a>(&self, event: impl FnOnce(u64) -> Event<'a>) {
         self.write_all(|time| [event(time)]);
     }
 
-    /// Writes some events by one system call. The lines of a history are in the order of their times.
+    /// Writes events in one system call. The time is read under the lock to keep lines in order.
     pub(super) fn write_all<'a, E>(&self, events: impl FnOnce(u64) -> E)
     where
         E: IntoIterator<Item = Event<'a>>,
@@ -193,11 +193,11 @@ impl Recorder {
         if let Err(error) = written
             && self.0.failure.set(error.to_string()).is_ok()
         {
-            // Not by this thread, which may hold a lock that the application's logger asks for.
-            let tell =
-                move || tracing::error!(%error, "the history can't be written and ends here");
-            // Where no thread can be had there is still `failure`.
-            drop(thread::Builder::new().spawn(tell));
+            // Log from another thread: this one may hold a lock that the logger needs.
+            let log =
+                move || tracing::error!(%error, "cannot write the history; recording stopped");
+            // If spawning fails, `failure` still reports the error.
+            drop(thread::Builder::new().spawn(log));
         }
     }
 }
@@ -218,11 +218,11 @@ impl Output {
 
 impl fmt::Debug for Inner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Inner").field("clock", &self.clock).finish_non_exhaustive()
+        f.debug_struct("Inner").field("failure", &self.failure).finish_non_exhaustive()
     }
 }
 
-/// An operation that takes two lines. The first is written. Dropping it leaves its outcome unknown.
+/// A recorded invocation that awaits its outcome. Dropping it leaves the outcome unknown.
 #[derive(Debug)]
 #[must_use = "an operation that is not ended has an unknown outcome"]
 pub struct Operation {
@@ -231,17 +231,17 @@ pub struct Operation {
 }
 
 impl Operation {
-    /// It was done.
+    /// Records that the operation succeeded.
     pub fn ok(self) {
         self.end(None, Event::Ok);
     }
 
-    /// It certainly did not happen, and never will.
+    /// Records that the operation did not take effect and never will.
     pub fn fail(self, why: &str) {
         self.end(Some(why), Event::Fail);
     }
 
-    /// It may have happened, or may happen yet. A timeout is this, never a [`fail`](Self::fail) (S3).
+    /// Records an unknown outcome. Use this for timeouts, never [`fail`](Self::fail) (S3).
     pub fn info(self, why: &str) {
         self.end(Some(why), Event::Info);
     }
@@ -252,16 +252,16 @@ impl Operation {
     }
 }
 
-/// Fails if there is something that is no history: to append to it would damage it, and what was appended proves nothing.
+/// Fails if `path` exists but is not a history, since appending would corrupt it.
 fn appendable(path: &Path) -> io::Result<()> {
-    match Source::file(path).begin() {
+    match Source::file(path).check_header() {
         Err(HistoryError::Unreadable { source, .. })
             if source.kind() != io::ErrorKind::NotFound =>
         {
             Err(source)
         }
         Err(error @ HistoryError::Malformed { .. }) => {
-            let problem = format!("it is no history: {error}");
+            let problem = format!("not a history file: {error}");
             Err(io::Error::new(io::ErrorKind::InvalidData, problem))
         }
         _ => Ok(()),

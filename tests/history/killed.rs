@@ -1,4 +1,4 @@
-//! An id that anybody has seen is in the history, also if the process was killed in the next instant.
+//! Every issued ID is in the history, even if the process is killed immediately afterward.
 
 use std::io::{BufRead, BufReader, Write};
 use std::process::{Command, Stdio};
@@ -10,10 +10,11 @@ use uuid::Uuid;
 
 const FILE: &str = "LSEQ_TEST_KILLED_HISTORY";
 
-/// Not a test of its own: the process that [`kills`](an_id_is_in_the_history_before_anybody_sees_it) starts.
+/// Records and prints IDs until it is killed.
 #[test]
+#[ignore = "subprocess entry point"]
 fn victim() {
-    let Some(file) = std::env::var_os(FILE) else { return };
+    let file = std::env::var_os(FILE).expect("this test runs only as a subprocess");
     let recorder = Recorder::to_file_as(file, Process::current("victim")).unwrap();
     let own = recorder.open(recorder.handle(), "orders", &Definition::default(), 0, 0);
     own.reserve(0, LamportTimestamp::new(i64::MAX, Uuid::from_u128(7))).ok();
@@ -25,13 +26,13 @@ fn victim() {
 }
 
 #[test]
-fn an_id_is_in_the_history_before_anybody_sees_it() {
+fn id_is_recorded_before_it_is_returned() {
     let directory = tempfile::tempdir().unwrap();
     let file = directory.path().join("h.jsonl");
     let (mut seen, runs) = (0, 5);
     for run in 0..runs {
         let mut victim = Command::new(std::env::current_exe().unwrap())
-            .args(["--exact", "killed::victim", "--nocapture"])
+            .args(["--exact", "killed::victim", "--ignored", "--nocapture"])
             .env(FILE, &file)
             .stdout(Stdio::piped())
             .spawn()
@@ -50,7 +51,7 @@ fn an_id_is_in_the_history_before_anybody_sees_it() {
     let text = std::fs::read_to_string(&file).unwrap();
     let events = text.lines().filter_map(|line| serde_json::from_str(line).ok());
     let given = events.filter(|event| matches!(event, Event::Give(_))).count() as u64;
-    assert!(given >= seen, "{given} ids in the history, {seen} were seen");
+    assert!(given >= seen, "{given} IDs in the history, {seen} were seen");
     let report = check(&[Source::file(&file)], Options::default()).unwrap();
     assert_eq!(report.summary.processes, 5, "each run appends");
     assert_eq!(report.summary.ids, given);

@@ -1,7 +1,7 @@
-//! Ten million events in one file: how long a check takes, how much memory, and whether one wrong id is found.
+//! Measures the checker's time and memory on ten million events, and plants duplicates to find.
 //!
 //! ```text
-//! cargo test --release --test history -- --ignored --nocapture --test-threads 1
+//! cargo test --release --test history ten_million -- --ignored --nocapture --test-threads 1
 //! ```
 
 use std::fs::File;
@@ -17,28 +17,28 @@ const GENERATORS: u32 = 8;
 const SMALL: u64 = 20_000;
 const LARGE: u64 = 10_000_000;
 
-/// What a file is like.
+/// The parameters of a generated history.
 #[derive(Clone, Copy)]
 struct Plan {
     events: u64,
-    /// Ids a reservation has.
+    /// The number of IDs per reservation.
     block: i64,
-    /// How many of them are not given after each that is.
+    /// The number of IDs skipped after each issued ID.
     burn: i64,
     strict: bool,
-    /// The line whose id is replaced by the first id that was ever given.
-    wrong: Option<u32>,
+    /// The line on which to issue a duplicate of the first ID.
+    duplicate: Option<u32>,
 }
 
-const BLOCKS: Plan = Plan { events: LARGE, block: 1000, burn: 0, strict: false, wrong: None };
+const BLOCKS: Plan = Plan { events: LARGE, block: 1000, burn: 0, strict: false, duplicate: None };
 
-/// Writes events, one after another, each a microsecond after the one before.
-struct Pen {
+/// Writes events one microsecond apart.
+struct EventWriter {
     out: BufWriter<File>,
     lines: u64,
 }
 
-impl Pen {
+impl EventWriter {
     fn write(&mut self, event: impl FnOnce(u64) -> Event<'static>) {
         self.lines += 1;
         serde_json::to_writer(&mut self.out, &event(self.lines * 1000)).unwrap();
@@ -46,35 +46,35 @@ impl Pen {
     }
 }
 
-/// Generators that take turns, each with a block of its own. The line of the first id.
+/// Writes a history of interleaved generators. Returns the line that issues the first ID.
 fn write(path: &Path, plan: Plan) -> u32 {
-    let mut pen = Pen { out: BufWriter::new(File::create(path).unwrap()), lines: 0 };
-    pen.write(|_| Event::Process(Process::current("a")));
+    let mut writer = EventWriter { out: BufWriter::new(File::create(path).unwrap()), lines: 0 };
+    writer.write(|_| Event::Process(Process::current("a")));
     for generator in 1..=GENERATORS {
-        pen.write(|time| open(generator, plan.strict, time));
+        writer.write(|time| open(generator, plan.strict, time));
     }
     let (mut value, mut first_line) = (0, 0);
     let mut buffers = vec![(1, 0); GENERATORS as usize];
     'events: loop {
         for (buffer, generator) in buffers.iter_mut().zip(1..) {
             if buffer.0 > buffer.1 {
-                let operation = pen.lines;
-                pen.write(|time| {
+                let operation = writer.lines;
+                writer.write(|time| {
                     let attempt = Uuid::from_u128(u128::from(operation));
                     let (old, value) = (value, value + plan.block);
                     Event::Reserve(Reserve { generator, operation, attempt, old, value, time })
                 });
-                pen.write(|time| Event::Ok(End { operation, why: None, time }));
+                writer.write(|time| Event::Ok(End { operation, why: None, time }));
                 *buffer = (value + 1, value + plan.block);
                 value += plan.block;
             }
-            let line = u32::try_from(pen.lines + 1).unwrap();
-            let id = if plan.wrong == Some(line) { 1 } else { buffer.0 };
+            let line = u32::try_from(writer.lines + 1).unwrap();
+            let id = if plan.duplicate == Some(line) { 1 } else { buffer.0 };
             if buffer.0 == 1 {
                 first_line = line;
             }
             buffer.0 += 1 + plan.burn;
-            pen.write(|time| {
+            writer.write(|time| {
                 Event::Give(Give {
                     generator,
                     local: 0,
@@ -85,12 +85,12 @@ fn write(path: &Path, plan: Plan) -> u32 {
                     time,
                 })
             });
-            if pen.lines >= plan.events {
+            if writer.lines >= plan.events {
                 break 'events;
             }
         }
     }
-    pen.out.flush().unwrap();
+    writer.out.flush().unwrap();
     first_line
 }
 
@@ -110,9 +110,8 @@ struct Measured {
     report: Report,
     first_line: u32,
     took: Duration,
-    /// Without what other processes took meanwhile.
     on_cpu: Duration,
-    /// The most memory that this process ever had.
+    /// The peak resident memory of this process.
     peak_mib: u64,
 }
 
@@ -129,7 +128,7 @@ fn measure(plan: Plan) -> Measured {
     Measured { report, first_line, took, on_cpu, peak_mib: kib.unwrap_or(0) >> 10 }
 }
 
-/// How long this thread has run.
+/// Returns the CPU time of this thread.
 fn on_cpu() -> Duration {
     let times = std::fs::read_to_string("/proc/thread-self/schedstat").unwrap_or_default();
     let nanos = times.split(' ').next().and_then(|nanos| nanos.parse().ok());
@@ -139,7 +138,7 @@ fn on_cpu() -> Duration {
 fn assert_found(report: &Report, lines: [u32; 2]) {
     let mut violations = report.violations.iter();
     let unique = violations.find(|violation| violation.property == Property::Unique).unwrap();
-    assert_eq!(unique.problem, "1 was given twice");
+    assert_eq!(unique.problem, "1 was issued twice");
     assert_eq!(
         unique.operations.iter().map(|shown| shown.line.unwrap()).collect::<Vec<_>>(),
         lines
@@ -148,62 +147,63 @@ fn assert_found(report: &Report, lines: [u32; 2]) {
 }
 
 #[test]
-fn one_wrong_id_is_found_in_a_file_of_any_kind_and_its_line_is_named() {
+fn duplicate_is_located_in_every_workload() {
     for (block, burn, strict) in [(1000, 0, false), (1, 0, false), (1000, 1, false), (50, 0, true)]
     {
-        let right = Plan { events: SMALL, block, burn, strict, wrong: None };
-        let report = measure(right).report;
+        let valid = Plan { events: SMALL, block, burn, strict, duplicate: None };
+        let report = measure(valid).report;
         assert!(!report.found.contains_key(&Property::Unique));
-        assert_eq!(report.is_clean(), !strict, "buffered ids of several generators are not strict");
-        // A line that gives an id in each of them.
-        let wrong = 12_003;
-        let Measured { report, first_line, .. } = measure(Plan { wrong: Some(wrong), ..right });
-        assert_found(&report, [first_line, wrong]);
+        assert_eq!(report.is_clean(), !strict, "buffered IDs must violate strict order");
+        // This line is a `give` event in every workload.
+        let duplicate = 12_003;
+        let Measured { report, first_line, .. } =
+            measure(Plan { duplicate: Some(duplicate), ..valid });
+        assert_found(&report, [first_line, duplicate]);
     }
 }
 
-#[expect(clippy::print_stdout, reason = "the figures are what it is for")]
+#[expect(clippy::print_stdout, reason = "prints the measurements")]
 fn large(name: &str, plan: Plan) -> Report {
     let Measured { report, took, on_cpu, peak_mib, .. } = measure(plan);
     let events = report.summary.events;
     println!("{name}: {events} events in {took:.2?}, {on_cpu:.2?} of CPU, at most {peak_mib} MiB");
-    // A machine that is busy with something else proves nothing.
+    // CPU time, unlike wall time, does not depend on other load.
     assert!(cfg!(debug_assertions) || on_cpu < Duration::from_secs(10), "{on_cpu:?}");
     assert!(peak_mib < 1024, "{peak_mib} MiB");
     report
 }
 
 #[test]
-#[ignore = "writes a file of 600 MB; a figure of a release build"]
+#[ignore = "writes a file of 600 MB; run with --release"]
 fn ten_million_events_in_blocks() {
     assert!(large("blocks of 1000", BLOCKS).is_clean());
 }
 
 #[test]
-#[ignore = "writes a file of 600 MB; a figure of a release build"]
+#[ignore = "writes a file of 600 MB; run with --release"]
 fn ten_million_events_with_one_wrong_id() {
-    let wrong = 7_000_003;
-    let report = large("one wrong id", Plan { wrong: Some(wrong), ..BLOCKS });
+    let duplicate = 7_000_003;
+    let report = large("one wrong id", Plan { duplicate: Some(duplicate), ..BLOCKS });
     for violation in &report.violations {
         println!("{violation}");
     }
-    assert_found(&report, [12, wrong]);
+    assert_found(&report, [12, duplicate]);
 }
 
 #[test]
-#[ignore = "writes a file of 900 MB; a figure of a release build"]
+#[ignore = "writes a file of 900 MB; run with --release"]
 fn ten_million_events_with_a_reservation_for_each_id() {
     assert!(large("blocks of 1", Plan { block: 1, ..BLOCKS }).is_clean());
 }
 
 #[test]
-#[ignore = "writes a file of 600 MB; a figure of a release build"]
-fn ten_million_events_of_which_no_two_ids_are_neighbours() {
+#[ignore = "writes a file of 600 MB; run with --release"]
+fn ten_million_events_with_no_adjacent_ids() {
     assert!(large("every other id", Plan { burn: 1, ..BLOCKS }).is_clean());
 }
 
 #[test]
-#[ignore = "writes a file of 600 MB; a figure of a release build"]
+#[ignore = "writes a file of 600 MB; run with --release"]
 fn ten_million_events_of_a_strict_sequence() {
     let report = large("strict", Plan { strict: true, ..BLOCKS });
     assert_eq!(report.found.keys().collect::<Vec<_>>(), [&Property::RealTime]);

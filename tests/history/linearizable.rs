@@ -1,7 +1,6 @@
-//! The checkers against a search that knows nothing of them: stateright's tester, which tries all orders.
+//! Compares the `real_time` check (S15) with stateright's exhaustive linearizability tester.
 //!
-//! A strict sequence promises to be linearizable (S15). Small random histories go through files and all checkers; what
-//! these say of the order must be what the search says.
+//! Small random histories are serialized and checked in full, and both verdicts must agree.
 
 use fastrand::Rng;
 use lamport_seq::history::event::{End, Event, Give, How, Open, Process, Reserve, Shape};
@@ -11,7 +10,7 @@ use uuid::Uuid;
 
 const HISTORIES: u64 = 20_000;
 
-/// One after another, each call returns ids beyond those returned before.
+/// The sequential specification: each call returns IDs beyond all earlier ones.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 struct Strict {
     last: i64,
@@ -33,7 +32,7 @@ impl SequentialSpec for Strict {
     }
 }
 
-/// A call of a generator that makes no other.
+/// A call. Each one has its own generator.
 #[derive(Clone, Copy, Debug)]
 struct Call {
     process: u64,
@@ -43,7 +42,7 @@ struct Call {
     last: i64,
 }
 
-/// Up to seven calls, whose ids are nearly in the order in which they ended.
+/// Generates up to seven calls whose IDs are almost in completion order.
 fn calls(random: &mut Rng) -> Vec<Call> {
     let count = random.usize(1..=7);
     let mut times: Vec<_> = (0..count)
@@ -64,7 +63,7 @@ fn calls(random: &mut Rng) -> Vec<Call> {
     times.into_iter().zip(places).map(call).collect()
 }
 
-/// What the search says. What is at one time has no order, so that all begin before any ends.
+/// Runs stateright's tester. At equal times, starts precede ends, so the calls are concurrent.
 fn is_linearizable(calls: &[Call]) -> bool {
     let moments = (0..).zip(calls).flat_map(|(number, call)| {
         [(call.begin, false, number, *call), (call.end, true, number, *call)]
@@ -73,18 +72,18 @@ fn is_linearizable(calls: &[Call]) -> bool {
     moments.sort_by_key(|(time, ends, number, _)| (*time, *ends, *number));
     let mut tester = LinearizabilityTester::new(Strict::default());
     for (_, ends, number, call) in moments {
-        // Each call is of a thread of its own: the generators' own order is no part of this.
+        // Use one thread per call, so that only real time constrains the order.
         let fine = if ends {
             tester.on_return(number, (call.first, call.last)).is_ok()
         } else {
             tester.on_invoke(number, ()).is_ok()
         };
-        assert!(fine, "the tester takes any history");
+        assert!(fine, "the tester rejected an event");
     }
     tester.is_consistent()
 }
 
-/// The calls of one process, as it records them: each of a generator and a reservation of its own.
+/// Builds one process's history, with a separate generator and reservation for each call.
 fn file(process: u64, calls: &[Call]) -> Source {
     let own = || (1..).zip(calls).filter(|(_, call)| call.process == process);
     let mut events = vec![Event::Process(Process {
@@ -119,7 +118,7 @@ fn file(process: u64, calls: &[Call]) -> Source {
             Event::Ok(End { operation, why: None, time: 1 }),
         ]);
     }
-    // They are sorted by their end, as the lines of a file are.
+    // The calls are already sorted by end time, as the format requires.
     for (generator, Call { begin, end: time, first: id, last, .. }) in own() {
         let (to, duration) = ((last > id).then_some(*last), time - begin);
         let how = if to.is_some() { How::Reserve } else { How::NextId };
@@ -138,18 +137,19 @@ fn file(process: u64, calls: &[Call]) -> Source {
 }
 
 #[test]
-fn real_time_is_judged_as_a_search_through_all_orders_judges() {
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn real_time_check_agrees_with_stateright() {
     let mut random = Rng::with_seed(7);
-    let mut right = 0;
+    let mut valid = 0;
     for _ in 0..HISTORIES {
         let calls = calls(&mut random);
         let sources: Vec<_> = (0..3).map(|process| file(process, &calls)).collect();
         let report = check(&sources, Options::default()).unwrap();
         let expected = is_linearizable(&calls);
         assert_eq!(!report.found.contains_key(&Property::RealTime), expected, "{calls:?}");
-        assert!(report.found.len() <= 1, "nothing else is wrong: {:?}", report.violations);
-        right += u64::from(expected);
+        assert!(report.found.len() <= 1, "unexpected violations: {:?}", report.violations);
+        valid += u64::from(expected);
     }
     let both = HISTORIES / 10..HISTORIES * 9 / 10;
-    assert!(both.contains(&right), "{right} of {HISTORIES} say little");
+    assert!(both.contains(&valid), "unbalanced sample: {valid} of {HISTORIES} pass");
 }

@@ -1,6 +1,6 @@
-//! Histories through the public API: a recorder that is killed, and files as large as they get.
+//! Tests of history recording and checking through the public API.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
+#![expect(clippy::unwrap_used, reason = "test helpers panic on failure")]
 
 mod killed;
 mod large;

@@ -1,4 +1,4 @@
-//! What real generators record, and that it is judged right.
+//! Checks the histories that real generators record.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -13,15 +13,15 @@ use lamport_seq::{
 use test_support::SharedBuffer;
 use uuid::Uuid;
 
-/// A recorder whose clock is the number of times it was looked at.
-fn recorder(paper: &SharedBuffer) -> Recorder {
+/// Returns a recorder whose clock advances by one on each read.
+fn recorder(buffer: &SharedBuffer) -> Recorder {
     let time = AtomicU64::new(1);
     let process = Process { run: Uuid::from_u128(1), ..Process::current("a") };
     let clock = move || time.fetch_add(1, Ordering::SeqCst);
-    Recorder::to_writer(paper.clone(), process, clock).unwrap()
+    Recorder::to_writer(buffer.clone(), process, clock).unwrap()
 }
 
-fn judged(history: String) -> Report {
+fn checked(history: String) -> Report {
     check(&[Source::bytes("h", history.into_bytes())], Options::default()).unwrap()
 }
 
@@ -43,8 +43,8 @@ async fn stored(store: &MemoryStore) -> Row {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 async fn generators_in_many_tasks_record_a_clean_history() {
-    let (paper, store) = (SharedBuffer::default(), MemoryStore::new());
-    let recorder = recorder(&paper);
+    let (buffer, store) = (SharedBuffer::default(), MemoryStore::new());
+    let recorder = recorder(&buffer);
     let handles = [StoreHandle::new(store.clone()), StoreHandle::new(store.clone())];
     let mut tasks = Vec::new();
     for number in 0..4 {
@@ -79,20 +79,20 @@ async fn generators_in_many_tasks_record_a_clean_history() {
     for task in tasks {
         ids += task.await.unwrap();
     }
-    let report = judged(paper.text());
+    let report = checked(buffer.text());
     assert_eq!(report.violations, []);
     assert_eq!(report.summary.ids, ids);
     assert_eq!(report.summary.generators, 9);
-    // Of no attempt but one that a sibling on its handle saw overtaken before it heard its own answer (S4).
+    // An outcome is unknown only if another generator on the handle overtook the attempt (S4).
     assert!(report.summary.unknown < report.summary.reserved / 2, "{:?}", report.summary);
     assert!(report.summary.observed > 100, "{:?}", report.summary);
 }
 
-/// A backup is restored under live generators: two that know better stop, a new one goes on.
+/// After a restore, the two existing generators stop and one on a new handle continues.
 #[tokio::test(start_paused = true)]
 async fn a_restore_is_an_epoch_and_explains_the_stop() {
-    let (paper, store) = (SharedBuffer::default(), MemoryStore::new());
-    let recorder = recorder(&paper);
+    let (buffer, store) = (SharedBuffer::default(), MemoryStore::new());
+    let recorder = recorder(&buffer);
     let handle = StoreHandle::new(store.clone());
     let (one, other) =
         (open(&handle, &recorder).await.unwrap(), open(&handle, &recorder).await.unwrap());
@@ -103,18 +103,18 @@ async fn a_restore_is_an_epoch_and_explains_the_stop() {
     store.tamper(&name(), Some(backup));
     restore.ok();
     assert!(matches!(one.reserve(1).await, Err(Error::Stopped(_))));
-    assert!(matches!(other.next_id().await, Err(Error::Stopped(_))), "buffered or not");
+    assert!(matches!(other.next_id().await, Err(Error::Stopped(_))), "buffered IDs must stop too");
     let third = open(&StoreHandle::new(store.clone()), &recorder).await.unwrap();
-    assert_eq!(third.next_id().await.unwrap(), 11, "as `other` did: nothing is promised");
-    let report = judged(paper.text());
+    assert_eq!(third.next_id().await.unwrap(), 11, "the restore reissues the ID of `other`");
+    let report = checked(buffer.text());
     assert_eq!(report.violations, []);
     assert_eq!((report.summary.stops, report.summary.generators), (1, 3));
-    // The same without the fault's lines is what a false alarm and a duplicate look like.
-    let text = paper.text();
+    // Without the fault events, the same history shows a duplicate and an unexplained stop.
+    let text = buffer.text();
     let begun = text.lines().find(|line| line.starts_with("{\"nemesis\"")).unwrap();
     let ended = text.lines().skip_while(|line| *line != begun).nth(1).unwrap();
     let silent = text.replace(&format!("{begun}\n{ended}\n"), "");
-    let report = judged(silent);
+    let report = checked(silent);
     for property in [Property::Unique, Property::Ranges, Property::Cause] {
         assert_eq!(report.found[&property], 1, "{property}");
     }
@@ -122,8 +122,8 @@ async fn a_restore_is_an_epoch_and_explains_the_stop() {
 
 #[tokio::test(start_paused = true)]
 async fn a_row_that_is_deleted_stops_and_is_explained() {
-    let (paper, store) = (SharedBuffer::default(), MemoryStore::new());
-    let recorder = recorder(&paper);
+    let (buffer, store) = (SharedBuffer::default(), MemoryStore::new());
+    let recorder = recorder(&buffer);
     let handle = StoreHandle::new(store.clone());
     let sequence = open(&handle, &recorder).await.unwrap();
     let fault = recorder.nemesis(&Fault::RowDeleted, None, None);
@@ -131,31 +131,31 @@ async fn a_row_that_is_deleted_stops_and_is_explained() {
     fault.ok();
     sequence.next_id().await.unwrap_err();
     sequence.close();
-    let report = judged(paper.text());
+    let report = checked(buffer.text());
     assert_eq!((report.violations, report.summary.stops), (vec![], 1));
-    assert!(paper.text().contains(r#""cause":"missing""#));
+    assert!(buffer.text().contains(r#""cause":"missing""#));
 }
 
-/// An operator makes room with `lseq alter`, which records nothing.
+/// The bounds are widened by another client that does not record, as `lseq alter` does.
 #[tokio::test(start_paused = true)]
-async fn s10_who_goes_on_beyond_the_old_bounds_records_the_new_ones() {
-    let (paper, store) = (SharedBuffer::default(), MemoryStore::new());
-    let (recorder, handle) = (recorder(&paper), StoreHandle::new(store.clone()));
+async fn s10_generator_records_widened_bounds() {
+    let (buffer, store) = (SharedBuffer::default(), MemoryStore::new());
+    let (recorder, handle) = (recorder(&buffer), StoreHandle::new(store.clone()));
     let small = Definition::builder().max_value(10).build().unwrap();
     let orders = Sequence::open(&handle, "orders").create_if_missing(small).record(&recorder);
     let orders = orders.await.unwrap();
     orders.next_ids(10).await.unwrap();
     Catalog::new(&StoreHandle::new(store)).alter("orders", None, Some(20)).await.unwrap();
     assert_eq!(orders.next_id().await.unwrap(), 11);
-    assert_eq!(judged(paper.text()).violations, []);
-    let text = paper.text();
+    assert_eq!(checked(buffer.text()).violations, []);
+    let text = buffer.text();
     assert_eq!(
         text.matches(r#"{"alter":{"sequence":"orders","min_value":1,"max_value":20,"#).count(),
         1
     );
 }
 
-/// Uuids that a test foretells.
+/// A deterministic entropy source.
 struct Counter(AtomicU64);
 
 impl Entropy for Counter {
@@ -167,10 +167,10 @@ impl Entropy for Counter {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_same_run_twice_gives_the_same_bytes() {
+async fn recording_is_deterministic() {
     let run = async || {
-        let (paper, handle) = (SharedBuffer::default(), StoreHandle::new(MemoryStore::new()));
-        let recorder = recorder(&paper);
+        let (buffer, handle) = (SharedBuffer::default(), StoreHandle::new(MemoryStore::new()));
+        let recorder = recorder(&buffer);
         let sequence = Sequence::open(&handle, "orders")
             .block_size(3)
             .create_if_missing(Definition::default())
@@ -181,7 +181,7 @@ async fn the_same_run_twice_gives_the_same_bytes() {
         for _ in 0..10 {
             sequence.next_id().await.unwrap();
         }
-        paper.text()
+        buffer.text()
     };
     assert_eq!(run().await, run().await);
 }

@@ -133,7 +133,7 @@ async fn live_s1_s2_the_literal_client_gives_ids_twice_and_the_checker_convicts_
         let violation = report.violations.iter().find(|it| it.property == Property::Unique);
         let violation = violation.unwrap_or_else(|| panic!("{what}: {:#?}", report.violations));
         println!("{what}: {violation}");
-        assert!(violation.problem.ends_with("given twice"), "{what}: {violation}");
+        assert!(violation.problem.ends_with("issued twice"), "{what}: {violation}");
         assert_eq!(violation.operations.len(), 2, "{what}: {violation}");
         assert!(report.found.contains_key(&Property::Ranges), "{what}: {:?}", report.found);
         assert!(report.found.contains_key(&Property::Attempts), "{what}: {:?}", report.found);

@@ -13,23 +13,23 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::progress::Progress;
 
-/// Check recorded histories: that no id was given twice, and all else that is promised
+/// Check recorded histories for duplicate IDs and other violations
 ///
-/// All files are judged as one history of one store. Prints each violation with the lines that show it, and how much
-/// there was to judge. Exits with 1 if there is a violation, and with 2 if a file can't be read or is no history,
-/// or if it can't print that there is none.
+/// Treats all files as one history of one store. Prints each violation with the lines involved,
+/// then a summary. Exits with 1 if there is a violation, and with 2 if a file is unreadable or
+/// invalid or if a clean result cannot be printed.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: {\"violations\":[{\"property\":..,\"sequence\":..,\"problem\":..,\"operations\":[{\"operation\":..,
 \"client\":..,\"generator\":..,\"file\":..,\"line\":..}]}],\"found\":{..},\"torn\":[..],\"unlocated\":[..],
 \"summary\":{..}}.
-found counts all violations of each property, of which the first 100 are described.
-A line is null if its file could not be read again to find it; unlocated says why.")]
+`found` counts all violations of each property; only the first 100 of each are listed.
+`line` is null if the file could not be reread to find it; `unlocated` gives the reason.")]
 pub(crate) struct Args {
-    /// Histories, as a recorder writes them
+    /// History files written by --history or by an application's recorder
     #[arg(required = true, value_name = "FILE")]
     files: Vec<PathBuf>,
-    /// Accept stops of which the history holds no cause, as that of a service, which records no faults
+    /// Accept stops without a recorded cause, for services that do not record faults
     #[arg(long)]
     allow_unexplained_stops: bool,
 }
@@ -48,27 +48,25 @@ impl Args {
         }
         let checked = check(&sources, options);
         drop(bar);
-        let report = checked.map_err(|error| refusal(&error))?;
+        let report = checked.map_err(|error| to_failure(&error))?;
         if report.summary.events == 0 {
-            let message = "there is nothing to check: no event is in any of these files";
-            return Err(Failure::usage(message).hint(RECORDED).into());
+            let message = "nothing to check: the files contain no events";
+            return Err(Failure::usage(message).hint(RECORDING_HINT).into());
         }
         for empty in sources.iter().filter(|source| is_empty(source)) {
             printer.note(&format!("{} is empty", empty.name()));
         }
         for torn in &report.torn {
-            printer
-                .note(&format!("{}:{} was cut off by a crash; not judged", torn.file, torn.line));
+            printer.note(&format!("{}:{} was truncated by a crash; skipped", torn.file, torn.line));
         }
         for file in &report.unlocated {
             let (name, why) = (&file.file, &file.why);
-            printer
-                .note(&format!("not all lines of {name} that show a violation are named: {why}"));
+            printer.note(&format!("cannot determine all line numbers in {name}: {why}"));
         }
-        let told = printer.answer(text(&report), &json!(report));
+        let printed = printer.answer(text(&report), &json!(report));
         let is_clean = report.is_clean();
-        let found = if is_clean { "there is no violation" } else { "there are violations" };
-        super::verdict(told, is_clean, found)
+        let found = if is_clean { "no violations were found" } else { "violations were found" };
+        super::verdict(printed, is_clean, found)
     }
 }
 
@@ -76,25 +74,28 @@ fn is_empty(source: &Source) -> bool {
     std::fs::metadata(source.name()).is_ok_and(|file| file.len() == 0)
 }
 
-const RECORDED: &str =
-    "a history is what `lseq alloc NAME --history FILE`, or an application's recorder, writes";
+const RECORDING_HINT: &str =
+    "record a history with `lseq alloc NAME --history FILE` or an application's recorder";
 
-/// There is no verdict: that is neither "clean" nor "violated".
-fn refusal(error: &HistoryError) -> anyhow::Error {
+/// Converts a read error to a usage failure, whose exit code differs from both verdicts.
+fn to_failure(error: &HistoryError) -> anyhow::Error {
     let message = error.to_string();
     let failure = match error {
         HistoryError::Unreadable { source, .. } => {
             let hint = match source.kind() {
-                io::ErrorKind::IsADirectory => "name the files in it, as in `FOLDER/*.jsonl`",
-                io::ErrorKind::NotSeekable => "write what comes through it to a file, and check that",
-                _ => RECORDED,
+                io::ErrorKind::IsADirectory => {
+                    "pass the files in it, for example `DIRECTORY/*.jsonl`"
+                }
+                io::ErrorKind::NotSeekable => "save the stream to a file and check that file",
+                _ => RECORDING_HINT,
             };
             Failure::usage(message).source(source.to_string()).hint(hint)
         }
-        HistoryError::Twice { .. } => Failure::usage(message).hint("name each file once"),
-        HistoryError::Malformed { line: 1, .. } => Failure::usage(message).hint(RECORDED),
+        HistoryError::Twice { .. } => Failure::usage(message).hint("pass each file only once"),
+        HistoryError::Malformed { line: 1, .. } => Failure::usage(message).hint(RECORDING_HINT),
         _ => Failure::usage(message).hint(
-            "only the last line of a run may be cut off: was the file edited, or did two processes write to it?",
+            "only the last line of a run may be truncated; check whether the file was edited or \
+             written by two processes",
         ),
     };
     failure.into()
@@ -104,41 +105,41 @@ fn text(report: &Report) -> String {
     let mut lines = String::new();
     // Writing to a string does not fail.
     for violation in &report.violations {
-        // One line each: the name of a client may hold a line break.
+        // Escape the text, since a client name may contain a line break.
         let _ = writeln!(lines, "{}", visible(&violation.to_string()));
     }
     let found: u64 = report.found.values().sum();
     if let Some(more) = found.checked_sub(report.violations.len() as u64).filter(|more| *more > 0) {
         let _ = writeln!(lines, "and {more} more");
     }
-    let it = &report.summary;
-    let faults: u64 = it.faults.values().sum();
+    let summary = &report.summary;
+    let faults: u64 = summary.faults.values().sum();
     let _ = writeln!(
         lines,
-        "{} of {}: {} of {} given by {}",
-        some(it.events, "event"),
-        some(it.processes, "run"),
-        some(it.ids, "id"),
-        some(it.sequences, "sequence"),
-        some(it.generators, "generator")
+        "{} of {}: {} of {} issued by {}",
+        plural(summary.events, "event"),
+        plural(summary.processes, "run"),
+        plural(summary.ids, "ID"),
+        plural(summary.sequences, "sequence"),
+        plural(summary.generators, "generator")
     );
     let _ = writeln!(
         lines,
         "{}, {} failed, {} unknown; {}, {}",
-        some(it.reserved, "reservation"),
-        it.failed,
-        it.unknown,
-        some(faults, "fault"),
-        some(it.stops, "stop")
+        plural(summary.reserved, "reservation"),
+        summary.failed,
+        summary.unknown,
+        plural(faults, "fault"),
+        plural(summary.stops, "stop")
     );
-    if it.unplaced > 0 {
-        let unplaced = some(it.unplaced, "reservation");
-        let why = "because a restore may lie between";
-        let _ = writeln!(lines, "not judged against each other, {why}: {unplaced}");
+    if summary.unplaced > 0 {
+        let unplaced = plural(summary.unplaced, "reservation");
+        let why = "because they may overlap a restore";
+        let _ = writeln!(lines, "excluded from overlap checks {why}: {unplaced}");
     }
-    lines + &some(found, "violation")
+    lines + &plural(found, "violation")
 }
 
-fn some(count: u64, what: &str) -> String {
+fn plural(count: u64, what: &str) -> String {
     format!("{count} {what}{}", if count == 1 { "" } else { "s" })
 }

@@ -1,4 +1,4 @@
-//! Histories: what `lseq alloc` records, what `lseq check` says of it, and of what is no history.
+//! Tests of `lseq check` and `lseq alloc --history`.
 
 use std::fs::OpenOptions;
 use std::io::Write as _;
@@ -8,7 +8,7 @@ use insta::assert_snapshot;
 
 use crate::env::{TestEnv, assert_distinct, closed_pipe, finish, full_disk, ids, wait_until};
 
-/// A run of a process on a clock of the test's own, with one generator and a block of ten ids.
+/// Returns the history of a process that opens a generator and reserves ten IDs after `old`.
 fn run_of(client: &str, run: u32, old: i64) -> String {
     let value = old + 10;
     let lines = [
@@ -30,7 +30,7 @@ fn give(id: i64, time: u64) -> String {
     format!("{{\"give\":{{\"g\":1,\"id\":{id},\"t\":{time}}}}}\n")
 }
 
-/// Two clients, of which each gives two ids of its own.
+/// Writes the histories of two clients that each issue two distinct IDs.
 fn two_clients(env: &TestEnv) {
     env.write("a.jsonl", &(run_of("web-1", 1, 0) + &give(1, 4) + &give(2, 5)));
     env.write("b.jsonl", &(run_of("web-2", 2, 10) + &give(11, 4) + &give(12, 5)));
@@ -41,7 +41,7 @@ fn all_files_are_one_history() {
     let env = TestEnv::bare();
     two_clients(&env);
     assert_snapshot!(env.run(&["check", "a.jsonl", "b.jsonl"]), @"
-    12 events of 2 runs: 4 ids of 1 sequence given by 2 generators
+    12 events of 2 runs: 4 IDs of 1 sequence issued by 2 generators
     2 reservations, 0 failed, 0 unknown; 0 faults, 0 stops
     0 violations
     ");
@@ -49,27 +49,26 @@ fn all_files_are_one_history() {
 }
 
 #[test]
-fn a_violation_names_the_lines_that_show_it() {
+fn violation_reports_its_line_numbers() {
     let env = TestEnv::bare();
     two_clients(&env);
     env.write("b.jsonl", &(run_of("web-2", 2, 10) + &give(2, 4) + &give(12, 5)));
     assert_snapshot!(env.run(&["check", "a.jsonl", "b.jsonl"]), @"
-    unique: sequence `orders`: 2 was given twice: give 2 by web-1/1 at a.jsonl:6; give 2 by web-2/1 at b.jsonl:5
-    explained: sequence `orders`: give 2 lies in no reservation of its generator: give 2 by web-2/1 at b.jsonl:5
-    12 events of 2 runs: 4 ids of 1 sequence given by 2 generators
+    unique: sequence `orders`: 2 was issued twice: give 2 by web-1/1 at a.jsonl:6; give 2 by web-2/1 at b.jsonl:5
+    explained: sequence `orders`: give 2 is not in any reservation of its generator: give 2 by web-2/1 at b.jsonl:5
+    12 events of 2 runs: 4 IDs of 1 sequence issued by 2 generators
     2 reservations, 0 failed, 0 unknown; 0 faults, 0 stops
     2 violations
     --- exit 1
     ");
     assert_snapshot!(env.run(&["check", "b.jsonl", "a.jsonl", "--json"]), @r#"
-    {"violations":[{"property":"unique","sequence":"orders","problem":"2 was given twice","operations":[{"operation":"give 2","client":"web-2","generator":1,"file":"b.jsonl","line":5},{"operation":"give 2","client":"web-1","generator":1,"file":"a.jsonl","line":6}]},{"property":"explained","sequence":"orders","problem":"give 2 lies in no reservation of its generator","operations":[{"operation":"give 2","client":"web-2","generator":1,"file":"b.jsonl","line":5}]}],"found":{"unique":1,"explained":1},"torn":[],"unlocated":[],"summary":{"events":12,"processes":2,"generators":2,"sequences":1,"gives":4,"ids":4,"reserved":2,"reserved_ids":20,"failed":0,"unknown":0,"observed":0,"stops":0,"faults":{},"unplaced":0}}
+    {"violations":[{"property":"unique","sequence":"orders","problem":"2 was issued twice","operations":[{"operation":"give 2","client":"web-2","generator":1,"file":"b.jsonl","line":5},{"operation":"give 2","client":"web-1","generator":1,"file":"a.jsonl","line":6}]},{"property":"explained","sequence":"orders","problem":"give 2 is not in any reservation of its generator","operations":[{"operation":"give 2","client":"web-2","generator":1,"file":"b.jsonl","line":5}]}],"found":{"unique":1,"explained":1},"torn":[],"unlocated":[],"summary":{"events":12,"processes":2,"generators":2,"sequences":1,"gives":4,"ids":4,"reserved":2,"reserved_ids":20,"failed":0,"unknown":0,"observed":0,"stops":0,"faults":{},"unplaced":0}}
     --- exit 1
     "#);
 }
 
-/// A reader that has seen enough must not make a failed check a good one.
 #[test]
-fn a_violation_is_one_though_nobody_reads_of_it() {
+fn closed_pipe_does_not_change_the_exit_code() {
     let env = TestEnv::bare();
     two_clients(&env);
     env.write("b.jsonl", &(run_of("web-2", 2, 0) + &give(2, 4)));
@@ -79,20 +78,19 @@ fn a_violation_is_one_though_nobody_reads_of_it() {
     }
 }
 
-/// A full disk must not make a clean history a violated one, nor the other way round.
 #[test]
-fn the_exit_code_is_the_verdict_though_standard_output_is_full() {
+fn full_stdout_does_not_invert_the_verdict() {
     let env = TestEnv::bare();
     two_clients(&env);
     env.write("c.jsonl", &(run_of("web-3", 3, 0) + &give(2, 4)));
     let check = |files: &[&str]| env.run_into(full_disk().unwrap(), &[&["check"], files].concat());
     assert_snapshot!(check(&["a.jsonl", "b.jsonl"]), @"
     --- exit 2
-    error: there is no violation, and standard output can't be written
+    error: no violations were found, and standard output can't be written
     caused by: No space left on device (os error 28)
     ");
     let violated = check(&["a.jsonl", "c.jsonl"]);
-    assert!(violated.starts_with("--- exit 1\nerror: there are violations, and "), "{violated}");
+    assert!(violated.starts_with("--- exit 1\nerror: violations were found, and "), "{violated}");
 }
 
 #[test]
@@ -101,8 +99,8 @@ fn a_stop_needs_a_cause_unless_no_faults_were_recorded() {
     let stop = "{\"stop\":{\"g\":1,\"cause\":\"regressed\",\"t\":9}}\n";
     env.write("a.jsonl", &(run_of("web-1", 1, 0) + stop));
     assert_snapshot!(env.run(&["check", "a.jsonl"]), @"
-    cause: sequence `orders`: it stopped (regressed) and nothing in the history explains it: stop by web-1/1 at a.jsonl:5
-    5 events of 1 run: 0 ids of 1 sequence given by 1 generator
+    cause: sequence `orders`: stopped (regressed) without a recorded cause: stop by web-1/1 at a.jsonl:5
+    5 events of 1 run: 0 IDs of 1 sequence issued by 1 generator
     1 reservation, 0 failed, 0 unknown; 0 faults, 1 stop
     1 violation
     --- exit 1
@@ -111,7 +109,7 @@ fn a_stop_needs_a_cause_unless_no_faults_were_recorded() {
 }
 
 #[test]
-fn what_is_no_history_is_one_line_with_a_hint() {
+fn invalid_input_is_rejected_with_a_hint() {
     let env = TestEnv::bare();
     std::fs::create_dir(env.path("folder")).unwrap();
     assert!(Command::new("mkfifo").arg(env.path("pipe")).status().unwrap().success());
@@ -126,28 +124,28 @@ fn what_is_no_history_is_one_line_with_a_hint() {
     env.write("later", &format);
     assert_snapshot!(env.run(&["check", "folder"]), @"
     --- exit 2
-    error: can't read folder
-    caused by: it is a folder
+    error: cannot read folder
+    caused by: the path is a directory
 
-    hint: name the files in it, as in `FOLDER/*.jsonl`
+    hint: pass the files in it, for example `DIRECTORY/*.jsonl`
     ");
     assert_snapshot!(env.run(&["check", "pipe"]), @"
     --- exit 2
-    error: can't read pipe
-    caused by: it is no regular file, and may have to be read twice
+    error: cannot read pipe
+    caused by: not a regular file; a history may need to be read twice
 
-    hint: write what comes through it to a file, and check that
+    hint: save the stream to a file and check that file
     ");
     let hint =
-        "a history is what `lseq alloc NAME --history FILE`, or an application's recorder, writes";
+        "record a history with `lseq alloc NAME --history FILE` or an application's recorder";
     for (file, why) in [
-        ("missing", "can't read missing\ncaused by: No such file or directory (os error 2)"),
-        ("empty", "there is nothing to check: no event is in any of these files"),
+        ("missing", "cannot read missing\ncaused by: No such file or directory (os error 2)"),
+        ("empty", "nothing to check: the files contain no events"),
         ("words", "words:1: expected value at column 1"),
         ("binary", "binary:1: expected value at column 1"),
         ("long", "long:1: the line is too long for an event"),
-        ("headless", "headless:1: the first line of a history says which process it is of"),
-        ("later", "later:1: the format is 2, this version reads 1"),
+        ("headless", "headless:1: the first line is not a `process` event"),
+        ("later", "later:1: unsupported format 2; this version reads 1"),
     ] {
         env.refuses(2, &format!("error: {why}\n\nhint: {hint}\n"), &["check", file]);
     }
@@ -155,21 +153,21 @@ fn what_is_no_history_is_one_line_with_a_hint() {
     --- exit 2
     error: json:1: unknown variant `id`, expected one of `process`, `open`, `reserve`, `ok`, `fail`, `info`, `give`, `observe`, `advance`, `stop`, `close`, `alter`, `nemesis` at column 5
 
-    hint: a history is what `lseq alloc NAME --history FILE`, or an application's recorder, writes
+    hint: record a history with `lseq alloc NAME --history FILE` or an application's recorder
     ");
     assert_snapshot!(env.run(&["check", "missing", "--json"]), @r#"
     --- exit 2
-    {"error":"can't read missing","causes":["No such file or directory (os error 2)"],"hint":"a history is what `lseq alloc NAME --history FILE`, or an application's recorder, writes","exit":2}
+    {"error":"cannot read missing","causes":["No such file or directory (os error 2)"],"hint":"record a history with `lseq alloc NAME --history FILE` or an application's recorder","exit":2}
     "#);
     env.write("a.jsonl", &run_of("web-1", 1, 0));
     assert_snapshot!(env.run(&["check", "a.jsonl", "./a.jsonl"]), @"
     --- exit 2
-    error: ./a.jsonl:1: this run is in a.jsonl already: is a file given twice?
+    error: ./a.jsonl:1: this process run was already read from a.jsonl
 
-    hint: name each file once
+    hint: pass each file only once
     ");
     assert_snapshot!(env.run(&["check", "a.jsonl", "empty"]), @"
-    4 events of 1 run: 0 ids of 1 sequence given by 1 generator
+    4 events of 1 run: 0 IDs of 1 sequence issued by 1 generator
     1 reservation, 0 failed, 0 unknown; 0 faults, 0 stops
     0 violations
     --- exit 0
@@ -184,38 +182,38 @@ fn a_line_is_torn_at_the_end_of_a_run_only() {
     let torn = &one[..one.len() - 7];
     env.write("end", torn);
     assert_snapshot!(env.run(&["check", "end"]), @"
-    4 events of 1 run: 0 ids of 1 sequence given by 1 generator
+    4 events of 1 run: 0 IDs of 1 sequence issued by 1 generator
     1 reservation, 0 failed, 0 unknown; 0 faults, 0 stops
     0 violations
     --- exit 0
-    note: end:5 was cut off by a crash; not judged
+    note: end:5 was truncated by a crash; skipped
     ");
     env.write("restarted", &format!("{torn}\n{next}"));
     assert_snapshot!(env.run(&["check", "restarted"]), @"
-    9 events of 2 runs: 1 id of 1 sequence given by 2 generators
+    9 events of 2 runs: 1 ID of 1 sequence issued by 2 generators
     2 reservations, 0 failed, 0 unknown; 0 faults, 0 stops
     0 violations
     --- exit 0
-    note: restarted:5 was cut off by a crash; not judged
+    note: restarted:5 was truncated by a crash; skipped
     ");
     env.write("middle", &format!("{torn}\n{}", give(2, 5)));
     assert_snapshot!(env.run(&["check", "middle"]), @"
     --- exit 2
-    error: middle:5: the line ends too soon
+    error: middle:5: unexpected end of line
 
-    hint: only the last line of a run may be cut off: was the file edited, or did two processes write to it?
+    hint: only the last line of a run may be truncated; check whether the file was edited or written by two processes
     ");
     env.write("garbage", &format!("{one}garbage"));
     assert_snapshot!(env.run(&["check", "garbage"]), @"
     --- exit 2
     error: garbage:6: expected value at column 1
 
-    hint: only the last line of a run may be cut off: was the file edited, or did two processes write to it?
+    hint: only the last line of a run may be truncated; check whether the file was edited or written by two processes
     ");
 }
 
 #[test]
-fn what_alloc_records_is_a_clean_history_and_a_new_run_appends_to_it() {
+fn alloc_records_a_clean_history_and_appends_to_it() {
     let env = TestEnv::embedded();
     let recorded = ["alloc", "orders", "--create", "--count", "7", "--block", "3"];
     let history = ["--history", "h.jsonl"];
@@ -224,22 +222,22 @@ fn what_alloc_records_is_a_clean_history_and_a_new_run_appends_to_it() {
         [1, 2, 3, 4, 5, 6, 7]
     );
     assert_eq!(env.done(&[&["alloc", "orders", "--range"][..], &history].concat()), "8 8\n");
-    // One that was not recorded is a gap.
+    // An unrecorded run leaves a gap.
     env.done(&["alloc", "orders"]);
-    // A run was killed while it wrote a line.
+    // Simulate a process that was killed in the middle of a line.
     let mut file = OpenOptions::new().append(true).open(env.path("h.jsonl")).unwrap();
     file.write_all(b"{\"give\":{\"g\"").unwrap();
     assert_eq!(env.done(&[&["alloc", "orders"][..], &history].concat()), "10\n");
     assert_snapshot!(env.run(&["check", "h.jsonl"]), @"
-    22 events of 3 runs: 9 ids of 1 sequence given by 4 generators
+    22 events of 3 runs: 9 IDs of 1 sequence issued by 4 generators
     5 reservations, 0 failed, 0 unknown; 0 faults, 0 stops
     0 violations
     --- exit 0
-    note: h.jsonl:18 was cut off by a crash; not judged
+    note: h.jsonl:18 was truncated by a crash; skipped
     ");
 }
 
-/// Processes side by side, each with a file of its own, which are killed and started again.
+/// Kills and restarts concurrent processes, each with its own history file.
 #[test]
 fn every_id_that_was_printed_is_in_the_history_of_its_process() {
     let env = TestEnv::embedded();
@@ -264,7 +262,7 @@ fn every_id_that_was_printed_is_in_the_history_of_its_process() {
             ])
         };
         let mut running: Vec<_> = (0..3).map(alloc).collect();
-        wait_until("all have recorded some blocks", || {
+        wait_until("every process has recorded several blocks", || {
             (0..3).zip(&before).all(|(client, before)| size(client) > before + 5000)
         });
         for child in &mut running {
@@ -274,19 +272,19 @@ fn every_id_that_was_printed_is_in_the_history_of_its_process() {
             printed.extend(ids(&finish(child).stdout));
         }
     }
-    assert!(printed.len() > 500, "{} ids say little", printed.len());
+    assert!(printed.len() > 500, "only {} IDs were printed", printed.len());
     assert_distinct(printed.clone());
     let report = env.done(&["check", "0.jsonl", "1.jsonl", "2.jsonl", "--json"]);
     let report: serde_json::Value = serde_json::from_str(&report).unwrap();
     assert_eq!(report["summary"]["processes"], 6);
     let recorded = report["summary"]["ids"].as_u64().unwrap();
-    // Printing is by blocks: at most one of each run was recorded and not printed whole.
+    // IDs are printed by block, so each run has at most one recorded but unprinted block.
     let range = printed.len() as u64..=printed.len() as u64 + 6 * 20;
     assert!(range.contains(&recorded), "{recorded} recorded, {} printed", printed.len());
 }
 
 #[test]
-fn a_history_that_can_not_be_written_gives_no_ids() {
+fn unwritable_history_prevents_allocation() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     assert_snapshot!(env.run(&["alloc", "orders", "--history", "nowhere/h.jsonl"]), @"
@@ -299,7 +297,7 @@ fn a_history_that_can_not_be_written_gives_no_ids() {
     assert_snapshot!(env.run(&["alloc", "orders", "--history", "."]), @"
     --- exit 2
     error: can't record to .
-    caused by: it is a folder
+    caused by: the path is a directory
 
     hint: a history is a regular file in a folder that exists, and is appended to
     ");
@@ -308,7 +306,7 @@ fn a_history_that_can_not_be_written_gives_no_ids() {
     assert_snapshot!(env.run(&["alloc", "orders", "--history", "held"]), @"
     --- exit 2
     error: can't record to held
-    caused by: another recorder has this file
+    caused by: the file is locked by another recorder
 
     hint: each process that runs at the same time needs a file of its own; `lseq check` takes many
     ");
@@ -316,7 +314,7 @@ fn a_history_that_can_not_be_written_gives_no_ids() {
     assert_snapshot!(env.run(&["alloc", "orders", "--history", "ids.csv"]), @"
     --- exit 2
     error: can't record to ids.csv
-    caused by: it is no history: ids.csv:1: expected value at column 1
+    caused by: not a history file: ids.csv:1: expected value at column 1
 
     hint: a history is a regular file in a folder that exists, and is appended to
     ");
@@ -325,14 +323,15 @@ fn a_history_that_can_not_be_written_gives_no_ids() {
 }
 
 #[test]
-fn an_id_that_can_not_be_recorded_is_not_printed() {
+fn unrecorded_id_is_not_printed() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
-    // Other runs have left room for a few blocks; the store's own files stay far below the limit.
+    // Fill the history to a few blocks below the file size limit. The store stays far below it.
     let limit = 512 * 512;
     let run = |run: usize| {
         format!(
-            "{{\"process\":{{\"format\":1,\"client\":\"a\",\"run\":\"{run:032x}\",\"boot_id\":\"b\",\"time_namespace\":\"n\"}}}}\n"
+            "{{\"process\":{{\"format\":1,\"client\":\"a\",\"run\":\"{run:032x}\",\"boot_id\":\"b\",\"time_namespace\":\"n\"}}}}\n\
+             "
         )
     };
     let before: String = (0..(limit - 3000) / run(0).len()).map(run).collect();

@@ -23,7 +23,7 @@ fn the_command() {
       advance      Move a sequence on, so that all its ids lie beyond a given one
       alter        Widen the bounds of a sequence
       drop         Drop a sequence for good
-      check        Check recorded histories: that no id was given twice, and all else that is promised
+      check        Check recorded histories for duplicate IDs and other violations
       explain      Say who took an id, when, and why one is missing
       doctor       Check a store for risks of duplicate IDs or outages, and suggest fixes
       lease        Let one host at a time run a command: cron jobs, migrations, a leader

@@ -65,7 +65,7 @@ fn a_plan_of_the_first_release_is_carried_out_to_its_end() {
 #[test]
 fn a_history_of_the_first_release_is_checked() {
     assert_snapshot!(released().run(&["check", "web-1.jsonl"]), @"
-    10 events of 2 runs: 5 ids of 2 sequences given by 2 generators
+    10 events of 2 runs: 5 IDs of 2 sequences issued by 2 generators
     2 reservations, 0 failed, 0 unknown; 0 faults, 0 stops
     0 violations
     ");

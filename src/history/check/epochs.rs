@@ -1,27 +1,27 @@
-//! Epochs: ids are unique between two restores or plain writes. Across one, nothing is promised.
+//! Splits a history into epochs at restores and plain writes. IDs are unique only within an epoch.
 
 use std::collections::HashMap;
 
-use super::ledger::{Ledger, Trouble, index};
+use super::ledger::{FaultWindow, Ledger, index};
 use super::reservations::{Ids, Outcome, Reservation};
 
-/// What begins the epochs of all sequences.
+/// The faults that start new epochs.
 #[derive(Debug)]
-pub(super) struct Borders {
+pub(super) struct Boundaries {
     common: Times,
-    /// By sequence.
+    /// The boundaries that affect only one sequence.
     own: HashMap<u32, Times>,
 }
 
-impl Borders {
+impl Boundaries {
     pub(super) fn of(ledger: &Ledger) -> Self {
         let (mut common, mut own) = (Times::default(), HashMap::<u32, Times>::new());
-        let borders = ledger.troubles.iter().filter(|t| !t.failed && t.fault.begins_epoch());
-        for border in borders {
-            let clock = ledger.clock_of(border.at);
-            match border.sequence.as_ref().map(|name| ledger.names.get(name)) {
-                None => common.add(clock, border),
-                Some(Some(sequence)) => own.entry(*sequence).or_default().add(clock, border),
+        let boundaries = ledger.faults.iter().filter(|t| !t.failed && t.fault.begins_epoch());
+        for boundary in boundaries {
+            let clock = ledger.clock_of(boundary.at);
+            match boundary.sequence.as_ref().map(|name| ledger.names.get(name)) {
+                None => common.add(clock, boundary),
+                Some(Some(sequence)) => own.entry(*sequence).or_default().add(clock, boundary),
                 Some(None) => {}
             }
         }
@@ -35,7 +35,7 @@ impl Borders {
     }
 }
 
-/// When borders began, and when they ended, by clock.
+/// The sorted start and end times of epoch boundaries, by clock.
 #[derive(Debug, Default)]
 struct Times {
     count: usize,
@@ -43,11 +43,11 @@ struct Times {
 }
 
 impl Times {
-    fn add(&mut self, clock: u32, border: &Trouble) {
+    fn add(&mut self, clock: u32, boundary: &FaultWindow) {
         self.count += 1;
         let (began, ended) = self.by_clock.entry(clock).or_default();
-        began.push(border.began);
-        ended.push(border.ended);
+        began.push(boundary.began);
+        ended.push(boundary.ended);
     }
 
     fn sort(&mut self) {
@@ -57,7 +57,7 @@ impl Times {
         }
     }
 
-    /// How many borders ended before `begin`, and how many began after `end`.
+    /// Counts the boundaries that ended before `begin` and those that began after `end`.
     fn around(&self, clock: u32, begin: u64, end: u64) -> (usize, usize) {
         let Some((starts, ends)) = self.by_clock.get(&clock) else { return (0, 0) };
         let before = ends.partition_point(|time| *time < begin);
@@ -74,44 +74,44 @@ pub(super) struct Epochs<'a> {
 }
 
 impl Epochs<'_> {
-    /// Whether there is only one.
-    pub(super) fn is_one(&self) -> bool {
-        self.borders().all(|times| times.count == 0)
+    pub(super) fn is_single(&self) -> bool {
+        self.boundaries().all(|times| times.count == 0)
     }
 
-    fn borders(&self) -> impl Iterator<Item = &Times> {
+    fn boundaries(&self) -> impl Iterator<Item = &Times> {
         std::iter::once(self.common).chain(self.own)
     }
 
-    /// The epoch of a reservation, and of its ids: the one in which the row was moved, whenever the ids are given.
+    /// Returns the epoch in which a reservation was applied. Its IDs belong to that epoch even if
+    /// they are issued later.
     ///
-    /// `None` if it can't be told, because the reservation overlaps a border or there is no common clock.
+    /// Returns `None` if the reservation overlaps a boundary or shares no clock with one.
     pub(super) fn reservation(&self, number: u32) -> Option<u32> {
         let Reservation { generator, begin, end, .. } = self.ledger.reservations[number as usize];
         let clock = self.ledger.clock_of(self.ledger.generators[generator as usize].at);
         let (mut epoch, mut after) = (0, 0);
-        for times in self.borders() {
+        for times in self.boundaries() {
             let (ended, began) = times.around(clock, begin, end);
             (epoch, after) = (epoch + ended, after + began);
         }
-        let all: usize = self.borders().map(|times| times.count).sum();
+        let all: usize = self.boundaries().map(|times| times.count).sum();
         (epoch + after == all).then(|| index(epoch))
     }
 
-    /// The epoch within which ids that a generator gave are unique and in order.
+    /// Returns the scope within which `ids` must be unique and ordered.
     ///
-    /// If the epoch is not known, the generator stands for it, since a generator never goes back (S4). Generators
-    /// are counted from the end, so that none is taken for an epoch.
+    /// The scope is the epoch if that is known, and otherwise the generator, which never moves
+    /// backward (S4). Generator indexes are complemented so that they cannot collide with epochs.
     pub(super) fn scope(&self, generator: u32, reservation: Option<u32>, ids: Ids) -> u32 {
-        if self.is_one() {
+        if self.is_single() {
             return 0;
         }
-        reservation.and_then(|number| self.given(number, ids)).unwrap_or(!generator)
+        reservation.and_then(|number| self.issued(number, ids)).unwrap_or(!generator)
     }
 
-    /// The epoch of ids that were assigned to a reservation when they were given. If that one failed, they come from
-    /// another.
-    fn given(&self, number: u32, ids: Ids) -> Option<u32> {
+    /// Returns the epoch of IDs attributed to a reservation. If that reservation later failed,
+    /// looks for another that contains them.
+    fn issued(&self, number: u32, ids: Ids) -> Option<u32> {
         let Reservation { generator, outcome, .. } = self.ledger.reservations[number as usize];
         if outcome != Outcome::Fail {
             return self.reservation(number);

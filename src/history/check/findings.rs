@@ -1,9 +1,9 @@
-//! Violations on their way into the report.
+//! Collects violations and builds the report.
 
 use super::ledger::{Ledger, Witness};
 use super::report::{Property, Report, Shown, Summary, Torn, Unlocated, Violation};
 
-/// A violation in the ledger's numbers.
+/// A violation expressed in ledger indexes.
 #[derive(Clone, Debug)]
 pub(super) struct Finding {
     pub(super) property: Property,
@@ -11,7 +11,7 @@ pub(super) struct Finding {
     pub(super) witnesses: Vec<Witness>,
 }
 
-/// All violations so far.
+/// The violations found so far.
 #[derive(Debug, Default)]
 pub(super) struct Findings {
     kept: Vec<Finding>,
@@ -19,7 +19,7 @@ pub(super) struct Findings {
 }
 
 impl Findings {
-    /// Counts a violation, and describes it if not too many are described already.
+    /// Counts a violation. Calls `describe` only for the first [`Report::KEPT`] of each property.
     pub(super) fn add<W>(&mut self, property: Property, describe: impl FnOnce() -> (String, W))
     where
         W: IntoIterator<Item = Witness>,
@@ -37,12 +37,12 @@ impl Findings {
         self.kept.iter_mut().flat_map(|finding| &mut finding.witnesses)
     }
 
-    /// Notes a line that a crash cut off.
+    /// Records a line truncated by a crash.
     pub(super) fn torn(&mut self, file: &str, line: u32) {
         self.report.torn.push(Torn { file: file.to_owned(), line });
     }
 
-    /// Notes a file in which lines could not be found again.
+    /// Records a file whose line numbers could not be determined.
     pub(super) fn unlocated(&mut self, file: &str, why: String) {
         self.report.unlocated.push(Unlocated { file: file.to_owned(), why });
     }
@@ -51,18 +51,17 @@ impl Findings {
         &mut self.report.summary
     }
 
-    /// The report, in the order of the properties.
+    /// Builds the report, sorted by property.
     pub(super) fn into_report(mut self, ledger: &Ledger) -> Report {
         self.kept.sort_by_key(|finding| finding.property);
         for finding in &mut self.kept {
-            // Found by sorting ids; people read from the top.
+            // These witnesses are in ID order; report them in file order.
             if matches!(finding.property, Property::Unique | Property::Ranges) {
                 finding.witnesses.sort_by_key(|witness| witness.at);
             }
         }
         let violations = self.kept.into_iter().map(|finding| Violation {
             property: finding.property,
-            // The first operation names it.
             sequence: ledger.sequence_of(finding.witnesses[0].generator).name.to_string(),
             problem: finding.problem,
             operations: finding.witnesses.into_iter().map(|w| ledger.shown(w)).collect(),
@@ -79,7 +78,7 @@ impl Ledger {
             client: process.client.to_string(),
             generator: Some(self.generators[witness.generator as usize].number),
             file: self.files[process.file as usize].clone(),
-            line: witness.sought.is_none().then_some(witness.at.line),
+            line: witness.unresolved.is_none().then_some(witness.at.line),
         }
     }
 }

@@ -1,7 +1,8 @@
-//! What all checkers know of a history: its processes, sequences and generators, and what became of each reservation.
+//! State shared by all checkers: processes, sequences, generators and reservation outcomes.
 //!
-//! Ids are kept as positions: the id itself in a rising sequence, its complement in a falling one, so that later is
-//! always greater. Everything has a number of its own over all files, where the events have one per process.
+//! IDs are stored as positions: the ID itself for an ascending sequence and its bitwise complement
+//! for a descending one, so a later ID always has a greater position. The per-process numbers in
+//! events are mapped to indexes that are unique across all files.
 
 use std::collections::HashMap;
 
@@ -20,50 +21,50 @@ pub(super) struct Run {
     pub(super) clock: u32,
 }
 
-/// One sequence, in all files.
+/// A sequence, merged across all files.
 #[derive(Debug)]
 pub(super) struct Sequence {
     pub(super) name: Box<str>,
-    /// As it was opened first, with the widest bounds that were recorded.
+    /// The first recorded definition, with the widest recorded bounds.
     pub(super) definition: Shape,
-    /// How far apart two ids are, or 1 if that has changed.
-    pub(super) least_step: u64,
+    /// The absolute increment, or 1 if the increment changed during the history.
+    pub(super) min_step: u64,
 }
 
-/// One incarnation.
+/// One opened generator.
 #[derive(Debug)]
 pub(super) struct Generator {
     pub(super) number: u32,
-    pub(super) at: At,
+    pub(super) at: Location,
     pub(super) sequence: u32,
-    /// What generators of one sequence on one handle share.
+    /// Identifies the state shared by the generators of one sequence on one store handle.
     pub(super) register: u32,
     pub(super) definition: Shape,
     pub(super) value: i64,
-    /// When opening it ended.
+    /// The time at which the open call returned.
     pub(super) opened: u64,
     pub(super) reservations: Reservations,
 }
 
-/// A fault, while it lasted.
+/// An injected fault and its duration.
 #[derive(Debug)]
-pub(super) struct Trouble {
-    pub(super) at: At,
+pub(super) struct FaultWindow {
+    pub(super) at: Location,
     pub(super) fault: Fault<'static>,
     pub(super) sequence: Option<Box<str>>,
     pub(super) began: u64,
     pub(super) ended: u64,
-    /// It certainly was not done.
+    /// Whether the fault definitely did not happen.
     pub(super) failed: bool,
 }
 
-/// The numbers of the process whose lines are being read.
+/// Maps the numbers used by the current process to ledger indexes.
 #[derive(Debug, Default)]
-pub(super) struct Here {
+pub(super) struct ProcessScope {
     pub(super) process: Option<u32>,
     pub(super) time: u64,
     pub(super) generators: HashMap<u32, u32>,
-    /// The generator of the line before, which is most often this line's too.
+    /// Caches the last generator lookup, which usually matches the next line.
     pub(super) latest: Option<(u32, u32)>,
     pub(super) registers: HashMap<(u32, u32), u32>,
     pub(super) pending: HashMap<u64, Pending>,
@@ -72,34 +73,34 @@ pub(super) struct Here {
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Pending {
     Reservation(u32),
-    Trouble(usize),
+    FaultWindow(usize),
 }
 
-/// A place in the history: the run of a process, and the line.
+/// The process run and line number of an event.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct At {
+pub(super) struct Location {
     pub(super) process: u32,
     pub(super) line: u32,
 }
 
-/// An operation that shows a violation. The line of one id within a run is looked for when all is read.
+/// An operation that is evidence of a violation.
 #[derive(Clone, Debug)]
 pub(super) struct Witness {
     pub(super) operation: String,
     pub(super) generator: u32,
-    pub(super) at: At,
-    /// The last line where it may be, if it is not known yet which one gives this id.
-    pub(super) sought: Option<Sought>,
+    pub(super) at: Location,
+    /// Set if the exact line is unknown and must be found by rereading the file.
+    pub(super) unresolved: Option<Unresolved>,
 }
 
-/// An id that was given between two lines.
+/// An ID that was issued between a witness's line and line `until`.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Sought {
+pub(super) struct Unresolved {
     pub(super) id: i64,
     pub(super) until: u32,
 }
 
-/// All of it.
+/// The accumulated state of the history.
 #[derive(Debug, Default)]
 pub(super) struct Ledger {
     pub(super) files: Vec<String>,
@@ -108,19 +109,19 @@ pub(super) struct Ledger {
     pub(super) generators: Vec<Generator>,
     pub(super) registers: u32,
     pub(super) reservations: Vec<Reservation>,
-    pub(super) troubles: Vec<Trouble>,
-    /// Bounds that sequences were given later.
+    pub(super) faults: Vec<FaultWindow>,
+    /// The sequence name, minimum and maximum of each `alter` event.
     pub(super) alters: Vec<(Box<str>, i64, i64)>,
     pub(super) names: HashMap<Box<str>, u32>,
     pub(super) clocks: HashMap<(String, String), u32>,
-    /// In which file each run is.
+    /// The file index of each process run.
     pub(super) runs: HashMap<Uuid, u32>,
-    pub(super) here: Here,
+    pub(super) current: ProcessScope,
 }
 
 impl Ledger {
-    /// All is read: the bounds of a sequence are the widest that it ever had.
-    pub(super) fn settle(&mut self) {
+    /// Widens each sequence to its recorded `alter` bounds. Call after reading all files.
+    pub(super) fn apply_alters(&mut self) {
         for (name, min_value, max_value) in self.alters.drain(..) {
             if let Some(&sequence) = self.names.get(&name) {
                 let known = &mut self.sequences[sequence as usize].definition;
@@ -142,40 +143,40 @@ impl Ledger {
         self.sequence_of(generator).definition.strict
     }
 
-    /// Which clock the times of a generator are of.
-    pub(super) fn clock_of(&self, at: At) -> u32 {
+    /// Returns the clock of the process that wrote an event.
+    pub(super) fn clock_of(&self, at: Location) -> u32 {
         self.processes[at.process as usize].clock
     }
 
-    /// A line of a generator, as it shows a violation.
+    /// Creates a witness for one of a generator's lines.
     pub(super) fn witness(&self, generator: u32, line: u32, operation: String) -> Witness {
-        let at = At { line, ..self.generators[generator as usize].at };
-        Witness { operation, generator, at, sought: None }
+        let at = Location { line, ..self.generators[generator as usize].at };
+        Witness { operation, generator, at, unresolved: None }
     }
 }
 
 impl Sequence {
-    pub(super) fn is_rising(&self) -> bool {
+    pub(super) fn is_ascending(&self) -> bool {
         self.definition.increment_by.get() > 0
     }
 
-    /// Where an id is; greater is later.
+    /// Converts an ID to a position.
     pub(super) fn position(&self, id: i64) -> i64 {
-        if self.is_rising() { id } else { !id }
+        if self.is_ascending() { id } else { !id }
     }
 
-    /// The id at a position.
+    /// Converts a position to an ID.
     pub(super) fn id(&self, position: i64) -> i64 {
         self.position(position)
     }
 
-    /// How far apart two ids are.
+    /// Returns the absolute increment.
     pub(super) fn step(&self) -> u64 {
         self.definition.increment_by.get().unsigned_abs()
     }
 }
 
-/// A number for a thing. There are never more things than a `u32` counts: they would not fit into memory.
+/// Converts a length to a ledger index. Memory runs out before `u32` does.
 pub(super) fn index(length: usize) -> u32 {
     u32::try_from(length).unwrap_or(u32::MAX)
 }

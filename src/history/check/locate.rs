@@ -1,6 +1,6 @@
-//! Finds the lines of ids that were kept in runs, by reading their files again.
+//! Rereads files to find the line numbers of IDs that were merged into consecutive runs.
 //!
-//! Meanwhile a file may have gone, or may have been replaced. A violation that was found in it counts all the same.
+//! A violation is still reported if its file has since been removed or replaced.
 
 use std::error::Error;
 
@@ -9,22 +9,22 @@ use super::ledger::{Ledger, Witness, index};
 use crate::history::event::{Event, Give};
 use crate::history::read::{HistoryError, Source};
 
-/// Finds the line of each witness that has none yet, and notes the files in which that failed.
+/// Resolves missing line numbers, and records the files for which that fails.
 pub(super) fn locate(sources: &[Source], ledger: &Ledger, findings: &mut Findings) {
     for (file, source) in sources.iter().enumerate() {
         let is_here = |witness: &&mut Witness| {
-            let its = ledger.processes[witness.at.process as usize].file;
-            witness.sought.is_some() && its == index(file)
+            let other = ledger.processes[witness.at.process as usize].file;
+            witness.unresolved.is_some() && other == index(file)
         };
-        let mut sought: Vec<_> = findings.witnesses().filter(is_here).collect();
-        if sought.is_empty() {
+        let mut unresolved: Vec<_> = findings.witnesses().filter(is_here).collect();
+        if unresolved.is_empty() {
             continue;
         }
-        // The next to begin is the last.
-        sought.sort_by_key(|witness| std::cmp::Reverse(witness.at.line));
-        let read = search(source, ledger, sought);
+        // Sort in reverse so that `pop` yields the earliest line.
+        unresolved.sort_by_key(|witness| std::cmp::Reverse(witness.at.line));
+        let read = search(source, ledger, unresolved);
         if findings.witnesses().any(|witness| is_here(&witness)) {
-            let changed = || "it was changed after it had been read".to_owned();
+            let changed = || "the file changed during the check".to_owned();
             findings.unlocated(source.name(), read.err().map_or_else(changed, |why| reason(&why)));
         }
     }
@@ -33,13 +33,13 @@ pub(super) fn locate(sources: &[Source], ledger: &Ledger, findings: &mut Finding
 fn search(
     source: &Source,
     ledger: &Ledger,
-    mut sought: Vec<&mut Witness>,
+    mut unresolved: Vec<&mut Witness>,
 ) -> Result<(), HistoryError> {
     let mut near: Vec<&mut Witness> = Vec::new();
     let mut lines = source.lines()?;
-    while !(sought.is_empty() && near.is_empty()) {
+    while !(unresolved.is_empty() && near.is_empty()) {
         let Some((line, _)) = lines.next()? else { break };
-        while let Some(next) = sought.pop_if(|next| next.at.line <= line.number) {
+        while let Some(next) = unresolved.pop_if(|next| next.at.line <= line.number) {
             near.push(next);
         }
         if near.is_empty() {
@@ -48,24 +48,27 @@ fn search(
         if let Ok(Event::Give(give)) = line.event() {
             for witness in &mut near {
                 let number = ledger.generators[witness.generator as usize].number;
-                let is_it = witness.sought.is_some_and(|sought| holds(&give, sought.id));
-                if number == give.generator && is_it {
+                let matches =
+                    witness.unresolved.is_some_and(|unresolved| contains(&give, unresolved.id));
+                if number == give.generator && matches {
                     witness.at.line = line.number;
-                    witness.sought = None;
+                    witness.unresolved = None;
                 }
             }
         }
-        near.retain(|witness| witness.sought.is_some_and(|sought| sought.until > line.number));
+        near.retain(|witness| {
+            witness.unresolved.is_some_and(|unresolved| unresolved.until > line.number)
+        });
     }
     Ok(())
 }
 
-/// The cause of the error, without the file's name.
+/// Returns the cause of the error, without the file name.
 fn reason(error: &HistoryError) -> String {
     error.source().map_or_else(|| error.to_string(), ToString::to_string)
 }
 
-fn holds(give: &Give, id: i64) -> bool {
+fn contains(give: &Give, id: i64) -> bool {
     let to = give.to.unwrap_or(give.id);
     (give.id.min(to)..=give.id.max(to)).contains(&id)
 }
@@ -88,7 +91,7 @@ mod tests {
         give 1 3
     ";
 
-    /// Two clients, each with a file of its own. The second one gives an id that the first has given.
+    /// Writes the files of two clients that both issue ID 2.
     fn two(directory: &Path) -> [PathBuf; 2] {
         let write = |name: &str, script: &str| {
             let path = directory.join(name);
@@ -98,14 +101,15 @@ mod tests {
         [write("a", ONE), write("b", "process b\nopen 1\nreserve 1 #1 0 -> 10\nok #1\ngive 1 2")]
     }
 
-    /// Checks both, and does `meanwhile` when all is read.
+    /// Checks the files, calling `meanwhile` between the first and second pass.
     fn checked(files: &[PathBuf; 2], mut meanwhile: impl FnMut()) -> Report {
-        let mut told = |progress: crate::history::Progress| {
+        let mut on_progress = |progress: crate::history::Progress| {
             if progress.bytes == progress.total {
                 meanwhile();
             }
         };
-        check(&files.each_ref().map(Source::file), Options::default().progress(&mut told)).unwrap()
+        check(&files.each_ref().map(Source::file), Options::default().progress(&mut on_progress))
+            .unwrap()
     }
 
     fn unique(report: &Report) -> String {
@@ -115,43 +119,45 @@ mod tests {
     }
 
     #[test]
-    fn an_id_of_a_run_is_found_by_reading_again() {
+    fn id_inside_a_run_is_located() {
         let directory = tempfile::tempdir().unwrap();
         let report = checked(&two(directory.path()), || {});
         assert_eq!(
             unique(&report),
-            "unique: sequence `orders`: 2 was given twice: give 2 by a/1 at a:6; give 2 by b/1 at b:5"
+            "unique: sequence `orders`: 2 was issued twice: give 2 by a/1 at a:6; give 2 by b/1 \
+             at b:5"
         );
         assert_eq!(report.unlocated, []);
     }
 
     #[test]
-    fn a_violation_stands_though_its_file_has_gone() {
+    fn violation_survives_file_removal() {
         let directory = tempfile::tempdir().unwrap();
         let files = two(directory.path());
         let report = checked(&files, || std::fs::remove_file(&files[0]).unwrap());
         assert_eq!(
             unique(&report),
-            "unique: sequence `orders`: 2 was given twice: give 2 by a/1 at a; give 2 by b/1 at b:5"
+            "unique: sequence `orders`: 2 was issued twice: give 2 by a/1 at a; give 2 by b/1 at \
+             b:5"
         );
         let [gone] = &report.unlocated[..] else { panic!("{report:?}") };
         assert!(gone.file.ends_with("/a") && gone.why.contains("No such file"), "{gone:?}");
     }
 
     #[test]
-    fn a_line_of_a_file_that_was_changed_is_not_guessed() {
+    fn line_in_a_changed_file_is_not_guessed() {
         for instead in [ONE.replace("give 1 2", "give 1 4"), "process a\nopen 1".to_owned()] {
             let directory = tempfile::tempdir().unwrap();
             let files = two(directory.path());
             let report =
                 checked(&files, || std::fs::write(&files[0], history("a", &instead)).unwrap());
             assert!(unique(&report).contains("give 2 by a/1 at a; give 2"), "{report:?}");
-            assert_eq!(report.unlocated[0].why, "it was changed after it had been read");
+            assert_eq!(report.unlocated[0].why, "the file changed during the check");
         }
     }
 
     #[test]
-    fn a_file_in_which_nothing_is_sought_may_go() {
+    fn file_with_known_lines_is_not_reread() {
         let directory = tempfile::tempdir().unwrap();
         let files = two(directory.path());
         let report = checked(&files, || std::fs::remove_file(&files[1]).unwrap());

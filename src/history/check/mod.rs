@@ -1,6 +1,6 @@
-//! Judges histories.
+//! The history checker.
 
-mod book;
+mod apply;
 mod epochs;
 mod findings;
 mod ledger;
@@ -18,14 +18,14 @@ mod script;
 
 pub use self::report::{Property, Report, Shown, Summary, Torn, Unlocated, Violation};
 
-use self::book::Misplaced;
+use self::apply::InvalidEvent;
 use self::findings::Findings;
 use self::ledger::Ledger;
 use self::step::Checker;
 use super::event::Event;
 use super::read::{HistoryError, Line, Source};
 
-/// How to check, and what to call as it goes on.
+/// Options for [`check()`].
 #[derive(Default)]
 pub struct Options<'a> {
     allow_unexplained_stops: bool,
@@ -33,16 +33,16 @@ pub struct Options<'a> {
 }
 
 impl<'a> Options<'a> {
-    /// Accepts stops whose cause isn't in the history: production services record no faults.
+    /// Accepts stops that have no recorded cause. Use this for services that do not record faults.
     ///
-    /// By default each is a violation.
+    /// By default, each such stop is a violation.
     #[must_use]
     pub fn allow_unexplained_stops(mut self) -> Self {
         self.allow_unexplained_stops = true;
         self
     }
 
-    /// Calls `progress` now and then, from this thread.
+    /// Calls `progress` periodically on the calling thread.
     #[must_use]
     pub fn progress(mut self, progress: &'a mut dyn FnMut(Progress)) -> Self {
         self.progress = Some(progress);
@@ -50,40 +50,41 @@ impl<'a> Options<'a> {
     }
 }
 
-/// How far a check has read.
+/// The progress of a check.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Progress {
     /// Bytes read.
     pub bytes: u64,
-    /// Bytes there are; a file that grows meanwhile has more.
+    /// The total size of the sources when the check started, in bytes.
     pub total: u64,
     /// Lines read.
     pub events: u64,
 }
 
-/// Checks that all of `sources`, as one history of one store, keep every [`Property`].
+/// Checks every [`Property`] on `sources`, treated as one history of one store.
 ///
-/// Each is read once, line by line. What is kept in memory grows with the number of reservations, not of ids, as long
-/// as ids are given in runs: some 150 bytes for each. In a strict sequence 44 bytes are kept for each call.
+/// Sources are streamed. As long as IDs are issued consecutively, memory grows with the number of
+/// reservations (about 150 bytes each), not of IDs. A strict sequence also needs 44 bytes per call.
 ///
 /// # Errors
 ///
-/// If a file can't be read, or is no history. There is no report then: what was not read may hold a violation.
+/// Fails if a source is unreadable or malformed. There is no partial report, because the unread
+/// part could contain a violation.
 pub fn check(sources: &[Source], options: Options<'_>) -> Result<Report, HistoryError> {
     let total = sources.iter().map(Source::size).sum();
-    let mut judge = Judge::new(options, Progress { total, ..Progress::default() });
+    let mut driver = Driver::new(options, Progress { total, ..Progress::default() });
     for source in sources {
-        judge.read(source)?;
+        driver.read(source)?;
     }
-    Ok(judge.finish(sources))
+    Ok(driver.finish(sources))
 }
 
-/// Lines that hold only the beginning of an event. A crash cut them off, if the next run or nothing follows them.
+/// Incomplete lines. They are attributed to a crash only at the end of a process run.
 #[derive(Default)]
-struct Cut(Vec<(u32, HistoryError)>);
+struct TornLines(Vec<(u32, HistoryError)>);
 
-impl Cut {
+impl TornLines {
     fn add(&mut self, line: Line<'_>, error: HistoryError) -> Result<(), HistoryError> {
         let is_torn = line.is_torn();
         self.0.push((line.number, error));
@@ -96,43 +97,43 @@ impl Cut {
         }
     }
 
-    /// Fails with the first of them.
+    /// Fails with the error of the first pending line, if any.
     fn refuse(&mut self) -> Result<(), HistoryError> {
         self.0.drain(..).next().map_or(Ok(()), |(_, error)| Err(error))
     }
 }
 
-struct Judge<'a> {
+struct Driver<'a> {
     ledger: Ledger,
     checkers: Vec<Box<dyn Checker>>,
     findings: Findings,
     progress: Progress,
-    told: Option<&'a mut dyn FnMut(Progress)>,
+    on_progress: Option<&'a mut dyn FnMut(Progress)>,
 }
 
-/// How many bytes are read between two reports of progress.
-const STRIDE: u64 = 1 << 20;
+/// The number of bytes read between progress callbacks.
+const PROGRESS_INTERVAL: u64 = 1 << 20;
 
-impl<'a> Judge<'a> {
+impl<'a> Driver<'a> {
     fn new(options: Options<'a>, progress: Progress) -> Self {
         let mut checkers: Vec<Box<dyn Checker>> = vec![Box::new(summary::Tally)];
         checkers.extend(rules::all(!options.allow_unexplained_stops));
         let (ledger, findings) = (Ledger::default(), Findings::default());
-        Self { ledger, checkers, findings, progress, told: options.progress }
+        Self { ledger, checkers, findings, progress, on_progress: options.progress }
     }
 
     fn read(&mut self, source: &Source) -> Result<(), HistoryError> {
         self.ledger.begin_file(source.name());
         let mut lines = source.lines()?;
-        let (before, mut told) = (self.progress.bytes, 0);
-        let mut torn = Cut::default();
+        let (before, mut reported) = (self.progress.bytes, 0);
+        let mut torn = TornLines::default();
         while let Some((line, bytes)) = lines.next()? {
             let event = match line.event() {
                 Ok(event) => event,
                 Err(problem) => {
                     let error = source.malformed(line.number, problem);
                     torn.add(line, error)?;
-                    if !line.whole {
+                    if !line.complete {
                         torn.accept(source, &mut self.findings);
                     }
                     continue;
@@ -142,22 +143,27 @@ impl<'a> Judge<'a> {
                 torn.accept(source, &mut self.findings);
             }
             torn.refuse()?;
-            self.judge(source, line.number, &event)?;
+            self.check_event(source, line.number, &event)?;
             self.progress.bytes = before + bytes;
-            if bytes - told >= STRIDE {
-                told = bytes;
-                self.tell();
+            if bytes - reported >= PROGRESS_INTERVAL {
+                reported = bytes;
+                self.report_progress();
             }
         }
-        self.tell();
+        self.report_progress();
         torn.refuse()
     }
 
-    fn judge(&mut self, source: &Source, line: u32, event: &Event<'_>) -> Result<(), HistoryError> {
+    fn check_event(
+        &mut self,
+        source: &Source,
+        line: u32,
+        event: &Event<'_>,
+    ) -> Result<(), HistoryError> {
         self.progress.events += 1;
-        let step = self.ledger.book(line, event).map_err(|misplaced| match misplaced {
-            Misplaced::Because(problem) => source.malformed(line, problem),
-            Misplaced::Twice(other) => HistoryError::Twice {
+        let step = self.ledger.apply(line, event).map_err(|invalid| match invalid {
+            InvalidEvent::Inconsistent(problem) => source.malformed(line, problem),
+            InvalidEvent::Twice(other) => HistoryError::Twice {
                 file: source.name().to_owned(),
                 line,
                 other: self.ledger.files[other as usize].clone(),
@@ -169,16 +175,16 @@ impl<'a> Judge<'a> {
         Ok(())
     }
 
-    fn tell(&mut self) {
-        if let Some(told) = &mut self.told {
-            told(self.progress);
+    fn report_progress(&mut self) {
+        if let Some(on_progress) = &mut self.on_progress {
+            on_progress(self.progress);
         }
     }
 
     fn finish(mut self, sources: &[Source]) -> Report {
-        self.ledger.settle();
+        self.ledger.apply_alters();
         for mut checker in self.checkers {
-            // Each checker is dropped as soon as it is done, and its memory with it.
+            // Consuming the checkers frees each one's memory before the next runs.
             checker.finish(&self.ledger, &mut self.findings);
         }
         locate::locate(sources, &self.ledger, &mut self.findings);

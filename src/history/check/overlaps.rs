@@ -1,30 +1,30 @@
 //! Finds intervals that overlap, by sorting them.
 
-/// The positions from one to another, in an epoch.
+/// A range of positions within an epoch.
 pub(super) trait Interval {
     /// Intervals of different epochs never overlap.
     fn epoch(&self) -> u32;
-    /// The first position and the last, both included.
+    /// Returns the first and last position, inclusive.
     fn ends(&self) -> (i64, i64);
 }
 
-/// Sorts `intervals`, and calls `found` for each that begins before an earlier one has ended: with
-/// the earlier one that reaches furthest, and the first position that both have.
+/// Sorts `intervals` and calls `found` for each one that overlaps an earlier one. The arguments are
+/// the earlier interval that ends last, the overlapping one, and their first shared position.
 pub(super) fn overlaps<I: Interval>(intervals: &mut [I], mut found: impl FnMut(&I, &I, i64)) {
     intervals.sort_unstable_by_key(|interval| (interval.epoch(), interval.ends()));
-    let mut furthest: Option<&I> = None;
+    let mut rightmost: Option<&I> = None;
     for interval in &*intervals {
         let (first, last) = interval.ends();
-        let same_epoch = furthest.filter(|furthest| furthest.epoch() == interval.epoch());
-        if let Some(furthest) = same_epoch
-            && first <= furthest.ends().1
+        let same_epoch = rightmost.filter(|rightmost| rightmost.epoch() == interval.epoch());
+        if let Some(rightmost) = same_epoch
+            && first <= rightmost.ends().1
         {
-            found(furthest, interval, first);
-            if last <= furthest.ends().1 {
+            found(rightmost, interval, first);
+            if last <= rightmost.ends().1 {
                 continue;
             }
         }
-        furthest = Some(interval);
+        rightmost = Some(interval);
     }
 }
 
@@ -52,7 +52,7 @@ mod tests {
     }
 
     #[test]
-    fn neighbours_do_not_overlap_and_a_shared_end_does() {
+    fn intervals_overlap_only_if_they_share_a_position() {
         assert_eq!(found(&mut [Span(0, 4, 6), Span(0, 1, 3)]), [0_i64; 0]);
         assert_eq!(found(&mut [Span(0, 3, 6), Span(0, 1, 3)]), [3]);
         assert_eq!(found(&mut [Span(0, 3, 6), Span(1, 1, 3)]), [0_i64; 0], "another epoch");
@@ -60,14 +60,14 @@ mod tests {
     }
 
     #[test]
-    fn a_long_one_overlaps_all_that_it_holds() {
+    fn interval_overlaps_every_nested_interval() {
         let mut spans = [Span(0, 1, 100), Span(0, 5, 6), Span(0, 50, 51), Span(0, 101, 102)];
         assert_eq!(found(&mut spans), [5, 50]);
     }
 
     proptest! {
         #[test]
-        fn one_is_found_if_and_only_if_there_is_one(
+        fn agrees_with_pairwise_comparison(
             spans in prop::collection::vec((0..2_u32, -20..20_i64, 0..4_i64), 0..10),
         ) {
             let mut spans: Vec<_> = spans.iter().map(|s| Span(s.0, s.1, s.1 + s.2)).collect();

@@ -1,36 +1,36 @@
-//! What a check found.
+//! The result of a history check.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
 use serde::Serialize;
 
-/// What must be true of a history.
+/// An invariant that a history must satisfy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash, Serialize)]
 #[serde(rename_all = "snake_case")]
 #[non_exhaustive]
 pub enum Property {
-    /// No id is given twice within an epoch.
+    /// No ID is issued twice within an epoch.
     Unique,
     /// No two claimed reservations of an epoch overlap (S1).
     Ranges,
-    /// No two attempts share a uuid (S2).
+    /// No two attempts share a UUID (S2).
     Attempts,
-    /// Every id lies in a reservation that the generator which gave it has, or may have.
+    /// Every ID belongs to a reservation that its generator made and that did not fail.
     Explained,
-    /// Every id lies within the definition's bounds, on its grid (S10, S12).
+    /// Every ID is within the bounds and reachable from the start value (S10, S12).
     Bounds,
-    /// The ids of a generator only move in the sequence's direction.
+    /// A generator issues IDs in the sequence's direction.
     Order,
-    /// Ids of a strict sequence have the order of the calls, over all clients (S15).
+    /// The IDs of a strict sequence follow the real-time order of calls across clients (S15).
     RealTime,
-    /// Ids given after an observation, or an advance, lie beyond it (S14).
+    /// IDs issued after an observation or an advance are beyond its value (S14).
     Observe,
-    /// No reservation starts from a value that is behind what its handle has seen (S4).
+    /// No reservation starts behind its handle's watermark (S4).
     Marks,
-    /// Nothing is given after a stop or a close (S5).
+    /// No ID is issued after a stop or a close (S5).
     Stop,
-    /// Every stop has a cause in the history: none is a false alarm.
+    /// Every stop is explained by a recorded fault.
     Cause,
 }
 
@@ -40,17 +40,17 @@ impl fmt::Display for Property {
     }
 }
 
-/// A property that does not hold, and the operations that show it.
+/// A violated property and the operations involved.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Violation {
-    /// What should be true.
+    /// The violated property.
     pub property: Property,
-    /// The sequence.
+    /// The sequence name.
     pub sequence: String,
-    /// What is true instead.
+    /// A description of the violation.
     pub problem: String,
-    /// Where it is seen.
+    /// The operations that demonstrate the violation.
     pub operations: Vec<Shown>,
 }
 
@@ -64,19 +64,19 @@ impl fmt::Display for Violation {
     }
 }
 
-/// An operation that shows a violation.
+/// An operation involved in a violation, and its location.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Shown {
-    /// What it is: `give 7`, `reserve 0 -> 10`, `restore`.
+    /// A description, such as `give 7` or `reserve 0 -> 10`.
     pub operation: String,
-    /// The client.
+    /// The name of the client that recorded the operation.
     pub client: String,
-    /// The client's generator, where it was one.
+    /// The generator's number within that client, if any.
     pub generator: Option<u32>,
-    /// The file.
+    /// The name of the history file.
     pub file: String,
-    /// The line in it, from 1; none if it is one of [`Report::unlocated`] and was to be found by reading it again.
+    /// The 1-based line number, or `None` if it could not be found. See [`Report::unlocated`].
     pub line: Option<u32>,
 }
 
@@ -94,83 +94,84 @@ impl fmt::Display for Shown {
     }
 }
 
-/// What a check found: violations, and how much there was to judge.
+/// The violations found in a history, and a summary of its contents.
 #[derive(Clone, Debug, Default, Serialize)]
 #[non_exhaustive]
 pub struct Report {
-    /// The violations, at most [`Report::KEPT`] of each property; [`found`](Self::found) counts them all.
+    /// The violations, at most [`Report::KEPT`] of each property; [`found`](Self::found) counts
+    /// them all.
     pub violations: Vec<Violation>,
-    /// How many violations of each property there are.
+    /// The total number of violations of each property.
     pub found: BTreeMap<Property, u64>,
-    /// Lines that a crash cut off, which are not judged: at most the last of each run.
+    /// Lines skipped because a crash truncated them; at most one per process run.
     pub torn: Vec<Torn>,
-    /// Files that could not be read a second time. Some lines that show a violation are not named for that reason.
+    /// Files that could not be reread, so that some violations lack line numbers.
     pub unlocated: Vec<Unlocated>,
-    /// What the history holds.
+    /// Counts of the history's contents.
     pub summary: Summary,
 }
 
 impl Report {
-    /// How many violations of each property are kept.
+    /// The maximum number of violations listed per property.
     pub const KEPT: usize = 100;
 
-    /// Whether there is no violation.
+    /// Returns `true` if there are no violations.
     pub fn is_clean(&self) -> bool {
         self.found.is_empty()
     }
 }
 
-/// A line that a crash cut off.
+/// A line truncated by a crash.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Torn {
-    /// The file.
+    /// The name of the history file.
     pub file: String,
-    /// The line in it, from 1.
+    /// The 1-based line number.
     pub line: u32,
 }
 
-/// A file in which lines could not be found.
+/// A file in which some line numbers could not be determined.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Unlocated {
-    /// The file.
+    /// The name of the history file.
     pub file: String,
-    /// Why.
+    /// The reason that rereading the file failed.
     pub why: String,
 }
 
-/// How much a history holds. A check of nothing finds nothing: look here before you trust it.
+/// Counts of a history's contents. An empty history is clean, so check these counts too.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize)]
 #[non_exhaustive]
 pub struct Summary {
     /// Lines that were read.
     pub events: u64,
-    /// Runs of processes.
+    /// Process runs.
     pub processes: u64,
-    /// Incarnations of generators.
+    /// Generators opened.
     pub generators: u64,
-    /// Sequences.
+    /// Distinct sequences.
     pub sequences: u64,
-    /// Calls that gave ids; one that gave several ranges counts for each.
+    /// `give` events. A call that returned several ranges counts once per range.
     pub gives: u64,
-    /// Ids that were given.
+    /// IDs issued.
     pub ids: u64,
-    /// Attempts to reserve that succeeded.
+    /// Successful reservation attempts.
     pub reserved: u64,
-    /// Ids that they reserved. Those that were not given are burned, or still buffered.
+    /// IDs reserved, including those that were burned or are still buffered.
     pub reserved_ids: u64,
-    /// Attempts that certainly failed: conflicts, mostly.
+    /// Attempts that definitely failed, usually because of a conflict.
     pub failed: u64,
-    /// Attempts with an unknown outcome, including those that were never ended.
+    /// Attempts with an unknown or unrecorded outcome.
     pub unknown: u64,
     /// Observations and advances.
     pub observed: u64,
-    /// Stops.
+    /// `stop` events.
     pub stops: u64,
     /// Faults by kind.
     pub faults: BTreeMap<String, u64>,
-    /// Reservations that overlap a restore or a plain write, or can't be placed before or after one for want of a
-    /// common clock. Their ids are compared only with others of the same generator.
+    /// Reservations with an unknown epoch, because they overlap a restore or plain write or share
+    /// no clock with it. Their IDs are compared only within their generator.
     pub unplaced: u64,
 }

@@ -1,71 +1,71 @@
-//! Reservations, and which of them an id comes from.
+//! Attributes issued IDs to reservations.
 
 use std::collections::{BTreeMap, BTreeSet};
 
-/// What became of a reservation.
+/// The recorded outcome of a reservation.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Outcome {
-    /// Nothing is known: it was never ended.
+    /// No outcome has been recorded.
     Open,
-    /// It was done and claimed.
+    /// The write was applied and its range claimed.
     Ok,
-    /// It certainly was not done.
+    /// The write was definitely not applied.
     Fail,
-    /// It may have been done, or may be yet.
+    /// The write may have been applied, or may be applied later.
     Info,
 }
 
-/// An attempt to move the row, in positions: the ids after `old` up to `last`.
+/// An attempt to reserve the positions `(old, last]`.
 #[derive(Debug)]
 pub(super) struct Reservation {
     pub(super) generator: u32,
     pub(super) outcome: Outcome,
-    /// Ids were given that can only come from it.
-    pub(super) given: bool,
+    /// Whether IDs were issued that no other reservation can explain.
+    pub(super) issued: bool,
     pub(super) old: i64,
     pub(super) last: i64,
     pub(super) begin: u64,
-    /// When it was done at the latest, if it was done; `u64::MAX` if it may still be applied.
+    /// The latest time at which the write can have been applied; `u64::MAX` if unbounded.
     pub(super) end: u64,
-    /// The line of the invoke.
+    /// The line of the `reserve` event.
     pub(super) sent: u32,
 }
 
 impl Reservation {
     pub(super) fn sent(generator: u32, (old, last): (i64, i64), begin: u64, sent: u32) -> Self {
-        let (outcome, given, end) = (Outcome::Open, false, u64::MAX);
-        Self { generator, outcome, given, old, last, begin, end, sent }
+        let (outcome, issued, end) = (Outcome::Open, false, u64::MAX);
+        Self { generator, outcome, issued, old, last, begin, end, sent }
     }
 
     pub(super) fn end(&mut self, outcome: Outcome, time: u64) {
         self.outcome = outcome;
-        // S3: a write that was given up may be applied later.
+        // S3: an abandoned write may still be applied later.
         if outcome != Outcome::Info {
             self.end = self.end.min(time);
         }
     }
 
-    /// Notes that its ids are given, so it was done before.
+    /// Records that IDs were issued at `time`, which proves that the write was applied by then.
     pub(super) fn give(&mut self, time: u64) {
-        self.given = true;
+        self.issued = true;
         self.end = self.end.min(time);
     }
 
-    /// Whether its generator uses it: it has recorded so, or has given ids that can only come from it.
+    /// Returns whether the generator recorded success or provably issued IDs from this range.
     pub(super) fn is_claimed(&self) -> bool {
         match self.outcome {
             Outcome::Ok => true,
             Outcome::Fail => false,
-            Outcome::Open | Outcome::Info => self.given,
+            Outcome::Open | Outcome::Info => self.issued,
         }
     }
 
-    pub(super) fn holds(&self, given: Ids) -> bool {
-        self.old < given.first && given.last <= self.last && self.sent < given.line
+    pub(super) fn contains(&self, issued: Ids) -> bool {
+        self.old < issued.first && issued.last <= self.last && self.sent < issued.line
     }
 }
 
-/// Ids from one position to another, given on a line.
+/// An inclusive range of positions and the line that issued them.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Ids {
     pub(super) first: i64,
@@ -73,41 +73,41 @@ pub(super) struct Ids {
     pub(super) line: u32,
 }
 
-/// The reservation that ids come from.
+/// The reservation to which IDs are attributed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Origin {
     pub(super) reservation: u32,
-    /// No other reservation of the generator may hold them.
-    pub(super) alone: bool,
+    /// Whether this is the only reservation that could contain the IDs.
+    pub(super) unambiguous: bool,
 }
 
-/// The reservations of one generator that ids can come from.
+/// An index of one generator's reservations that have not failed.
 #[derive(Debug, Default)]
 pub(super) struct Reservations {
-    /// Those that were done, without those that lie inside another: the position before the first id, the last id, and
-    /// the number. The later one begins, the later it ends.
+    /// Successful reservations, as `old` to `(last, index)`. Nested ranges are omitted, so the
+    /// entries are sorted by both start and end.
     owned: BTreeMap<i64, (i64, u32)>,
-    /// Those with an unknown outcome.
-    doubtful: BTreeSet<Doubt>,
+    /// Reservations with an unknown outcome.
+    unknown: BTreeSet<UnknownKey>,
 }
 
-/// The bits of its length, before the first id, the last, and the number: the oldest first of those that are alike.
-type Doubt = (u32, i64, i64, u32);
+/// `(log2 of the length, old, last, index)`. Among equal ranges, the oldest sorts first.
+type UnknownKey = (u32, i64, i64, u32);
 
-fn doubt(number: u32, Reservation { old, last, .. }: &Reservation) -> Doubt {
+fn unknown_key(number: u32, Reservation { old, last, .. }: &Reservation) -> UnknownKey {
     (last.abs_diff(*old).ilog2(), *old, *last, number)
 }
 
 impl Reservations {
     pub(super) fn sent(&mut self, number: u32, reservation: &Reservation) {
-        self.doubtful.insert(doubt(number, reservation));
+        self.unknown.insert(unknown_key(number, reservation));
     }
 
     pub(super) fn ended(&mut self, number: u32, reservation: &Reservation) {
         if reservation.outcome == Outcome::Info {
             return;
         }
-        self.doubtful.remove(&doubt(number, reservation));
+        self.unknown.remove(&unknown_key(number, reservation));
         if reservation.outcome == Outcome::Ok {
             self.own(number, reservation);
         }
@@ -116,42 +116,43 @@ impl Reservations {
     fn own(&mut self, number: u32, reservation: &Reservation) {
         let Reservation { old, last, .. } = *reservation;
         let before = self.owned.range(..=old).next_back();
-        if before.is_some_and(|(_, (its, _))| *its > last) {
+        if before.is_some_and(|(_, (other, _))| *other > last) {
             return;
         }
-        let inside = |(_, (its, _)): &(&i64, &(i64, u32))| *its <= last;
-        while let Some((&its, _)) = self.owned.range(old..).next().filter(inside) {
-            self.owned.remove(&its);
+        let inside = |(_, (other, _)): &(&i64, &(i64, u32))| *other <= last;
+        while let Some((&other, _)) = self.owned.range(old..).next().filter(inside) {
+            self.owned.remove(&other);
         }
         self.owned.insert(old, (last, number));
     }
 
-    /// The reservation that holds all of `given`: one that was done if there is one, otherwise the oldest one in doubt.
+    /// Finds a reservation that contains `issued`: a successful one if possible, and otherwise the
+    /// oldest one with an unknown outcome.
     ///
-    /// If any of those in doubt was done, the oldest may have been done too.
-    pub(super) fn of(&self, given: Ids, all: &[Reservation]) -> Option<Origin> {
-        let is_it = |number: u32| all[number as usize].holds(given);
-        let newest = self.owned.last_key_value().filter(|(old, _)| **old < given.first);
-        let owned = newest.or_else(|| self.owned.range(..given.first).next_back());
-        if let Some((_, (_, reservation))) = owned.filter(|(_, (_, number))| is_it(*number)) {
-            return Some(Origin { reservation: *reservation, alone: true });
+    /// The oldest is the conservative choice: if any candidate was applied, it may have been too.
+    pub(super) fn of(&self, issued: Ids, all: &[Reservation]) -> Option<Origin> {
+        let matches = |number: u32| all[number as usize].contains(issued);
+        let newest = self.owned.last_key_value().filter(|(old, _)| **old < issued.first);
+        let owned = newest.or_else(|| self.owned.range(..issued.first).next_back());
+        if let Some((_, (_, reservation))) = owned.filter(|(_, (_, number))| matches(*number)) {
+            return Some(Origin { reservation: *reservation, unambiguous: true });
         }
         let mut oldest: Option<Origin> = None;
         let mut at = (0, i64::MIN, i64::MIN, 0);
-        while let Some(&(bits, old, last, number)) = self.doubtful.range(at..).next() {
-            // None of as many bits is longer.
-            let nearest = given.last.saturating_sub_unsigned(u64::MAX >> (63 - bits));
+        while let Some(&(bits, old, last, number)) = self.unknown.range(at..).next() {
+            // Ranges of this size class that start before `nearest` are too short to match.
+            let nearest = issued.last.saturating_sub_unsigned(u64::MAX >> (63 - bits));
             at = if old < nearest {
                 (bits, nearest, i64::MIN, 0)
-            } else if old >= given.first {
+            } else if old >= issued.first {
                 (bits + 1, i64::MIN, i64::MIN, 0)
             } else {
-                if is_it(number) {
+                if matches(number) {
                     let reservation = oldest.map_or(number, |other| other.reservation.min(number));
-                    let alike = self.doubtful.range((bits, old, last, number)..).nth(1);
-                    let alone = oldest.is_none()
+                    let alike = self.unknown.range((bits, old, last, number)..).nth(1);
+                    let unambiguous = oldest.is_none()
                         && alike.is_none_or(|next| next.2 != last || next.1 != old);
-                    oldest = Some(Origin { reservation, alone });
+                    oldest = Some(Origin { reservation, unambiguous });
                 }
                 (bits, old, last, u32::MAX)
             };

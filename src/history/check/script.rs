@@ -1,4 +1,4 @@
-//! Short scripts of histories, for tests. Each line becomes one line of the history; its time is ten times its number.
+//! A compact history notation for tests. Each line is one event, at ten times its line number.
 //!
 //! ```text
 //! process a [clock c]
@@ -31,29 +31,35 @@ use crate::history::event::{
 };
 use crate::history::read::Source;
 
-/// What a check of a script finds.
+/// A valid start of a script: generator 1 reserves 1 to 100 and issues ID 1 on line 5.
+pub(super) const ONE_BLOCK: &str = "
+    process a
+    open 1
+    reserve 1 #1 0 -> 100
+    ok #1
+    give 1 1
+";
+
 pub(super) fn report(script: &str) -> Report {
     check(&[source("h", script)], Options::default()).unwrap()
 }
 
-/// The violations of one property.
+/// Returns the formatted violations of one property.
 pub(super) fn found(property: Property, script: &str) -> Vec<String> {
     let violations = report(script).violations;
     let own = violations.iter().filter(|violation| violation.property == property);
     own.map(ToString::to_string).collect()
 }
 
-/// Fails if there is any violation.
 pub(super) fn assert_clean(script: &str) {
     assert_eq!(report(script).violations, []);
 }
 
-/// A script as a part of a history.
 pub(super) fn source(name: &str, script: &str) -> Source {
     Source::bytes(name, history(name, script).into_bytes())
 }
 
-/// A script's lines of JSON.
+/// Converts a script to JSON Lines.
 pub(super) fn history(name: &str, script: &str) -> String {
     let lines = script.lines().filter(|line| !line.trim().is_empty()).enumerate();
     let event = |(i, line): (usize, &str)| {
@@ -88,7 +94,7 @@ impl<'a> Words<'a> {
     }
 }
 
-/// A name as JSON has it.
+/// Parses an enum variant from its serialized name.
 fn named<'a, T: Deserialize<'a>>(name: &'a str) -> T {
     let name: StrDeserializer<'a, Error> = name.into_deserializer();
     T::deserialize(name).unwrap()
@@ -142,7 +148,7 @@ fn event<'a>(name: &str, line: u64, words: &Words<'a>) -> Event<'a> {
             target: None,
             time,
         }),
-        other => panic!("no event is called {other}"),
+        other => panic!("unknown event {other}"),
     }
 }
 

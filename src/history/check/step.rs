@@ -1,16 +1,16 @@
-//! What an event means to the checkers, and what a checker is.
+//! The [`Checker`] trait and its input.
 
 use uuid::Uuid;
 
 use super::findings::Findings;
-use super::ledger::{At, Ledger, Witness, index};
+use super::ledger::{Ledger, Location, Witness, index};
 use super::reservations::{Ids, Reservation};
 use crate::history::fault::Cause;
 
-/// An event in the ledger's numbers; ids and floors are positions.
+/// An event expressed in ledger indexes and positions.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Step {
-    /// Nothing more than what the ledger holds now.
+    /// The event only updated the ledger.
     Nothing,
     Open {
         generator: u32,
@@ -22,67 +22,67 @@ pub(super) enum Step {
     Ended {
         reservation: u32,
     },
-    Give(Given),
+    Give(Issued),
     Observe {
         generator: u32,
         floor: i64,
         attempt: Option<Uuid>,
         began: u64,
-        at: At,
+        at: Location,
     },
     Advance {
         generator: u32,
         floor: i64,
         ended: u64,
-        at: At,
+        at: Location,
     },
     Stop {
         generator: u32,
         cause: Cause,
         time: u64,
-        at: At,
+        at: Location,
     },
     Close {
         generator: u32,
-        at: At,
+        at: Location,
     },
 }
 
-/// Ids that were given.
+/// A range of issued IDs.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Given {
+pub(super) struct Issued {
     pub(super) generator: u32,
-    /// The generator's local handle; 0 if none gave them.
+    /// The issuing local handle, or 0 for the generator itself.
     pub(super) local: u32,
     pub(super) first: i64,
     pub(super) last: i64,
-    /// The reservation that holds them; the oldest one if several are in doubt.
+    /// The reservation that contains the IDs; the oldest if there are several candidates.
     pub(super) reservation: Option<u32>,
-    /// No other reservation may hold them.
-    pub(super) alone: bool,
+    /// Whether `reservation` is the only candidate.
+    pub(super) unambiguous: bool,
     pub(super) begin: u64,
     pub(super) end: u64,
     pub(super) line: u32,
 }
 
-impl Given {
+impl Issued {
     pub(super) fn ids(&self) -> Ids {
         Ids { first: self.first, last: self.last, line: self.line }
     }
 }
 
-/// One property.
+/// Checks one property.
 ///
-/// It sees the events of each process in their order, one process after the other, and at the end all of the ledger.
+/// A checker sees each process's events in order, one process at a time, then the complete ledger.
 pub(super) trait Checker {
-    /// Judges an event.
+    /// Checks one event.
     fn step(&mut self, _ledger: &Ledger, _step: &Step, _findings: &mut Findings) {}
 
-    /// Judges what only the whole history shows.
+    /// Runs the checks that need the whole history.
     fn finish(&mut self, _ledger: &Ledger, _findings: &mut Findings) {}
 }
 
-/// A value for each of the ledger's numbers; those that were never set have the default.
+/// A vector, indexed by ledger index, that grows with default values.
 #[derive(Debug, Default)]
 pub(super) struct Table<T>(Vec<T>);
 
@@ -101,16 +101,22 @@ impl<T: Default + Clone> Table<T> {
 }
 
 impl Ledger {
-    /// The line that gives ids, as a violation shows it.
-    pub(super) fn giving(&self, given: &Given) -> Witness {
-        let sequence = self.sequence_of(given.generator);
-        let (first, last) = (sequence.id(given.first), sequence.id(given.last));
-        let more = if first == last { String::new() } else { format!(" to {last}") };
-        self.witness(given.generator, given.line, format!("give {first}{more}"))
+    /// Describes IDs that must not have been issued after `earlier`.
+    pub(super) fn issued_after(&self, issued: &Issued, earlier: Witness) -> (String, [Witness; 2]) {
+        let later = self.issue_witness(issued);
+        (format!("{} came after {}", later.operation, earlier.operation), [earlier, later])
     }
 
-    /// The line that reserves ids, as a violation shows it.
-    pub(super) fn reserving(&self, number: u32) -> Witness {
+    /// Creates a witness for a `give` event.
+    pub(super) fn issue_witness(&self, issued: &Issued) -> Witness {
+        let sequence = self.sequence_of(issued.generator);
+        let (first, last) = (sequence.id(issued.first), sequence.id(issued.last));
+        let more = if first == last { String::new() } else { format!(" to {last}") };
+        self.witness(issued.generator, issued.line, format!("give {first}{more}"))
+    }
+
+    /// Creates a witness for a `reserve` event.
+    pub(super) fn reserve_witness(&self, number: u32) -> Witness {
         let Reservation { generator, old, last, sent, .. } = self.reservations[number as usize];
         let id = |position| self.sequence_of(generator).id(position);
         self.witness(generator, sent, format!("reserve {} -> {}", id(old), id(last)))

@@ -1,4 +1,4 @@
-//! Counts what a history holds.
+//! Computes the counts in a report's summary.
 
 use super::findings::Findings;
 use super::ledger::Ledger;
@@ -12,9 +12,9 @@ impl Checker for Tally {
     fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
         let summary = findings.summary();
         match step {
-            Step::Give(given) => {
+            Step::Give(issued) => {
                 summary.gives += 1;
-                let more = steps(ledger, given.generator, given.first, given.last);
+                let more = steps(ledger, issued.generator, issued.first, issued.last);
                 summary.ids = summary.ids.saturating_add(more).saturating_add(1);
             }
             Step::Observe { .. } | Step::Advance { .. } => summary.observed += 1,
@@ -40,13 +40,13 @@ impl Checker for Tally {
                 Outcome::Open | Outcome::Info => summary.unknown += 1,
             }
         }
-        for trouble in &ledger.troubles {
-            *summary.faults.entry(trouble.fault.to_string()).or_default() += 1;
+        for window in &ledger.faults {
+            *summary.faults.entry(window.fault.to_string()).or_default() += 1;
         }
     }
 }
 
-/// How many steps it is from one position to a later one.
+/// Returns the number of increments between two positions.
 fn steps(ledger: &Ledger, generator: u32, from: i64, to: i64) -> u64 {
     to.abs_diff(from) / ledger.sequence_of(generator).step()
 }
@@ -56,7 +56,7 @@ mod tests {
     use crate::history::check::script::report;
 
     #[test]
-    fn it_counts_what_there_is() {
+    fn counts_every_kind_of_event() {
         let summary = report(
             "
             process a
@@ -91,9 +91,9 @@ mod tests {
         assert_eq!(faults, [("kill".to_owned(), 2), ("restore".to_owned(), 1)]);
     }
 
-    /// Several runs that each reserve all ids add up to more ids than there are.
+    /// Two runs that each reserve the full range overflow a `u64`.
     #[test]
-    fn it_counts_no_further_than_it_can() {
+    fn counts_saturate() {
         let all = "min -9223372036854775808 max 9223372036854775807 value -9223372036854775808";
         let one = format!(
             "open 1 {all}

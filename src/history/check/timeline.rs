@@ -1,47 +1,47 @@
-//! Finds calls whose ids contradict the order of the calls, over several clocks.
+//! Finds calls whose IDs contradict their real-time order, across several clocks.
 //!
-//! For calls that each return an id beyond all ids returned before, an order of all of them that keeps to real time
-//! exists if and only if no call that ended before another began has the later id: the ids themselves are the order.
-//! So one pass over time is enough, which remembers the latest id of all calls that have ended. The tests compare it
-//! with a search through all orders.
+//! The IDs define the only possible linearization. A history is therefore linearizable exactly if
+//! no call has a later ID than a call that began after it ended. One sweep over time can check that
+//! by tracking the highest ID of all completed calls. The tests compare the sweep with an
+//! exhaustive search.
 
 use std::collections::BTreeMap;
 
 use super::ledger::index;
 
-/// A call that returned the ids from `first` to `last`.
+/// A call that returned the positions from `first` to `last`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) struct Call {
     pub(super) begin: u64,
     pub(super) end: u64,
     pub(super) first: i64,
     pub(super) last: i64,
-    /// The reservation and the place, for the caller.
+    /// Used with `line` to report a violation.
     pub(super) reservation: u32,
     pub(super) line: u32,
 }
 
-/// A moment of one clock.
+/// A point in time on one clock.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Moment {
     pub(super) clock: u32,
     pub(super) time: u64,
 }
 
-/// Everything before the moment `from` came before everything after the moment `to`, which is of another clock.
+/// A happens-before relation between moments on different clocks.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Edge {
     pub(super) from: Moment,
     pub(super) to: Moment,
 }
 
-/// Calls `found` with each call whose ids don't lie beyond those of an earlier call, and with that earlier call.
-pub(super) fn disorders(
+/// Calls `found(earlier, later)` for each call whose IDs are not beyond those of an earlier call.
+pub(super) fn inversions(
     mut calls: BTreeMap<u32, Vec<Call>>,
     edges: &[Edge],
     mut found: impl FnMut(&Call, &Call),
 ) {
-    let mut sides: BTreeMap<u32, Sides> = BTreeMap::new();
+    let mut sides: BTreeMap<u32, ClockEdges> = BTreeMap::new();
     for (number, Edge { from, to }) in edges.iter().enumerate() {
         sides.entry(from.clock).or_default().leaving.push((from.time, number));
         sides.entry(to.clock).or_default().arriving.push((to.time, number));
@@ -57,7 +57,7 @@ pub(super) fn disorders(
         .collect();
     let mut carried = vec![Carried::NotYet; edges.len()];
     let mut ready: Vec<u32> = timelines.keys().rev().copied().collect();
-    // Clocks that stand still, and the edge that each waits for.
+    // Blocked clocks, and the edge that each is waiting for.
     let mut waiting: BTreeMap<u32, usize> = BTreeMap::new();
     loop {
         while let Some(clock) = ready.pop() {
@@ -68,51 +68,51 @@ pub(super) fn disorders(
                 None => waiting.remove(&clock),
             };
         }
-        // Clocks and causes contradict each other, so this edge tells nothing.
+        // Any clock still blocked is waiting on a cycle of contradictory edges. Ignore one edge.
         let Some((clock, edge)) = waiting.pop_first() else { return };
         carried[edge] = Carried::Latest(None);
         ready.push(clock);
     }
 }
 
-/// What an edge carries from one clock to the other.
+/// The state that an edge propagates from its source clock to its target clock.
 #[derive(Clone, Copy, Debug)]
 enum Carried {
     NotYet,
-    /// The call with the latest id of those that had ended.
+    /// The completed call with the highest ID.
     Latest(Option<Call>),
 }
 
-/// The calls of one clock, and the edges that leave and reach it.
+/// The calls and edges of one clock.
 struct Timeline {
-    /// By their begin.
+    /// Sorted by start time.
     calls: Vec<Call>,
-    /// By their end: numbers of calls.
+    /// Indexes into `calls`, sorted by end time.
     ends: Vec<u32>,
-    /// By their time.
+    /// Sorted by time, as is `arriving`.
     leaving: Vec<(u64, usize)>,
     arriving: Vec<(u64, usize)>,
-    done: Done,
+    cursor: Cursor,
     latest: Option<Call>,
 }
 
-/// The edges that leave a clock and those that reach it: times, and numbers of edges.
+/// The outgoing and incoming edges of a clock, as `(time, edge index)`.
 #[derive(Default)]
-struct Sides {
+struct ClockEdges {
     leaving: Vec<(u64, usize)>,
     arriving: Vec<(u64, usize)>,
 }
 
-/// How many of each have been passed.
+/// The sweep's position in each list of a [`Timeline`].
 #[derive(Default)]
-struct Done {
+struct Cursor {
     calls: usize,
     ends: usize,
     leaving: usize,
     arriving: usize,
 }
 
-/// What comes next. At the same time, the lesser one comes first, so that moments without an order are not ordered.
+/// A sweep event. The variant order breaks ties so that simultaneous events count as concurrent.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Next {
     Leave(usize),
@@ -122,17 +122,17 @@ enum Next {
 }
 
 impl Timeline {
-    fn new(mut calls: Vec<Call>, Sides { mut leaving, mut arriving }: Sides) -> Self {
+    fn new(mut calls: Vec<Call>, ClockEdges { mut leaving, mut arriving }: ClockEdges) -> Self {
         calls.sort_unstable_by_key(|call| call.begin);
         let mut ends: Vec<u32> = (0..index(calls.len())).collect();
         ends.sort_unstable_by_key(|call| calls[*call as usize].end);
         leaving.sort_unstable();
         arriving.sort_unstable();
-        Self { calls, ends, leaving, arriving, done: Done::default(), latest: None }
+        Self { calls, ends, leaving, arriving, cursor: Cursor::default(), latest: None }
     }
 
     fn next(&self) -> Option<(u64, Next)> {
-        let Done { calls, ends, leaving, arriving } = self.done;
+        let Cursor { calls, ends, leaving, arriving } = self.cursor;
         let leave = self.leaving.get(leaving).map(|(time, edge)| (*time, Next::Leave(*edge)));
         let begin = self.calls.get(calls).map(|call| (call.begin, Next::Begin));
         let end = self.ends.get(ends).map(|call| (self.calls[*call as usize].end, Next::End));
@@ -140,8 +140,8 @@ impl Timeline {
         [leave, begin, end, arrive].into_iter().flatten().min()
     }
 
-    /// Passes the moments up to the end, or up to an edge that carries nothing yet, which is returned. Calls `left` with
-    /// each edge that leaves.
+    /// Sweeps to the end, or returns the first incoming edge whose source has not been reached.
+    /// Calls `left` for each outgoing edge passed.
     fn run(
         &mut self,
         carried: &mut [Carried],
@@ -153,24 +153,24 @@ impl Timeline {
                 Next::Leave(edge) => {
                     carried[edge] = Carried::Latest(self.latest);
                     left(edge);
-                    self.done.leaving += 1;
+                    self.cursor.leaving += 1;
                 }
                 Next::Begin => {
-                    let call = &self.calls[self.done.calls];
+                    let call = &self.calls[self.cursor.calls];
                     if let Some(before) = self.latest.filter(|before| call.first <= before.last) {
                         found(&before, call);
                     }
-                    self.done.calls += 1;
+                    self.cursor.calls += 1;
                 }
                 Next::End => {
-                    let call = self.calls[self.ends[self.done.ends] as usize];
+                    let call = self.calls[self.ends[self.cursor.ends] as usize];
                     self.raise(Some(call));
-                    self.done.ends += 1;
+                    self.cursor.ends += 1;
                 }
                 Next::Arrive(edge) => {
                     let Carried::Latest(latest) = carried[edge] else { return Some(edge) };
                     self.raise(latest);
-                    self.done.arriving += 1;
+                    self.cursor.arriving += 1;
                 }
             }
         }

@@ -1,4 +1,4 @@
-//! What is written, and what is there when writing ends early.
+//! Tests of the recorder's output and of write failures.
 
 use std::iter;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -13,22 +13,22 @@ use crate::history::event::How;
 use crate::history::{Cause, Options, Source, check};
 use crate::values::{IdRange, LamportTimestamp};
 
-/// A writer that a test can look into, with room for so many bytes.
+/// An inspectable writer with an optional capacity.
 #[derive(Clone, Default)]
 struct SharedBuffer {
     written: Arc<Mutex<Vec<u8>>>,
     writes: Arc<AtomicUsize>,
-    room: Option<usize>,
+    capacity: Option<usize>,
 }
 
 impl Write for SharedBuffer {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
         let mut written = self.written.lock().unwrap();
-        let room = self.room.map_or(bytes.len(), |room| room - written.len());
-        if room == 0 {
+        let capacity = self.capacity.map_or(bytes.len(), |capacity| capacity - written.len());
+        if capacity == 0 {
             return Err(io::Error::new(io::ErrorKind::StorageFull, "no space left"));
         }
-        let some = room.min(bytes.len());
+        let some = capacity.min(bytes.len());
         written.extend_from_slice(&bytes[..some]);
         self.writes.fetch_add(1, Ordering::Relaxed);
         Ok(some)
@@ -49,10 +49,10 @@ fn process(client: &'static str) -> Process<'static> {
     Process { run, boot_id: "b".into(), time_namespace: "n".into(), ..Process::current(client) }
 }
 
-fn recorder(paper: &SharedBuffer) -> Recorder {
+fn recorder(buffer: &SharedBuffer) -> Recorder {
     let time = AtomicU64::new(0);
     let clock = move || time.fetch_add(1, Ordering::Relaxed);
-    Recorder::to_writer(paper.clone(), process("a"), clock).unwrap()
+    Recorder::to_writer(buffer.clone(), process("a"), clock).unwrap()
 }
 
 fn target(value: i64) -> LamportTimestamp {
@@ -61,29 +61,29 @@ fn target(value: i64) -> LamportTimestamp {
 
 fn record(recorder: &Recorder) {
     let definition = Definition::builder().max_value(99).build().unwrap();
-    let own = recorder.open(recorder.handle(), "orders", &definition, 0, recorder.now());
-    own.reserve(0, target(10)).ok();
-    own.reserve(10, target(20)).fail("conflict");
-    own.reserve(10, target(20)).info("timeout");
-    let began = own.now();
-    own.give(1, began);
+    let generator = recorder.open(recorder.handle(), "orders", &definition, 0, recorder.now());
+    generator.reserve(0, target(10)).ok();
+    generator.reserve(10, target(20)).fail("conflict");
+    generator.reserve(10, target(20)).info("timeout");
+    let began = generator.now();
+    generator.give(1, began);
     let ranges = [IdRange::new(2, 4, 1).unwrap(), IdRange::new(5, 5, 1).unwrap()];
-    own.give_ranges(How::NextIds, &ranges, own.now());
-    own.observe(target(6), own.now());
-    own.observe(7.into(), own.now());
-    own.advance(8);
+    generator.give_ranges(How::NextIds, &ranges, generator.now());
+    generator.observe(target(6), generator.now());
+    generator.observe(7.into(), generator.now());
+    generator.advance(8);
     recorder.alter("orders", &definition);
     recorder.nemesis(&Fault::Restore, Some("orders"), Some("node 2")).ok();
-    recorder.nemesis(&Fault::Other("kill".into()), None, None).info("no answer");
-    own.stop(Cause::Regressed);
-    own.close();
+    recorder.nemesis(&Fault::Other("kill".into()), None, None).info("timeout");
+    generator.stop(Cause::Regressed);
+    generator.close();
 }
 
-/// This is the format as it is documented; a change of it is a new version.
+/// Pins the documented format. Any change requires a new format version.
 #[test]
 fn each_event_is_one_line() {
-    let paper = SharedBuffer::default();
-    record(&recorder(&paper));
+    let buffer = SharedBuffer::default();
+    record(&recorder(&buffer));
     let attempt = r#""attempt":"00000000-0000-0000-0000-000000000007""#;
     let expected = [
         r#"{"process":{"format":1,"client":"a","run":"00000000-0000-0000-0000-000000000001","boot_id":"b","time_namespace":"n"}}"#,
@@ -104,11 +104,11 @@ fn each_event_is_one_line() {
         r#"{"nemesis":{"n":4,"fault":"restore","sequence":"orders","target":"node 2","t":18}}"#,
         r#"{"ok":{"n":4,"t":19}}"#,
         r#"{"nemesis":{"n":5,"fault":"kill","t":20}}"#,
-        r#"{"info":{"n":5,"why":"no answer","t":21}}"#,
+        r#"{"info":{"n":5,"why":"timeout","t":21}}"#,
         r#"{"stop":{"g":1,"cause":"regressed","t":22}}"#,
         r#"{"close":{"g":1,"t":23}}"#,
     ];
-    let text = paper.text();
+    let text = buffer.text();
     assert_eq!(text.lines().collect::<Vec<_>>(), expected);
     for line in text.lines() {
         let event: Event<'_> = serde_json::from_str(line).unwrap();
@@ -118,39 +118,38 @@ fn each_event_is_one_line() {
 
 #[test]
 fn one_call_is_one_write() {
-    let paper = SharedBuffer::default();
-    let recorder = recorder(&paper);
-    let own = recorder.open(1, "orders", &Definition::default(), 0, 0);
-    let before = paper.writes.load(Ordering::Relaxed);
+    let buffer = SharedBuffer::default();
+    let recorder = recorder(&buffer);
+    let generator = recorder.open(1, "orders", &Definition::default(), 0, 0);
+    let before = buffer.writes.load(Ordering::Relaxed);
     let ranges = [IdRange::new(2, 4, 1).unwrap(), IdRange::new(5, 5, 1).unwrap()];
-    own.give_ranges(How::NextIds, &ranges, 0);
-    assert_eq!(paper.writes.load(Ordering::Relaxed), before + 1);
-    assert!(paper.text().ends_with("}}\n"), "and it is not kept back");
+    generator.give_ranges(How::NextIds, &ranges, 0);
+    assert_eq!(buffer.writes.load(Ordering::Relaxed), before + 1);
+    assert!(buffer.text().ends_with("}}\n"), "the output must not be buffered");
 }
 
-/// A full disk ends the recording and nothing else; what is there is a history.
 #[test]
-fn a_write_that_fails_ends_the_history_and_not_the_ids() {
+fn write_failure_leaves_a_valid_history() {
     let whole = SharedBuffer::default();
     record(&recorder(&whole));
-    for room in [300, 301, 302, 500, whole.text().len() - 1] {
-        let paper = SharedBuffer { room: Some(room), ..SharedBuffer::default() };
-        let recorder = recorder(&paper);
+    for capacity in [300, 301, 302, 500, whole.text().len() - 1] {
+        let buffer = SharedBuffer { capacity: Some(capacity), ..SharedBuffer::default() };
+        let recorder = recorder(&buffer);
         record(&recorder);
         assert_eq!(recorder.failure(), Some("no space left"));
-        assert_eq!(paper.text(), whole.text()[..room]);
-        let source = Source::bytes("h", paper.text().into_bytes());
+        assert_eq!(buffer.text(), whole.text()[..capacity]);
+        let source = Source::bytes("h", buffer.text().into_bytes());
         check(&[source], Options::default()).unwrap();
     }
 }
 
-/// The caller of the recorder holds the buffer's lock, and a logger may ask for the generator's state.
+/// The recording thread holds the buffer lock, which a logger might need.
 #[test]
-fn the_end_of_a_history_is_logged_by_a_thread_that_holds_no_lock() {
+fn write_failure_is_logged_from_another_thread() {
     struct Log(mpsc::Sender<ThreadId>);
     impl Write for Log {
         fn write(&mut self, line: &[u8]) -> io::Result<usize> {
-            if String::from_utf8_lossy(line).contains("ends here") {
+            if String::from_utf8_lossy(line).contains("recording stopped") {
                 self.0.send(thread::current().id()).unwrap();
             }
             Ok(line.len())
@@ -162,15 +161,15 @@ fn the_end_of_a_history_is_logged_by_a_thread_that_holds_no_lock() {
     let (sender, loggers) = mpsc::channel();
     let log = tracing_subscriber::fmt().with_writer(move || Log(sender.clone())).finish();
     tracing::subscriber::set_global_default(log).unwrap();
-    record(&recorder(&SharedBuffer { room: Some(300), ..SharedBuffer::default() }));
-    let first = loggers.recv_timeout(Duration::from_secs(20)).expect("nobody is told");
-    // Other tests' are among them.
+    record(&recorder(&SharedBuffer { capacity: Some(300), ..SharedBuffer::default() }));
+    let first = loggers.recv_timeout(Duration::from_secs(20)).expect("nothing was logged");
+    // The subscriber is global, so it also receives messages from other tests.
     let mut loggers = iter::once(first).chain(loggers.try_iter());
     assert!(loggers.all(|logger| logger != thread::current().id()));
 }
 
 #[test]
-fn lines_of_many_threads_are_whole_and_in_the_order_of_their_times() {
+fn concurrent_events_are_intact_and_in_time_order() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("h.jsonl");
     let recorder = Recorder::to_file(&path).unwrap();
@@ -179,12 +178,12 @@ fn lines_of_many_threads_are_whole_and_in_the_order_of_their_times() {
         for thread in 0..4 {
             let (recorder, definition) = (&recorder, &definition);
             threads.spawn(move || {
-                let own = recorder.open(recorder.handle(), "orders", definition, 0, 0);
+                let generator = recorder.open(recorder.handle(), "orders", definition, 0, 0);
                 let first = thread * 1000;
                 let node = Uuid::from_u128(u128::try_from(thread).unwrap());
-                own.reserve(first, LamportTimestamp::new(first + 1000, node)).ok();
+                generator.reserve(first, LamportTimestamp::new(first + 1000, node)).ok();
                 for id in first + 1..=first + 1000 {
-                    own.give(id, own.now());
+                    generator.give(id, generator.now());
                 }
             });
         }
@@ -195,9 +194,9 @@ fn lines_of_many_threads_are_whole_and_in_the_order_of_their_times() {
     assert_eq!((report.summary.ids, report.summary.generators), (4000, 4));
 }
 
-/// With one word too many on the command line, the history would be appended to a file of data.
+/// A misplaced command-line argument must not corrupt a data file.
 #[test]
-fn what_is_no_history_is_left_as_it_was() {
+fn other_files_are_left_unchanged() {
     let directory = tempfile::tempdir().unwrap();
     let path = directory.path().join("ids.db");
     let event = r#"{"close":{"g":1,"t":9}}"#;
@@ -205,7 +204,7 @@ fn what_is_no_history_is_left_as_it_was() {
         ("SQLite format 3\0", "expected value"),
         ("id,name\n1,a\n", "expected value"),
         ("[]", "expected value"),
-        (event, "the first line of a history says which process it is of"),
+        (event, "the first line is not a `process` event"),
     ] {
         std::fs::write(&path, data).unwrap();
         let refused = Recorder::to_file(&path).unwrap_err();
@@ -214,8 +213,8 @@ fn what_is_no_history_is_left_as_it_was() {
         assert_eq!(std::fs::read_to_string(&path).unwrap(), data);
     }
     let device = Recorder::to_file("/dev/null").unwrap_err();
-    assert!(device.to_string().starts_with("it is no regular file"), "{device}");
-    // The host crashed while the first line of a history was written.
+    assert!(device.to_string().starts_with("not a regular file"), "{device}");
+    // Simulate a host crash during the first line.
     for torn in ["", "{\"proc", "\0\0\0", "\n"] {
         std::fs::write(&path, torn).unwrap();
         drop(Recorder::to_file(&path).unwrap());

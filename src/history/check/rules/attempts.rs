@@ -1,4 +1,4 @@
-//! No two attempts share a uuid (S2): otherwise a row that shows the uuid would prove nothing.
+//! No two attempts share a UUID (S2). Otherwise, finding one in a row would not prove ownership.
 
 use uuid::Uuid;
 
@@ -27,8 +27,8 @@ impl Checker for Attempts {
                 continue;
             }
             findings.add(Property::Attempts, || {
-                let problem = format!("two attempts share the uuid {attempt}");
-                (problem, [ledger.reserving(one), ledger.reserving(other)])
+                let problem = format!("two attempts share the UUID {attempt}");
+                (problem, [ledger.reserve_witness(one), ledger.reserve_witness(other)])
             });
         }
     }
@@ -40,7 +40,7 @@ mod tests {
     use crate::history::check::script::{assert_clean, found};
 
     #[test]
-    fn s2_attempts_that_share_a_uuid_are_found_whatever_became_of_them() {
+    fn s2_shared_uuid_is_detected_regardless_of_outcome() {
         let two = "
             process a
             open 1
@@ -53,7 +53,7 @@ mod tests {
         assert_clean(two);
         assert_eq!(
             found(Property::Attempts, &two.replace("attempt 8", "attempt 7")),
-            ["attempts: sequence `orders`: two attempts share the uuid \
+            ["attempts: sequence `orders`: two attempts share the UUID \
               00000000-0000-0000-0000-000000000007: \
               reserve 0 -> 100 by a/1 at h:4; reserve 0 -> 100 by a/2 at h:5"]
         );

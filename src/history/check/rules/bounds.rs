@@ -1,18 +1,17 @@
-//! Every id lies within the definition's bounds and on its grid; a definition changes in nothing but its bounds.
+//! Every ID is within the bounds and reachable from the start value. Only the bounds may change.
 
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Generator, Ledger, Sequence, index};
 use crate::history::check::report::Property;
 use crate::history::check::reservations::Outcome;
-use crate::history::check::step::{Checker, Given, Step, Table};
+use crate::history::check::step::{Checker, Issued, Step, Table};
 use crate::history::event::Shape;
 
-/// The ids of a generator that are nearest to the ends. They are judged at the end, since the bounds may be widened
-/// later on.
+/// A generator's lowest and highest IDs. They are checked last, since the bounds may be widened.
 #[derive(Clone, Copy, Debug)]
 struct Extremes {
-    lowest: Given,
-    highest: Given,
+    lowest: Issued,
+    highest: Issued,
 }
 
 #[derive(Debug, Default)]
@@ -24,16 +23,16 @@ impl Checker for Bounds {
     fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
         match *step {
             Step::Open { generator } => check_definition(ledger, generator, findings),
-            Step::Give(given) => {
-                let extremes = self.extremes.at(given.generator);
-                let extremes = extremes.get_or_insert(Extremes { lowest: given, highest: given });
-                if given.first < extremes.lowest.first {
-                    extremes.lowest = given;
+            Step::Give(issued) => {
+                let extremes = self.extremes.at(issued.generator);
+                let extremes = extremes.get_or_insert(Extremes { lowest: issued, highest: issued });
+                if issued.first < extremes.lowest.first {
+                    extremes.lowest = issued;
                 }
-                if given.last > extremes.highest.last {
-                    extremes.highest = given;
+                if issued.last > extremes.highest.last {
+                    extremes.highest = issued;
                 }
-                check_grid(ledger, &given, findings);
+                check_grid(ledger, &issued, findings);
             }
             _ => {}
         }
@@ -43,20 +42,20 @@ impl Checker for Bounds {
         for (generator, extremes) in self.extremes.numbered() {
             let Some(Extremes { lowest, highest }) = *extremes else { continue };
             let sequence = ledger.sequence_of(generator);
-            let below = !sequence.holds(lowest.first);
+            let below = !sequence.contains(lowest.first);
             if below {
                 outside(ledger, &lowest, findings);
             }
             let counted = below && highest.line == lowest.line;
-            if !counted && !sequence.holds(highest.last) {
+            if !counted && !sequence.contains(highest.last) {
                 outside(ledger, &highest, findings);
             }
         }
         for (number, reservation) in ledger.reservations.iter().enumerate() {
             let sequence = ledger.sequence_of(reservation.generator);
-            if reservation.outcome == Outcome::Ok && !sequence.holds(reservation.last) {
+            if reservation.outcome == Outcome::Ok && !sequence.contains(reservation.last) {
                 findings.add(Property::Bounds, || {
-                    let shown = ledger.reserving(index(number));
+                    let shown = ledger.reserve_witness(index(number));
                     let bounds = sequence.bounds();
                     (format!("{} ends outside {bounds}", shown.operation), [shown])
                 });
@@ -66,7 +65,7 @@ impl Checker for Bounds {
 }
 
 impl Sequence {
-    fn holds(&self, position: i64) -> bool {
+    fn contains(&self, position: i64) -> bool {
         (self.definition.min_value..=self.definition.max_value).contains(&self.id(position))
     }
 
@@ -74,30 +73,30 @@ impl Sequence {
         format!("{} to {}", self.definition.min_value, self.definition.max_value)
     }
 
-    /// Whether an id is the start or a whole number of steps beyond it.
+    /// Returns whether `position` is zero or more whole increments past the start value.
     fn reaches(&self, position: i64) -> bool {
         let start = self.position(self.definition.start_value);
         position >= start && position.abs_diff(start).is_multiple_of(self.step())
     }
 }
 
-fn outside(ledger: &Ledger, given: &Given, findings: &mut Findings) {
+fn outside(ledger: &Ledger, issued: &Issued, findings: &mut Findings) {
     findings.add(Property::Bounds, || {
-        let shown = ledger.giving(given);
-        let bounds = ledger.sequence_of(given.generator).bounds();
-        (format!("{} lies outside {bounds}", shown.operation), [shown])
+        let shown = ledger.issue_witness(issued);
+        let bounds = ledger.sequence_of(issued.generator).bounds();
+        (format!("{} is outside {bounds}", shown.operation), [shown])
     });
 }
 
-fn check_grid(ledger: &Ledger, given: &Given, findings: &mut Findings) {
-    let sequence = ledger.sequence_of(given.generator);
-    if sequence.reaches(given.first) && sequence.reaches(given.last) {
+fn check_grid(ledger: &Ledger, issued: &Issued, findings: &mut Findings) {
+    let sequence = ledger.sequence_of(issued.generator);
+    if sequence.reaches(issued.first) && sequence.reaches(issued.last) {
         return;
     }
     findings.add(Property::Bounds, || {
         let (start, step) = (sequence.definition.start_value, sequence.definition.increment_by);
-        let shown = ledger.giving(given);
-        (format!("{} is not reached from {start} in steps of {step}", shown.operation), [shown])
+        let shown = ledger.issue_witness(issued);
+        (format!("{} is not reachable from {start} in steps of {step}", shown.operation), [shown])
     });
 }
 
@@ -108,7 +107,7 @@ fn check_definition(ledger: &Ledger, generator: u32, findings: &mut Findings) {
     let immutable = |shape: &Shape| (shape.start_value, shape.increment_by, shape.strict);
     if immutable(own) != immutable(first) {
         findings.add(Property::Bounds, || {
-            let problem = "it was opened with another start, increment or strictness than before";
+            let problem = "the start value, increment or strictness changed";
             (problem.to_owned(), [ledger.witness(generator, at.line, "open".to_owned())])
         });
     }
@@ -129,41 +128,41 @@ mod tests {
     ";
 
     #[test]
-    fn ids_up_to_the_bound_and_on_the_grid_are_right() {
+    fn aligned_ids_within_bounds_pass() {
         assert_clean(SEVENS);
     }
 
     #[test]
-    fn an_id_off_the_grid_is_found() {
+    fn misaligned_id_is_detected() {
         assert_eq!(
             found(Property::Bounds, &SEVENS.replace("give 1 3", "give 1 4")),
-            ["bounds: sequence `orders`: give 4 is not reached from 3 in steps of 7: \
+            ["bounds: sequence `orders`: give 4 is not reachable from 3 in steps of 7: \
               give 4 by a/1 at h:5"]
         );
     }
 
     #[test]
-    fn an_id_before_the_start_is_found_though_the_bounds_hold_it() {
+    fn id_before_the_start_value_is_detected() {
         let early = SEVENS.replace("value -4", "value -11").replace("min 1", "min -30");
         let early = early.replace("-4 -> 24", "-11 -> 24").replace("give 1 3", "give 1 -4");
         assert_eq!(
             found(Property::Bounds, &early),
-            ["bounds: sequence `orders`: give -4 is not reached from 3 in steps of 7: \
+            ["bounds: sequence `orders`: give -4 is not reachable from 3 in steps of 7: \
               give -4 by a/1 at h:5"]
         );
-        let falling = "
+        let descending = "
             process a
             open 1 by -1 from -5 min -100 max -1
             reserve 1 #1 0 -> -10
             ok #1
             give 1 -5
         ";
-        assert_clean(falling);
-        assert_eq!(found(Property::Bounds, &falling.replace("give 1 -5", "give 1 -4")).len(), 1);
+        assert_clean(descending);
+        assert_eq!(found(Property::Bounds, &descending.replace("give 1 -5", "give 1 -4")).len(), 1);
     }
 
     #[test]
-    fn an_id_outside_the_bounds_is_counted_once_whatever_bound_it_is_nearest_to() {
+    fn each_out_of_bounds_event_counts_once() {
         let outside = SEVENS.replace("give 1 3\n", "").replace("10 to 24", "31");
         assert_eq!(found(Property::Bounds, &outside).len(), 1);
         let both = SEVENS.replace("give 1 3\n", "").replace("10 to 24", "-4 to 31");
@@ -174,12 +173,12 @@ mod tests {
     }
 
     #[test]
-    fn s12_a_last_range_that_is_not_clipped_is_found_when_reserved_and_when_given() {
+    fn s12_unclipped_last_range_is_detected() {
         let unclipped = SEVENS.replace("-4 -> 24", "-4 -> 31").replace("to 24", "to 31");
         assert_eq!(
             found(Property::Bounds, &unclipped),
             [
-                "bounds: sequence `orders`: give 10 to 31 lies outside 1 to 24: \
+                "bounds: sequence `orders`: give 10 to 31 is outside 1 to 24: \
                  give 10 to 31 by a/1 at h:6",
                 "bounds: sequence `orders`: reserve -4 -> 31 ends outside 1 to 24: \
                  reserve -4 -> 31 by a/1 at h:3",
@@ -195,21 +194,22 @@ mod tests {
         let other = SEVENS.replace("give 1 3", "open 2 from 4 by 7 max 24\ngive 1 3");
         assert_eq!(
             found(Property::Bounds, &other),
-            [
-                "bounds: sequence `orders`: it was opened with another start, increment or strictness \
-              than before: open by a/2 at h:5"
-            ]
+            ["bounds: sequence `orders`: the start value, increment or strictness changed: \
+                 open by a/2 at h:5"]
         );
     }
 
     #[test]
-    fn the_ends_of_a_bigint_are_ids_too() {
-        assert_clean("
+    fn full_i64_range_is_valid() {
+        assert_clean(
+            "
             process a
-            open 1 from -9223372036854775807 by 1 min -9223372036854775808 max 9223372036854775807 value -9223372036854775808
+            open 1 from -9223372036854775807 by 1 min -9223372036854775808 \
+                max 9223372036854775807 value -9223372036854775808
             reserve 1 #1 -9223372036854775808 -> 9223372036854775807
             ok #1
             give 1 -9223372036854775807 to 9223372036854775807
-        ");
+        ",
+        );
     }
 }

@@ -1,30 +1,30 @@
-//! Every stop has a cause in the history: a false alarm is an outage too.
+//! Every stop is explained by a recorded fault, since a false alarm is an outage too.
 
 use std::collections::HashMap;
 
 use crate::history::check::findings::Findings;
-use crate::history::check::ledger::{At, Ledger, Trouble};
+use crate::history::check::ledger::{FaultWindow, Ledger, Location};
 use crate::history::check::report::Property;
 use crate::history::check::step::{Checker, Step};
 use crate::history::fault::{Cause, Fault};
 
 #[derive(Debug, Default)]
 pub(super) struct Causes {
-    stops: Vec<Noticed>,
+    stops: Vec<RecordedStop>,
 }
 
 #[derive(Debug)]
-struct Noticed {
+struct RecordedStop {
     generator: u32,
     cause: Cause,
     time: u64,
-    at: At,
+    at: Location,
 }
 
 impl Checker for Causes {
     fn step(&mut self, _: &Ledger, step: &Step, _: &mut Findings) {
         if let Step::Stop { generator, cause, time, at } = *step {
-            self.stops.push(Noticed { generator, cause, time, at });
+            self.stops.push(RecordedStop { generator, cause, time, at });
         }
     }
 
@@ -37,15 +37,14 @@ impl Checker for Causes {
             }
             findings.add(Property::Cause, || {
                 let cause = stop.cause;
-                let problem =
-                    format!("it stopped ({cause}) and nothing in the history explains it");
+                let problem = format!("stopped ({cause}) without a recorded cause");
                 (problem, [ledger.witness(stop.generator, stop.at.line, "stop".to_owned())])
             });
         }
     }
 }
 
-/// The faults that explain stops, by the sequence that they were done to; `None` stands for all sequences.
+/// Faults that can explain stops, by affected sequence; `None` means all sequences.
 #[derive(Debug, Default)]
 struct Faults<'a>(HashMap<Option<u32>, Vec<Kind<'a>>>);
 
@@ -53,17 +52,17 @@ struct Faults<'a>(HashMap<Option<u32>, Vec<Kind<'a>>>);
 #[derive(Debug)]
 struct Kind<'a> {
     fault: &'a Fault<'static>,
-    /// The clock of one of them, and when the first of this clock began.
+    /// The first clock on which this kind was seen. `began` is its earliest start on that clock.
     clock: u32,
     began: u64,
-    /// There are others, of another clock.
+    /// Whether this kind was also recorded on another clock.
     elsewhere: bool,
 }
 
 impl<'a> Faults<'a> {
     fn of(ledger: &'a Ledger) -> Self {
         let mut faults = Self::default();
-        for Trouble { fault, sequence, began, at, failed, .. } in &ledger.troubles {
+        for FaultWindow { fault, sequence, began, at, failed, .. } in &ledger.faults {
             let sequence = sequence.as_ref().map(|name| ledger.names.get(name));
             if *failed || sequence == Some(None) || matches!(fault, Fault::Other(_)) {
                 continue;
@@ -79,16 +78,16 @@ impl<'a> Faults<'a> {
         faults
     }
 
-    fn explain(&self, stop: &Noticed, sequence: u32, ledger: &Ledger) -> bool {
-        let own = [None, Some(sequence)].into_iter().filter_map(|its| self.0.get(&its));
+    fn explain(&self, stop: &RecordedStop, sequence: u32, ledger: &Ledger) -> bool {
+        let own = [None, Some(sequence)].into_iter().filter_map(|other| self.0.get(&other));
         let clock = ledger.clock_of(stop.at);
         own.flatten().any(|kind| kind.fault.explains(stop.cause) && kind.may_precede(stop, clock))
     }
 }
 
 impl Kind<'_> {
-    /// A fault that began after the stop does not explain it. Without a common clock it is not known which was first.
-    fn may_precede(&self, stop: &Noticed, clock: u32) -> bool {
+    /// Returns `false` only if a shared clock proves that every such fault began after the stop.
+    fn may_precede(&self, stop: &RecordedStop, clock: u32) -> bool {
         self.elsewhere || self.clock != clock || self.began <= stop.time
     }
 }
@@ -107,7 +106,7 @@ mod tests {
     ";
 
     #[test]
-    fn a_stop_after_what_explains_it_is_right() {
+    fn stop_after_a_matching_fault_passes() {
         assert_clean(STOPPED);
         assert_clean(&STOPPED.replace("ok #1", "close 1"));
         for (fault, cause) in [
@@ -122,9 +121,11 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_for_nothing_is_found() {
-        let expected = ["cause: sequence `orders`: it stopped (regressed) and nothing in the \
-                         history explains it: stop by a/1 at h:5"];
+    fn unexplained_stop_is_detected() {
+        let expected = [
+            "cause: sequence `orders`: stopped (regressed) without a recorded cause: stop by a/1 \
+             at h:5",
+        ];
         for instead in ["kill", "pause", "clock", "row_deleted", "restore of invoices"] {
             let other = STOPPED.replace("restore", instead);
             assert_eq!(found(Property::Cause, &other), expected, "{instead}");
@@ -133,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_later_explains_nothing_where_clocks_tell() {
+    fn later_fault_on_the_same_clock_does_not_explain_a_stop() {
         let later = |clock: &str| {
             format!(
                 "process a\nopen 1\nstop 1 regressed\nprocess n {clock}\nnemesis #1 restore\nok #1"
@@ -150,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_production_run_records_no_faults_and_may_say_so() {
+    fn unexplained_stops_can_be_allowed() {
         let stopped = source("h", "process a\nopen 1\nstop 1 regressed");
         assert!(!check(std::slice::from_ref(&stopped), Options::default()).unwrap().is_clean());
         let options = Options::default().allow_unexplained_stops();

@@ -1,4 +1,4 @@
-//! Every id lies in a reservation that the generator which gave it has, or may have (S1).
+//! Every ID belongs to a reservation that its generator made and that did not fail (S1).
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -6,38 +6,38 @@ use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, index};
 use crate::history::check::report::Property;
 use crate::history::check::reservations::{Outcome, Reservation};
-use crate::history::check::step::{Checker, Given, Step};
+use crate::history::check::step::{Checker, Issued, Step};
 
 #[derive(Debug, Default)]
 pub(super) struct Explained {
-    /// The first ids of each pending reservation that can only come from it: they are wrong if it fails.
-    trusting: HashMap<u32, Given>,
-    /// Ids that may come from another reservation, if this one fails.
-    wavering: BTreeMap<u32, Vec<Given>>,
+    /// For each pending reservation, the first IDs that become invalid if it fails.
+    dependent: HashMap<u32, Issued>,
+    /// For each pending reservation, the IDs that another reservation could also explain.
+    ambiguous: BTreeMap<u32, Vec<Issued>>,
 }
 
 impl Checker for Explained {
     fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
         match step {
-            Step::Give(given) => match given.reservation {
-                None => report(ledger, given, findings),
+            Step::Give(issued) => match issued.reservation {
+                None => report(ledger, issued, findings),
                 Some(number) => {
                     if ledger.reservations[number as usize].outcome != Outcome::Open {
                         return;
                     }
-                    if given.alone {
-                        self.trusting.entry(number).or_insert(*given);
+                    if issued.unambiguous {
+                        self.dependent.entry(number).or_insert(*issued);
                     } else {
-                        self.wavering.entry(number).or_default().push(*given);
+                        self.ambiguous.entry(number).or_default().push(*issued);
                     }
                 }
             },
             Step::Ended { reservation } => {
-                let trusting = self.trusting.remove(reservation);
+                let dependent = self.dependent.remove(reservation);
                 if ledger.reservations[*reservation as usize].outcome != Outcome::Fail {
-                    self.wavering.remove(reservation);
-                } else if let Some(given) = trusting {
-                    report(ledger, &given, findings);
+                    self.ambiguous.remove(reservation);
+                } else if let Some(issued) = dependent {
+                    report(ledger, &issued, findings);
                 }
             }
             _ => {}
@@ -45,31 +45,30 @@ impl Checker for Explained {
     }
 
     fn finish(&mut self, ledger: &Ledger, findings: &mut Findings) {
-        for given in self.wavering.values().flatten() {
-            let own = &ledger.generators[given.generator as usize].reservations;
-            if own.of(given.ids(), &ledger.reservations).is_none() {
-                report(ledger, given, findings);
+        for issued in self.ambiguous.values().flatten() {
+            let own = &ledger.generators[issued.generator as usize].reservations;
+            if own.of(issued.ids(), &ledger.reservations).is_none() {
+                report(ledger, issued, findings);
             }
         }
     }
 }
 
-/// The latest reservation of the generator that holds the ids, and has failed.
-fn without(ledger: &Ledger, given: &Given) -> Option<u32> {
-    let holds = |r: &&Reservation| r.generator == given.generator && r.holds(given.ids());
-    let found = ledger.reservations.iter().rev().position(|r| holds(&r))?;
-    Some(index(ledger.reservations.len() - 1 - found))
+/// Returns the latest reservation that contains unexplained IDs, which must be a failed one.
+fn failed_reservation(ledger: &Ledger, issued: &Issued) -> Option<u32> {
+    let contains = |r: &Reservation| r.generator == issued.generator && r.contains(issued.ids());
+    ledger.reservations.iter().rposition(contains).map(index)
 }
 
-fn report(ledger: &Ledger, given: &Given, findings: &mut Findings) {
+fn report(ledger: &Ledger, issued: &Issued, findings: &mut Findings) {
     findings.add(Property::Explained, || {
-        let shown = ledger.giving(given);
+        let shown = ledger.issue_witness(issued);
         let what = shown.operation.clone();
-        match without(ledger, given) {
-            None => (format!("{what} lies in no reservation of its generator"), vec![shown]),
+        match failed_reservation(ledger, issued) {
+            None => (format!("{what} is not in any reservation of its generator"), vec![shown]),
             Some(failed) => {
-                let witnesses = vec![ledger.reserving(failed), shown];
-                (format!("{what} lies in a reservation that failed"), witnesses)
+                let witnesses = vec![ledger.reserve_witness(failed), shown];
+                (format!("{what} is in a failed reservation"), witnesses)
             }
         }
     });
@@ -78,30 +77,21 @@ fn report(ledger: &Ledger, given: &Given, findings: &mut Findings) {
 #[cfg(test)]
 mod tests {
     use crate::history::check::Property;
-    use crate::history::check::script::{assert_clean, found};
-
-    const ONE: &str = "
-        process a
-        open 1
-        reserve 1 #1 0 -> 100
-        ok #1
-        give 1 1
-        give 1 2 to 100
-    ";
+    use crate::history::check::script::{ONE_BLOCK, assert_clean, found};
 
     #[test]
-    fn ids_of_an_own_reservation_are_right() {
-        assert_clean(ONE);
+    fn reserved_ids_pass() {
+        assert_clean(&format!("{ONE_BLOCK}give 1 2 to 100"));
     }
 
     #[test]
-    fn an_id_beyond_the_range_and_one_before_it_are_found() {
-        let rest = "lies in no reservation of its generator";
+    fn ids_outside_the_reservation_are_detected() {
+        let rest = "is not in any reservation of its generator";
         assert_eq!(
-            found(Property::Explained, &ONE.replace("give 1 1", "give 1 0")),
+            found(Property::Explained, &ONE_BLOCK.replace("give 1 1", "give 1 0")),
             [format!("explained: sequence `orders`: give 0 {rest}: give 0 by a/1 at h:5")]
         );
-        let beyond = found(Property::Explained, &ONE.replace("to 100", "to 101"));
+        let beyond = found(Property::Explained, &format!("{ONE_BLOCK}give 1 2 to 101"));
         assert_eq!(
             beyond,
             [format!(
@@ -111,14 +101,14 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_another_generator_reserved_is_found() {
-        let other = ONE.replace("open 1", "open 1\nopen 2").replace("give 1 1", "give 2 1");
+    fn id_reserved_by_another_generator_is_detected() {
+        let other = ONE_BLOCK.replace("open 1", "open 1\nopen 2").replace("give 1 1", "give 2 1");
         assert_eq!(found(Property::Explained, &other).len(), 1);
     }
 
-    /// The history of a checker that took a timeout for a failure.
+    /// Recording a timeout as a failure must produce a violation.
     #[test]
-    fn s3_ids_of_an_unknown_reservation_are_right_and_of_a_failed_one_are_not() {
+    fn s3_unknown_reservation_explains_ids_but_failed_one_does_not() {
         let reserved = "
             process a
             open 1
@@ -133,13 +123,13 @@ mod tests {
         }
         assert_eq!(
             found(Property::Explained, &reserved.replace("info", "fail")),
-            ["explained: sequence `orders`: give 1 to 5 lies in a reservation that failed: \
+            ["explained: sequence `orders`: give 1 to 5 is in a failed reservation: \
               reserve 0 -> 100 by a/1 at h:3; give 1 to 5 by a/1 at h:5"]
         );
     }
 
     #[test]
-    fn ids_given_while_it_is_under_way_stand_and_fall_with_it() {
+    fn ids_from_a_pending_reservation_depend_on_its_outcome() {
         let early = "
             process a
             open 1
@@ -152,14 +142,14 @@ mod tests {
         let failed = found(Property::Explained, &early.replace("ok", "fail"));
         assert_eq!(
             failed,
-            ["explained: sequence `orders`: give 1 lies in a reservation that failed: \
+            ["explained: sequence `orders`: give 1 is in a failed reservation: \
               reserve 0 -> 100 by a/1 at h:3; give 1 by a/1 at h:4"]
         );
     }
 
-    /// A client tried again when it got no answer. The history does not say from which of the two attempts it gives ids.
+    /// After a retry, the history does not say which attempt the IDs came from.
     #[test]
-    fn ids_that_another_attempt_explains_stand_though_one_failed() {
+    fn ids_pass_if_any_attempt_explains_them() {
         let two = "
             process a
             open 1
@@ -196,13 +186,13 @@ mod tests {
         ] {
             let violations = found(Property::Explained, &format!("{two}{}", ended(ends)));
             let [violation] = &violations[..] else { panic!("{ends:?}: {violations:?}") };
-            let problem = format!("give {wrong} lies in a reservation that failed");
+            let problem = format!("give {wrong} is in a failed reservation");
             assert!(violation.contains(&problem), "{violation}");
         }
     }
 
     #[test]
-    fn what_was_reserved_later_explains_nothing() {
+    fn later_reservation_does_not_explain_an_id() {
         let late = "
             process a
             open 1
@@ -226,6 +216,6 @@ mod tests {
         let history = format!("process a\nopen 1\n{many}give 1 15\ngive 1 31 to 40\ngive 1 85");
         assert_clean(&history);
         let over = history.replace("31 to 40", "31 to 41");
-        assert_eq!(found(Property::Explained, &over).len(), 1, "one line, one reservation");
+        assert_eq!(found(Property::Explained, &over).len(), 1, "an event cannot span two blocks");
     }
 }

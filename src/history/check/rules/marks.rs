@@ -1,6 +1,7 @@
-//! No reservation starts from a value that is behind what its handle has seen (S4).
+//! No reservation starts behind its handle's watermark (S4).
 //!
-//! This holds across a restore too: a client that has seen the row further on must not go on from where it is now.
+//! This also holds across a restore: a client that has seen a later value must not resume from the
+//! restored one.
 
 use std::collections::HashMap;
 
@@ -8,30 +9,30 @@ use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, Witness};
 use crate::history::check::report::Property;
 use crate::history::check::reservations::Outcome;
-use crate::history::check::step::{Checker, Given, Step, Table};
+use crate::history::check::step::{Checker, Issued, Step, Table};
 
-/// How far a handle has seen the row, and how.
+/// The highest position that a handle has seen, and the event that proves it.
 #[derive(Clone, Copy, Debug)]
-struct Mark {
+struct Watermark {
     position: i64,
-    sight: Sight,
+    evidence: Evidence,
 }
 
 #[derive(Clone, Copy, Debug)]
-enum Sight {
+enum Evidence {
     /// A generator was opened.
     Open(u32),
-    /// A reservation was done.
+    /// A reservation succeeded.
     Done(u32),
-    /// Ids were given, so their reservation had been done, even if its outcome was recorded as unknown.
-    Give(Given),
+    /// IDs were issued, which proves that their reservation was applied.
+    Give(Issued),
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Marks {
-    marks: Table<Option<Mark>>,
-    /// Reservations that were behind the mark when they were sent. They must not succeed.
-    suspects: HashMap<u32, Mark>,
+    marks: Table<Option<Watermark>>,
+    /// Reservations sent from behind the watermark. They must not be claimed.
+    suspects: HashMap<u32, Watermark>,
 }
 
 impl Checker for Marks {
@@ -39,7 +40,11 @@ impl Checker for Marks {
         match *step {
             Step::Open { generator } => {
                 let position = ledger.generators[generator as usize].value;
-                self.raise(ledger, generator, Mark { position, sight: Sight::Open(generator) });
+                self.raise(
+                    ledger,
+                    generator,
+                    Watermark { position, evidence: Evidence::Open(generator) },
+                );
             }
             Step::Sent { reservation, .. } => {
                 let sent = &ledger.reservations[reservation as usize];
@@ -51,17 +56,21 @@ impl Checker for Marks {
             Step::Ended { reservation } => {
                 let ended = &ledger.reservations[reservation as usize];
                 if ended.outcome == Outcome::Ok {
-                    let (position, sight) = (ended.last, Sight::Done(reservation));
-                    self.raise(ledger, ended.generator, Mark { position, sight });
+                    let (position, evidence) = (ended.last, Evidence::Done(reservation));
+                    self.raise(ledger, ended.generator, Watermark { position, evidence });
                 } else if ended.outcome == Outcome::Fail {
                     self.suspects.remove(&reservation);
                 }
             }
-            Step::Give(given) => {
-                let Some(reservation) = given.reservation else { return };
+            Step::Give(issued) => {
+                let Some(reservation) = issued.reservation else { return };
                 let its_last = ledger.reservations[reservation as usize].last;
-                let position = if given.alone { its_last } else { given.last };
-                self.raise(ledger, given.generator, Mark { position, sight: Sight::Give(given) });
+                let position = if issued.unambiguous { its_last } else { issued.last };
+                self.raise(
+                    ledger,
+                    issued.generator,
+                    Watermark { position, evidence: Evidence::Give(issued) },
+                );
             }
             _ => {}
         }
@@ -72,22 +81,21 @@ impl Checker for Marks {
         suspects.sort_unstable_by_key(|(number, _)| *number);
         for (number, mark) in suspects {
             let claimed = &ledger.reservations[number as usize];
-            if !claimed.is_claimed() || mark.sight.was_wrong(ledger) {
+            if !claimed.is_claimed() || mark.evidence.is_invalid(ledger) {
                 continue;
             }
             findings.add(Property::Marks, || {
                 let id = |position| ledger.sequence_of(claimed.generator).id(position);
                 let (old, seen) = (id(claimed.old), id(mark.position));
-                let problem =
-                    format!("a reservation starts from {old}, behind {seen}, which was seen");
-                (problem, [mark.sight.witness(ledger), ledger.reserving(number)])
+                let problem = format!("a reservation starts from {old}, behind watermark {seen}");
+                (problem, [mark.evidence.witness(ledger), ledger.reserve_witness(number)])
             });
         }
     }
 }
 
 impl Marks {
-    fn raise(&mut self, ledger: &Ledger, generator: u32, seen: Mark) {
+    fn raise(&mut self, ledger: &Ledger, generator: u32, seen: Watermark) {
         let mark = self.marks.at(ledger.generators[generator as usize].register);
         if mark.is_none_or(|mark| seen.position > mark.position) {
             *mark = Some(seen);
@@ -95,10 +103,10 @@ impl Marks {
     }
 }
 
-impl Sight {
-    /// Ids were given from a reservation that failed: a violation of another property.
-    fn was_wrong(&self, ledger: &Ledger) -> bool {
-        let Self::Give(Given { reservation: Some(number), .. }) = *self else { return false };
+impl Evidence {
+    /// Returns whether the IDs came from a failed reservation, which `explained` reports instead.
+    fn is_invalid(&self, ledger: &Ledger) -> bool {
+        let Self::Give(Issued { reservation: Some(number), .. }) = *self else { return false };
         ledger.reservations[number as usize].outcome == Outcome::Fail
     }
 
@@ -108,8 +116,8 @@ impl Sight {
                 let line = ledger.generators[generator as usize].at.line;
                 ledger.witness(generator, line, "open".to_owned())
             }
-            Self::Done(number) => ledger.reserving(number),
-            Self::Give(given) => ledger.giving(&given),
+            Self::Done(number) => ledger.reserve_witness(number),
+            Self::Give(issued) => ledger.issue_witness(&issued),
         }
     }
 }
@@ -135,38 +143,34 @@ mod tests {
     ";
 
     #[test]
-    fn who_has_not_seen_more_goes_on_after_a_restore() {
+    fn handle_not_ahead_of_the_row_may_resume_after_a_restore() {
         assert_clean(RESTORED);
     }
 
     #[test]
-    fn s4_who_has_seen_more_must_not_go_on_from_a_row_that_went_back() {
+    fn s4_reserving_behind_the_watermark_is_detected() {
         let back = RESTORED.replace("300 -> 600", "300 -> 400").replace("600 -> 700", "400 -> 700");
         assert_eq!(
             found(Property::Marks, &back),
-            [
-                "marks: sequence `orders`: a reservation starts from 400, behind 500, which was seen: \
-              reserve 0 -> 500 by a/1 at h:3; reserve 400 -> 700 by a/1 at h:10"
-            ]
+            ["marks: sequence `orders`: a reservation starts from 400, behind watermark 500: \
+              reserve 0 -> 500 by a/1 at h:3; reserve 400 -> 700 by a/1 at h:10"]
         );
     }
 
     #[test]
-    fn s4_a_generator_of_the_same_handle_has_seen_it_too() {
+    fn s4_watermark_is_shared_by_a_handle() {
         let shared = RESTORED.replace("handle 2", "handle 1");
         assert_eq!(found(Property::Marks, &shared).len(), 1);
         let opened = RESTORED.replace("value 300", "value 400");
         assert_eq!(
             found(Property::Marks, &opened),
-            [
-                "marks: sequence `orders`: a reservation starts from 300, behind 400, which was seen: \
-              open by a/2 at h:7; reserve 300 -> 600 by a/2 at h:8"
-            ]
+            ["marks: sequence `orders`: a reservation starts from 300, behind watermark 400: \
+              open by a/2 at h:7; reserve 300 -> 600 by a/2 at h:8"]
         );
     }
 
     #[test]
-    fn s1_trying_is_no_claim() {
+    fn s1_unclaimed_attempt_is_not_a_violation() {
         let back = RESTORED.replace("600 -> 700", "400 -> 700").replace("give 1 601", "");
         assert_eq!(found(Property::Marks, &back).len(), 1);
         for end in ["fail", "info"] {
@@ -191,11 +195,10 @@ mod tests {
         give 2 5
     ";
 
-    /// A generator that gives an id has the reservation, also if it has not recorded so.
     #[test]
-    fn s4_what_was_given_of_an_unknown_reservation_has_been_seen() {
+    fn s4_issuing_from_an_unknown_reservation_raises_the_watermark() {
         let expected =
-            ["marks: sequence `orders`: a reservation starts from 0, behind 100, which was seen: \
+            ["marks: sequence `orders`: a reservation starts from 0, behind watermark 100: \
              give 5 by a/1 at h:6; reserve 0 -> 100 by a/2 at h:9"];
         assert_eq!(found(Property::Marks, UNKNOWN), expected);
         let open = UNKNOWN.replace("info #1", "observe 2 1");
@@ -210,11 +213,11 @@ mod tests {
     }
 
     #[test]
-    fn an_id_that_two_reservations_explain_was_seen_and_no_more() {
+    fn ambiguous_id_raises_the_watermark_only_to_itself() {
         let two = UNKNOWN.replace("info #1\n", "info #1\nreserve 1 #4 0 -> 50\ninfo #4\n");
         assert_eq!(
             found(Property::Marks, &two),
-            ["marks: sequence `orders`: a reservation starts from 0, behind 5, which was seen: \
+            ["marks: sequence `orders`: a reservation starts from 0, behind watermark 5: \
               give 5 by a/1 at h:8; reserve 0 -> 100 by a/2 at h:11"]
         );
         let further = two.replace("reserve 2 #3 0", "reserve 2 #3 50").replace("2 5", "2 55");
@@ -222,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_given_of_a_reservation_that_failed_was_not_seen() {
+    fn id_from_a_failed_reservation_does_not_raise_the_watermark() {
         let failed = UNKNOWN.replace("info #1\n", "").replace("ok #3", "ok #3\nfail #1");
         assert_eq!(found(Property::Marks, &failed), [""; 0]);
         assert_eq!(found(Property::Explained, &failed).len(), 1);

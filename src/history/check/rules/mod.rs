@@ -1,4 +1,4 @@
-//! The properties, a file each.
+//! One checker per property.
 
 mod attempts;
 mod bounds;
@@ -14,8 +14,7 @@ mod unique;
 
 use super::step::Checker;
 
-/// A checker of every [`Property`](super::Property); that of [`Cause`](super::Property::Cause) only if
-/// `explained_stops`.
+/// Returns all checkers. Stops are checked for a cause only if `explained_stops` is set.
 pub(super) fn all(explained_stops: bool) -> Vec<Box<dyn Checker>> {
     let mut checkers: Vec<Box<dyn Checker>> = vec![
         Box::<unique::Unique>::default(),

@@ -1,27 +1,27 @@
-//! Ids given after an observation, or after an advance through the handle, lie beyond it (S14).
+//! IDs issued after an observation, or after an advance on the same handle, are beyond it (S14).
 
 use crate::history::check::findings::Findings;
-use crate::history::check::ledger::{At, Ledger};
+use crate::history::check::ledger::{Ledger, Location};
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Given, Step, Table};
+use crate::history::check::step::{Checker, Issued, Step, Table};
 
-/// Ids up to this one are not given any more.
+/// A position at or below which no more IDs may be issued.
 #[derive(Clone, Copy, Debug)]
 struct Floor {
     position: i64,
     what: &'static str,
-    /// It holds for calls that begin after this.
+    /// The floor applies to calls that begin after this time.
     since: u64,
     /// The generator that observed or advanced.
     by: u32,
-    at: At,
+    at: Location,
 }
 
 #[derive(Debug, Default)]
 pub(super) struct Observations {
-    /// For its own generator, an observation holds from its line on: lines have the order in which the generator works.
+    /// Observations by generator. Each applies to all later lines of that generator.
     own: Table<Option<Floor>>,
-    /// For the other generators of its handle, an advance holds for calls that begin later.
+    /// Advances by handle. Each applies to the calls that begin after it.
     shared: Table<Vec<Floor>>,
 }
 
@@ -43,27 +43,24 @@ impl Checker for Observations {
                     shared.push(Floor { position, what, since: ended, by: generator, at });
                 }
             }
-            Step::Give(given) => self.give(ledger, &given, findings),
+            Step::Give(issued) => self.give(ledger, &issued, findings),
             _ => {}
         }
     }
 }
 
 impl Observations {
-    fn give(&mut self, ledger: &Ledger, given: &Given, findings: &mut Findings) {
-        let register = ledger.generators[given.generator as usize].register;
-        let not_beyond = |floor: &&Floor| given.first <= floor.position;
-        let own = self.own.at(given.generator).as_ref().filter(not_beyond);
+    fn give(&mut self, ledger: &Ledger, issued: &Issued, findings: &mut Findings) {
+        let register = ledger.generators[issued.generator as usize].register;
+        let not_beyond = |floor: &&Floor| issued.first <= floor.position;
+        let own = self.own.at(issued.generator).as_ref().filter(not_beyond);
         let shared = self.shared.at(register);
-        let binding = shared[..shared.partition_point(|floor| floor.since < given.begin)].last();
+        let binding = shared[..shared.partition_point(|floor| floor.since < issued.begin)].last();
         let Some(floor) = own.or(binding.filter(not_beyond)) else { return };
         findings.add(Property::Observe, || {
-            let id = ledger.sequence_of(given.generator).id(floor.position);
-            let what = floor.what;
-            let given = ledger.giving(given);
-            let problem = format!("{} came after {what} {id}", given.operation);
-            let cause = ledger.witness(floor.by, floor.at.line, format!("{what} {id}"));
-            (problem, [cause, given])
+            let id = ledger.sequence_of(issued.generator).id(floor.position);
+            let operation = format!("{} {id}", floor.what);
+            ledger.issued_after(issued, ledger.witness(floor.by, floor.at.line, operation))
         });
     }
 }
@@ -71,28 +68,22 @@ impl Observations {
 #[cfg(test)]
 mod tests {
     use crate::history::check::Property;
-    use crate::history::check::script::{assert_clean, found};
+    use crate::history::check::script::{ONE_BLOCK, assert_clean, found};
 
-    const ONE: &str = "
-        process a
-        open 1
-        reserve 1 #1 0 -> 100
-        ok #1
-        give 1 1
-        observe 1 50
-        give 1 51
-    ";
-
-    #[test]
-    fn ids_beyond_what_was_observed_are_right() {
-        assert_clean(ONE);
+    fn after_observing_50(script: &str) -> String {
+        format!("{ONE_BLOCK}observe 1 50\n{script}")
     }
 
     #[test]
-    fn s14_an_id_up_to_what_was_observed_is_found() {
+    fn ids_beyond_the_observation_pass() {
+        assert_clean(&after_observing_50("give 1 51"));
+    }
+
+    #[test]
+    fn s14_id_at_or_below_the_observation_is_detected() {
         for id in [2, 50] {
             assert_eq!(
-                found(Property::Observe, &ONE.replace("give 1 51", &format!("give 1 {id}"))),
+                found(Property::Observe, &after_observing_50(&format!("give 1 {id}"))),
                 [format!(
                     "observe: sequence `orders`: give {id} came after observe 50: \
                      observe 50 by a/1 at h:6; give {id} by a/1 at h:7"
@@ -102,16 +93,15 @@ mod tests {
     }
 
     #[test]
-    fn s14_what_lies_behind_an_earlier_observation_lowers_nothing() {
-        let again = ONE.replace("give 1 51", "observe 1 7\ngive 1 49");
+    fn s14_lower_observation_does_not_lower_the_floor() {
+        let again = after_observing_50("observe 1 7\ngive 1 49");
         assert_eq!(found(Property::Observe, &again).len(), 1);
     }
 
     #[test]
-    fn an_observation_binds_the_generator_that_made_it_alone() {
-        let sibling = ONE.replace("open 1", "open 1 handle 1\nopen 2 handle 1");
-        let sibling = sibling.replace("observe 1", "reserve 2 #2 100 -> 200\nok #2\nobserve 2");
-        assert_clean(&sibling.replace("give 1 51", "give 1 2"));
+    fn observation_applies_only_to_its_generator() {
+        let sibling = ONE_BLOCK.replace("open 1", "open 1 handle 1\nopen 2 handle 1");
+        assert_clean(&format!("{sibling}reserve 2 #2 100 -> 200\nok #2\nobserve 2 50\ngive 1 2"));
     }
 
     const ADVANCED: &str = "
@@ -131,12 +121,12 @@ mod tests {
     ";
 
     #[test]
-    fn an_advance_binds_the_generators_of_its_handle_and_no_others() {
+    fn advance_applies_only_to_its_handle() {
         assert_clean(ADVANCED);
     }
 
     #[test]
-    fn an_id_from_a_buffer_below_an_advance_is_found() {
+    fn buffered_id_below_an_advance_is_detected() {
         assert_eq!(
             found(Property::Observe, &ADVANCED.replace("give 1 201", "give 1 1")),
             ["observe: sequence `orders`: give 1 came after advance 150: \
@@ -148,11 +138,11 @@ mod tests {
     #[test]
     fn a_call_is_bound_by_the_latest_advance_before_it_began() {
         let twice = ADVANCED.replace("advance 2 150", "advance 2 10\nadvance 2 150");
-        let given = |id, since| {
+        let issued = |id, since| {
             let call = format!("give 1 {id} since {since}");
             found(Property::Observe, &twice.replace("give 1 201", &call)).len()
         };
-        assert_eq!((given(9, 90), given(9, 91)), (0, 1));
-        assert_eq!((given(20, 91), given(20, 100), given(20, 101)), (0, 0, 1));
+        assert_eq!((issued(9, 90), issued(9, 91)), (0, 1));
+        assert_eq!((issued(20, 91), issued(20, 100), issued(20, 101)), (0, 0, 1));
     }
 }

@@ -1,40 +1,38 @@
-//! The ids of a generator only move in the sequence's direction; so do those of a local handle, by themselves.
+//! Each generator, and each of its local handles, issues IDs in the sequence's direction.
 //!
-//! Callers of a strict sequence that wait together get their ids in any order: `real_time` judges them.
+//! Strict sequences are left to `real_time`, since concurrent callers may be served in any order.
 
 use std::collections::HashMap;
 
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::Ledger;
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Given, Step, Table};
+use crate::history::check::step::{Checker, Issued, Step, Table};
 
 #[derive(Debug, Default)]
 pub(super) struct Order {
-    latest: Table<Option<Given>>,
-    locally: HashMap<(u32, u32), Option<Given>>,
+    latest: Table<Option<Issued>>,
+    locally: HashMap<(u32, u32), Option<Issued>>,
 }
 
 impl Checker for Order {
     fn step(&mut self, ledger: &Ledger, step: &Step, findings: &mut Findings) {
-        let Step::Give(given) = step else { return };
-        if ledger.is_strict(given.generator) {
+        let Step::Give(issued) = step else { return };
+        if ledger.is_strict(issued.generator) {
             return;
         }
-        let latest = match given.local {
-            0 => self.latest.at(given.generator),
-            local => self.locally.entry((given.generator, local)).or_default(),
+        let latest = match issued.local {
+            0 => self.latest.at(issued.generator),
+            local => self.locally.entry((issued.generator, local)).or_default(),
         };
-        if let Some(before) = latest.filter(|before| given.first <= before.last) {
+        if let Some(before) = latest.filter(|before| issued.first <= before.last) {
             findings.add(Property::Order, || {
-                let (before, after) = (ledger.giving(&before), ledger.giving(given));
-                let problem = format!("{} came after {}", after.operation, before.operation);
-                (problem, [before, after])
+                ledger.issued_after(issued, ledger.issue_witness(&before))
             });
         }
-        // The furthest, so that one id out of place does not make all later ones wrong.
-        if latest.is_none_or(|before| given.last > before.last) {
-            *latest = Some(*given);
+        // Compare later IDs with the high-water mark, not with a misplaced ID.
+        if latest.is_none_or(|before| issued.last > before.last) {
+            *latest = Some(*issued);
         }
     }
 }
@@ -42,45 +40,36 @@ impl Checker for Order {
 #[cfg(test)]
 mod tests {
     use crate::history::check::Property;
-    use crate::history::check::script::{assert_clean, found};
-
-    const ONE: &str = "
-        process a
-        open 1
-        reserve 1 #1 0 -> 100
-        ok #1
-        give 1 1
-        give 1 50
-        give 1 70 to 80
-    ";
+    use crate::history::check::script::{ONE_BLOCK, assert_clean, found};
 
     #[test]
-    fn gaps_are_right() {
-        assert_clean(ONE);
+    fn gaps_pass() {
+        assert_clean(&format!("{ONE_BLOCK}give 1 50\ngive 1 70 to 80"));
     }
 
     #[test]
-    fn ids_that_go_back_are_found_and_those_after_them_are_not_accused() {
+    fn only_the_out_of_order_id_is_reported() {
         assert_eq!(
-            found(Property::Order, &ONE.replace("give 1 50", "give 1 60\ngive 1 50")),
+            found(Property::Order, &format!("{ONE_BLOCK}give 1 60\ngive 1 50\ngive 1 70 to 80")),
             ["order: sequence `orders`: give 50 came after give 60: \
               give 60 by a/1 at h:6; give 50 by a/1 at h:7"]
         );
-        let inside = format!("{ONE}give 1 75");
+        let inside = format!("{ONE_BLOCK}give 1 70 to 80\ngive 1 75");
         assert_eq!(found(Property::Order, &inside).len(), 1);
     }
 
     #[test]
-    fn a_local_handle_has_an_order_of_its_own() {
-        let locally = "give 1 90 locally 1\ngive 1 20 locally 2\ngive 1 91 locally 1";
-        assert_clean(&format!("{ONE}{locally}"));
-        let back = format!("{ONE}{locally}\ngive 1 19 locally 2");
+    fn local_handles_are_ordered_independently() {
+        let locally =
+            "give 1 70 to 80\ngive 1 90 locally 1\ngive 1 20 locally 2\ngive 1 91 locally 1";
+        assert_clean(&format!("{ONE_BLOCK}{locally}"));
+        let back = format!("{ONE_BLOCK}{locally}\ngive 1 19 locally 2");
         assert_eq!(found(Property::Order, &back).len(), 1);
     }
 
     #[test]
-    fn a_falling_sequence_goes_down() {
-        let falling = "
+    fn descending_sequence_must_decrease() {
+        let descending = "
             process a
             open 1 by -1 from -1 min -100 max -1
             reserve 1 #1 0 -> -10
@@ -88,13 +77,13 @@ mod tests {
             give 1 -1
             give 1 -2
         ";
-        assert_clean(falling);
-        let up = falling.replace("give 1 -1", "give 1 -3");
+        assert_clean(descending);
+        let up = descending.replace("give 1 -1", "give 1 -3");
         assert_eq!(found(Property::Order, &up).len(), 1);
     }
 
     #[test]
-    fn two_generators_have_no_order() {
+    fn generators_are_ordered_independently() {
         assert_clean(
             "
             process a

@@ -1,8 +1,8 @@
 //! No two claimed reservations of an epoch overlap (S1).
 //!
-//! One with an unknown outcome, from which no id was given, proves nothing: it may have happened or not.
+//! A reservation with an unknown outcome is ignored unless IDs were issued from it.
 
-use crate::history::check::epochs::Borders;
+use crate::history::check::epochs::Boundaries;
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Ledger, index};
 use crate::history::check::overlaps::{Interval, overlaps};
@@ -25,7 +25,6 @@ impl Interval for Claimed {
         self.epoch
     }
 
-    /// It begins after the old value, which is before its last.
     fn ends(&self) -> (i64, i64) {
         (self.old.saturating_add(1), self.last)
     }
@@ -33,7 +32,7 @@ impl Interval for Claimed {
 
 impl Checker for Ranges {
     fn finish(&mut self, ledger: &Ledger, findings: &mut Findings) {
-        let borders = Borders::of(ledger);
+        let boundaries = Boundaries::of(ledger);
         let mut claimed: Vec<Vec<Claimed>> = ledger.sequences.iter().map(|_| Vec::new()).collect();
         for (number, reservation) in ledger.reservations.iter().enumerate() {
             let sequence = ledger.generators[reservation.generator as usize].sequence;
@@ -41,7 +40,7 @@ impl Checker for Ranges {
                 continue;
             }
             let number = index(number);
-            match borders.epochs(ledger, sequence).reservation(number) {
+            match boundaries.epochs(ledger, sequence).reservation(number) {
                 Some(epoch) => {
                     let (old, last) = (reservation.old, reservation.last);
                     claimed[sequence as usize].push(Claimed { epoch, old, last, number });
@@ -53,8 +52,8 @@ impl Checker for Ranges {
             overlaps(claimed, |one, other, position| {
                 findings.add(Property::Ranges, || {
                     let id = ledger.sequences[sequence].id(position);
-                    let problem = format!("two reservations overlap, from {id} on");
-                    (problem, [one, other].map(|claimed| ledger.reserving(claimed.number)))
+                    let problem = format!("two reservations overlap, starting at {id}");
+                    (problem, [one, other].map(|claimed| ledger.reserve_witness(claimed.number)))
                 });
             });
         }
@@ -78,21 +77,21 @@ mod tests {
     ";
 
     #[test]
-    fn neighbours_are_right() {
+    fn adjacent_ranges_pass() {
         assert_clean(TWO);
     }
 
     #[test]
-    fn s1_two_ranges_that_overlap_are_found_and_both_lines_are_named() {
+    fn s1_overlapping_ranges_are_detected() {
         assert_eq!(
             found(Property::Ranges, &TWO.replace("100 -> 200", "50 -> 200")),
-            ["ranges: sequence `orders`: two reservations overlap, from 51 on: \
+            ["ranges: sequence `orders`: two reservations overlap, starting at 51: \
               reserve 0 -> 100 by a/1 at h:3; reserve 50 -> 200 by b/1 at h:7"]
         );
     }
 
     #[test]
-    fn s3_one_of_unknown_outcome_or_that_failed_accuses_nobody() {
+    fn s3_unknown_and_failed_reservations_are_ignored() {
         let same = TWO.replace("100 -> 200", "0 -> 100");
         assert_eq!(found(Property::Ranges, &same).len(), 1);
         for end in ["info", "fail"] {
@@ -102,14 +101,14 @@ mod tests {
     }
 
     #[test]
-    fn s3_one_of_unknown_outcome_is_claimed_by_giving_of_it() {
+    fn s3_issuing_an_id_claims_an_unknown_reservation() {
         let claimed =
             TWO.replace("100 -> 200", "0 -> 100").replacen("ok #1", "info #1\ngive 1 7", 1);
         assert_eq!(found(Property::Ranges, &claimed).len(), 1);
     }
 
     #[test]
-    fn ids_that_two_explain_claim_neither() {
+    fn ambiguous_id_claims_neither_reservation() {
         let two = "
             process a
             open 1
@@ -130,9 +129,9 @@ mod tests {
         );
     }
 
-    /// The write of `a` waited in a queue, and landed in the restored row.
+    /// The first write is delayed and then applied to the restored row.
     #[test]
-    fn s3_one_that_was_given_up_before_a_restore_may_be_done_after_it() {
+    fn s3_abandoned_write_may_be_applied_after_a_restore() {
         let late = "
             process a
             open 1
@@ -151,7 +150,7 @@ mod tests {
             let report = report(&late);
             assert_eq!(report.violations, [], "{end}");
             assert_eq!(report.summary.unplaced, 1, "{end}");
-            // An id that was given before the restore shows that it had been done by then.
+            // An ID issued before the restore proves that the write preceded it.
             let done = late.replace("give 2 5", "give 2 5\ngive 1 4");
             assert_eq!(found(Property::Ranges, &done).len(), 1, "{end}");
             assert_eq!(found(Property::Unique, &done).len(), 1, "{end}");
@@ -159,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn one_that_overlaps_a_restore_is_in_no_epoch_and_is_counted() {
+    fn reservation_overlapping_a_restore_is_counted_as_unplaced() {
         let under_way = "
             process a
             open 1

@@ -1,38 +1,38 @@
-//! Ids of a strict sequence have the order of the calls, over all clients (S15): if one call ended before another
-//! began, its ids come first.
+//! Strict sequences are linearizable (S15): if one call ends before another begins, its IDs come
+//! first.
 //!
-//! If two clients share no clock, only a cause tells which event came first: a row, or a timestamp,
-//! that names an attempt was read after that attempt was sent.
+//! Clients without a shared clock are ordered only by causality: a row or timestamp that names an
+//! attempt was read after that attempt was sent.
 
 use std::collections::{BTreeMap, HashMap};
 
 use uuid::Uuid;
 
-use crate::history::check::epochs::{Borders, Epochs};
+use crate::history::check::epochs::{Boundaries, Epochs};
 use crate::history::check::findings::Findings;
 use crate::history::check::ledger::{Generator, Ledger};
 use crate::history::check::report::Property;
 use crate::history::check::reservations::{Ids, Outcome, Reservation};
-use crate::history::check::step::{Checker, Given, Step};
-use crate::history::check::timeline::{Call, Edge, Moment, disorders};
+use crate::history::check::step::{Checker, Issued, Step};
+use crate::history::check::timeline::{Call, Edge, Moment, inversions};
 
 #[derive(Debug, Default)]
 pub(super) struct RealTime {
-    /// By sequence and clock. An id that lies in no reservation is a violation already, and is not kept.
-    given: BTreeMap<(u32, u32), Vec<Call>>,
+    /// Calls by sequence and clock. Omits unreserved IDs, which `explained` reports.
+    issued: BTreeMap<(u32, u32), Vec<Call>>,
     attempts: HashMap<Uuid, u32>,
-    /// Timestamps that were observed: the sequence, the attempt that they name, and when.
+    /// The sequence, attempt UUID and time of each observed timestamp.
     observed: Vec<(u32, Uuid, Moment)>,
 }
 
 impl Checker for RealTime {
     fn step(&mut self, ledger: &Ledger, step: &Step, _: &mut Findings) {
         match *step {
-            Step::Give(given) if ledger.is_strict(given.generator) => {
-                let Given { generator, first, last, begin, end, line, reservation, .. } = given;
+            Step::Give(issued) if ledger.is_strict(issued.generator) => {
+                let Issued { generator, first, last, begin, end, line, reservation, .. } = issued;
                 let Some(reservation) = reservation else { return };
                 let Generator { sequence, at, .. } = ledger.generators[generator as usize];
-                let calls = self.given.entry((sequence, ledger.clock_of(at))).or_default();
+                let calls = self.issued.entry((sequence, ledger.clock_of(at))).or_default();
                 calls.push(Call { begin, end, first, last, reservation, line });
             }
             Step::Sent { reservation, attempt }
@@ -52,17 +52,17 @@ impl Checker for RealTime {
     }
 
     fn finish(&mut self, ledger: &Ledger, findings: &mut Findings) {
-        let borders = Borders::of(ledger);
+        let boundaries = Boundaries::of(ledger);
         let mut edges = match ledger.clocks.len() {
             1 => HashMap::new(),
-            _ => self.edges(ledger, &borders),
+            _ => self.edges(ledger, &boundaries),
         };
-        while let Some(entry) = self.given.first_entry() {
+        while let Some(entry) = self.issued.first_entry() {
             let sequence = entry.key().0;
             let edges = edges.remove(&sequence).unwrap_or_default();
-            let epochs = borders.epochs(ledger, sequence);
+            let epochs = boundaries.epochs(ledger, sequence);
             for calls in self.by_epoch(ledger, sequence, &epochs).into_values() {
-                disorders(calls, &edges, |before, after| {
+                inversions(calls, &edges, |before, after| {
                     report(ledger, sequence, before, after, findings);
                 });
             }
@@ -74,7 +74,7 @@ impl Checker for RealTime {
 type Calls = BTreeMap<u32, Vec<Call>>;
 
 impl RealTime {
-    /// The calls of a sequence by epoch; those whose epoch is not known by generator.
+    /// Takes a sequence's calls, grouped by epoch, or by generator if the epoch is unknown.
     fn by_epoch(
         &mut self,
         ledger: &Ledger,
@@ -82,11 +82,11 @@ impl RealTime {
         epochs: &Epochs<'_>,
     ) -> BTreeMap<u32, Calls> {
         let mut by_epoch: BTreeMap<u32, Calls> = BTreeMap::new();
-        while let Some(entry) = self.given.first_entry()
+        while let Some(entry) = self.issued.first_entry()
             && entry.key().0 == sequence
         {
             let ((_, clock), calls) = entry.remove_entry();
-            if epochs.is_one() {
+            if epochs.is_single() {
                 by_epoch.entry(0).or_default().insert(clock, calls);
                 continue;
             }
@@ -101,31 +101,32 @@ impl RealTime {
         by_epoch
     }
 
-    /// What is known of the order of moments of different clocks, by sequence.
+    /// Returns the happens-before edges between different clocks, by sequence.
     ///
-    /// Nothing for a sequence with several epochs: only reservations of the clock that recorded the borders have an
-    /// epoch.
-    fn edges(&self, ledger: &Ledger, borders: &Borders) -> HashMap<u32, Vec<Edge>> {
+    /// Reads add no edges for a sequence with several epochs, since only reservations on the clock
+    /// that recorded the boundaries have a known epoch.
+    fn edges(&self, ledger: &Ledger, boundaries: &Boundaries) -> HashMap<u32, Vec<Edge>> {
         let clock = |generator: u32| ledger.clock_of(ledger.generators[generator as usize].at);
         let sequence = |generator: u32| ledger.generators[generator as usize].sequence;
-        let judged = |generator: u32| {
-            ledger.is_strict(generator) && borders.epochs(ledger, sequence(generator)).is_one()
+        let is_checked = |generator: u32| {
+            ledger.is_strict(generator)
+                && boundaries.epochs(ledger, sequence(generator)).is_single()
         };
         let sent = |reservation: &Reservation| Moment {
             clock: clock(reservation.generator),
             time: reservation.begin,
         };
-        let reservations = || ledger.reservations.iter().filter(|r| judged(r.generator));
-        // Within an epoch at most one attempt took the row to a value.
+        let reservations = || ledger.reservations.iter().filter(|r| is_checked(r.generator));
+        // Within an epoch, at most one attempt sets the row to any given value.
         let done = reservations().filter(|reservation| reservation.outcome == Outcome::Ok);
         let took: HashMap<(u32, i64), Moment> =
             done.map(|r| ((sequence(r.generator), r.last), sent(r))).collect();
-        let sights = reservations().map(|r| (sequence(r.generator), r.old, sent(r)));
-        let opened = (0..).zip(&ledger.generators).filter(|(number, _)| judged(*number));
+        let reads = reservations().map(|r| (sequence(r.generator), r.old, sent(r)));
+        let opened = (0..).zip(&ledger.generators).filter(|(number, _)| is_checked(*number));
         let opened = opened.map(|(number, g)| {
             (g.sequence, g.value, Moment { clock: clock(number), time: g.opened })
         });
-        let read = sights.chain(opened).filter_map(|(sequence, value, to)| {
+        let read = reads.chain(opened).filter_map(|(sequence, value, to)| {
             Some((sequence, Edge { from: *took.get(&(sequence, value))?, to }))
         });
         let observed = self.observed.iter().filter_map(|(sequence, attempt, to)| {
@@ -150,7 +151,8 @@ fn report(ledger: &Ledger, sequence: u32, before: &Call, after: &Call, findings:
             ledger.witness(generator, call.line, format!("give {}", id(call.first)))
         };
         let (first, last) = (id(after.first), id(before.last));
-        let problem = format!("{first} was given by a call that began after {last} had been given");
+        let problem =
+            format!("{first} was issued by a call that began after {last} had been issued");
         (problem, [shown(before), shown(after)])
     });
 }
@@ -179,12 +181,12 @@ mod tests {
     ";
 
     #[test]
-    fn ids_in_the_order_of_their_calls_are_right() {
+    fn ids_in_call_order_pass() {
         assert_clean(STRICT);
     }
 
     #[test]
-    fn s15_a_buffered_id_that_comes_too_late_is_found_and_both_calls_are_named() {
+    fn s15_stale_buffered_id_is_detected() {
         let buffered = "
             process a
             open 1 strict
@@ -198,16 +200,13 @@ mod tests {
         ";
         assert_eq!(
             found(Property::RealTime, buffered),
-            [
-                "real_time: sequence `orders`: 1 was given by a call that began after 6 had been given: \
-              give 6 by a/2 at h:8; give 1 by a/1 at h:9"
-            ]
+            ["real_time: sequence `orders`: 1 was issued by a call that began after 6 had been \
+                 issued: give 6 by a/2 at h:8; give 1 by a/1 at h:9"]
         );
         assert_clean(&buffered.replace("give 1 1", "give 1 1 since 80"));
         assert_clean(&buffered.replace("strict", ""));
     }
 
-    /// Times of two hosts can't be compared: what looks late may be early.
     #[test]
     fn times_of_two_clocks_are_not_compared() {
         let late = "
@@ -226,9 +225,9 @@ mod tests {
         assert_eq!(found(Property::RealTime, &late.replace("clock a", "clock b")).len(), 1);
     }
 
-    /// `b` has read the row that `a` wrote after it had given 6, so what `b` gives to later calls lies beyond 6.
+    /// Once `b` has read a row that `a` wrote after issuing 6, it must issue only IDs above 6.
     #[test]
-    fn what_was_read_was_written_before_also_on_another_host() {
+    fn reads_order_events_across_clocks() {
         let caused = "
             process a clock a
             open 1 strict
@@ -249,23 +248,23 @@ mod tests {
             process c clock a
             open 1 strict
         ";
-        let learn = |learn: &str, before: &str, given: &str| {
+        let learn = |learn: &str, before: &str, issued: &str| {
             let script = caused.replace("LEARN", learn).replace("BEFORE", before);
-            found(Property::RealTime, &script.replace("GIVEN", given))
+            found(Property::RealTime, &script.replace("GIVEN", issued))
         };
         let expected =
-            ["real_time: sequence `orders`: 3 was given by a call that began after 6 had \
-                         been given: give 6 by a/1 at h:8; give 3 by b/1 at h:16"];
+            ["real_time: sequence `orders`: 3 was issued by a call that began after 6 had been \
+             issued: give 6 by a/1 at h:8; give 3 by b/1 at h:16"];
         assert_eq!(learn("reserve 1 #9 15 -> 20", "2", "3"), expected, "by its attempt");
         assert_eq!(learn("open 2 strict value 15", "2", "3"), expected, "by opening");
         assert_eq!(learn("observe 1 1 attempt 77", "2", "3"), expected, "by a timestamp");
-        assert_eq!(learn("observe 1 1", "2", "3"), [""; 0], "an id alone has no cause");
-        assert_eq!(learn("reserve 1 #9 10 -> 20", "2", "3"), [""; 0], "6 was not given yet");
-        assert_eq!(learn("reserve 1 #9 15 -> 20", "15", "16"), [""; 0], "beyond it");
+        assert_eq!(learn("observe 1 1", "2", "3"), [""; 0], "a bare ID implies no order");
+        assert_eq!(learn("reserve 1 #9 10 -> 20", "2", "3"), [""; 0], "6 was not issued yet");
+        assert_eq!(learn("reserve 1 #9 15 -> 20", "15", "16"), [""; 0], "16 is above 6");
     }
 
     #[test]
-    fn the_order_begins_anew_with_an_epoch() {
+    fn order_restarts_in_each_epoch() {
         let restored = "
             process a
             open 1 strict
@@ -283,9 +282,9 @@ mod tests {
         assert_eq!(found(Property::RealTime, &restored.replace("restore", "kill")).len(), 1);
     }
 
-    /// A restore was noted on another host, and may have been at any time.
+    /// The restore was recorded on another clock, so the epoch is unknown.
     #[test]
-    fn s4_a_generator_keeps_to_the_order_in_whatever_epoch() {
+    fn s4_generator_order_is_checked_in_an_unknown_epoch() {
         let back = "
             process a
             open 1 strict

@@ -1,15 +1,15 @@
-//! After a stop, no generator of the handle gives an id, buffered or not; nor does one that was closed (S5).
+//! No ID, even a buffered one, is issued by a stopped handle or a closed generator (S5).
 
 use crate::history::check::findings::Findings;
-use crate::history::check::ledger::{At, Ledger};
+use crate::history::check::ledger::{Ledger, Location};
 use crate::history::check::report::Property;
-use crate::history::check::step::{Checker, Given, Step, Table};
+use crate::history::check::step::{Checker, Issued, Step, Table};
 
 #[derive(Debug, Default)]
 pub(super) struct Stops {
-    /// The first stop of each handle, by the generator that noticed.
-    stopped: Table<Option<(u64, u32, At)>>,
-    closed: Table<Option<At>>,
+    /// The time, generator and location of each handle's first stop.
+    stopped: Table<Option<(u64, u32, Location)>>,
+    closed: Table<Option<Location>>,
 }
 
 impl Checker for Stops {
@@ -22,26 +22,23 @@ impl Checker for Stops {
             Step::Close { generator, at } => {
                 self.closed.at(generator).get_or_insert(at);
             }
-            Step::Give(given) => self.give(ledger, &given, findings),
+            Step::Give(issued) => self.give(ledger, &issued, findings),
             _ => {}
         }
     }
 }
 
 impl Stops {
-    fn give(&mut self, ledger: &Ledger, given: &Given, findings: &mut Findings) {
-        let register = ledger.generators[given.generator as usize].register;
-        // A call that began before the stop may have its id already.
-        let stopped = self.stopped.at(register).filter(|(time, ..)| *time < given.begin);
-        let closed = self.closed.at(given.generator).map(|at| (given.generator, at, "close"));
+    fn give(&mut self, ledger: &Ledger, issued: &Issued, findings: &mut Findings) {
+        let register = ledger.generators[issued.generator as usize].register;
+        // A call that began before the stop may already have taken its ID.
+        let stopped = self.stopped.at(register).filter(|(time, ..)| *time < issued.begin);
+        let closed = self.closed.at(issued.generator).map(|at| (issued.generator, at, "close"));
         let Some((by, at, what)) = stopped.map(|(_, by, at)| (by, at, "stop")).or(closed) else {
             return;
         };
         findings.add(Property::Stop, || {
-            let given = ledger.giving(given);
-            let problem = format!("{} came after a {what}", given.operation);
-            let end = ledger.witness(by, at.line, what.to_owned());
-            (problem, [end, given])
+            ledger.issued_after(issued, ledger.witness(by, at.line, what.to_owned()))
         });
     }
 }
@@ -70,15 +67,15 @@ mod tests {
     ";
 
     #[test]
-    fn a_stop_is_final_on_its_own_handle() {
+    fn stop_does_not_affect_other_handles() {
         assert_clean(STOPPED);
     }
 
     #[test]
-    fn s5_a_buffered_id_of_a_generator_of_the_same_handle_is_found() {
+    fn s5_buffered_id_after_a_stop_is_detected() {
         assert_eq!(
             found(Property::Stop, &STOPPED.replace("give 3 21", "give 1 2")),
-            ["stop: sequence `orders`: give 2 came after a stop: \
+            ["stop: sequence `orders`: give 2 came after stop: \
               stop by a/2 at h:14; give 2 by a/1 at h:15"]
         );
     }
@@ -89,18 +86,18 @@ mod tests {
     }
 
     #[test]
-    fn another_sequence_of_the_handle_goes_on() {
+    fn stop_does_not_affect_other_sequences() {
         let other = STOPPED.replace("open 1 handle 1", "open 1 handle 1 of invoices");
         assert_clean(&other.replace("give 3 21", "give 1 2"));
     }
 
     #[test]
-    fn a_closed_generator_gives_nothing_and_its_siblings_do() {
+    fn close_applies_only_to_its_generator() {
         let closed = STOPPED.replace("give 1 1\n", "close 1\n").replace("give 3 21", "give 3 22");
         assert_clean(&closed);
         assert_eq!(
             found(Property::Stop, &closed.replace("close 1\n", "close 1\ngive 1 1\n")),
-            ["stop: sequence `orders`: give 1 came after a close: \
+            ["stop: sequence `orders`: give 1 came after close: \
               close by a/1 at h:11; give 1 by a/1 at h:12"]
         );
     }

@@ -1,20 +1,20 @@
-//! No id is given twice within an epoch.
+//! No ID is issued twice within an epoch.
 //!
-//! Ids that a generator gives one after another from one reservation are kept as one run, so that what is kept
-//! grows with the reservations and not with the ids.
+//! Consecutive IDs from one reservation are merged into a run, so memory grows with the number of
+//! reservations rather than IDs.
 
-use crate::history::check::epochs::Borders;
+use crate::history::check::epochs::Boundaries;
 use crate::history::check::findings::Findings;
-use crate::history::check::ledger::{Ledger, Sought, Witness, index};
+use crate::history::check::ledger::{Ledger, Unresolved, Witness, index};
 use crate::history::check::overlaps::{Interval, overlaps};
 use crate::history::check::report::Property;
 use crate::history::check::reservations::Ids;
-use crate::history::check::step::{Checker, Given, Step, Table};
+use crate::history::check::step::{Checker, Issued, Step, Table};
 
 #[derive(Debug, Default)]
 pub(super) struct Unique {
     runs: Table<Vec<Run>>,
-    /// The place of each generator's latest run.
+    /// The index of each generator's latest run.
     latest: Table<Option<u32>>,
 }
 
@@ -23,7 +23,7 @@ struct Run {
     first: i64,
     last: i64,
     generator: u32,
-    /// The reservation, or [`NONE`], until all is read; then the epoch within which no id is given twice.
+    /// While reading, the reservation or [`NONE`]. Replaced by the epoch in `finish`.
     scope: u32,
     from: u32,
     until: u32,
@@ -43,10 +43,10 @@ impl Interval for Run {
 
 impl Checker for Unique {
     fn step(&mut self, ledger: &Ledger, step: &Step, _: &mut Findings) {
-        let Step::Give(given) = step else { return };
-        let Given { generator, first, last, line, .. } = *given;
+        let Step::Give(issued) = step else { return };
+        let Issued { generator, first, last, line, .. } = *issued;
         let sequence = ledger.generators[generator as usize].sequence;
-        let scope = given.reservation.unwrap_or(NONE);
+        let scope = issued.reservation.unwrap_or(NONE);
         let runs = self.runs.at(sequence);
         let latest = self.latest.at(generator);
         let step = ledger.generators[generator as usize].definition.increment_by;
@@ -62,16 +62,16 @@ impl Checker for Unique {
     }
 
     fn finish(&mut self, ledger: &Ledger, findings: &mut Findings) {
-        let borders = Borders::of(ledger);
+        let boundaries = Boundaries::of(ledger);
         for sequence in 0..index(ledger.sequences.len()) {
-            let epochs = borders.epochs(ledger, sequence);
+            let epochs = boundaries.epochs(ledger, sequence);
             let mut runs = std::mem::take(self.runs.at(sequence));
             for run in &mut runs {
                 let reservation = (run.scope != NONE).then_some(run.scope);
                 run.scope = epochs.scope(run.generator, reservation, run.ids());
             }
-            // A run did not give the ids that it steps over, though they lie between its ends.
-            let step = ledger.sequences[sequence as usize].least_step;
+            // Runs can share an ID only if they have the same remainder modulo the increment.
+            let step = ledger.sequences[sequence as usize].min_step;
             let grid = |run: &Run| run.first.abs_diff(i64::MIN) % step;
             runs.sort_unstable_by_key(grid);
             for runs in runs.chunk_by_mut(|one, other| grid(one) == grid(other)) {
@@ -79,7 +79,7 @@ impl Checker for Unique {
                     findings.add(Property::Unique, || {
                         let id = ledger.sequences[sequence as usize].id(position);
                         let shown = |run: &Run| run.witness(ledger, id);
-                        (format!("{id} was given twice"), [shown(one), shown(other)])
+                        (format!("{id} was issued twice"), [shown(one), shown(other)])
                     });
                 });
             }
@@ -94,8 +94,8 @@ impl Run {
 
     fn witness(&self, ledger: &Ledger, id: i64) -> Witness {
         let witness = ledger.witness(self.generator, self.from, format!("give {id}"));
-        let sought = (self.until > self.from).then_some(Sought { id, until: self.until });
-        Witness { sought, ..witness }
+        let unresolved = (self.until > self.from).then_some(Unresolved { id, until: self.until });
+        Witness { unresolved, ..witness }
     }
 }
 
@@ -121,45 +121,45 @@ mod tests {
     ";
 
     #[test]
-    fn ids_of_two_clients_that_never_meet_are_right() {
+    fn disjoint_ids_pass() {
         assert_clean(TWO_CLIENTS);
     }
 
     #[test]
-    fn an_id_given_by_two_clients_is_found_and_both_lines_are_named() {
+    fn duplicate_across_clients_is_detected() {
         assert_eq!(
             found(Property::Unique, &TWO_CLIENTS.replace("give 1 7", "give 1 2")),
-            ["unique: sequence `orders`: 2 was given twice: \
+            ["unique: sequence `orders`: 2 was issued twice: \
               give 2 by a/1 at h:6; give 2 by b/1 at h:13"]
         );
     }
 
     #[test]
-    fn an_id_given_twice_by_one_generator_is_found() {
+    fn duplicate_within_a_generator_is_detected() {
         let twice = TWO_CLIENTS.replace("give 1 7", "give 1 6");
         assert_eq!(found(Property::Unique, &twice).len(), 1);
     }
 
     #[test]
-    fn a_range_that_holds_an_id_given_elsewhere_is_found() {
+    fn duplicate_inside_a_range_is_detected() {
         let range = TWO_CLIENTS.replace("give 1 7", "give 1 2 to 7");
         assert_eq!(
             found(Property::Unique, &range)[0],
-            "unique: sequence `orders`: 2 was given twice: \
+            "unique: sequence `orders`: 2 was issued twice: \
              give 2 by a/1 at h:6; give 2 by b/1 at h:13"
         );
     }
 
     #[test]
-    fn two_sequences_have_ids_of_their_own() {
+    fn sequences_are_independent() {
         let other =
             TWO_CLIENTS.replacen("open 1", "open 1 of invoices", 1).replace("5 -> 10", "0 -> 10");
         assert_clean(&other);
     }
 
     #[test]
-    fn a_falling_sequence_gives_each_id_once_too() {
-        let falling = "
+    fn duplicate_in_a_descending_sequence_is_detected() {
+        let descending = "
             process a
             open 1 by -2 from -1 min -100 max -1 value 1
             reserve 1 #1 1 -> -5
@@ -167,17 +167,17 @@ mod tests {
             give 1 -1
             give 1 -3 to -5
         ";
-        assert_clean(falling);
-        let twice = falling.replace("give 1 -1", "give 1 -3");
+        assert_clean(descending);
+        let twice = descending.replace("give 1 -1", "give 1 -3");
         assert_eq!(
             found(Property::Unique, &twice),
-            ["unique: sequence `orders`: -3 was given twice: \
+            ["unique: sequence `orders`: -3 was issued twice: \
               give -3 by a/1 at h:5; give -3 by a/1 at h:6"]
         );
     }
 
     #[test]
-    fn across_a_restore_nothing_is_promised_and_within_each_epoch_it_is() {
+    fn uniqueness_applies_within_each_epoch() {
         let restored = "
             process a
             open 1
@@ -193,18 +193,18 @@ mod tests {
             give 1 2
         ";
         assert_clean(restored);
-        for no_border in ["kill", "row_deleted"] {
-            let other = restored.replace("restore", no_border);
-            assert_eq!(found(Property::Unique, &other).len(), 1, "{no_border}");
+        for harmless in ["kill", "row_deleted"] {
+            let other = restored.replace("restore", harmless);
+            assert_eq!(found(Property::Unique, &other).len(), 1, "{harmless}");
         }
         let other = restored.replace("restore", "restore of invoices");
-        assert_eq!(found(Property::Unique, &other).len(), 1, "another sequence's");
+        assert_eq!(found(Property::Unique, &other).len(), 1, "another sequence was restored");
         let again = restored.replace("give 1 2", "give 1 2\ngive 2 1");
-        assert_eq!(found(Property::Unique, &again).len(), 1, "twice after it");
+        assert_eq!(found(Property::Unique, &again).len(), 1, "duplicate after the restore");
     }
 
     #[test]
-    fn borders_of_one_sequence_and_of_all_count_together() {
+    fn global_and_per_sequence_boundaries_combine() {
         let restored = "
             process a
             open 1
@@ -238,9 +238,9 @@ mod tests {
         }
     }
 
-    /// A restore was noted on another host, and may have been at any time.
+    /// The restore was recorded on another clock, so the epoch is unknown.
     #[test]
-    fn s4_a_generator_gives_no_id_twice_in_whatever_epoch() {
+    fn s4_duplicate_within_a_generator_is_detected_in_an_unknown_epoch() {
         let twice = "
             process a
             open 1 DEFINED
@@ -258,12 +258,12 @@ mod tests {
         ";
         for defined in ["", "strict"] {
             let twice = twice.replace("DEFINED", defined);
-            let expected = "unique: sequence `orders`: 2 was given twice: \
+            let expected = "unique: sequence `orders`: 2 was issued twice: \
                             give 2 by a/1 at h:5; give 2 by a/1 at h:6";
             assert_eq!(found(Property::Unique, &twice), [expected], "{defined}");
             let unexplained = twice.replace("reserve 1 #1 0", "reserve 1 #1 3");
             assert_eq!(found(Property::Unique, &unexplained), [expected], "{defined}");
-            // Where another generator's id comes from is not known.
+            // Another generator's ID may belong to a different epoch.
             assert_clean(&twice.replace("give 1 2 locally 2", "give 1 3 locally 2"));
         }
     }
@@ -283,18 +283,17 @@ mod tests {
         give 1 31
     ";
 
-    /// It is wrong, and no other generator has it.
     #[test]
-    fn an_id_off_the_grid_is_no_duplicate_of_its_neighbours() {
+    fn misaligned_id_is_not_a_duplicate() {
         assert_clean(TENS);
         let off = TENS.replace("give 1 31", "give 1 15");
         assert_eq!(found(Property::Unique, &off), [""; 0]);
         assert_eq!(found(Property::Bounds, &off).len(), 1);
         let on = format!("{off}\ngive 1 11");
-        assert_eq!(found(Property::Unique, &on).len(), 1, "hidden by none between");
+        assert_eq!(found(Property::Unique, &on).len(), 1, "15 must not mask the duplicate");
     }
 
-    /// The sequence was created anew, with another increment.
+    /// The sequence was recreated with a different increment.
     #[test]
     fn an_increment_that_changed_hides_no_duplicate() {
         let ones = TENS.replace("open 1 by 10 value 21", "open 1 value 21");
@@ -304,9 +303,8 @@ mod tests {
         assert_eq!(found(Property::Unique, &twice).len(), 1);
     }
 
-    /// The attempt that reserved the id, and so its epoch, is not known.
     #[test]
-    fn an_id_that_attempts_of_two_epochs_explain_is_of_neither() {
+    fn id_explained_in_two_epochs_belongs_to_neither() {
         let two = "
             process a
             open 1
@@ -326,6 +324,6 @@ mod tests {
         let later = two.replace("reserve 1 #1 0 -> 10\n", "").replace("info #1\n", "");
         assert_eq!(found(Property::Unique, &later).len(), 1);
         let failed = two.replace("info #1\n", "").replace("give 1 5", "give 1 5\nfail #1");
-        assert_eq!(found(Property::Unique, &failed).len(), 1, "it was not that of the first epoch");
+        assert_eq!(found(Property::Unique, &failed).len(), 1, "the first epoch's attempt failed");
     }
 }

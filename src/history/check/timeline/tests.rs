@@ -1,11 +1,11 @@
-//! The pass over time against a search through all orders.
+//! Compares the sweep with an exhaustive search.
 
 use fastrand::Rng;
 
 use super::*;
 
-/// Whether all calls can be put in an order that keeps to `before`, and in which each returns ids beyond `last` and
-/// beyond those that were returned before it. It tries all orders.
+/// Searches for an order of the calls that respects `before` and returns increasing IDs above
+/// `last`. `done` is a bit mask of the calls already placed.
 fn search(calls: &[Call], before: &dyn Fn(usize, usize) -> bool, last: i64, done: u32) -> bool {
     let open = |call: &usize| done & (1 << call) == 0;
     let mut open_calls = (0..calls.len()).filter(open).peekable();
@@ -21,7 +21,7 @@ fn call(begin: u64, end: u64, place: i64, reservation: u32) -> Call {
     Call { begin, end, first: place * 10, last: place * 10 + place % 3, reservation, line: 0 }
 }
 
-/// Up to six calls, whose ids are nearly in the order in which they ended.
+/// Generates up to six calls whose IDs are almost in completion order.
 fn calls(random: &mut Rng) -> Vec<Call> {
     let count = random.usize(1..=6);
     let mut times: Vec<_> = (0..count)
@@ -39,22 +39,22 @@ fn calls(random: &mut Rng) -> Vec<Call> {
     numbered.map(|(((begin, end), place), number)| call(*begin, *end, place, number)).collect()
 }
 
-fn count_disorders(calls: BTreeMap<u32, Vec<Call>>, edges: &[Edge]) -> usize {
+fn count_inversions(calls: BTreeMap<u32, Vec<Call>>, edges: &[Edge]) -> usize {
     let mut count = 0;
-    disorders(calls, edges, |before, after| {
+    inversions(calls, edges, |before, after| {
         assert!(before.last >= after.first);
         count += 1;
     });
     count
 }
 
-/// Moments of several clocks, and which of them is known to come before which.
-struct Known {
+/// The transitive closure of the happens-before relation.
+struct HappensBefore {
     moments: Vec<Moment>,
     before: Vec<Vec<bool>>,
 }
 
-impl Known {
+impl HappensBefore {
     fn new(moments: Vec<Moment>, edges: &[Edge]) -> Self {
         let on_one_clock = |a: Moment, b: Moment| a.clock == b.clock && a.time < b.time;
         let by_edge = |a, b| edges.iter().any(|edge| (edge.from, edge.to) == (a, b));
@@ -79,13 +79,13 @@ impl Known {
 }
 
 #[test]
-fn it_agrees_on_several_clocks_with_what_causes_tell() {
+fn agrees_with_exhaustive_search_across_clocks() {
     let mut random = Rng::with_seed(2);
-    let (mut right, mut by_cause) = (0, 0);
+    let (mut passing, mut by_cause) = (0, 0);
     for _ in 0..20_000 {
         let calls = calls(&mut random);
-        // What really happened has one time; a clock shows it with an unknown offset. No two kinds
-        // of moments coincide: what is at one time has no order.
+        // Each clock shows the true time plus an offset. `kind` keeps calls and edge ends from
+        // coinciding, since simultaneous moments are unordered.
         let clocks: Vec<_> = calls.iter().map(|_| random.u32(..3)).collect();
         let shown = |clock: u32, time: u64, kind: u64| Moment {
             clock,
@@ -107,7 +107,7 @@ fn it_agrees_on_several_clocks_with_what_causes_tell() {
         moments.extend((0..calls.len()).flat_map(|call| [ends(call).0, ends(call).1]));
         moments.sort_unstable();
         moments.dedup();
-        let known = Known::new(moments, &edges);
+        let known = HappensBefore::new(moments, &edges);
         let before = |a: usize, b: usize| known.is_before(ends(a).1, ends(b).0);
         let linearizable = search(&calls, &before, 0, 0);
         let mut by_clock: BTreeMap<u32, Vec<Call>> = BTreeMap::new();
@@ -115,22 +115,22 @@ fn it_agrees_on_several_clocks_with_what_causes_tell() {
             let (begin, end) = (ends(number).0.time, ends(number).1.time);
             by_clock.entry(clocks[number]).or_default().push(Call { begin, end, ..*call });
         }
-        let found = count_disorders(by_clock.clone(), &edges);
+        let found = count_inversions(by_clock.clone(), &edges);
         assert_eq!(found == 0, linearizable, "{by_clock:?} {edges:?}");
-        right += u32::from(linearizable);
-        by_cause += u32::from(count_disorders(by_clock, &[]) < found);
+        passing += u32::from(linearizable);
+        by_cause += u32::from(count_inversions(by_clock, &[]) < found);
     }
-    assert!((2_000..19_000).contains(&right), "{right} of 20000 say little");
-    assert!(by_cause > 500, "{by_cause} of 20000 were found by a cause alone");
+    assert!((2_000..19_000).contains(&passing), "unbalanced sample: {passing} of 20000 pass");
+    assert!(by_cause > 500, "only {by_cause} of 20000 cases depend on an edge");
 }
 
 #[test]
-fn causes_that_contradict_the_clocks_tell_nothing_and_end() {
+fn cyclic_edges_terminate_without_a_violation() {
     let moment = |clock, time| Moment { clock, time };
     let circle = [
         Edge { from: moment(0, 20), to: moment(1, 10) },
         Edge { from: moment(1, 20), to: moment(0, 10) },
     ];
     let calls = BTreeMap::from([(0, vec![call(5, 6, 1, 0)]), (1, vec![call(30, 31, 2, 0)])]);
-    assert_eq!(count_disorders(calls, &circle), 0);
+    assert_eq!(count_inversions(calls, &circle), 0);
 }

@@ -1,39 +1,40 @@
-//! Books one event after another in the ledger.
+//! Validates events and applies them to the ledger.
 
-use super::ledger::{At, Generator, Here, Ledger, Pending, Run, Sequence, Trouble, index};
+use super::ledger::{
+    FaultWindow, Generator, Ledger, Location, Pending, ProcessScope, Run, Sequence, index,
+};
 use super::reservations::{Ids, Outcome, Reservation, Reservations};
-use super::step::{Given, Step};
+use super::step::{Issued, Step};
 use crate::history::event::{
     Advance, Alter, End, Event, Give, Nemesis, Observe, Open, Process, Reserve,
 };
-use crate::history::read::HEADLESS;
+use crate::history::read::MISSING_HEADER;
 
-/// Why an event can't be at its place.
+/// The reason an event is invalid at its position in the history.
 #[derive(Debug)]
-pub(super) enum Misplaced {
-    /// In words.
-    Because(String),
-    /// The run is in that file already.
+pub(super) enum InvalidEvent {
+    Inconsistent(String),
+    /// The run was already read from the file with this index.
     Twice(u32),
 }
 
-impl<T: Into<String>> From<T> for Misplaced {
+impl<T: Into<String>> From<T> for InvalidEvent {
     fn from(problem: T) -> Self {
-        Self::Because(problem.into())
+        Self::Inconsistent(problem.into())
     }
 }
 
 impl Ledger {
-    /// Books an event, and says what it means to the checkers.
-    pub(super) fn book(&mut self, line: u32, event: &Event<'_>) -> Result<Step, Misplaced> {
+    /// Applies an event and returns the corresponding step for the checkers.
+    pub(super) fn apply(&mut self, line: u32, event: &Event<'_>) -> Result<Step, InvalidEvent> {
         if let Event::Process(process) = event {
             return self.process(process).map(|()| Step::Nothing);
         }
-        let Some(process) = self.here.process else {
-            return Err(HEADLESS.into());
+        let Some(process) = self.current.process else {
+            return Err(MISSING_HEADER.into());
         };
-        let at = At { process, line };
-        self.tick(event)?;
+        let at = Location { process, line };
+        self.advance_time(event)?;
         match event {
             Event::Give(give) => self.give(line, give),
             Event::Reserve(reserve) => self.reserve(line, reserve),
@@ -63,57 +64,59 @@ impl Ledger {
         }
     }
 
-    fn process(&mut self, process: &Process<'_>) -> Result<(), Misplaced> {
+    fn process(&mut self, process: &Process<'_>) -> Result<(), InvalidEvent> {
         let file = index(self.files.len()).saturating_sub(1);
         if let Some(other) = self.runs.insert(process.run, file) {
-            return Err(Misplaced::Twice(other));
+            return Err(InvalidEvent::Twice(other));
         }
         let clock = (process.boot_id.to_string(), process.time_namespace.to_string());
         let next = index(self.clocks.len());
         let clock = *self.clocks.entry(clock).or_insert(next);
-        self.here = Here { process: Some(index(self.processes.len())), ..Here::default() };
+        self.current =
+            ProcessScope { process: Some(index(self.processes.len())), ..ProcessScope::default() };
         self.processes.push(Run { file, client: process.client.as_ref().into(), clock });
         Ok(())
     }
 
-    /// Begins another file. Its first line has to name the process that wrote it.
+    /// Starts a new file, which must begin with a `process` event.
     pub(super) fn begin_file(&mut self, name: &str) {
         self.files.push(name.to_owned());
-        self.here = Here::default();
+        self.current = ProcessScope::default();
     }
 
-    /// A process writes its lines in the order of their times: the checkers rely on it.
-    fn tick(&mut self, event: &Event<'_>) -> Result<(), Misplaced> {
+    /// Rejects times that decrease within a process, since the checkers rely on their order.
+    fn advance_time(&mut self, event: &Event<'_>) -> Result<(), InvalidEvent> {
         let time = event.time();
-        if time < self.here.time {
-            return Err(format!("time goes back, from {} to {time}", self.here.time).into());
+        if time < self.current.time {
+            return Err(format!("time decreases from {} to {time}", self.current.time).into());
         }
-        self.here.time = time;
+        self.current.time = time;
         Ok(())
     }
 
-    fn open(&mut self, at: At, open: &Open<'_>) -> Result<Step, Misplaced> {
+    fn open(&mut self, at: Location, open: &Open<'_>) -> Result<Step, InvalidEvent> {
         let sequence = self.sequence(open);
-        if self.sequences[sequence as usize].is_rising() != (open.definition.increment_by.get() > 0)
+        if self.sequences[sequence as usize].is_ascending()
+            != (open.definition.increment_by.get() > 0)
         {
             let name = &open.sequence;
             let problem =
-                format!("`{name}` runs the other way than before: are these two sequences?");
+                format!("`{name}` changed direction; check each store's history separately");
             return Err(problem.into());
         }
         let next = self.registers;
-        let register = *self.here.registers.entry((open.handle, sequence)).or_insert(next);
+        let register = *self.current.registers.entry((open.handle, sequence)).or_insert(next);
         self.registers = self.registers.max(register.saturating_add(1));
         let generator = index(self.generators.len());
-        if self.here.generators.insert(open.generator, generator).is_some() {
-            return Err(format!("generator {} was opened before", open.generator).into());
+        if self.current.generators.insert(open.generator, generator).is_some() {
+            return Err(format!("generator {} is already open", open.generator).into());
         }
-        self.here.latest = None;
-        let Sequence { definition: known, least_step, .. } = &mut self.sequences[sequence as usize];
+        self.current.latest = None;
+        let Sequence { definition: known, min_step, .. } = &mut self.sequences[sequence as usize];
         known.min_value = known.min_value.min(open.definition.min_value);
         known.max_value = known.max_value.max(open.definition.max_value);
         if open.definition.increment_by != known.increment_by {
-            *least_step = 1;
+            *min_step = 1;
         }
         self.generators.push(Generator {
             number: open.generator,
@@ -128,26 +131,26 @@ impl Ledger {
         Ok(Step::Open { generator })
     }
 
-    fn reserve(&mut self, line: u32, reserve: &Reserve) -> Result<Step, Misplaced> {
+    fn reserve(&mut self, line: u32, reserve: &Reserve) -> Result<Step, InvalidEvent> {
         let generator = self.generator(reserve.generator)?;
         let (old, last) =
             (self.position(generator, reserve.old), self.position(generator, reserve.value));
         if old >= last {
-            return Err("a reservation moves the value on".into());
+            return Err("the reservation does not advance the value".into());
         }
         let reservation = index(self.reservations.len());
         let (begin, sent) = (reserve.time, line);
         let attempted = Reservation::sent(generator, (old, last), begin, sent);
         self.generators[generator as usize].reservations.sent(reservation, &attempted);
         self.reservations.push(attempted);
-        self.pend(reserve.operation, Pending::Reservation(reservation))?;
+        self.begin_operation(reserve.operation, Pending::Reservation(reservation))?;
         Ok(Step::Sent { reservation, attempt: reserve.attempt })
     }
 
-    fn nemesis(&mut self, at: At, nemesis: &Nemesis<'_>) -> Result<Step, Misplaced> {
+    fn nemesis(&mut self, at: Location, nemesis: &Nemesis<'_>) -> Result<Step, InvalidEvent> {
         let sequence = nemesis.sequence.as_deref().map(Into::into);
-        self.pend(nemesis.operation, Pending::Trouble(self.troubles.len()))?;
-        self.troubles.push(Trouble {
+        self.begin_operation(nemesis.operation, Pending::FaultWindow(self.faults.len()))?;
+        self.faults.push(FaultWindow {
             at,
             fault: nemesis.fault.clone().into_owned(),
             sequence,
@@ -158,21 +161,21 @@ impl Ledger {
         Ok(Step::Nothing)
     }
 
-    fn pend(&mut self, operation: u64, pending: Pending) -> Result<(), Misplaced> {
-        match self.here.pending.insert(operation, pending) {
+    fn begin_operation(&mut self, operation: u64, pending: Pending) -> Result<(), InvalidEvent> {
+        match self.current.pending.insert(operation, pending) {
             None => Ok(()),
-            Some(_) => Err(format!("operation {operation} is under way already").into()),
+            Some(_) => Err(format!("operation {operation} is already pending").into()),
         }
     }
 
-    fn end(&mut self, end: &End<'_>, outcome: Outcome) -> Result<Step, Misplaced> {
-        match self.here.pending.remove(&end.operation) {
-            None => Err(format!("no operation {} is under way", end.operation).into()),
-            Some(Pending::Trouble(trouble)) => {
-                let trouble = &mut self.troubles[trouble];
-                // It is not known whether and when it was done, so it lasts.
-                trouble.ended = if outcome == Outcome::Info { u64::MAX } else { end.time };
-                trouble.failed = outcome == Outcome::Fail;
+    fn end(&mut self, end: &End<'_>, outcome: Outcome) -> Result<Step, InvalidEvent> {
+        match self.current.pending.remove(&end.operation) {
+            None => Err(format!("operation {} is not pending", end.operation).into()),
+            Some(Pending::FaultWindow(window)) => {
+                let window = &mut self.faults[window];
+                // A fault with an unknown outcome may take effect at any later time.
+                window.ended = if outcome == Outcome::Info { u64::MAX } else { end.time };
+                window.failed = outcome == Outcome::Fail;
                 Ok(Step::Nothing)
             }
             Some(Pending::Reservation(number)) => {
@@ -185,57 +188,57 @@ impl Ledger {
         }
     }
 
-    fn give(&mut self, line: u32, give: &Give) -> Result<Step, Misplaced> {
+    fn give(&mut self, line: u32, give: &Give) -> Result<Step, InvalidEvent> {
         let generator = self.generator(give.generator)?;
         let to = give.to.unwrap_or(give.id);
         let (first, last) = (self.position(generator, give.id), self.position(generator, to));
         if first > last {
-            return Err("a range runs in the sequence's direction".into());
+            return Err("the range runs against the sequence's direction".into());
         }
         let own = &self.generators[generator as usize].reservations;
         let origin = own.of(Ids { first, last, line }, &self.reservations);
-        let alone = origin.is_some_and(|origin| origin.alone);
+        let unambiguous = origin.is_some_and(|origin| origin.unambiguous);
         let reservation = origin.map(|origin| origin.reservation);
-        // Ids that may come from several reservations prove none of them.
-        if let Some(reservation) = reservation.filter(|_| alone) {
+        // IDs prove that a reservation was applied only if no other one could contain them.
+        if let Some(reservation) = reservation.filter(|_| unambiguous) {
             self.reservations[reservation as usize].give(give.time);
         }
         let (begin, end) = (give.time.saturating_sub(give.duration), give.time);
         let local = give.local;
-        Ok(Step::Give(Given {
+        Ok(Step::Give(Issued {
             generator,
             local,
             first,
             last,
             reservation,
-            alone,
+            unambiguous,
             begin,
             end,
             line,
         }))
     }
 
-    fn observe(&mut self, at: At, observe: &Observe) -> Result<Step, Misplaced> {
+    fn observe(&mut self, at: Location, observe: &Observe) -> Result<Step, InvalidEvent> {
         let generator = self.generator(observe.generator)?;
         let floor = self.position(generator, observe.id);
         let began = observe.time.saturating_sub(observe.duration);
         Ok(Step::Observe { generator, floor, attempt: observe.attempt, began, at })
     }
 
-    fn generator(&mut self, number: u32) -> Result<u32, Misplaced> {
-        if let Some((latest, generator)) = self.here.latest
+    fn generator(&mut self, number: u32) -> Result<u32, InvalidEvent> {
+        if let Some((latest, generator)) = self.current.latest
             && latest == number
         {
             return Ok(generator);
         }
-        let Some(&generator) = self.here.generators.get(&number) else {
+        let Some(&generator) = self.current.generators.get(&number) else {
             return Err(format!("generator {number} was not opened").into());
         };
-        self.here.latest = Some((number, generator));
+        self.current.latest = Some((number, generator));
         Ok(generator)
     }
 
-    /// The sequence that is opened. Its definition is the one with which it was opened first.
+    /// Returns the index of the opened sequence, registering it on first use.
     fn sequence(&mut self, open: &Open<'_>) -> u32 {
         if let Some(&number) = self.names.get(open.sequence.as_ref()) {
             return number;
@@ -243,8 +246,8 @@ impl Ledger {
         let number = index(self.sequences.len());
         let name: Box<str> = open.sequence.as_ref().into();
         self.names.insert(name.clone(), number);
-        let least_step = open.definition.increment_by.get().unsigned_abs();
-        self.sequences.push(Sequence { name, definition: open.definition, least_step });
+        let min_step = open.definition.increment_by.get().unsigned_abs();
+        self.sequences.push(Sequence { name, definition: open.definition, min_step });
         number
     }
 }
