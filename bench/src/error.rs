@@ -1,4 +1,4 @@
-//! Why nothing was measured.
+//! Benchmark errors.
 
 use std::io;
 use std::process::ExitStatus;
@@ -7,40 +7,41 @@ use lamport_seq::SequenceName;
 
 use crate::mode::Mode;
 
-/// Why nothing was measured. The sequences that were made for it stay until [`Subjects::drop`](crate::Subjects::drop).
+/// An error that aborts a benchmark. Call [`Subjects::drop`](crate::Subjects::drop) afterward to
+/// drop any sequences created for it.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// What the store or a sequence said.
+    /// A store or sequence operation failed.
     #[error(transparent)]
     Sequence(#[from] lamport_seq::Error),
-    /// A number of the plan is 0, or a turn has no duration. Nothing was started.
-    #[error("a plan with nothing to measure: its numbers are at least 1")]
+    /// A count or the duration in the plan is zero. Nothing was started.
+    #[error("invalid plan: a count or the duration is zero")]
     Empty,
-    /// Each caller has a histogram. Nothing was started.
-    #[error("more than {} callers in all can't be measured", crate::Plan::CALLERS)]
+    /// The plan has too many callers. Nothing was started.
+    #[error("the total number of callers exceeds {}", crate::Plan::CALLERS)]
     Crowded,
-    /// This sequence does not suit the mode. Nothing was changed.
-    #[error("mode {mode} can't be measured on sequence `{sequence}`")]
+    /// The existing sequence is incompatible with the mode. Nothing was changed.
+    #[error("mode {mode} cannot be used with sequence `{sequence}`")]
     Unsuited {
-        /// What was to be measured.
+        /// The requested mode.
         mode: Mode,
-        /// The sequence that is there.
+        /// The existing sequence.
         sequence: SequenceName,
     },
-    /// A worker got another [`Target`](crate::Target) than its mode needs. Nothing was measured.
-    #[error("mode {0} has another target")]
+    /// A worker was given the wrong kind of [`Target`](crate::Target) for its mode.
+    #[error("wrong kind of target for mode {0}")]
     Target(Mode),
-    /// The system starts no more processes.
-    #[error("can't start a measuring process")]
+    /// A worker process could not be spawned.
+    #[error("cannot start a worker process")]
     Start(#[source] io::Error),
-    /// A measuring process ended without an answer.
-    #[error("a measuring process has gone: {0}")]
+    /// A worker process exited without reporting.
+    #[error("a worker process exited unexpectedly: {0}")]
     Gone(ExitStatus),
-    /// A measuring process gave up, and this is what it passed to [`Worker::fail`](crate::Worker::fail).
-    #[error("a measuring process failed: {0}")]
+    /// A worker process passed this message to [`Worker::fail`](crate::Worker::fail).
+    #[error("a worker process failed: {0}")]
     Failed(String),
-    /// The process at the other end of a pipe has gone, or speaks another release's language.
-    #[error("a measuring process and its command don't understand each other")]
+    /// The pipe to or from a worker was closed, or carried an invalid message.
+    #[error("communication with a worker process failed")]
     Pipe(#[from] io::Error),
 }

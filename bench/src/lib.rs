@@ -1,9 +1,9 @@
-//! Measures how many ids a store gives through [`lamport_seq`], how fast, and what that costs it.
+//! Measures the throughput, latency and store load of [`lamport_seq`].
 //!
-//! `lseq bench` calls nothing else; `docs/benchmarking.md` says what each figure means and how to compare fairly.
+//! This crate implements `lseq bench`. `docs/benchmarking.md` explains the results.
 //!
-//! A [`Plan`] measures each [`Mode`] with each number of clients, in several rounds. It does not take ids itself, but
-//! starts processes that do: of the same program, which is a [`Worker`] when it is told so by an argument.
+//! A [`Plan`] runs one trial per round for each [`Mode`] and client count. Trials run in child
+//! processes, usually the same program started with a flag that makes it run a [`Worker`].
 //!
 //! ```no_run
 //! use std::process::Command;
@@ -36,17 +36,17 @@
 //! # }
 //! ```
 
+mod environment;
 mod error;
-mod facts;
-mod ids;
 mod mode;
 mod plan;
 mod process;
 mod results;
 mod subjects;
+mod workload;
 
+pub use self::environment::{Fact, cluster, machine};
 pub use self::error::Error;
-pub use self::facts::{Fact, cluster, machine};
 pub use self::mode::Mode;
 pub use self::plan::{Outcome, Plan, Progress};
 pub use self::process::{Target, Worker};

@@ -1,33 +1,33 @@
-//! What can be measured.
+//! Benchmark modes.
 
 use std::fmt;
 
 use clap::ValueEnum;
 use serde::{Deserialize, Serialize};
 
-/// Where the ids of a measurement come from.
+/// The way in which a benchmark obtains IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize, ValueEnum)]
 #[serde(rename_all = "lowercase")]
 #[non_exhaustive]
 pub enum Mode {
-    /// Ids from memory, refilled from the store in blocks: what an application does
+    /// A buffer refilled from the store in blocks, as in a typical application
     Buffered,
-    /// As `buffered`, by a handle of its own for each task
+    /// Like `buffered`, with a local handle per task
     Local,
-    /// Ids of a strict sequence: nothing is buffered, callers who wait together share a reservation
+    /// A strict sequence: no buffer, but concurrent callers share a reservation
     Strict,
-    /// Bare reservations, one after the other
+    /// Back-to-back reservations without a buffer
     Reserve,
-    /// Reservations by the loop that one writes first: the driver's own routing, again at once after a conflict
+    /// A baseline compare-and-set loop with default routing and no backoff
     Naive,
-    /// As `buffered`, but each process has a store in its own memory: what is left without a database
+    /// Like `buffered`, with an in-memory store in each process
     Memory,
-    /// No ids: the measuring loop alone, which is the floor of all figures
+    /// No allocation; measures the overhead of the benchmark itself
     Noop,
 }
 
 impl Mode {
-    /// Whether ids come from the sequence that all clients share.
+    /// Returns whether this mode uses a sequence in the shared store.
     pub fn is_shared(self) -> bool {
         !matches!(self, Self::Memory | Self::Noop)
     }

@@ -1,4 +1,4 @@
-//! The whole run: rounds in which every case has a turn, so that a machine that gets slower favours none.
+//! Runs a benchmark. Cases are interleaved in rounds, so changing machine load affects all alike.
 
 use std::process::Command;
 use std::thread::sleep;
@@ -7,68 +7,70 @@ use std::time::{Duration, Instant};
 use lamport_seq::SequenceName;
 
 use crate::error::Error;
-use crate::ids::Turn;
 use crate::mode::Mode;
-use crate::process::{Crew, Report};
+use crate::process::{Report, WorkerPool};
 use crate::results::{Case, Row, compare};
 use crate::subjects::Subjects;
+use crate::workload::Trial;
 
-/// How often the caller is told how far it is.
+/// The interval between progress callbacks.
 const TICK: Duration = Duration::from_millis(100);
 
-/// What is measured: each mode with each number of clients and callers. Every number is at least 1.
+/// A benchmark of every combination of mode, client count and caller count.
+///
+/// All counts must be at least 1.
 #[derive(Clone, Debug)]
 pub struct Plan {
-    /// What to measure, side by side. The first is what the others are compared with.
+    /// The modes to measure. The first is the baseline for comparisons.
     pub modes: Vec<Mode>,
-    /// How many clients take ids at once, each with a generator of its own; several numbers are measured one by one.
+    /// The numbers of concurrent clients to measure. Each client has its own generator.
     pub clients: Vec<u64>,
-    /// How many tasks share each client's generator. All clients together have [`Plan::CALLERS`] at most.
+    /// The numbers of tasks per client to measure. The total is limited to [`Plan::CALLERS`].
     pub callers: Vec<u64>,
-    /// Each client runs in a process of its own, and not all in one.
+    /// Whether each client runs in its own process.
     pub processes: bool,
-    /// How many turns each case has.
+    /// The number of trials per case.
     pub rounds: u64,
-    /// How long each turn runs before it counts.
+    /// The unmeasured time at the start of each trial.
     pub warm_up: Duration,
-    /// How long each turn counts.
+    /// The measured time of each trial.
     pub duration: Duration,
-    /// How long one call may take.
+    /// The timeout per call.
     pub timeout: Duration,
-    /// Calls a second, of all callers together; `None`: as many as can be.
+    /// The total calls per second, or `None` for no limit.
     pub rate: Option<u64>,
-    /// Ids that each reservation asks for; `None`: 1 in modes `reserve` and `naive`, elsewhere it adapts to demand.
+    /// The block size. `None` means 1 in `reserve` and `naive` modes, and adaptive otherwise.
     pub block: Option<u64>,
-    /// The most ids that a reservation asks for where that adapts to demand; `None`: the library's own limit.
+    /// The maximum adaptive block size, or `None` for the library's default.
     pub ceiling: Option<u64>,
 }
 
-/// How far a run has come.
+/// The progress of a benchmark.
 #[derive(Clone, Copy, Debug)]
 pub struct Progress {
-    /// The round that it is in; the first is 1.
+    /// The current round, starting at 1.
     pub round: u64,
-    /// What is being measured.
+    /// The current mode.
     pub mode: Mode,
-    /// With how many clients.
+    /// The current number of clients.
     pub clients: u64,
-    /// How much of [`Plan::length`] is over.
+    /// The elapsed part of [`Plan::length`].
     pub measured: Duration,
 }
 
-/// What came of a plan.
+/// The results of a benchmark.
 #[derive(Debug)]
 pub struct Outcome {
-    /// One for each case, in the order of the plan.
+    /// One row per case, in plan order.
     pub rows: Vec<Row>,
-    /// How many ids were given twice.
+    /// The number of duplicate IDs.
     pub twice: u64,
-    /// How many ids did not lie beyond their caller's last.
+    /// The number of IDs that a caller received out of order.
     pub backwards: u64,
 }
 
 impl Default for Plan {
-    /// What `lseq bench` does when nobody asks for more: two modes, one client, three rounds of ten seconds.
+    /// Returns the defaults of `lseq bench`: two modes, one client and three ten-second rounds.
     fn default() -> Self {
         Self {
             modes: vec![Mode::Reserve, Mode::Buffered],
@@ -87,10 +89,10 @@ impl Default for Plan {
 }
 
 impl Plan {
-    /// The most callers of all clients together: each has a histogram.
+    /// The maximum total number of callers, which bounds the memory used for histograms.
     pub const CALLERS: u64 = 10_000;
 
-    /// Whether this can be measured; [`run`](Self::run) asks too.
+    /// Validates the plan. [`run`](Self::run) also does this.
     pub fn check(&self) -> Result<(), Error> {
         let counts = [&self.clients, &self.callers].into_iter().flatten();
         let options = [&self.rate, &self.block, &self.ceiling].into_iter().flatten();
@@ -99,17 +101,17 @@ impl Plan {
         {
             return Err(Error::Empty);
         }
-        let most = |counts: &[u64]| counts.iter().max().copied().unwrap_or(1);
-        match most(&self.clients).checked_mul(most(&self.callers)) {
+        let max = |counts: &[u64]| counts.iter().max().copied().unwrap_or(1);
+        match max(&self.clients).checked_mul(max(&self.callers)) {
             Some(..=Self::CALLERS) => Ok(()),
             _ => Err(Error::Crowded),
         }
     }
 
-    /// Measures on `subjects`, and blocks this thread for as long as that takes.
+    /// Runs the benchmark on `subjects`, blocking until it finishes.
     ///
-    /// `worker` is a command that becomes a [`Worker`](crate::Worker); its standard input and output are taken.
-    /// `watch` is told ten times a second how far it is.
+    /// `worker` must return a command that runs a [`Worker`](crate::Worker); its stdin and stdout
+    /// are replaced with pipes. `watch` is called ten times per second.
     pub fn run(
         &self,
         subjects: &mut Subjects,
@@ -118,35 +120,35 @@ impl Plan {
     ) -> Result<Outcome, Error> {
         self.check()?;
         let mut rows: Vec<Row> = self.cases().into_iter().map(Row::new).collect();
-        let (mut twice, mut backwards, mut measured) = (0, 0, Duration::ZERO);
+        let (mut duplicates, mut out_of_order, mut measured) = (0, 0, Duration::ZERO);
         for round in 1..=self.rounds {
             for row in &mut rows {
                 let Case { mode, clients, .. } = row.case;
                 let mut watch = |since: Duration| {
                     watch(Progress { round, mode, clients, measured: measured + since });
                 };
-                let report = self.turn(row.case, subjects, worker, &mut watch)?;
-                measured += self.turn_length();
-                twice += report.twice;
-                backwards += report.backwards;
+                let report = self.trial(row.case, subjects, worker, &mut watch)?;
+                measured += self.trial_length();
+                duplicates += report.duplicates;
+                out_of_order += report.out_of_order;
                 row.add(report, self.duration);
             }
         }
         compare(&mut rows);
-        Ok(Outcome { rows, twice: twice + subjects.twice(), backwards })
+        Ok(Outcome { rows, twice: duplicates + subjects.duplicates(), backwards: out_of_order })
     }
 
-    /// How long all turns take together, without what it takes to connect.
+    /// Returns the total duration of all trials, excluding connection time.
     pub fn length(&self) -> Duration {
-        let turns = self.rounds.saturating_mul(self.cases().len() as u64);
-        self.turn_length().saturating_mul(u32::try_from(turns).unwrap_or(u32::MAX))
+        let trials = self.rounds.saturating_mul(self.cases().len() as u64);
+        self.trial_length().saturating_mul(u32::try_from(trials).unwrap_or(u32::MAX))
     }
 
-    fn turn_length(&self) -> Duration {
+    fn trial_length(&self) -> Duration {
         self.warm_up + self.duration
     }
 
-    /// Modes side by side, since they are compared.
+    /// Lists the cases so that the modes being compared run consecutively.
     fn cases(&self) -> Vec<Case> {
         let mut cases = Vec::new();
         for clients in &self.clients {
@@ -158,7 +160,7 @@ impl Plan {
         cases
     }
 
-    fn turn(
+    fn trial(
         &self,
         case: Case,
         subjects: &mut Subjects,
@@ -168,22 +170,22 @@ impl Plan {
         watch(Duration::ZERO);
         let mut subject = subjects.of(case.mode);
         let name = subject.as_ref().map(|subject| &subject.name);
-        let mut crew = Crew::assemble(worker, &self.shares(case, name))?;
-        crew.start()?;
+        let mut pool = WorkerPool::spawn(worker, &self.shares(case, name))?;
+        pool.start()?;
         let began = Instant::now();
-        while began.elapsed() < self.turn_length() {
+        while began.elapsed() < self.trial_length() {
             sleep(TICK);
-            watch(began.elapsed().min(self.turn_length()));
+            watch(began.elapsed().min(self.trial_length()));
         }
-        crew.reports(subject.as_mut().map(|subject| &mut subject.given))
+        pool.reports(subject.as_mut().map(|subject| &mut subject.issued))
     }
 
-    /// What each process is told.
-    fn shares(&self, case: Case, name: Option<&SequenceName>) -> Vec<Turn> {
+    /// Divides a case among the worker processes.
+    fn shares(&self, case: Case, name: Option<&SequenceName>) -> Vec<Trial> {
         let Case { mode, clients, callers } = case;
         let (processes, clients) = if self.processes { (clients, 1) } else { (1, clients) };
         let each = clients * callers;
-        let share = |number| Turn {
+        let share = |number| Trial {
             mode,
             sequence: name.map_or("bench", SequenceName::as_str).to_owned(),
             clients,
@@ -206,10 +208,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_plan_that_can_not_be_measured_is_refused_before_anything_starts() {
-        let nobody = || -> Command { unreachable!("nothing is started") };
+    fn invalid_plan_is_rejected_before_starting_workers() {
+        let no_worker = || -> Command { unreachable!("no worker should be started") };
         let refused = |plan: &Plan| {
-            let outcome = plan.run(&mut Subjects::default(), &nobody, &mut |_| {});
+            let outcome = plan.run(&mut Subjects::default(), &no_worker, &mut |_| {});
             outcome.unwrap_err().to_string()
         };
         let usual = Plan { modes: vec![Mode::Noop], ..Plan::default() };
@@ -219,16 +221,16 @@ mod tests {
             Plan { rate: Some(0), ..usual.clone() },
             Plan { duration: Duration::ZERO, ..usual.clone() },
         ] {
-            assert!(refused(&plan).starts_with("a plan with nothing to measure"), "{plan:?}");
+            assert!(refused(&plan).starts_with("invalid plan"), "{plan:?}");
         }
         for (clients, callers) in [(101, 100), (u64::MAX, 2)] {
             let plan = Plan { clients: vec![1, clients], callers: vec![callers], ..usual.clone() };
-            assert_eq!(refused(&plan), "more than 10000 callers in all can't be measured");
+            assert_eq!(refused(&plan), "the total number of callers exceeds 10000");
         }
     }
 
     #[test]
-    fn the_length_is_that_of_all_turns() {
+    fn length_sums_all_trials() {
         let plan = Plan { clients: vec![1, 4], callers: vec![1, 2, 3], ..Plan::default() };
         assert_eq!(plan.length(), Duration::from_secs(2 * 2 * 3 * 3 * 12));
     }

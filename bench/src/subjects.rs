@@ -1,17 +1,17 @@
-//! The sequences that are measured on.
+//! The sequences that a benchmark allocates from.
 
 use lamport_seq::{Catalog, Definition, SequenceName};
 use uuid::Uuid;
 
 use crate::error::Error;
-use crate::ids::Given;
 use crate::mode::Mode;
+use crate::workload::IssuedIds;
 
-/// A sequence, and all ids that it has given in this run.
+/// A sequence and the IDs that it has issued in this run.
 #[derive(Debug)]
 pub(crate) struct Subject {
     pub(crate) name: SequenceName,
-    pub(crate) given: Given,
+    pub(crate) issued: IssuedIds,
     is_strict: bool,
 }
 
@@ -21,18 +21,20 @@ impl Subject {
     }
 }
 
-/// What the modes that need a store are measured on: a sequence, and a strict one beside it if that is a mode.
+/// The sequences that a benchmark allocates from. `strict` mode needs a separate one.
 ///
-/// The default has none, for modes `memory` and `noop`.
+/// The default value is empty, which is enough for the `memory` and `noop` modes.
 #[derive(Debug, Default)]
 pub struct Subjects {
-    /// They were made for this run.
-    are_own: bool,
+    /// Whether the sequences were created for this run.
+    is_temporary: bool,
     all: Vec<Subject>,
 }
 
 impl Subjects {
-    /// Makes the sequences that `modes` need, all or none. Without a `name` it is `bench-` and something random.
+    /// Creates the sequences that `modes` need. On failure, drops those already created.
+    ///
+    /// The default name is `bench-` with a random suffix.
     pub async fn create(
         catalog: &Catalog,
         name: Option<SequenceName>,
@@ -42,13 +44,13 @@ impl Subjects {
             Some(name) => name.to_string(),
             None => format!("bench-{:08x}", Uuid::new_v4().as_fields().0),
         };
-        let mut subjects = Self { are_own: true, all: Vec::new() };
+        let mut subjects = Self { is_temporary: true, all: Vec::new() };
         for mode in modes.iter().filter(|mode| mode.is_shared()) {
             if subjects.of(*mode).is_none() {
                 let is_strict = *mode == Mode::Strict;
                 let suffix = if is_strict { "-strict" } else { "" };
-                let made = make(catalog, &format!("{name}{suffix}"), is_strict).await;
-                match made {
+                let created = create_subject(catalog, &format!("{name}{suffix}"), is_strict).await;
+                match created {
                     Ok(subject) => subjects.all.push(subject),
                     Err(error) => {
                         subjects.drop(catalog).await;
@@ -60,40 +62,42 @@ impl Subjects {
         Ok(subjects)
     }
 
-    /// A sequence that is there. Its ids are used up, millions a second, and it stays.
+    /// Uses an existing sequence. A benchmark can consume millions of its IDs per second.
     pub async fn existing(
         catalog: &Catalog,
         name: SequenceName,
         modes: &[Mode],
     ) -> Result<Self, Error> {
         let definition = catalog.get(&name).await?.definition;
-        let (is_strict, given) = (definition.is_strict(), Given::new(definition.increment_by()));
-        let subject = Subject { name, given, is_strict };
-        // The naive loop counts by ones, and knows no end.
+        let (is_strict, issued) =
+            (definition.is_strict(), IssuedIds::new(definition.increment_by()));
+        let subject = Subject { name, issued, is_strict };
+        // Naive mode ignores the increment and bounds, so it is unsafe on an existing sequence.
         let suits = |mode: Mode| subject.suits(mode) && mode != Mode::Naive;
         if let Some(mode) = modes.iter().find(|mode| mode.is_shared() && !suits(**mode)) {
             return Err(Error::Unsuited { mode: *mode, sequence: subject.name });
         }
-        Ok(Self { are_own: false, all: vec![subject] })
+        Ok(Self { is_temporary: false, all: vec![subject] })
     }
 
-    /// What `mode` is measured on, if it needs a store.
+    /// Returns the sequence for `mode`, if it needs one.
     pub(crate) fn of(&mut self, mode: Mode) -> Option<&mut Subject> {
         self.all.iter_mut().find(|subject| subject.suits(mode))
     }
 
-    /// How many ids were given in two turns, or by two processes.
-    pub(crate) fn twice(&self) -> u64 {
-        self.all.iter().map(|subject| subject.given.twice).sum()
+    /// Counts the IDs duplicated across trials or processes.
+    pub(crate) fn duplicates(&self) -> u64 {
+        self.all.iter().map(|subject| subject.issued.duplicates).sum()
     }
 
-    /// Drops what was made for this run: each sequence, and what became of it. Its row stays, as that of every sequence.
+    /// Drops the sequences created for this run and returns the result for each. As with any
+    /// dropped sequence, their rows remain.
     pub async fn drop(
         self,
         catalog: &Catalog,
     ) -> Vec<(SequenceName, Result<(), lamport_seq::Error>)> {
         let mut dropped = Vec::new();
-        for Subject { name, .. } in self.all.into_iter().filter(|_| self.are_own) {
+        for Subject { name, .. } in self.all.into_iter().filter(|_| self.is_temporary) {
             let outcome = catalog.drop(&name).await.map(|_| ());
             dropped.push((name, outcome));
         }
@@ -101,7 +105,7 @@ impl Subjects {
     }
 }
 
-async fn make(
+async fn create_subject(
     catalog: &Catalog,
     name: &str,
     is_strict: bool,
@@ -109,5 +113,5 @@ async fn make(
     let name = SequenceName::new(name)?;
     let definition = Definition::builder().strict(is_strict).build()?;
     catalog.create(&name, definition).await?;
-    Ok(Subject { name, given: Given::new(1), is_strict })
+    Ok(Subject { name, issued: IssuedIds::new(1), is_strict })
 }

@@ -1,9 +1,9 @@
-//! The processes that measure: how they are started and told what to do, and what they answer.
+//! Worker processes and their protocol.
 
-mod crew;
+mod pool;
 mod report;
 mod worker;
 
-pub(crate) use self::crew::Crew;
+pub(crate) use self::pool::WorkerPool;
 pub(crate) use self::report::Report;
 pub use self::worker::{Target, Worker};

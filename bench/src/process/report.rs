@@ -1,37 +1,35 @@
-//! What a measuring process answers.
+//! Messages from a worker to its parent.
 
 use serde::{Deserialize, Serialize};
 
-use crate::ids::{Reservations, Stretch, Tally};
+use crate::workload::{Reservations, Span, Tally};
 
-/// What a process prints, a line each.
+/// One line of a worker's stdout.
 #[derive(Debug, Deserialize, Serialize)]
-pub(crate) enum Answer {
-    /// Connected and open: the clock may start.
+pub(crate) enum Response {
+    /// The worker is connected and waiting for the start signal.
     Ready,
     Done(Box<Report>),
-    /// It gave up, and this is why.
     Failed(String),
 }
 
-/// What the clients of one process, or of all, got.
+/// The results of one worker, or the merged results of several.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Report {
-    /// How many ids each client got.
+    /// The number of IDs that each client received.
     pub(crate) shares: Vec<u64>,
     pub(crate) tally: Tally,
     pub(crate) reservations: Reservations,
-    /// How many seconds after the start the first client's last block was how large; warm-up included.
+    /// The first client's block size over time, as `(seconds, size)`, including the warm-up.
     pub(crate) blocks: Vec<(f64, u64)>,
-    /// All ids that were given, warm-up included.
-    pub(crate) given: Vec<Stretch>,
-    /// How many ids were given again, and how many did not lie beyond their caller's last.
-    pub(crate) twice: u64,
-    pub(crate) backwards: u64,
+    /// All issued IDs, including those of the warm-up.
+    pub(crate) issued: Vec<Span>,
+    pub(crate) duplicates: u64,
+    pub(crate) out_of_order: u64,
 }
 
 impl Report {
-    /// Adds those of another process, but for the ids themselves. The blocks are those of the first.
+    /// Merges another worker's results, except `issued`. Keeps the first worker's block sizes.
     pub(crate) fn merge(&mut self, other: Self) {
         if self.shares.is_empty() {
             self.blocks = other.blocks;
@@ -39,7 +37,7 @@ impl Report {
         self.shares.extend(other.shares);
         self.tally.merge(&other.tally);
         self.reservations = self.reservations.and(other.reservations);
-        self.twice += other.twice;
-        self.backwards += other.backwards;
+        self.duplicates += other.duplicates;
+        self.out_of_order += other.out_of_order;
     }
 }

@@ -1,4 +1,4 @@
-//! A measuring process: it opens its clients, waits for the others, and measures.
+//! The worker side of a trial.
 
 use std::io::{self, Write as _};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -10,103 +10,104 @@ use lamport_seq::store::cql::CqlStore;
 use lamport_seq::testing::MemoryStore;
 use tokio::task::{JoinSet, spawn_blocking};
 
-use super::report::{Answer, Report};
+use super::report::{Report, Response};
 use crate::error::Error;
-use crate::ids::{
-    Caller, Given, Naive, Reservations, Schedule, Source, Tally, Turn, Window, Witness,
-};
 use crate::mode::Mode;
+use crate::workload::{
+    Caller, IdTracker, IssuedIds, Naive, Reservations, Schedule, Source, Tally, Trial, Window,
+};
 
-/// What a process does that [`Plan::run`](crate::Plan::run) has started.
+/// Runs one trial in a process started by [`Plan::run`](crate::Plan::run).
 ///
-/// It is told on standard input what to measure, and answers on standard output: nothing else may be printed there.
+/// The worker communicates over stdin and stdout, so nothing else may write to stdout.
 #[derive(Debug)]
 pub struct Worker {
-    turn: Turn,
+    trial: Trial,
 }
 
-/// What a worker measures on.
+/// The store that a worker uses.
 pub enum Target {
     /// The modes `memory` and `noop` need no store.
     None,
     /// The store of the [`Subjects`](crate::Subjects).
     Store(StoreHandle),
-    /// The same for mode `naive`, which has statements of its own.
+    /// A direct connection to that store's cluster, for `naive` mode.
     Cluster(CqlStore),
 }
 
 impl Worker {
-    /// Waits for what standard input says.
+    /// Blocks until the trial's parameters arrive on stdin.
     pub fn new() -> Result<Self, Error> {
-        let turn = serde_json::from_str(&next_line()?).map_err(io::Error::from)?;
-        Ok(Self { turn })
+        let trial = serde_json::from_str(&next_line()?).map_err(io::Error::from)?;
+        Ok(Self { trial })
     }
 
-    /// What it measures, which decides what it must connect to.
+    /// Returns the mode, which determines the required [`Target`].
     pub fn mode(&self) -> Mode {
-        self.turn.mode
+        self.trial.mode
     }
 
-    /// How long a call may take, and so connecting too.
+    /// Returns the timeout for each call and for connecting.
     pub fn timeout(&self) -> Duration {
-        self.turn.timeout
+        self.trial.timeout
     }
 
-    /// Measures for one turn, together with all other workers, and reports. From its start on this process ends when
-    /// the one that has started it does.
+    /// Waits for the start signal, runs the trial and reports the results.
+    ///
+    /// Once the trial has started, this process exits if its parent does.
     pub fn measure(&self, target: Target) -> impl Future<Output = Result<(), Error>> + Send {
         Box::pin(async move {
-            let clients = open(&self.turn, target).await?;
-            say(&Answer::Ready)?;
+            let clients = open(&self.trial, target).await?;
+            send(&Response::Ready)?;
             spawn_blocking(next_line).await.map_err(io::Error::from)??;
-            end_with_parent()?;
-            let report = call(&self.turn, &clients).await?;
-            Ok(say(&Answer::Done(Box::new(report)))?)
+            exit_with_parent()?;
+            let report = run_callers(&self.trial, &clients).await?;
+            Ok(send(&Response::Done(Box::new(report)))?)
         })
     }
 
-    /// Reports that nothing can be measured, and `why`: it comes out of `Plan::run` as [`Error::Failed`].
+    /// Reports a failure, which `Plan::run` returns as [`Error::Failed`].
     pub fn fail(&self, why: &str) -> io::Result<()> {
-        say(&Answer::Failed(why.to_owned()))
+        send(&Response::Failed(why.to_owned()))
     }
 }
 
 fn next_line() -> io::Result<String> {
     let mut line = String::new();
     if io::stdin().read_line(&mut line)? == 0 {
-        let message = "nobody waits for this measurement";
+        let message = "the parent process closed standard input";
         return Err(io::Error::new(io::ErrorKind::UnexpectedEof, message));
     }
     Ok(line)
 }
 
-fn say(answer: &Answer) -> io::Result<()> {
+fn send(response: &Response) -> io::Result<()> {
     let mut out = io::stdout().lock();
-    out.write_all((serde_json::to_string(answer)? + "\n").as_bytes())?;
+    out.write_all((serde_json::to_string(response)? + "\n").as_bytes())?;
     out.flush()
 }
 
-/// The clients of this process.
-async fn open(turn: &Turn, target: Target) -> Result<Vec<Source>, Error> {
-    let store = match (turn.mode, target) {
-        (Mode::Noop, _) => return Ok((0..turn.clients).map(|_| Source::Noop(0)).collect()),
+/// Opens this worker's clients.
+async fn open(trial: &Trial, target: Target) -> Result<Vec<Source>, Error> {
+    let store = match (trial.mode, target) {
+        (Mode::Noop, _) => return Ok((0..trial.clients).map(|_| Source::Noop(0)).collect()),
         (Mode::Naive, Target::Cluster(store)) => {
-            let naive = Naive::open(turn, &store).await?;
-            return Ok((0..turn.clients).map(|_| Source::Naive(naive.sibling())).collect());
+            let naive = Naive::open(trial, &store).await?;
+            return Ok((0..trial.clients).map(|_| Source::Naive(naive.sibling())).collect());
         }
         (Mode::Memory, _) => StoreHandle::new(MemoryStore::new()),
         (mode, Target::Store(store)) if mode != Mode::Naive => store,
         (mode, _) => return Err(Error::Target(mode)),
     };
     let mut clients = Vec::new();
-    for _ in 0..turn.clients {
-        clients.push(Source::open(turn, &store).await?);
+    for _ in 0..trial.clients {
+        clients.push(Source::open(trial, &store).await?);
     }
     Ok(clients)
 }
 
-/// Whoever started this process holds the other end of its standard input, and closes it by ending.
-fn end_with_parent() -> io::Result<()> {
+/// Exits the process when stdin closes, which happens when the parent exits.
+fn exit_with_parent() -> io::Result<()> {
     let wait = || {
         drop(io::copy(&mut io::stdin(), &mut io::sink()));
         std::process::exit(1);
@@ -114,42 +115,43 @@ fn end_with_parent() -> io::Result<()> {
     thread::Builder::new().spawn(wait).map(drop)
 }
 
-/// Lets all callers work, from now until the end of the turn.
-async fn call(turn: &Turn, clients: &[Source]) -> Result<Report, Error> {
+/// Runs all callers until the end of the trial.
+async fn run_callers(trial: &Trial, clients: &[Source]) -> Result<Report, Error> {
     let began = Instant::now();
-    let from = began + turn.warm_up;
-    let window = Window { from, until: from + turn.duration };
+    let from = began + trial.warm_up;
+    let window = Window { from, until: from + trial.duration };
     let increment = clients.first().map_or(1, Source::increment);
-    let given = Arc::new(Mutex::new(Given::new(increment)));
+    let issued = Arc::new(Mutex::new(IssuedIds::new(increment)));
     let mut report = Report { shares: vec![0; clients.len()], ..Report::default() };
     let mut tasks = JoinSet::new();
-    let mut numbers = turn.first..;
+    let mut numbers = trial.first..;
     for (client, source) in clients.iter().enumerate() {
-        for number in numbers.by_ref().take(usize::try_from(turn.callers).unwrap_or(usize::MAX)) {
+        for number in numbers.by_ref().take(usize::try_from(trial.callers).unwrap_or(usize::MAX)) {
             let caller = Caller {
                 source: source.for_caller(number),
-                witness: Witness::new(increment, &given),
+                tracker: IdTracker::new(increment, &issued),
                 window,
                 tally: Tally::default(),
             };
-            let schedule = turn.rate.map(|rate| Schedule { began, number, stride: turn.all, rate });
+            let schedule =
+                trial.rate.map(|rate| Schedule { began, number, stride: trial.all, rate });
             tasks.spawn(async move { (client, caller.run(schedule).await) });
         }
     }
-    report.blocks = watch(clients, began, window.from).await;
+    report.blocks = sample_blocks(clients, began, window.from).await;
     let before = reservations(clients);
-    report.blocks.extend(watch(clients, began, window.until).await);
+    report.blocks.extend(sample_blocks(clients, began, window.until).await);
     report.reservations = reservations(clients).since(before);
     while let Some(ended) = tasks.join_next().await {
         let (client, outcome) = ended.map_err(io::Error::from)?;
-        let (tally, backwards) = outcome?;
+        let (tally, out_of_order) = outcome?;
         report.shares[client] += tally.ids;
         report.tally.merge(&tally);
-        report.backwards += backwards;
+        report.out_of_order += out_of_order;
     }
-    let mut given = given.lock().unwrap_or_else(PoisonError::into_inner);
-    report.twice = given.twice;
-    report.given = given.take();
+    let mut issued = issued.lock().unwrap_or_else(PoisonError::into_inner);
+    report.duplicates = issued.duplicates;
+    report.issued = issued.take();
     Ok(report)
 }
 
@@ -158,14 +160,14 @@ fn reservations(clients: &[Source]) -> Reservations {
     all.reduce(Reservations::and).unwrap_or_default()
 }
 
-/// How large the first client's blocks are until then, at a hundred moments, in seconds since it `began`.
-async fn watch(clients: &[Source], began: Instant, until: Instant) -> Vec<(f64, u64)> {
-    const MOMENTS: u32 = 100;
+/// Samples the first client's block size up to `until`. Times are in seconds since `began`.
+async fn sample_blocks(clients: &[Source], began: Instant, until: Instant) -> Vec<(f64, u64)> {
+    const SAMPLES: u32 = 100;
     let now = Instant::now();
-    let step = until.saturating_duration_since(now) / MOMENTS;
+    let step = until.saturating_duration_since(now) / SAMPLES;
     let mut blocks = Vec::new();
-    for moment in 1..=MOMENTS {
-        tokio::time::sleep_until((now + step * moment).into()).await;
+    for sample in 1..=SAMPLES {
+        tokio::time::sleep_until((now + step * sample).into()).await;
         let block = clients.first().map_or(0, |client| client.reservations().block);
         blocks.push((began.elapsed().as_secs_f64(), block));
     }

@@ -1,6 +1,6 @@
-//! What the reports come to, and how that is shown.
+//! Aggregation and presentation of results.
 
-mod figure;
+mod metric;
 mod page;
 mod plot;
 mod row;

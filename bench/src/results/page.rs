@@ -1,44 +1,43 @@
-//! The result as one page that needs nothing else: plots, the table, and on what it was measured.
+//! The self-contained HTML report.
 
 use std::fmt::Write as _;
 
-use super::figure::{amount, count, duration};
+use super::metric::{amount, count, duration};
 use super::plot::{Line, Plot};
 use super::row::{Case, Row};
 use super::table;
-use crate::facts::Fact;
+use crate::environment::Fact;
 
-/// Styles and all that comes before the first word.
+/// The start of the document, including its styles.
 const HEAD: &str = include_str!("page.html");
 
-/// A figure without an end, cut at a hundred thousandth.
+/// The latency plot ends at five nines, the 99.999th percentile.
 const NINES: f64 = 5.0;
 
-/// `rows` as a page; `command` is what gave them, on what `facts` say.
+/// Renders an HTML report of `rows`, with the `command` and environment that produced them.
 pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     let mut page = HEAD.to_owned();
-    page += "<h1>How many ids, and how fast</h1>\n";
-    page += "<p>Medians over all rounds. Every id was checked: none came twice.</p>\n";
+    page += "<h1>ID throughput and latency</h1>\n";
+    page += "<p>Medians over all rounds. No duplicate IDs were found.</p>\n";
     let _ = writeln!(page, "<code>{}</code>", escaped(command));
     section(&mut page, "Results", "", &format!("<div class=\"scroll\">{}</div>", cells(rows)));
-    // The largest number of clients is the one that tells most.
+    // Plot latency and block size for the last client count, which is usually the largest.
     let last = rows.last().map(|row| (row.case.clients, row.case.callers)).unwrap_or_default();
     let is_last = |row: &&Row| (row.case.clients, row.case.callers) == last;
     let of = size_text(last);
     if rows.iter().any(|row| !is_last(&row)) {
-        let what = "Ids a second, all clients together. Each step upwards is ten times as much.";
-        section(&mut page, "Throughput against clients", what, &throughput(rows).svg());
+        let what = "Total IDs per second, on a logarithmic scale.";
+        section(&mut page, "Throughput by number of clients", what, &throughput(rows).svg());
     }
     let rows: Vec<&Row> = rows.iter().filter(is_last).collect();
-    let what = format!("How long so many percent of the calls took at most, with {of}.");
+    let what = format!("Latency percentiles with {of}.");
     section(&mut page, "Latency", &what, &latency(&rows).svg());
     let blocks = blocks(&rows);
     if !blocks.lines.is_empty() {
-        let what =
-            format!("Ids of one client's last reservation over the seconds of a turn, with {of}.");
+        let what = format!("One client's block size during a trial, with {of}.");
         section(&mut page, "Block size", &what, &blocks.svg());
     }
-    section(&mut page, "Measured on", "", &list(facts));
+    section(&mut page, "Environment", "", &list(facts));
     page + "</main>\n</body>\n</html>\n"
 }
 
@@ -68,7 +67,7 @@ fn cells(rows: &[Row]) -> String {
     table + "</table>"
 }
 
-/// A line for each mode, over the sizes in their order.
+/// Plots each mode's throughput by client and caller count.
 fn throughput(rows: &[Row]) -> Plot {
     let size = |case: &Case| (case.clients, case.callers);
     let mut sizes: Vec<_> = rows.iter().map(|row| size(&row.case)).collect();
@@ -82,22 +81,22 @@ fn throughput(rows: &[Row]) -> Plot {
             None => lines.push(Line { mode: row.case.mode, points: vec![point] }),
         }
     }
-    let marks = sizes.iter().enumerate().map(|(number, size)| (index(number), size_text(*size)));
-    Plot { marks: marks.collect(), lines, show: amount, dots: true }
+    let ticks = sizes.iter().enumerate().map(|(number, size)| (index(number), size_text(*size)));
+    Plot { ticks: ticks.collect(), lines, show: amount, dots: true }
 }
 
-/// Over the number of nines, so that the rare and long calls get the room that they are worth.
+/// Plots latency by number of nines, which expands the tail.
 fn latency(rows: &[&Row]) -> Plot {
     let percent = |nines: f64| 100.0 - 100.0 * 10_f64.powf(-nines);
     let steps = || (0..=100).map(|step| count(step) * NINES / 100.0);
     let line = |row: &&Row| {
-        // A hundred calls do not tell what one in a thousand takes.
+        // Omit percentiles for which there are too few samples.
         let known = count(row.latency.calls()).log10();
         let known = steps().filter(|nines| *nines <= known);
         let point = |nines| (nines, row.latency.percentile(percent(nines)));
         Line { mode: row.case.mode, points: known.map(point).collect() }
     };
-    let marks = [
+    let ticks = [
         (0.301, "50 %"),
         (1.0, "90 %"),
         (2.0, "99 %"),
@@ -106,14 +105,14 @@ fn latency(rows: &[&Row]) -> Plot {
         (5.0, "99.999 %"),
     ];
     Plot {
-        marks: marks.map(|(nines, text)| (nines, text.to_owned())).into(),
+        ticks: ticks.map(|(nines, text)| (nines, text.to_owned())).into(),
         lines: rows.iter().map(line).collect(),
         show: duration,
         dots: false,
     }
 }
 
-/// How large the blocks became in the modes that choose their size.
+/// Plots block size over time for the modes that reserve more than one ID at once.
 fn blocks(rows: &[&Row]) -> Plot {
     let rows = rows.iter().filter(|row| row.blocks.iter().any(|(_, ids)| *ids > 1));
     let line = |row: &&Row| Line {
@@ -123,9 +122,9 @@ fn blocks(rows: &[&Row]) -> Plot {
     let lines: Vec<Line> = rows.map(line).collect();
     let end =
         lines.iter().filter_map(|line| line.points.last()).map(|(x, _)| *x).fold(0.0, f64::max);
-    let marks = (0..=4).map(|quarter| count(quarter) * end / 4.0);
-    let marks = marks.map(|seconds| (seconds, format!("{seconds:.1} s")));
-    Plot { marks: marks.collect(), lines, show: amount, dots: false }
+    let ticks = (0..=4).map(|quarter| count(quarter) * end / 4.0);
+    let ticks = ticks.map(|seconds| (seconds, format!("{seconds:.1} s")));
+    Plot { ticks: ticks.collect(), lines, show: amount, dots: false }
 }
 
 fn size_text((clients, callers): (u64, u64)) -> String {

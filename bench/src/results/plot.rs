@@ -1,39 +1,38 @@
-//! Lines over a logarithmic scale, as SVG. Colours are the page's.
+//! SVG line charts with a logarithmic y-axis. Colors come from the page's style sheet.
 
 use std::fmt::Write as _;
 
 use crate::mode::Mode;
 
-/// One line, in its mode's colour.
 pub(crate) struct Line {
     pub(crate) mode: Mode,
-    /// From left to right. What is not above 0 is not drawn: the scale has no place for it.
+    /// Points from left to right. Values of 0 or less cannot be drawn on a logarithmic scale.
     pub(crate) points: Vec<(f64, f64)>,
 }
 
 pub(crate) struct Plot {
-    /// Where on the horizontal axis something is written.
-    pub(crate) marks: Vec<(f64, String)>,
+    /// The positions and labels of the x-axis ticks.
+    pub(crate) ticks: Vec<(f64, String)>,
     pub(crate) lines: Vec<Line>,
-    /// How a value is written.
+    /// Formats a y value.
     pub(crate) show: fn(f64) -> String,
-    /// Whether each point is worth a dot and a number of its own.
+    /// Whether to draw a marker with a tooltip at each point.
     pub(crate) dots: bool,
 }
 
-/// The whole picture, and what lies around the lines in it.
+/// The image size, including the margins below.
 const SIZE: (f64, f64) = (720.0, 300.0);
 const LEFT: f64 = 56.0;
 const RIGHT: f64 = 88.0;
 const TOP: f64 = 14.0;
 const BOTTOM: f64 = 30.0;
-/// The least distance between two lines' names.
-const NAME: f64 = 15.0;
+/// The minimum vertical distance between line labels.
+const LABEL_SPACING: f64 = 15.0;
 
-/// What the axes reach from and to; upright in powers of ten.
+/// The axis ranges. The y range is in powers of ten.
 struct Frame {
-    across: (f64, f64),
-    up: (f64, f64),
+    x_range: (f64, f64),
+    y_range: (f64, f64),
 }
 
 impl Plot {
@@ -53,19 +52,21 @@ impl Plot {
         let span = |values: &mut dyn Iterator<Item = f64>| {
             values.fold((f64::INFINITY, f64::NEG_INFINITY), |(a, b), v| (a.min(v), b.max(v)))
         };
-        let across = span(&mut points().map(|(x, _)| *x).chain(self.marks.iter().map(|(x, _)| *x)));
-        let up = span(&mut points().map(|(_, y)| y.log10()));
-        let up = if up.0 <= up.1 { (up.0.floor(), up.1.ceil()) } else { (0.0, 1.0) };
-        Frame { across, up: (up.0, up.1.max(up.0 + 1.0)) }
+        let x_range =
+            span(&mut points().map(|(x, _)| *x).chain(self.ticks.iter().map(|(x, _)| *x)));
+        let y_range = span(&mut points().map(|(_, y)| y.log10()));
+        let y_range =
+            if y_range.0 <= y_range.1 { (y_range.0.floor(), y_range.1.ceil()) } else { (0.0, 1.0) };
+        Frame { x_range, y_range: (y_range.0, y_range.1.max(y_range.0 + 1.0)) }
     }
 
     fn axes(&self, frame: &Frame, svg: &mut String) {
         let (right, bottom) = (SIZE.0 - RIGHT, SIZE.1 - BOTTOM);
         // Writing to a string does not fail.
-        let mut power = frame.up.0;
-        while power <= frame.up.1 {
+        let mut power = frame.y_range.0;
+        while power <= frame.y_range.1 {
             let y = frame.y(10_f64.powf(power));
-            // 10.0k is too exact for an axis.
+            // Shorten labels such as 10.0k to 10k.
             let text = (self.show)(10_f64.powf(power)).replace(".00", "").replace(".0", "");
             let _ = write!(
                 svg,
@@ -74,9 +75,9 @@ impl Plot {
                 LEFT - 8.0,
                 y + 4.0
             );
-            power += ((frame.up.1 - frame.up.0) / 8.0).ceil();
+            power += ((frame.y_range.1 - frame.y_range.0) / 8.0).ceil();
         }
-        for (x, text) in &self.marks {
+        for (x, text) in &self.ticks {
             let _ = write!(
                 svg,
                 "<text class=\"mark\" x=\"{:.1}\" y=\"{:.1}\" text-anchor=\"middle\">{text}</text>",
@@ -94,7 +95,8 @@ impl Plot {
         for (x, y) in places.filter(|_| self.dots) {
             let _ = write!(
                 svg,
-                "<circle class=\"{}\" cx=\"{:.1}\" cy=\"{:.1}\" r=\"4\"><title>{}: {}</title></circle>",
+                "<circle class=\"{}\" cx=\"{:.1}\" cy=\"{:.1}\" r=\"4\"><title>{}: \
+                 {}</title></circle>",
                 line.mode,
                 frame.x(*x),
                 frame.y(*y),
@@ -104,7 +106,7 @@ impl Plot {
         }
     }
 
-    /// Each line's name at its end, one below the other where they would meet.
+    /// Labels the end of each line, moving labels down to avoid overlaps.
     fn names(&self, frame: &Frame, svg: &mut String) {
         let end = |line: &Line| {
             let (x, y) = line.points.iter().rfind(|(_, y)| *y > 0.0)?;
@@ -115,7 +117,7 @@ impl Plot {
         let mut free = TOP;
         for (x, y, mode) in ends {
             let y = y.max(free);
-            free = y + NAME;
+            free = y + LABEL_SPACING;
             let x = x + 10.0;
             let _ = write!(
                 svg,
@@ -129,14 +131,14 @@ impl Plot {
 impl Frame {
     fn x(&self, value: f64) -> f64 {
         let width = SIZE.0 - LEFT - RIGHT;
-        let span = self.across.1 - self.across.0;
-        let part = if span > 0.0 { (value - self.across.0) / span } else { 0.5 };
+        let span = self.x_range.1 - self.x_range.0;
+        let part = if span > 0.0 { (value - self.x_range.0) / span } else { 0.5 };
         LEFT + part * width
     }
 
     fn y(&self, value: f64) -> f64 {
         let height = SIZE.1 - TOP - BOTTOM;
-        let part = (value.log10() - self.up.0) / (self.up.1 - self.up.0);
+        let part = (value.log10() - self.y_range.0) / (self.y_range.1 - self.y_range.0);
         SIZE.1 - BOTTOM - part * height
     }
 }

@@ -1,15 +1,15 @@
-//! What the turns of one case come to: medians, and ratios within a round.
+//! Aggregates the trials of a case into medians and ratios.
 
 use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 
-use super::figure::{FIGURES, Figure};
-use crate::ids::Latency;
+use super::metric::{METRICS, Metric, ratio};
 use crate::mode::Mode;
 use crate::process::Report;
+use crate::workload::Latency;
 
-/// What is compared: a mode with so many clients, each shared by so many callers.
+/// One combination of mode, client count and callers per client.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Case {
     pub(crate) mode: Mode,
@@ -17,20 +17,21 @@ pub(crate) struct Case {
     pub(crate) callers: u64,
 }
 
-/// One turn: a number for each of [`FIGURES`].
-type Turn = [f64; FIGURES.len()];
+/// One trial's value for each of [`METRICS`].
+type Trial = [f64; METRICS.len()];
 
-/// What one mode gave with so many clients and callers: medians over all rounds.
+/// The results of all rounds for one mode, client count and caller count.
 #[derive(Debug)]
 pub struct Row {
     pub(crate) case: Case,
-    turns: Vec<Turn>,
-    /// How long the calls of all turns took.
+    trials: Vec<Trial>,
+    /// The latencies of all trials combined.
     pub(crate) latency: Latency,
-    /// The blocks of the last turn, as [`Report::blocks`].
+    /// The [`Report::blocks`] of the last trial.
     pub(crate) blocks: Vec<(f64, u64)>,
-    /// How many times the ids of the first mode with as many clients and callers; of the first row of the same mode.
+    /// Throughput relative to the first mode with the same client and caller counts.
     pub(crate) to_first_mode: f64,
+    /// Throughput relative to the first row of the same mode.
     pub(crate) to_first_size: f64,
 }
 
@@ -38,7 +39,7 @@ impl Row {
     pub(crate) fn new(case: Case) -> Self {
         Self {
             case,
-            turns: Vec::new(),
+            trials: Vec::new(),
             latency: Latency::default(),
             blocks: Vec::new(),
             to_first_mode: 1.0,
@@ -47,56 +48,56 @@ impl Row {
     }
 
     pub(crate) fn add(&mut self, report: Report, duration: Duration) {
-        self.turns.push(FIGURES.map(|figure| (figure.of)(&report, duration.as_secs_f64())));
+        self.trials.push(METRICS.map(|metric| (metric.compute)(&report, duration.as_secs_f64())));
         self.latency.merge(&report.tally.latency);
         self.blocks = report.blocks;
     }
 
-    /// Ids a second.
+    /// Returns the median IDs per second.
     pub(crate) fn ids(&self) -> f64 {
-        self.median(&FIGURES[0])
+        self.median(&METRICS[0])
     }
 
-    pub(crate) fn median(&self, figure: &Figure) -> f64 {
-        median(self.values(figure))
+    pub(crate) fn median(&self, metric: &Metric) -> f64 {
+        median(self.values(metric))
     }
 
-    fn values(&self, figure: &Figure) -> impl Iterator<Item = f64> {
-        let index = FIGURES.iter().position(|other| other.name == figure.name).unwrap_or_default();
-        self.turns.iter().map(move |turn| turn[index])
+    fn values(&self, metric: &Metric) -> impl Iterator<Item = f64> {
+        let index = METRICS.iter().position(|other| other.name == metric.name).unwrap_or_default();
+        self.trials.iter().map(move |trial| trial[index])
     }
 
-    /// From the worst turn to the best one, as a part of the median.
+    /// Returns the range of throughput across trials as a fraction of the median.
     pub(crate) fn spread(&self) -> f64 {
-        let (least, most) = self
-            .values(&FIGURES[0])
-            .fold((f64::INFINITY, 0.0_f64), |(least, most), ids| (least.min(ids), most.max(ids)));
-        ratio(most - least, self.ids())
+        let (min, max) = self
+            .values(&METRICS[0])
+            .fold((f64::INFINITY, 0.0_f64), |(min, max), ids| (min.min(ids), max.max(ids)));
+        ratio(max - min, self.ids())
     }
 
-    /// The median of the ratios of turns that were neighbours: what slows down a whole round cancels out.
+    /// Returns the median of the per-round throughput ratios, so that a slow round cancels out.
     fn against(&self, other: &Self) -> f64 {
-        let pairs = self.values(&FIGURES[0]).zip(other.values(&FIGURES[0]));
+        let pairs = self.values(&METRICS[0]).zip(other.values(&METRICS[0]));
         median(pairs.map(|(own, others)| ratio(own, others)))
     }
 
-    /// The row as an object, with all its turns; `lseq bench --help` has its members.
+    /// Returns the row and its trials as JSON. `lseq bench --help` lists the keys.
     pub fn object(&self) -> Value {
         let Case { mode, clients, callers } = self.case;
         let mut object = json!({ "mode": mode, "clients": clients, "callers": callers });
-        let medians = FIGURES.each_ref().map(|figure| self.median(figure));
+        let medians = METRICS.each_ref().map(|metric| self.median(metric));
         if let Some(members) = object.as_object_mut() {
             members.extend(named(&medians));
             members.insert("ratio_to_first_mode".to_owned(), number(self.to_first_mode));
             members.insert("ratio_to_first_size".to_owned(), number(self.to_first_size));
-            let turns = self.turns.iter().map(|turn| Value::Object(named(turn)));
-            members.insert("turns".to_owned(), turns.collect());
+            let trials = self.trials.iter().map(|trial| Value::Object(named(trial)));
+            members.insert("turns".to_owned(), trials.collect());
         }
         object
     }
 }
 
-/// Works out the ratios, when all turns are over.
+/// Computes the throughput ratios once all trials have finished.
 pub(crate) fn compare(rows: &mut [Row]) {
     for index in 0..rows.len() {
         let Case { mode, clients, callers } = rows[index].case;
@@ -111,15 +112,15 @@ pub(crate) fn compare(rows: &mut [Row]) {
     }
 }
 
-fn named(turn: &Turn) -> Map<String, Value> {
-    let named = FIGURES.iter().zip(turn);
-    named.map(|(figure, value)| (figure.name.to_owned(), number(*value))).collect()
+fn named(trial: &Trial) -> Map<String, Value> {
+    let named = METRICS.iter().zip(trial);
+    named.map(|(metric, value)| (metric.name.to_owned(), number(*value))).collect()
 }
 
-/// Whole from 1000 on, and otherwise to four digits, which is more than any of them is good for.
+/// Rounds to an integer from 1000 up, and to four significant digits below that.
 fn number(value: f64) -> Value {
     if value >= 1000.0 || value.fract() == 0.0 {
-        #[expect(clippy::cast_possible_truncation, reason = "far from the largest integer")]
+        #[expect(clippy::cast_possible_truncation, reason = "values are far below i64::MAX")]
         return json!(value.round() as i64);
     }
     let scale = 10_f64.powf(3.0 - value.log10().floor());
@@ -136,23 +137,18 @@ fn median(values: impl Iterator<Item = f64>) -> f64 {
     }
 }
 
-/// 0 where there is nothing to compare with.
-pub(crate) fn ratio(part: f64, whole: f64) -> f64 {
-    if whole > 0.0 { part / whole } else { 0.0 }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
 
     fn row(mode: Mode, clients: u64, ids: &[f64]) -> Row {
         let mut row = Row::new(Case { mode, clients, callers: 1 });
-        row.turns = ids.iter().map(|ids| [*ids; FIGURES.len()]).collect();
+        row.trials = ids.iter().map(|ids| [*ids; METRICS.len()]).collect();
         row
     }
 
     #[test]
-    fn a_machine_that_slows_down_changes_no_ratio() {
+    fn slow_round_does_not_change_ratios() {
         let mut rows = [
             row(Mode::Naive, 1, &[100.0, 50.0, 10.0]),
             row(Mode::Reserve, 1, &[200.0, 100.0, 20.0]),

@@ -1,17 +1,17 @@
-//! The result for people: a line for each case.
+//! The plain-text results table.
 
-use super::figure::{FIGURES, Figure, times};
+use super::metric::{METRICS, Metric, times};
 use super::row::Row;
 
 /// A heading, and a cell for each row.
 pub(crate) type Column = Vec<String>;
 
-/// A heading and a line for each row, as wide as they have to be.
+/// Formats the rows as an aligned table with a header line.
 pub fn table(rows: &[Row]) -> String {
     lines(&columns(rows))
 }
 
-/// What is shown of `rows`. A column that would say nothing is left out.
+/// Builds the columns, omitting those that carry no information.
 pub(crate) fn columns(rows: &[Row]) -> Vec<Column> {
     let mut columns = vec![column("MODE", rows, |row| row.case.mode.to_string())];
     columns.push(column("CLIENTS", rows, |row| row.case.clients.to_string()));
@@ -19,8 +19,8 @@ pub(crate) fn columns(rows: &[Row]) -> Vec<Column> {
     if has(&|row| row.case.callers > 1) {
         columns.push(column("CALLERS", rows, |row| row.case.callers.to_string()));
     }
-    let [ids, others @ ..] = &FIGURES;
-    columns.push(figure(ids, rows));
+    let [ids, others @ ..] = &METRICS;
+    columns.push(metric(ids, rows));
     if let Some(first) = rows.first().map(|row| row.case) {
         columns.push(column("SPREAD", rows, |row| format!("±{:.0}%", row.spread() * 50.0)));
         if has(&|row| row.case.mode != first.mode) {
@@ -31,8 +31,8 @@ pub(crate) fn columns(rows: &[Row]) -> Vec<Column> {
             columns.push(column("X FIRST", rows, |row| times(row.to_first_size)));
         }
     }
-    let is_told = |figure: &&Figure| !figure.is_trouble || has(&|row| row.median(figure) > 0.0);
-    columns.extend(others.iter().filter(is_told).map(|other| figure(other, rows)));
+    let is_shown = |metric: &&Metric| !metric.hide_if_zero || has(&|row| row.median(metric) > 0.0);
+    columns.extend(others.iter().filter(is_shown).map(|other| metric(other, rows)));
     columns
 }
 
@@ -40,11 +40,11 @@ fn column(heading: &str, rows: &[Row], cell: impl Fn(&Row) -> String) -> Column 
     std::iter::once(heading.to_owned()).chain(rows.iter().map(cell)).collect()
 }
 
-fn figure(figure: &Figure, rows: &[Row]) -> Column {
-    column(figure.heading, rows, |row| (figure.show)(row.median(figure)))
+fn metric(metric: &Metric, rows: &[Row]) -> Column {
+    column(metric.heading, rows, |row| (metric.show)(row.median(metric)))
 }
 
-/// The first column to the left, all others to the right.
+/// Aligns the first column left and the others right.
 fn lines(columns: &[Column]) -> String {
     let height = columns.first().map_or(0, Vec::len);
     let line = |index: usize| {

@@ -112,7 +112,7 @@ fn each_wrong_argument_is_named() {
     assert_snapshot!(errors, @"
     invalid value 'fast' for '--mode <MODE,...>' [possible values: buffered, local, strict, reserve, naive, memory, noop]
     invalid value '0' for '--clients <N,...>': write a whole number, at least 1
-    invalid value '1001' for '--clients <N,...>': it can be 1000 at most
+    invalid value '1001' for '--clients <N,...>': must be at most 1000
     the following required arguments were not provided: <NAME>
     the following required arguments were not provided: <COMMAND>...
     unexpected argument 'true' found

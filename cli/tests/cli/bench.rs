@@ -1,4 +1,4 @@
-//! `lseq bench`: what it says and refuses, not how fast anything is.
+//! Tests the output and errors of `lseq bench`, not its speed.
 
 use std::time::{Duration, Instant};
 
@@ -7,10 +7,10 @@ use serde_json::Value;
 
 use crate::env::{TestEnv, closed_pipe, finish};
 
-/// Short turns, one round.
+/// Flags for a single short round.
 const BRIEF: [&str; 6] = ["--warm-up", "100ms", "--duration", "300ms", "--repeat", "1"];
 
-/// The rows of a run, as objects.
+/// Runs `lseq bench --json` and returns the rows.
 pub(crate) fn measure(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
     let printed = env.done(&[&["bench", "--json"], arguments].concat());
     printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
@@ -20,13 +20,12 @@ fn bench(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
     measure(env, &[&BRIEF[..], arguments].concat())
 }
 
-/// A figure of a row.
 pub(crate) fn figure(row: &Value, name: &str) -> f64 {
     row[name].as_f64().unwrap_or_else(|| panic!("{name} in {row}"))
 }
 
 #[test]
-fn every_mode_has_a_turn_with_every_number_of_clients() {
+fn every_mode_runs_with_every_client_count() {
     let env = TestEnv::embedded();
     let rows = bench(&env, &["--mode", "noop,memory,buffered,reserve", "--clients", "1,3"]);
     let case = |row: &Value| format!("{} {}", row["mode"].as_str().unwrap(), row["clients"]);
@@ -43,7 +42,7 @@ fn every_mode_has_a_turn_with_every_number_of_clients() {
     }
     let reserve = &rows[3];
     assert_eq!(rows[0]["ratio_to_first_mode"], 1);
-    assert!(figure(reserve, "ratio_to_first_mode") < 1.0, "a file is slower than nothing");
+    assert!(figure(reserve, "ratio_to_first_mode") < 1.0, "SQLite should be slower than noop");
 }
 
 #[test]
@@ -52,10 +51,13 @@ fn clients_are_processes_or_tasks() {
     let rows = bench(&env, &["--mode", "reserve", "--clients", "3", "--processes", "--block", "7"]);
     let [row] = &rows[..] else { panic!("{rows:?}") };
     let ids = figure(row, "ids_per_second") / figure(row, "reservations_per_second");
-    assert!((6.0..8.0).contains(&ids), "7 ids a reservation, but for those at the edges: {row}");
+    assert!((6.0..8.0).contains(&ids), "expected about 7 IDs per reservation: {row}");
     let status: Value = serde_json::from_str(&env.done(&["list", "--json"])).unwrap();
     let used = status["value"].as_f64().unwrap();
-    assert!(used >= figure(row, "ids_per_second") * 0.3, "they all used this sequence: {status}");
+    assert!(
+        used >= figure(row, "ids_per_second") * 0.3,
+        "workers must share the sequence: {status}"
+    );
     assert_eq!(status["retired"], true);
 }
 
@@ -64,11 +66,11 @@ fn blocks_grow_up_to_the_ceiling() {
     let env = TestEnv::embedded();
     let rows = bench(&env, &["--mode", "buffered", "--ceiling", "500"]);
     let ids = figure(&rows[0], "ids_per_second") / figure(&rows[0], "reservations_per_second");
-    assert!((400.0..600.0).contains(&ids), "{ids} ids a reservation: {rows:?}");
+    assert!((400.0..600.0).contains(&ids), "{ids} IDs per reservation: {rows:?}");
 }
 
 #[test]
-fn a_rate_is_kept() {
+fn fixed_rate_is_respected() {
     let env = TestEnv::embedded();
     let rows = bench(&env, &["--mode", "noop,buffered", "--rate", "2000", "--callers", "2"]);
     for row in rows {
@@ -78,33 +80,34 @@ fn a_rate_is_kept() {
 }
 
 #[test]
-fn a_rate_that_nobody_keeps_is_told_in_time() {
+fn unattainable_rate_reports_late_calls() {
     let env = TestEnv::embedded();
     for row in bench(&env, &["--mode", "noop,reserve", "--rate", "1000000000"]) {
         assert!(figure(&row, "ids_per_second") > 0.0 && figure(&row, "late") > 2e8, "{row}");
-        assert!(figure(&row, "p50_ns") > 1e8, "half of them waited for half of the time: {row}");
+        assert!(figure(&row, "p50_ns") > 1e8, "latency must include the backlog: {row}");
     }
 }
 
 #[test]
-fn the_table_is_for_people() {
+fn default_output_is_a_table() {
     let env = TestEnv::embedded();
     let shown = env.run(&[&["bench", "mine", "--mode", "noop,buffered"], &BRIEF[..]].concat());
     let lines: Vec<&str> = shown.lines().collect();
     let heading: Vec<&str> = lines[0].split_whitespace().collect();
     assert_eq!(
         heading.join(" "),
-        "MODE CLIENTS IDS/S SPREAD X NOOP RESERVED/S CONFLICTS UNKNOWN WAITS SLOWEST P50 P99 P99.9 MAX"
+        "MODE CLIENTS IDS/S SPREAD X NOOP RESERVED/S CONFLICTS UNKNOWN WAITS SLOWEST P50 P99 \
+         P99.9 MAX"
     );
     assert!(lines[1].starts_with("noop ") && lines[2].starts_with("buffered "), "{shown}");
     assert_snapshot!(lines[3..].join("\n"), @"
     --- exit 0
-    note: sequence mine was made for this and is dropped; its row stays, as that of every sequence
+    note: dropped temporary sequence mine; its row remains in the store
     ");
 }
 
 #[test]
-fn the_page_needs_nothing_else() {
+fn html_report_is_self_contained() {
     let env = TestEnv::embedded();
     let arguments = ["--mode", "noop,buffered,reserve", "--clients", "1,2", "--html", "page.html"];
     bench(&env, &arguments);
@@ -118,17 +121,16 @@ fn the_page_needs_nothing_else() {
     }
     assert_snapshot!(env.run(&["bench", "--html", "absent/page.html"]), @"
     --- exit 2
-    error: can't write absent/page.html
+    error: cannot write absent/page.html
     caused by: No such file or directory (os error 2)
 
-    hint: --html names a file in a folder that is there
+    hint: --html needs a file path in an existing, writable directory
     ");
 }
 
-/// After minutes of measuring, the name that it was to have ended the command.
 #[test]
 #[cfg(target_os = "linux")]
-fn a_page_can_have_a_name_that_is_not_utf_8() {
+fn html_path_may_be_invalid_utf_8() {
     use std::os::unix::ffi::OsStrExt as _;
     let env = TestEnv::bare();
     let name = std::ffi::OsStr::from_bytes(b"caf\xe9.html");
@@ -140,7 +142,7 @@ fn a_page_can_have_a_name_that_is_not_utf_8() {
 }
 
 #[test]
-fn the_page_is_written_though_nobody_reads_the_table() {
+fn html_report_is_written_despite_a_closed_pipe() {
     let env = TestEnv::bare();
     let arguments = ["bench", "--mode", "noop", "--html", "page.html"];
     assert_eq!(env.run_into(closed_pipe(), &[&arguments[..], &BRIEF].concat()), "");
@@ -149,7 +151,7 @@ fn the_page_is_written_though_nobody_reads_the_table() {
 }
 
 #[test]
-fn nothing_is_left_but_a_dropped_sequence() {
+fn temporary_sequence_is_dropped() {
     let env = TestEnv::embedded();
     bench(&env, &["mine", "--mode", "buffered"]);
     for command in ["alloc", "bench"] {
@@ -157,9 +159,8 @@ fn nothing_is_left_but_a_dropped_sequence() {
     }
 }
 
-/// The first of two sequences stayed behind when the second one could not be made.
 #[test]
-fn nothing_is_left_in_use_if_not_all_can_be_made() {
+fn partial_setup_is_cleaned_up() {
     let env = TestEnv::embedded();
     env.done(&["create", "mine-strict"]);
     let why = "sequence `mine-strict` already exists";
@@ -169,14 +170,14 @@ fn nothing_is_left_in_use_if_not_all_can_be_made() {
 }
 
 #[test]
-fn a_sequence_that_is_there_is_used_up_only_with_consent() {
+fn existing_sequence_requires_a_flag() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders", "--increment", "-5"]);
     assert_snapshot!(env.run(&["bench", "orders"]), @"
     --- exit 1
     error: sequence `orders` already exists in sqlite:[FOLDER]/ids.db
 
-    hint: without a name it makes a sequence of its own; with --existing it uses up the ids of this one, millions a second
+    hint: omit the name to use a temporary sequence, or pass --existing to consume millions of this sequence's IDs
     ");
     assert_eq!(env.done(&["alloc", "orders"]), "-1\n");
     let rows = bench(&env, &["orders", "--existing", "--mode", "reserve,buffered"]);
@@ -184,33 +185,33 @@ fn a_sequence_that_is_there_is_used_up_only_with_consent() {
     env.done(&["alloc", "orders"]);
     assert_snapshot!(env.run(&["bench", "orders", "--existing", "--mode", "strict"]), @"
     --- exit 2
-    error: mode strict can't be measured on sequence `orders`
+    error: mode strict cannot be used with sequence `orders`
 
-    hint: without --existing it makes a sequence that suits it
+    hint: omit --existing and the name to use a temporary sequence
     ");
     env.refuses(1, "sequence `absent` does not exist", &["bench", "absent", "--existing"]);
 }
 
 #[test]
-fn what_can_not_be_measured_is_refused_before_anything_is_done() {
+fn invalid_plan_is_rejected_before_opening_the_store() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["bench", "--mode", "naive"]), @"
     --- exit 2
-    error: mode naive is a loop on a cluster's driver, and this store is a file
+    error: mode naive does not support SQLite stores
 
-    hint: name a cluster, as in --store cassandra://HOST/KEYSPACE, or leave this mode out
+    hint: use --store cassandra://HOST/KEYSPACE, or choose another mode
     ");
     assert_snapshot!(env.run(&["bench", "--clients", "101", "--callers", "1,100"]), @"
     --- exit 2
-    error: more than 10000 callers in all can't be measured
+    error: the total number of callers exceeds 10000
 
-    hint: there are --clients times --callers of them
+    hint: reduce --clients or --callers; the total is their product
     ");
     assert!(!crate::env::exists(&env.path("ids.db")));
 }
 
 #[test]
-fn an_error_of_a_measuring_process_is_told_as_its_own() {
+fn worker_error_is_shown_unchanged() {
     let env = TestEnv::embedded();
     env.done(&["create", "few", "--max", "10"]);
     let arguments = ["bench", "few", "--existing", "--mode", "reserve"];
@@ -223,7 +224,7 @@ fn an_error_of_a_measuring_process_is_told_as_its_own() {
 }
 
 #[test]
-fn measuring_processes_end_with_the_command() {
+fn workers_exit_with_their_parent() {
     let env = TestEnv::embedded();
     let arguments = ["bench", "--mode", "reserve", "--clients", "2", "--processes"];
     let mut child = env.spawn(&[&arguments[..], &["--duration", "10m"]].concat());
@@ -233,7 +234,7 @@ fn measuring_processes_end_with_the_command() {
         status.is_ok_and(|status| status["value"].as_i64() > Some(0))
     });
     child.kill().unwrap();
-    // They hold the other end of its standard error, so that this returns when the last has gone.
+    // Workers inherit stderr, so `finish` returns only after all of them have exited.
     let began = Instant::now();
     finish(child);
     assert!(began.elapsed() < Duration::from_secs(60));

@@ -27,7 +27,7 @@ fn the_command() {
       explain      Say who took an id, when, and why one is missing
       doctor       Check a store for risks of duplicate IDs or outages, and suggest fixes
       lease        Let one host at a time run a command: cron jobs, migrations, a leader
-      bench        Measure how many ids the store gives, how fast, and what that costs it
+      bench        Measure ID throughput, latency and store load
       migrate      Move tables off autoincrement: from PostgreSQL, MySQL, MariaDB or SQLite
       serve        Give ids over the protocols of Redis, PostgreSQL and HTTP
       completions  Print a completion script for a shell

@@ -22,61 +22,60 @@ use crate::progress::Progress;
 use crate::report::Diagnostic;
 use crate::settings;
 
-/// The largest block that the library takes.
-const BLOCK: u64 = 1 << 30;
+/// The largest block size that the library accepts.
+const MAX_BLOCK: u64 = 1 << 30;
 
-/// Measure how many ids the store gives, how fast, and what that costs it
+/// Measure ID throughput, latency and store load
 ///
-/// Every mode has a turn with every number of clients, and that in several rounds; what is shown are medians. It
-/// makes a sequence of its own and drops it in the end. All ids are checked: if one is given twice it exits with 1.
-/// docs/benchmarking.md says what each figure means and how to compare fairly.
+/// Runs a trial of each mode and client count in every round, and prints the medians. Creates a
+/// temporary sequence and drops it afterward. Exits with 1 if any ID is duplicated or out of order.
+/// docs/benchmarking.md explains the results.
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
 pub(crate) struct Args {
-    /// The sequence to make and measure on [default: bench- and something random]
+    /// Name of the sequence to create [default: bench- with a random suffix]
     name: Option<String>,
-    /// What to measure, side by side; the first is what the others are compared with
+    /// Modes to measure; the first is the baseline for comparisons
     #[arg(long, value_name = "MODE,...", value_delimiter = ',', action = ArgAction::Set)]
     #[arg(default_value = "reserve,buffered")]
     mode: Vec<Mode>,
-    /// How many clients take ids at once, each with a generator of its own; several numbers are measured one by one
+    /// Numbers of concurrent clients to measure; each client has its own generator
     #[arg(long, value_name = "N,...", value_delimiter = ',', action = ArgAction::Set)]
-    // Each has a connection and a few threads, or a task.
+    // Limited because each client may need a process and a connection.
     #[arg(default_value = "1", value_parser = at_most(1000))]
     clients: Vec<u64>,
-    /// How many tasks share each client's generator
+    /// Numbers of tasks per client to measure
     #[arg(long, value_name = "N,...", value_delimiter = ',', action = ArgAction::Set)]
     #[arg(default_value = "1", value_parser = at_most(Plan::CALLERS))]
     callers: Vec<u64>,
-    /// Run each client in a process of its own, and not all in one
+    /// Run each client in its own process
     #[arg(long)]
     processes: bool,
-    /// How long each turn runs before it counts
+    /// Unmeasured time at the start of each trial
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = duration::parse)]
     warm_up: Duration,
-    /// How long each turn counts
+    /// Measured time of each trial
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
     duration: Duration,
-    /// How many rounds there are
+    /// Number of rounds
     #[arg(long, value_name = "N", default_value = "3", value_parser = super::count)]
     repeat: u64,
-    /// Make so many calls a second in all, and count a call's time from when it was due [default: as many as can be]
-    // A call each nanosecond is more than any machine makes.
+    /// Total calls per second; latency counts from when a call was due [default: unlimited]
     #[arg(long, value_name = "N", value_parser = at_most(1_000_000_000))]
     rate: Option<u64>,
-    /// How many ids each reservation asks for [default: 1 in reserve and naive, elsewhere it adapts to demand]
-    #[arg(long, value_name = "N", value_parser = at_most(BLOCK))]
+    /// IDs per reservation [default: 1 in reserve and naive modes, otherwise adaptive]
+    #[arg(long, value_name = "N", value_parser = at_most(MAX_BLOCK))]
     block: Option<u64>,
-    /// How many ids a reservation asks for at most, where that adapts to demand [default: 1048576]
-    #[arg(long, value_name = "N", value_parser = at_most(BLOCK), conflicts_with = "block")]
+    /// Maximum adaptive block size [default: 1048576]
+    #[arg(long, value_name = "N", value_parser = at_most(MAX_BLOCK), conflicts_with = "block")]
     ceiling: Option<u64>,
-    /// Measure on a sequence that is there: its ids are used up, millions a second, and it stays
+    /// Use an existing sequence, permanently consuming up to millions of its IDs per second
     #[arg(long, requires = "name")]
     existing: bool,
-    /// Write the result to this file too: one page with plots, that needs nothing else
+    /// Also write a self-contained HTML report with plots
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
-    /// Be one of the measuring processes
+    /// Run as a worker process
     #[arg(long, hide = true)]
     measure: bool,
 }
@@ -86,9 +85,9 @@ With --json: one object for each mode and number of clients:
 {\"mode\":..,\"clients\":..,\"callers\":..,\"ids_per_second\":..,\"reservations_per_second\":..,
 \"conflicts\":..,\"unknown\":..,\"waits\":..,\"failed\":..,\"late\":..,\"slowest_share\":..,\"p50_ns\":..,
 \"p99_ns\":..,\"p999_ns\":..,\"max_ns\":..,\"ratio_to_first_mode\":..,\"ratio_to_first_size\":..,
-\"turns\":[{..}]}. turns has the same figures of each round.
+\"turns\":[{..}]}. `turns` holds the same metrics for each round.
 
-Interrupted, it leaves its sequence behind: `lseq list --prefix bench-` shows it.";
+An interrupted run leaves its sequence behind; find it with `lseq list --prefix bench-`.";
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
@@ -112,9 +111,9 @@ impl Args {
         }
         let outcome = outcome?;
         let printed = print(context.printer, &outcome);
-        judge(&outcome)?;
+        check_ids(&outcome)?;
         page.map_or(Ok(()), |page| page.write(&outcome, &facts.unwrap_or_default()))?;
-        // Last, since a reader that has gone keeps nothing from the page, and is no excuse for an id that came twice.
+        // Handle output errors last: a closed pipe must not hide duplicates or skip the report.
         printed?;
         Ok(Exit::Done)
     }
@@ -135,16 +134,15 @@ impl Args {
         }
     }
 
-    /// The store that is measured, if a mode needs one.
+    /// Connects to the store if any mode needs one.
     fn connect(&self, context: &Context) -> anyhow::Result<Option<Client>> {
         if !self.mode.iter().any(|mode| mode.is_shared()) {
             return Ok(None);
         }
         let settings = context.settings()?;
         if self.mode.contains(&Mode::Naive) && settings.url.starts_with("sqlite:") {
-            let message = "mode naive is a loop on a cluster's driver, and this store is a file";
-            let hint =
-                "name a cluster, as in --store cassandra://HOST/KEYSPACE, or leave this mode out";
+            let message = "mode naive does not support SQLite stores";
+            let hint = "use --store cassandra://HOST/KEYSPACE, or choose another mode";
             return Err(Failure::usage(message).hint(hint).into());
         }
         context.connect_with(settings, !self.existing).map(Some)
@@ -162,7 +160,7 @@ impl Args {
     }
 }
 
-/// Lets other processes of this command measure, and shows how far they are.
+/// Runs the plan in worker processes and shows a progress bar.
 fn measure(plan: &Plan, subjects: &mut Subjects, context: &Context) -> anyhow::Result<Outcome> {
     let (program, arguments) = (std::env::current_exe()?, context.arguments());
     let worker = || {
@@ -173,24 +171,23 @@ fn measure(plan: &Plan, subjects: &mut Subjects, context: &Context) -> anyhow::R
     let mut bar = Progress::new(context.printer, "{bar:32} {msg}, {eta} left");
     let mut watch = |at: lamport_seq_bench::Progress| {
         let (done, all) = (at.measured.as_secs(), plan.length().as_secs());
-        let turn = format!("round {} of {}: {} x {}", at.round, plan.rounds, at.mode, at.clients);
-        bar.update(done, all, turn);
+        let trial = format!("round {} of {}: {} x {}", at.round, plan.rounds, at.mode, at.clients);
+        bar.update(done, all, trial);
     };
     plan.run(subjects, &worker, &mut watch).map_err(explain)
 }
 
-/// Drops what was made, and says what stays.
+/// Drops the temporary sequences.
 fn finish(subjects: Subjects, client: &Client, printer: Printer) {
-    // Connecting is long over: this has the whole timeout.
+    // Allow the full timeout, not what was left of it after connecting.
     let catalog = client.catalog().timeout(client.timeout());
     for (name, outcome) in client.wait(subjects.drop(&catalog)) {
         match outcome {
-            Ok(()) => printer.note(&format!(
-                "sequence {name} was made for this and is dropped; its row stays, as that of every sequence"
-            )),
-            Err(error) => printer.warning(&format!(
-                "sequence {name} was made for this and could not be dropped: {error}"
-            )),
+            Ok(()) => printer
+                .note(&format!("dropped temporary sequence {name}; its row remains in the store")),
+            Err(error) => {
+                printer.warning(&format!("cannot drop temporary sequence {name}: {error}"))
+            }
         }
     }
 }
@@ -205,50 +202,48 @@ fn print(printer: Printer, outcome: &Outcome) -> Result<(), OutputError> {
     Printer::lines(&format!("{}\n{rows}\n", Printer::heading(heading)))
 }
 
-/// Speed is worth nothing if an id came twice.
-fn judge(outcome: &Outcome) -> Result<(), Failure> {
+fn check_ids(outcome: &Outcome) -> Result<(), Failure> {
     let Outcome { twice, backwards, .. } = outcome;
     if (*twice, *backwards) == (0, 0) {
         return Ok(());
     }
-    let message = format!("{twice} ids were given twice, and {backwards} out of order");
-    let hint = "this must never happen: please report it, with the command and the store's version";
+    let message = format!("{twice} IDs were duplicated, and {backwards} were out of order");
+    let hint = "please report this as a bug, with the command line and the store's version";
     Err(Failure::refused(message).hint(hint))
 }
 
-/// What an error means to somebody who has typed this command.
+/// Adds an exit code and a hint to a benchmark error.
 fn explain(error: Error) -> anyhow::Error {
     let message = error.to_string();
     let failure = match error {
-        Error::Failed(complaint) => match serde_json::from_str::<Diagnostic>(&complaint) {
-            Ok(complaint) => complaint.into(),
+        Error::Failed(diagnostic) => match serde_json::from_str::<Diagnostic>(&diagnostic) {
+            Ok(diagnostic) => diagnostic.into(),
             Err(_) => Failure::refused(message),
         },
         Error::Sequence(lamport_seq::Error::AlreadyExists { .. }) => Failure::refused(message)
             .hint(
-                "without a name it makes a sequence of its own; with --existing it uses up the ids \
-             of this one, millions a second",
+                "omit the name to use a temporary sequence, or pass --existing to consume \
+                 millions of this sequence's IDs",
             ),
         Error::Sequence(error) => return error.into(),
-        Error::Crowded => {
-            Failure::usage(message).hint("there are --clients times --callers of them")
-        }
+        Error::Crowded => Failure::usage(message)
+            .hint("reduce --clients or --callers; the total is their product"),
         Error::Unsuited { .. } => {
-            Failure::usage(message).hint("without --existing it makes a sequence that suits it")
+            Failure::usage(message).hint("omit --existing and the name to use a temporary sequence")
         }
-        Error::Start(source) => Failure::refused(message).source(source).hint(
-            "is the limit of processes reached? `ulimit -u` shows it; fewer --clients need fewer",
-        ),
+        Error::Start(source) => Failure::refused(message)
+            .source(source)
+            .hint("reduce --clients, or check the process limit with `ulimit -u`"),
         Error::Gone(_) => Failure::refused(message)
-            .hint("was it killed, or is the memory used up? fewer --clients need less"),
+            .hint("the worker may have been killed or run out of memory; try fewer --clients"),
         error => return error.into(),
     };
     failure.into()
 }
 
-fn at_most(most: u64) -> impl Fn(&str) -> Result<u64, String> + Clone {
+fn at_most(max: u64) -> impl Fn(&str) -> Result<u64, String> + Clone {
     move |text| match super::count(text)? {
-        count if count <= most => Ok(count),
-        _ => Err(format!("it can be {most} at most")),
+        count if count <= max => Ok(count),
+        _ => Err(format!("must be at most {max}")),
     }
 }

@@ -1,4 +1,4 @@
-//! The file of `--html`.
+//! The `--html` report file.
 
 use std::ffi::OsStr;
 use std::fs::File;
@@ -11,7 +11,7 @@ use crate::client::Client;
 use crate::failure::Failure;
 use crate::secret;
 
-/// The file, opened before anything is measured for it.
+/// The report file. It is opened before the benchmark so that a bad path fails early.
 pub(super) struct Page {
     path: PathBuf,
     file: File,
@@ -21,9 +21,9 @@ impl Page {
     pub(super) fn create(path: &Path) -> Result<Self, Failure> {
         let opened = File::options().write(true).create(true).truncate(false).open(path);
         let file = opened.map_err(|error| {
-            Failure::usage(format!("can't write {}", path.display()))
+            Failure::usage(format!("cannot write {}", path.display()))
                 .source(error)
-                .hint("--html names a file in a folder that is there")
+                .hint("--html needs a file path in an existing, writable directory")
         })?;
         Ok(Self { path: path.to_owned(), file })
     }
@@ -35,21 +35,21 @@ impl Page {
         let page = page(&outcome.rows, &command, facts);
         let written = self.file.set_len(0).and_then(|()| self.file.write_all(page.as_bytes()));
         written.map_err(|error| {
-            Failure::refused(format!("can't write {}", self.path.display()))
+            Failure::refused(format!("cannot write {}", self.path.display()))
                 .source(error)
-                .hint("what was measured is in the table")
+                .hint("the results were still printed to standard output")
         })
     }
 }
 
-/// On what it was measured.
+/// Describes the benchmark environment.
 pub(super) fn facts(client: Option<&Client>) -> Vec<Fact> {
     let mut facts = vec![("lseq", env!("CARGO_PKG_VERSION").to_owned())];
     facts.extend(machine());
     if let Some(client) = client {
         facts.push(("Store", client.store.location().to_owned()));
-        let told = client.cluster().map(|store| client.wait(cluster(&store)));
-        facts.extend(told.unwrap_or_default());
+        let details = client.cluster().map(|store| client.wait(cluster(&store)));
+        facts.extend(details.unwrap_or_default());
     }
     facts
 }

@@ -1,4 +1,4 @@
-//! `lseq bench --measure`: one of the measuring processes.
+//! `lseq bench --measure`: a worker process.
 
 use std::thread;
 
@@ -10,18 +10,18 @@ use crate::exit::Exit;
 use crate::printer::OutputError;
 use crate::report::Diagnostic;
 
-/// Measures what standard input says. The process that has started this one shows the error, if there is one.
+/// Runs the trial described on stdin. Errors are sent to the parent process to display.
 pub(super) fn measure(context: &Context) -> anyhow::Result<Exit> {
     let worker = Worker::new()?;
     if let Err(error) = run(context, &worker) {
-        let complaint = serde_json::to_string(&Diagnostic::of(&error))?;
-        worker.fail(&complaint).map_err(OutputError::from)?;
+        let diagnostic = serde_json::to_string(&Diagnostic::of(&error))?;
+        worker.fail(&diagnostic).map_err(OutputError::from)?;
     }
     Ok(Exit::Done)
 }
 
 fn run(context: &Context, worker: &Worker) -> anyhow::Result<()> {
-    // One for the driver while callers keep the others busy.
+    // Use at least two threads, so that a busy caller does not starve the driver.
     let threads = thread::available_parallelism().map_or(2, |cores| cores.get().max(2));
     let runner = context.threaded_runner(worker.timeout(), threads)?;
     let target = match worker.mode() {

@@ -1,4 +1,4 @@
-//! What a measuring process is told.
+//! The instructions for a worker process.
 
 use std::time::Duration;
 
@@ -6,26 +6,26 @@ use serde::{Deserialize, Serialize};
 
 use crate::mode::Mode;
 
-/// One turn of one process, as a line of JSON on its standard input. The line after it starts the clock.
+/// One worker's part of a trial, sent as a JSON line on its stdin. The next line starts the trial.
 #[derive(Clone, Debug, Deserialize, Serialize)]
-pub(crate) struct Turn {
+pub(crate) struct Trial {
     pub(crate) mode: Mode,
     pub(crate) sequence: String,
     /// Generators in this process.
     pub(crate) clients: u64,
-    /// Tasks that share each of them.
+    /// Tasks per generator.
     pub(crate) callers: u64,
-    /// Ids that one reservation asks for.
+    /// The fixed block size, if any.
     pub(crate) block: Option<u64>,
-    /// The largest block, where blocks adapt.
+    /// The maximum adaptive block size.
     pub(crate) ceiling: Option<u64>,
-    /// How long a call may take.
+    /// The timeout per call.
     pub(crate) timeout: Duration,
     pub(crate) warm_up: Duration,
     pub(crate) duration: Duration,
-    /// Calls a second, of all processes together.
+    /// Calls per second across all processes.
     pub(crate) rate: Option<u64>,
-    /// The number of this process' first caller, and how many there are in all processes.
+    /// The index of this process's first caller, out of `all` callers in total.
     pub(crate) first: u64,
     pub(crate) all: u64,
 }

@@ -1,23 +1,24 @@
-//! One caller: it takes ids, and notes how long that took.
+//! The measurement loop of one task.
 
 use std::time::{Duration, Instant};
 
 use lamport_seq::Error;
 use serde::{Deserialize, Serialize};
 
-use super::{Latency, Source, Witness};
+use super::{IdTracker, Latency, Source};
 
-/// After so many ids from memory it looks at the clock and lets other tasks run. The first of them is timed for all.
+/// The number of buffered calls between yields. Only the first call of each batch is timed.
 const BATCH: u64 = 4096;
 
-/// The time that is measured. Calls that end before it are warm-up.
+/// The measured interval. Calls that end before it count as warm-up.
 #[derive(Clone, Copy)]
 pub(crate) struct Window {
     pub(crate) from: Instant,
     pub(crate) until: Instant,
 }
 
-/// When calls are due, if not one right after the other: call `number`, then every `stride`-th, at `rate` a second.
+/// One caller's share of a fixed-rate schedule: call `number`, then every `stride`-th call, out of
+/// `rate` calls per second in total.
 #[derive(Clone, Copy)]
 pub(crate) struct Schedule {
     pub(crate) began: Instant,
@@ -32,7 +33,7 @@ impl Schedule {
         self.began + Duration::from_nanos(u64::try_from(nanos).unwrap_or(u64::MAX))
     }
 
-    /// How many calls are due before `until`, this one included.
+    /// Counts the remaining calls that are due before `until`, including the current one.
     fn left(&self, until: Instant) -> u64 {
         let nanos = until.saturating_duration_since(self.began).as_nanos();
         let all = (nanos * u128::from(self.rate)).div_ceil(1_000_000_000);
@@ -41,15 +42,15 @@ impl Schedule {
     }
 }
 
-/// What callers got within the window.
+/// The results of the calls within the window.
 #[derive(Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Tally {
     pub(crate) ids: u64,
-    /// Calls that found no id in memory.
+    /// Calls that found the buffer empty.
     pub(crate) waits: u64,
-    /// Calls that gave no id within their timeout.
+    /// Calls that failed with a transient error or an unknown outcome.
     pub(crate) failed: u64,
-    /// Calls that were due within the window, and that the one before had not left time for.
+    /// Calls that were due but had not started when the window closed.
     pub(crate) late: u64,
     pub(crate) latency: Latency,
 }
@@ -64,38 +65,37 @@ impl Tally {
     }
 }
 
-/// A caller at work.
 pub(crate) struct Caller {
     pub(crate) source: Source,
-    pub(crate) witness: Witness,
+    pub(crate) tracker: IdTracker,
     pub(crate) window: Window,
     pub(crate) tally: Tally,
 }
 
 impl Caller {
-    /// Calls until the window closes. An error that is not for now only ends it.
+    /// Requests IDs until the window closes or a permanent error occurs. Returns the tally and the
+    /// number of out-of-order IDs.
     pub(crate) async fn run(mut self, schedule: Option<Schedule>) -> Result<(Tally, u64), Error> {
         match schedule {
-            None => self.flat_out().await?,
-            Some(schedule) => self.on_time(schedule).await?,
+            None => self.run_unthrottled().await?,
+            Some(schedule) => self.run_scheduled(schedule).await?,
         }
-        Ok((self.tally, self.witness.finish()))
+        Ok((self.tally, self.tracker.finish()))
     }
 
-    /// One call right after the other.
-    async fn flat_out(&mut self) -> Result<(), Error> {
+    async fn run_unthrottled(&mut self) -> Result<(), Error> {
         loop {
             let began = Instant::now();
             if began >= self.window.until {
                 return Ok(());
             }
-            let Some(id) = self.source.at_hand() else {
+            let Some(id) = self.source.try_next() else {
                 self.wait(began).await?;
                 continue;
             };
             let took = began.elapsed();
-            self.witness.saw(id);
-            let ids = 1 + self.take_at_hand(BATCH - 1);
+            self.tracker.record(id);
+            let ids = 1 + self.take_buffered(BATCH - 1);
             if began >= self.window.from {
                 self.tally.ids += ids;
                 self.tally.latency.record(took, ids);
@@ -103,41 +103,41 @@ impl Caller {
             if ids < BATCH {
                 self.wait(Instant::now()).await?;
             }
-            // Whoever refills may need this thread.
+            // Let the refill task run.
             tokio::task::yield_now().await;
         }
     }
 
-    /// Up to `most` ids from memory, and how many they were.
-    fn take_at_hand(&mut self, most: u64) -> u64 {
-        for taken in 0..most {
-            match self.source.at_hand() {
-                Some(id) => self.witness.saw(id),
+    /// Takes up to `max` buffered IDs and returns how many it took.
+    fn take_buffered(&mut self, max: u64) -> u64 {
+        for taken in 0..max {
+            match self.source.try_next() {
+                Some(id) => self.tracker.record(id),
                 None => return taken,
             }
         }
-        most
+        max
     }
 
-    /// Each call when it is due, and as soon as it can be after that. Its time counts from when it was due, so that a
-    /// call that takes long shows in all those that it holds up (Gil Tene's "coordinated omission").
-    async fn on_time(&mut self, mut schedule: Schedule) -> Result<(), Error> {
+    /// Makes calls on schedule. Latency is measured from when each call was due, which avoids
+    /// coordinated omission: a slow call also counts against the calls it delays.
+    async fn run_scheduled(&mut self, mut schedule: Schedule) -> Result<(), Error> {
         loop {
             let due = schedule.due();
             sleep_until(due.min(self.window.until)).await;
             let now = Instant::now();
             if due < self.window.from && now >= self.window.from {
-                // What the warm-up has left undone is not made up for within the time that is measured.
+                // Discard any backlog from the warm-up.
                 schedule.number += schedule.left(self.window.from) * schedule.stride;
                 continue;
             }
             if now >= self.window.until {
-                self.miss(schedule);
+                self.record_late(schedule);
                 return Ok(());
             }
             schedule.number += schedule.stride;
-            if let Some(id) = self.source.at_hand() {
-                self.witness.saw(id);
+            if let Some(id) = self.source.try_next() {
+                self.tracker.record(id);
                 let ended = Instant::now();
                 if ended >= self.window.from {
                     self.tally.ids += 1;
@@ -149,8 +149,8 @@ impl Caller {
         }
     }
 
-    /// The calls that are still due: they have waited until now, and would wait longer. A thousand stand for all.
-    fn miss(&mut self, schedule: Schedule) {
+    /// Records the calls that never started, with their wait so far, in up to 1,000 samples.
+    fn record_late(&mut self, schedule: Schedule) {
         let until = self.window.until;
         let left = schedule.left(until);
         let part = left.div_ceil(1000).max(1);
@@ -163,7 +163,7 @@ impl Caller {
         self.tally.late += left;
     }
 
-    /// A call that found nothing in memory.
+    /// Makes a call that has to wait for the store.
     async fn wait(&mut self, began: Instant) -> Result<(), Error> {
         let taken = self.source.wait().await;
         let ended = Instant::now();
@@ -173,7 +173,7 @@ impl Caller {
         }
         match taken {
             Ok(taken) => {
-                self.witness.saw_all(taken.first, taken.last);
+                self.tracker.record_range(taken.first, taken.last);
                 if (self.window.from..self.window.until).contains(&ended) {
                     self.tally.ids += taken.ids;
                 }
@@ -185,8 +185,8 @@ impl Caller {
     }
 }
 
-/// The timer wakes up to a millisecond late, so the last stretch is waited for with open eyes. Others get the thread
-/// in any case: whoever refills may need it.
+/// Sleeps, then spins for the last moments, since the timer can fire a millisecond late. Always
+/// yields at least once so that the refill task can run.
 async fn sleep_until(due: Instant) {
     const TIMER: Duration = Duration::from_millis(2);
     loop {
@@ -204,7 +204,7 @@ async fn sleep_until(due: Instant) {
 mod tests {
     use std::sync::{Arc, Mutex};
 
-    use super::super::Given;
+    use super::super::IssuedIds;
     use super::*;
 
     #[test]
@@ -217,14 +217,13 @@ mod tests {
         assert_eq!([99, 100, 200].map(|number| schedule(number).left(until)), [1, 0, 0]);
     }
 
-    /// A busy machine has kept the caller waiting for all of the warm-up.
     #[tokio::test]
-    async fn a_schedule_that_is_behind_begins_anew_with_the_window() {
+    async fn warm_up_backlog_is_discarded() {
         let from = Instant::now();
         let began = from.checked_sub(Duration::from_secs(1)).unwrap();
         let caller = Caller {
             source: Source::Noop(0),
-            witness: Witness::new(1, &Arc::new(Mutex::new(Given::new(1)))),
+            tracker: IdTracker::new(1, &Arc::new(Mutex::new(IssuedIds::new(1)))),
             window: Window { from, until: from + Duration::from_millis(50) },
             tally: Tally::default(),
         };

@@ -1,17 +1,17 @@
-//! Taking ids, and keeping account of them: what one measuring process does.
+//! The workload of a worker process: requesting, timing and tracking IDs.
 
 mod caller;
-mod given;
+mod issued;
 mod latency;
 mod naive;
 mod reservations;
 mod source;
-mod turn;
+mod trial;
 
 pub(crate) use self::caller::{Caller, Schedule, Tally, Window};
-pub(crate) use self::given::{Given, Stretch, Witness};
+pub(crate) use self::issued::{IdTracker, IssuedIds, Span};
 pub(crate) use self::latency::Latency;
 pub(crate) use self::naive::Naive;
 pub(crate) use self::reservations::Reservations;
 pub(crate) use self::source::Source;
-pub(crate) use self::turn::Turn;
+pub(crate) use self::trial::Trial;

@@ -1,31 +1,28 @@
-//! Where ids come from: the library, the naive loop, or nowhere.
+//! The ID source for each benchmark mode.
 
 use std::hint::black_box;
 
 use lamport_seq::{Definition, Error, IdRange, LocalSequence, Sequence, StoreHandle};
 
-use super::{Naive, Reservations, Turn};
+use super::{Naive, Reservations, Trial};
 use crate::mode::Mode;
 
-/// The least that an adaptive block may be, unless the most is less.
-const FLOOR: u64 = 100;
+/// The minimum adaptive block size, unless the ceiling is lower.
+const MIN_BLOCK: u64 = 100;
 
-/// What a caller asks for ids.
+/// A caller's source of IDs.
 pub(crate) enum Source {
-    /// A generator's memory, and a reservation only when there is nothing in it.
     Buffered(Sequence),
-    /// The same through a handle of the caller's own.
     Local(Sequence, LocalSequence),
-    /// A generator without a buffer.
     Strict(Sequence),
-    /// Bare reservations of so many ids.
+    /// Direct reservations of the given block size.
     Reserve(Sequence, u64),
     Naive(Naive),
-    /// Numbers for nothing; this was the last.
+    /// A plain counter that holds the last number returned.
     Noop(i64),
 }
 
-/// What one call gave.
+/// The IDs returned by one call.
 pub(crate) struct Taken {
     pub(crate) first: i64,
     pub(crate) last: i64,
@@ -33,33 +30,33 @@ pub(crate) struct Taken {
 }
 
 impl Source {
-    /// A generator for a client of this process.
-    pub(crate) async fn open(turn: &Turn, store: &StoreHandle) -> Result<Self, Error> {
-        // A handle of its own, so that clients know no more of each other than in two processes.
+    /// Opens the generator for one client.
+    pub(crate) async fn open(trial: &Trial, store: &StoreHandle) -> Result<Self, Error> {
+        // Use a separate handle, so that clients share no more state than separate processes do.
         let store = StoreHandle::from_arc(store.store().clone());
-        let mut builder = Sequence::open(&store, turn.sequence.as_str()).timeout(turn.timeout);
-        if let Some(block) = turn.block {
+        let mut builder = Sequence::open(&store, trial.sequence.as_str()).timeout(trial.timeout);
+        if let Some(block) = trial.block {
             builder = builder.block_size(block);
         }
-        if let Some(ceiling) = turn.ceiling {
-            builder = builder.block_sizes(FLOOR.min(ceiling)..=ceiling);
+        if let Some(ceiling) = trial.ceiling {
+            builder = builder.block_sizes(MIN_BLOCK.min(ceiling)..=ceiling);
         }
-        if turn.mode == Mode::Memory {
+        if trial.mode == Mode::Memory {
             builder = builder.create_if_missing(Definition::default());
         }
         let sequence = builder.await?;
-        Ok(match turn.mode {
+        Ok(match trial.mode {
             Mode::Local => {
                 let local = sequence.local();
                 Self::Local(sequence, local)
             }
             Mode::Strict => Self::Strict(sequence),
-            Mode::Reserve => Self::Reserve(sequence, turn.block.unwrap_or(1)),
+            Mode::Reserve => Self::Reserve(sequence, trial.block.unwrap_or(1)),
             _ => Self::Buffered(sequence),
         })
     }
 
-    /// The same client's source for the caller of this number.
+    /// Returns this client's source for caller `number`.
     pub(crate) fn for_caller(&self, number: u64) -> Self {
         match self {
             Self::Buffered(sequence) => Self::Buffered(sequence.clone()),
@@ -67,14 +64,14 @@ impl Source {
             Self::Strict(sequence) => Self::Strict(sequence.clone()),
             Self::Reserve(sequence, block) => Self::Reserve(sequence.clone(), *block),
             Self::Naive(naive) => Self::Naive(naive.clone()),
-            // Numbers for nothing are not given twice either.
+            // Use disjoint ranges so that the duplicate check passes.
             Self::Noop(_) => Self::Noop((number << 40).cast_signed()),
         }
     }
 
-    /// The next id, if there is one in memory.
+    /// Returns the next ID if one is buffered.
     #[inline]
-    pub(crate) fn at_hand(&mut self) -> Option<i64> {
+    pub(crate) fn try_next(&mut self) -> Option<i64> {
         match self {
             Self::Buffered(sequence) => sequence.try_next_id().ok(),
             Self::Local(_, local) => local.try_next_id().ok(),
@@ -86,7 +83,7 @@ impl Source {
         }
     }
 
-    /// The next ids, however long that takes.
+    /// Returns the next IDs, waiting for the store if necessary.
     pub(crate) async fn wait(&mut self) -> Result<Taken, Error> {
         match self {
             Self::Buffered(sequence) | Self::Strict(sequence) => {
@@ -94,8 +91,11 @@ impl Source {
             }
             Self::Local(_, local) => local.next_id().await.map(Taken::from),
             Self::Reserve(sequence, block) => sequence.reserve(*block).await.map(Taken::from),
-            Self::Naive(naive) => naive.reserve().await,
-            Self::Noop(_) => unreachable!("there is always a number at hand"),
+            Self::Naive(naive) => {
+                let (first, last) = naive.reserve().await?;
+                Ok(Taken { first, last, ids: last.abs_diff(first) + 1 })
+            }
+            Self::Noop(_) => unreachable!("noop mode never waits"),
         }
     }
 
@@ -109,12 +109,10 @@ impl Source {
         }
     }
 
-    /// The distance from one id to the next.
     pub(crate) fn increment(&self) -> i64 {
         self.sequence().map_or(1, |sequence| sequence.definition().increment_by())
     }
 
-    /// What became of this client's reservations until now.
     pub(crate) fn reservations(&self) -> Reservations {
         match self {
             Self::Naive(naive) => naive.reservations(),

@@ -1,20 +1,20 @@
-//! What became of a client's reservations.
+//! Reservation counters.
 
 use lamport_seq::Statistics;
 use serde::{Deserialize, Serialize};
 
-/// How many reservations were applied, lost against another client's, and not answered.
+/// A client's reservation attempts, by outcome.
 #[derive(Clone, Copy, Debug, Default, Deserialize, Serialize)]
 pub(crate) struct Reservations {
     pub(crate) applied: u64,
     pub(crate) conflicts: u64,
     pub(crate) unknown: u64,
-    /// How many ids the last one asked for.
+    /// The size of the latest block.
     pub(crate) block: u64,
 }
 
 impl Reservations {
-    /// What has come since `before`.
+    /// Returns the increase since `before`.
     pub(crate) fn since(self, before: Self) -> Self {
         Self {
             applied: self.applied - before.applied,
@@ -24,7 +24,7 @@ impl Reservations {
         }
     }
 
-    /// With those of another client.
+    /// Adds the counters of another client.
     pub(crate) fn and(self, other: Self) -> Self {
         Self {
             applied: self.applied + other.applied,

@@ -1,4 +1,4 @@
-//! The loop that one writes first: the driver's own routing, and again at once after a conflict. It is correct, and slow.
+//! A correct but naive baseline: compare-and-set with default routing and no backoff.
 
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::{Duration, Instant};
@@ -13,26 +13,25 @@ use lamport_seq::store::cql::scylla::value::{CqlValue, Row};
 use lamport_seq::store::{Store as _, StoreError, StoreErrorKind};
 use uuid::Uuid;
 
-use super::source::Taken;
-use super::{Reservations, Turn};
+use super::{Reservations, Trial};
 
-/// A client of a rising sequence without gaps.
+/// A client of a sequence with an increment of 1.
 #[derive(Clone)]
 pub(crate) struct Naive {
     shared: Arc<Shared>,
     reservations: Arc<Mutex<Reservations>>,
-    seen: Seen,
+    seen: LastRow,
 }
 
-/// What the row has shown last.
+/// The row as it was last read.
 #[derive(Clone, Copy, Default)]
-struct Seen {
+struct LastRow {
     node: Uuid,
     value: i64,
     created: Uuid,
 }
 
-/// The two statements of a reservation, with the consistency levels that they need and nothing else set.
+/// The session and prepared statements shared by all clients of a process.
 struct Shared {
     session: Arc<Session>,
     location: Arc<str>,
@@ -44,8 +43,8 @@ struct Shared {
 }
 
 impl Naive {
-    /// The first client of a measuring process: it prepares the statements for all.
-    pub(crate) async fn open(turn: &Turn, store: &CqlStore) -> Result<Self, Error> {
+    /// Prepares the statements and returns the first client.
+    pub(crate) async fn open(trial: &Trial, store: &CqlStore) -> Result<Self, Error> {
         let session = store.session();
         let location: Arc<str> = store.location().into();
         let prepare = async |text: &str| {
@@ -55,22 +54,23 @@ impl Naive {
                 location: location.clone(),
                 source: StoreError::new(
                     StoreErrorKind::Refused,
-                    "the naive loop's statements are refused",
+                    "cannot prepare the statements for naive mode",
                 )
                 .with_source(error),
             })
         };
         let mut write = prepare(
-            "UPDATE {table} SET node = ?, value = ? WHERE name = ? IF value = ? AND node = ? AND created = ?",
+            "UPDATE {table} SET node = ?, value = ? WHERE name = ? IF value = ? AND node = ? AND \
+             created = ?",
         )
         .await?;
         write.set_consistency(Consistency::Quorum);
         write.set_serial_consistency(Some(SerialConsistency::Serial));
         write.set_request_timeout(Some(Duration::from_secs(3)));
-        // As much as the library reads.
+        // Read the same columns as the library, for a fair comparison.
         let mut read = prepare(
-            "SELECT node, value, created, start_value, increment_by, min_value, max_value, strict, retired, \
-             WRITETIME(node), WRITETIME(value) FROM {table} WHERE name = ?",
+            "SELECT node, value, created, start_value, increment_by, min_value, max_value, \
+             strict, retired, WRITETIME(node), WRITETIME(value) FROM {table} WHERE name = ?",
         )
         .await?;
         read.set_consistency(Consistency::Serial);
@@ -79,14 +79,18 @@ impl Naive {
             location: location.clone(),
             write,
             read,
-            name: turn.sequence.clone(),
-            block: turn.block.unwrap_or(1).try_into().unwrap_or(i64::MAX),
-            timeout: turn.timeout,
+            name: trial.sequence.clone(),
+            block: trial.block.unwrap_or(1).try_into().unwrap_or(i64::MAX),
+            timeout: trial.timeout,
         };
-        Ok(Self { shared: Arc::new(shared), reservations: Arc::default(), seen: Seen::default() })
+        Ok(Self {
+            shared: Arc::new(shared),
+            reservations: Arc::default(),
+            seen: LastRow::default(),
+        })
     }
 
-    /// Another client with the same statements.
+    /// Returns a client that shares the statements but has its own counters.
     pub(crate) fn sibling(&self) -> Self {
         Self { reservations: Arc::default(), ..self.clone() }
     }
@@ -99,75 +103,62 @@ impl Naive {
         add(&mut self.reservations.lock().unwrap_or_else(PoisonError::into_inner));
     }
 
-    /// Tries until it was first, or the time is over.
-    pub(crate) async fn reserve(&mut self) -> Result<Taken, Error> {
+    /// Retries until a reservation succeeds or the timeout expires. Returns its first and last ID.
+    pub(crate) async fn reserve(&mut self) -> Result<(i64, i64), Error> {
         let (began, timeout) = (Instant::now(), self.shared.timeout);
         let location = self.shared.location.clone();
-        tokio::time::timeout(timeout, self.compete()).await.map_err(|_| Error::Unavailable {
-            location,
-            waited: began.elapsed(),
-            source: None,
-        })
+        tokio::time::timeout(timeout, self.retry_until_owned())
+            .await
+            .map_err(|_| Error::Unavailable { location, waited: began.elapsed(), source: None })
     }
 
-    async fn compete(&mut self) -> Taken {
+    async fn retry_until_owned(&mut self) -> (i64, i64) {
         let Shared { session, write, name, block, .. } = &*self.shared.clone();
         if self.seen.created.is_nil() {
-            self.look().await;
+            self.refresh().await;
         }
         loop {
-            let Seen { node, value, created } = self.seen;
+            let LastRow { node, value, created } = self.seen;
             let (attempt, target) = (Uuid::new_v4(), value + block);
             let bound = (attempt, target, name, value, node, created);
-            let answer = session.execute_unpaged(write, bound).await;
+            let response = session.execute_unpaged(write, bound).await;
             // The library reads the row after each write too.
-            self.look().await;
-            let is_applied = match answer {
-                Ok(answer) => {
-                    let is_applied =
-                        row(answer).and_then(|row| row.columns[0].as_ref()?.as_boolean());
-                    is_applied == Some(true)
-                }
-                Err(_) => {
-                    self.count(|all| all.unknown += 1);
-                    if (self.seen.node, self.seen.value) == (attempt, target) {
-                        return self.taken(value + 1, target);
-                    }
-                    continue;
-                }
+            self.refresh().await;
+            let is_owned = if let Ok(response) = response {
+                let applied = row(response).and_then(|row| row.columns[0].as_ref()?.as_boolean());
+                let applied = applied == Some(true);
+                self.count(|all| if applied { all.applied += 1 } else { all.conflicts += 1 });
+                applied
+            } else {
+                self.count(|all| all.unknown += 1);
+                (self.seen.node, self.seen.value) == (attempt, target)
             };
-            if is_applied {
-                self.count(|all| all.applied += 1);
-                return self.taken(value + 1, target);
+            if is_owned {
+                return (value + 1, target);
             }
-            self.count(|all| all.conflicts += 1);
         }
     }
 
-    fn taken(&self, first: i64, last: i64) -> Taken {
-        Taken { first, last, ids: self.shared.block.unsigned_abs() }
-    }
-
-    /// Reads the row, as often as it takes.
-    async fn look(&mut self) {
+    /// Reads the row, retrying until that succeeds.
+    async fn refresh(&mut self) {
         let Shared { session, read, name, .. } = &*self.shared;
         loop {
-            let answer = session.execute_unpaged(read, (name,)).await;
-            if let Some(seen) = answer.ok().and_then(row).as_ref().and_then(Seen::of) {
+            let response = session.execute_unpaged(read, (name,)).await;
+            if let Some(seen) = response.ok().and_then(row).as_ref().and_then(LastRow::of) {
                 self.seen = seen;
                 return;
             }
-            // An error may come at once, for ever, and the clock wants its turn.
+            // Yield so that the timeout can fire even if every read fails immediately.
             tokio::task::yield_now().await;
         }
     }
 }
 
-fn row(answer: QueryResult) -> Option<Row> {
-    answer.into_rows_result().ok()?.single_row().ok()
+fn row(response: QueryResult) -> Option<Row> {
+    response.into_rows_result().ok()?.single_row().ok()
 }
 
-impl Seen {
+impl LastRow {
     fn of(row: &Row) -> Option<Self> {
         let uuid = |index: usize| row.columns.get(index)?.as_ref()?.as_uuid();
         let value = row.columns.get(1)?.as_ref().and_then(CqlValue::as_bigint)?;

@@ -1,14 +1,14 @@
-//! How long calls took: a histogram that can be merged and sent.
+//! A mergeable, serializable latency histogram.
 
 use std::time::Duration;
 
 use hdrhistogram::Histogram;
 use serde::{Deserialize, Serialize};
 
-/// No call takes longer: an hour is the longest timeout.
-const LONGEST: Duration = Duration::from_secs(3600);
+/// Equal to the longest supported timeout.
+const MAX_LATENCY: Duration = Duration::from_secs(3600);
 
-/// Times in nanoseconds, exact to a hundredth of each.
+/// Latencies in nanoseconds, with 1% precision.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(from = "Vec<(u64, u64)>", into = "Vec<(u64, u64)>")]
 pub(crate) struct Latency(Histogram<u64>);
@@ -28,9 +28,9 @@ impl Latency {
         self.0.len()
     }
 
-    /// The nanoseconds that so many percent of the calls did not exceed; 0 without calls.
+    /// Returns a latency percentile in nanoseconds, or 0 if there were no calls.
     pub(crate) fn percentile(&self, percent: f64) -> f64 {
-        #[expect(clippy::cast_precision_loss, reason = "a figure for people")]
+        #[expect(clippy::cast_precision_loss, reason = "the histogram is less precise than f64")]
         return self.0.value_at_percentile(percent) as f64;
     }
 }
@@ -41,14 +41,14 @@ fn nanos(time: Duration) -> u64 {
 
 impl Default for Latency {
     fn default() -> Self {
-        match Histogram::new_with_bounds(1, nanos(LONGEST), 2) {
+        match Histogram::new_with_bounds(1, nanos(MAX_LATENCY), 2) {
             Ok(histogram) => Self(histogram),
             Err(error) => unreachable!("the bounds are constants: {error}"),
         }
     }
 }
 
-/// Each time that occurred, and how often.
+/// Converts to `(nanoseconds, count)` pairs.
 impl From<Latency> for Vec<(u64, u64)> {
     fn from(latency: Latency) -> Self {
         let recorded = latency.0.iter_recorded();

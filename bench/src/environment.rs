@@ -1,4 +1,4 @@
-//! On what it was measured: a figure without its machine is none.
+//! Describes the hardware and cluster on which a benchmark ran.
 
 use std::fs;
 use std::thread::available_parallelism;
@@ -7,10 +7,10 @@ use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use tokio::time::Instant;
 
-/// A name and what is known of it.
+/// A label and a value that describe the benchmark environment.
 pub type Fact = (&'static str, String);
 
-/// The machine on which the clients ran. What it does not tell is left out.
+/// Describes the client machine, omitting details that are unavailable.
 pub fn machine() -> Vec<Fact> {
     let cores = available_parallelism().map_or(1, usize::from);
     let model =
@@ -18,18 +18,18 @@ pub fn machine() -> Vec<Fact> {
     let system = fs::read_to_string("/proc/sys/kernel/osrelease").unwrap_or_default();
     let system = format!("{} {}", std::env::consts::OS, system.trim());
     let mut facts = vec![
-        ("Clients' processors", format!("{cores} x {model}")),
-        ("Clients' system", system.trim().to_owned()),
+        ("Client CPUs", format!("{cores} x {model}")),
+        ("Client OS", system.trim().to_owned()),
     ];
     let memory = line("/proc/meminfo", "MemTotal");
     let kibibytes = memory.and_then(|text| text.strip_suffix(" kB")?.trim().parse::<u64>().ok());
     if let Some(kibibytes) = kibibytes {
-        facts.push(("Clients' memory", format!("{} GiB", (kibibytes + (1 << 19)) >> 20)));
+        facts.push(("Client memory", format!("{} GiB", (kibibytes + (1 << 19)) >> 20)));
     }
     facts
 }
 
-/// What follows `name` and a colon in a file of such lines.
+/// Reads a field from a file of `name: value` lines.
 fn line(file: &str, name: &str) -> Option<String> {
     let text = fs::read_to_string(file).ok()?;
     let mut fields = text.lines().filter_map(|line| line.split_once(':'));
@@ -37,7 +37,7 @@ fn line(file: &str, name: &str) -> Option<String> {
     Some(value.trim().to_owned())
 }
 
-/// The cluster, as far as one of its nodes tells.
+/// Describes the cluster. The version and settings come from an arbitrary node.
 pub async fn cluster(store: &CqlStore) -> Vec<Fact> {
     let ask = async |cql: &str| {
         let deadline = Instant::now() + store.request_timeout();
