@@ -1,4 +1,4 @@
-//! Which way the ids of a column go, and how far it is from one to another.
+//! ID comparison and arithmetic for ascending and descending sequences.
 
 /// The sign of an increment.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -12,7 +12,7 @@ impl Direction {
         if increment_by < 0 { Self::Descending } else { Self::Ascending }
     }
 
-    /// The increment of a sequence that leaves nothing out.
+    /// Returns 1 for ascending sequences and -1 for descending ones.
     pub(crate) fn unit(self) -> i64 {
         match self {
             Self::Ascending => 1,
@@ -20,7 +20,7 @@ impl Direction {
         }
     }
 
-    /// The bigint that comes before all ids.
+    /// Returns the `i64` that precedes every other ID in this direction.
     pub(crate) fn before_all(self) -> i64 {
         match self {
             Self::Ascending => i64::MIN,
@@ -39,12 +39,12 @@ impl Direction {
         if self.furthest(a, b) == a { b } else { a }
     }
 
-    /// Whether `id` comes after `other`.
+    /// Returns whether `id` comes strictly after `other`.
     pub(crate) fn is_beyond(self, id: i64, other: i64) -> bool {
         id != other && self.furthest(id, other) == id
     }
 
-    /// The id that comes `ids` after `from`; the last bigint if there is none.
+    /// Advances `from` by `ids`, saturating at the bounds of `i64`.
     pub(crate) fn after(self, from: i64, ids: u64) -> i64 {
         match self {
             Self::Ascending => from.saturating_add_unsigned(ids),
@@ -52,7 +52,7 @@ impl Direction {
         }
     }
 
-    /// How many ids lie beyond `from`, up to `to`.
+    /// Counts the IDs after `from`, up to and including `to`.
     pub(crate) fn distance(self, from: i64, to: i64) -> u64 {
         if self.is_beyond(to, from) { to.abs_diff(from) } else { 0 }
     }
@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn both_ways_are_mirrored() {
+    fn directions_are_symmetric() {
         for sign in [1, -1] {
             let direction = Direction::of(sign * 5);
             assert_eq!(direction.unit(), sign);
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn the_edges_hold() {
+    fn arithmetic_does_not_overflow() {
         assert_eq!(Direction::Ascending.after(i64::MAX, 1), i64::MAX);
         assert_eq!(Direction::Descending.after(i64::MIN, 1), i64::MIN);
         assert_eq!(Direction::Ascending.distance(i64::MIN, i64::MAX), u64::MAX);

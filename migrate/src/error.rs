@@ -1,11 +1,12 @@
-//! Why a step refuses, and what to do about it.
+//! Errors that abort a migration step, and problems that affect a single sequence.
 
 use std::fmt;
 
 use crate::supply::Supply;
 
-/// An error of a migration: what happened, what was changed, and what to do next.
-#[derive(Debug)]
+/// An error that aborted a migration step.
+#[derive(Debug, thiserror::Error)]
+#[error("{message}")]
 pub struct Error {
     kind: ErrorKind,
     message: String,
@@ -13,30 +14,30 @@ pub struct Error {
     source: Option<Box<dyn std::error::Error + Send + Sync>>,
 }
 
-/// What a caller can do about an [`Error`].
+/// The category of an [`Error`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum ErrorKind {
-    /// An address, an option or a plan is wrong. Nothing was sent.
+    /// A URL, option or plan is invalid. No request was sent.
     Invalid,
-    /// It can't be done as things stand. The message says what has to change first.
+    /// The current state does not allow the operation. The message says what to fix.
     Refused,
-    /// The source or the store does not answer. Try again.
+    /// The source or the store did not respond. The step can be retried.
     Unavailable,
 }
 
 impl Error {
-    /// Which kind it is.
+    /// Returns the category of this error.
     pub fn kind(&self) -> ErrorKind {
         self.kind
     }
 
-    /// What to do about it.
+    /// Returns advice on how to resolve the error.
     pub fn hint(&self) -> Option<&str> {
         self.hint.as_deref()
     }
 
-    /// The error and its cause, for a list of many.
+    /// Formats the error and its cause on one line.
     pub fn in_one_line(&self) -> String {
         match &self.source {
             Some(source) => format!("{}: {source}", self.message),
@@ -60,7 +61,7 @@ impl Error {
         Self::new(ErrorKind::Unavailable, message)
     }
 
-    /// The same, and which columns it is about.
+    /// Prefixes the message with the affected columns.
     pub(crate) fn about(mut self, supply: &Supply) -> Self {
         self.message = format!("{supply}: {}", self.message);
         self
@@ -80,14 +81,14 @@ impl Error {
     }
 }
 
-/// Something that a step could not do, or found to be wrong.
+/// A failure that affects one sequence or column without aborting the step.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Problem {
-    /// The sequence, or what takes ids in the source.
+    /// The name of the affected sequence, column or counter.
     pub what: String,
-    /// What is wrong, and what to do about it.
+    /// A description of the failure and how to fix it.
     pub problem: String,
-    /// Whether a write was sent whose outcome is not known: running the step again finds out.
+    /// Whether a write has an unknown outcome. Running the step again resolves it.
     pub is_unknown: bool,
 }
 
@@ -96,7 +97,6 @@ impl Problem {
         Self { what: what.to_string(), problem: problem.into(), is_unknown: false }
     }
 
-    /// What the store says of a sequence.
     pub(crate) fn from_store(what: &dyn fmt::Display, error: &lamport_seq::Error) -> Self {
         let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
         let is_unknown = error.is_unknown();
@@ -107,18 +107,5 @@ impl Problem {
 impl fmt::Display for Problem {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}: {}", self.what, self.problem)
-    }
-}
-
-impl fmt::Display for Error {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(&self.message)
-    }
-}
-
-impl std::error::Error for Error {
-    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
-        let source: &(dyn std::error::Error + 'static) = self.source.as_deref()?;
-        Some(source)
     }
 }

@@ -17,8 +17,6 @@ mod lease;
 mod live;
 #[cfg(feature = "migrate")]
 mod migrate;
-#[cfg(feature = "migrate")]
-mod on_duty;
 mod output;
 mod outside;
 mod readme;
@@ -28,3 +26,5 @@ mod sequences;
 mod serve;
 mod settings;
 mod version;
+#[cfg(feature = "migrate")]
+mod write_skew;

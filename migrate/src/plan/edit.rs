@@ -9,7 +9,8 @@ use super::{MAX_PLAN_BYTES, Plan, Planned, SeedRecord, Seeded, file};
 use crate::error::Error;
 
 /// Earlier releases locate `[seeded]` by this exact comment.
-const SEEDED_COMMENT: &str = "# Written by `lseq migrate seed`: where the sequences live. Every later step refuses any other store.";
+const SEEDED_COMMENT: &str = "# Written by `lseq migrate seed`: where the sequences live. Every \
+     later step refuses any other store.";
 
 type EditResult<T = ()> = Result<T, Box<dyn std::error::Error>>;
 
@@ -44,13 +45,17 @@ impl Plan {
         self.rewrite(edit, &self.sequences, Some(&seeded), timeout).map_err(|problem| {
             let file = self.file.display();
             Error::refused(format!("cannot record the seeded sequences in {file}: {problem}"))
-                .with_hint("the source was not changed; check that the plan is a writable file, then run `lseq migrate seed` again")
+                .with_hint(
+                    "the source was not changed; check that the plan is a writable file, then \
+                     run `lseq migrate seed` again",
+                )
         })?;
         self.seeded = Some(seeded);
         Ok(())
     }
 
-    /// Applies `edit` and upgrades the format version. Writes nothing unless the result has exactly `sequences` and `seeded`, because the file may have changed since it was read.
+    /// Applies `edit` and upgrades the format version. Writes nothing unless the result has exactly
+    /// `sequences` and `seeded`, because the file may have changed since it was read.
     fn rewrite(
         &self,
         edit: impl FnOnce(&mut DocumentMut) -> EditResult,

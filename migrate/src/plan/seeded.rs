@@ -1,4 +1,4 @@
-//! Where the sequences of a plan live: written into the plan by `seed`, and looked up by all later steps.
+//! The `[seeded]` section of a plan, which `seed` writes and every later step validates.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -6,159 +6,167 @@ use std::time::Duration;
 use super::{Plan, Planned};
 use crate::supply::dotted;
 
-/// The store that the sequences of a plan were put into, and which ones they are there.
+/// The store that a plan was seeded into, and the sequences seeded there.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct Seeded {
-    /// Its URL without secrets. It has many names; what counts is the identity of the sequences.
+    /// The store URL without credentials. Several URLs can name one store, so sequence identities
+    /// take precedence.
     pub(crate) store: String,
-    /// By their names. One that is missing was never seeded to its end.
+    /// Records by sequence name. A sequence without a record has not been seeded.
     #[serde(default)]
     pub(crate) sequences: BTreeMap<String, SeedRecord>,
 }
 
-/// One sequence of one store, from one line on.
+/// The identity, boundary and columns of a sequence when it was seeded.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SeedRecord {
-    /// The identity that it was created with, which no other sequence has anywhere; empty while it is being created or brought back.
+    /// The UUID from the creation record. Empty while the sequence is being created or recreated.
     pub(crate) identity: String,
-    /// The last id that the plan left to the source when it was seeded. No line of the plan has this number: an editor that replaces
-    /// a `start_value` everywhere leaves it as it is.
+    /// The boundary. Stored instead of the start so that a search and replace of `start_value`
+    /// cannot change it too.
     pub(crate) last_of_source: Option<i64>,
-    /// In its place, in plans of version 1: the first id of the new side.
+    /// The target's first ID. Version 1 plans have this instead of `last_of_source`.
     pub(crate) start_value: Option<i64>,
-    /// The counter and the columns that it was seeded for. None, in plans of version 1.
+    /// The paths of the counter and columns. Empty in version 1 plans.
     #[serde(default)]
     pub(crate) supply: Vec<Vec<String>>,
 }
 
 impl SeedRecord {
-    /// That of a sequence as it is planned now.
     pub(crate) fn new(planned: &Planned, identity: String) -> Self {
         let supply = planned.supply.paths().map(<[_]>::to_vec).collect();
         let last_of_source = Some(planned.last_of_source());
         Self { identity, last_of_source, start_value: None, supply }
     }
 
-    /// Whether it is the sequence that was born with `identity`. One that was announced alone may be any.
-    pub(crate) fn is(&self, identity: &str) -> bool {
+    /// Returns whether the record refers to `identity`. A pending record matches any identity.
+    pub(crate) fn matches(&self, identity: &str) -> bool {
         self.identity.is_empty() || self.identity == identity
     }
 
-    /// Where the plan had the start of `planned` when it was seeded.
+    /// Returns the `start_value` that the entry had when it was seeded.
     fn start(&self, planned: &Planned) -> Option<i64> {
         let after = |last: i64| last.checked_add(planned.definition.increment_by());
         self.start_value.or_else(|| self.last_of_source.and_then(after))
     }
 
-    /// What it was seeded for, and `planned` takes ids for now.
-    fn shared(&self, planned: &Planned) -> Option<String> {
-        planned.supply.paths().find(|path| self.supply.iter().any(|own| own == path)).map(dotted)
+    /// Returns a counter or column that both this record and `planned` claim.
+    fn shared_path(&self, planned: &Planned) -> Option<String> {
+        planned
+            .supply
+            .paths()
+            .find(|path| self.supply.iter().any(|recorded| recorded == path))
+            .map(dotted)
     }
 }
 
 impl Plan {
-    /// Where a sequence lives that was seeded to the end.
+    /// Returns the entry's record if seeding has completed.
     pub(crate) fn seed_record(&self, planned: &Planned) -> Option<&SeedRecord> {
-        self.noted(planned).filter(|home| !home.identity.is_empty())
+        self.any_record(planned).filter(|record| !record.identity.is_empty())
     }
 
-    /// Whether a run of `seed` that was killed, or is at work, can have created the sequence or brought it back, if that was found
-    /// at `value`: such a run leaves it beyond the source.
-    pub(crate) fn has_begun(&self, planned: &Planned, value: i64) -> bool {
+    /// Returns whether an interrupted or concurrent `seed` could have left the sequence at `value`.
+    pub(crate) fn is_pending_at(&self, planned: &Planned, value: i64) -> bool {
         let start = planned.definition.start_value();
         let is_beyond = !planned.direction().is_beyond(planned.last_of_source(), value);
-        let is_noted =
-            |home: &SeedRecord| home.identity.is_empty() && home.start(planned) == Some(start);
-        is_beyond && self.noted(planned).is_some_and(is_noted)
+        let is_pending = |record: &SeedRecord| {
+            record.identity.is_empty() && record.start(planned) == Some(start)
+        };
+        is_beyond && self.any_record(planned).is_some_and(is_pending)
     }
 
-    /// Whether it was seeded into the store that has this URL, as far as a URL can tell.
+    /// Returns whether the recorded store URL equals `location`.
     pub(crate) fn is_seeded_into(&self, location: &str) -> bool {
         self.seeded.as_ref().is_some_and(|seeded| seeded.store == location)
     }
 
-    /// Whether a run of `seed` has never come so far as to create it.
+    /// Returns whether `seed` has run on this plan without ever trying to create the sequence.
     pub(crate) fn is_untouched(&self, planned: &Planned) -> bool {
-        self.seeded.is_some() && self.noted(planned).is_none()
+        self.seeded.is_some() && self.any_record(planned).is_none()
     }
 
-    /// What it has seeded, and has no line for any more.
+    /// Returns the records whose plan entries have been removed.
     pub(crate) fn without_line(&self) -> impl Iterator<Item = (&str, &SeedRecord)> {
         let planned: BTreeSet<&str> =
             self.sequences.iter().map(|planned| planned.name.as_str()).collect();
         let seeded = self.seeded.iter().flat_map(|seeded| &seeded.sequences);
-        seeded.map(|(name, home)| (&**name, home)).filter(move |(name, _)| !planned.contains(name))
+        seeded
+            .map(|(name, record)| (&**name, record))
+            .filter(move |(name, _)| !planned.contains(name))
     }
 
-    fn noted(&self, planned: &Planned) -> Option<&SeedRecord> {
+    fn any_record(&self, planned: &Planned) -> Option<&SeedRecord> {
         self.seeded.as_ref()?.sequences.get(planned.name.as_str())
     }
 
-    /// Where the plan had its start when it seeded the sequence that has this identity.
+    /// Returns the recorded `start_value`, if the record refers to `identity`.
     pub(crate) fn start_of(&self, planned: &Planned, identity: &str) -> Option<i64> {
-        self.seed_record(planned).filter(|home| home.identity == identity)?.start(planned)
+        self.seed_record(planned).filter(|record| record.identity == identity)?.start(planned)
     }
 
-    /// Refuses a sequence for what this plan has seeded another one for: the two would give the same ids.
+    /// Rejects an entry whose columns were seeded under another name, because both sequences would
+    /// issue the same IDs.
     pub(crate) fn check_name(&self, planned: &Planned) -> Result<(), String> {
         let Some(Seeded { sequences: seeded, .. }) = &self.seeded else { return Ok(()) };
         let name = planned.name.as_str();
         let mut others = seeded.iter().filter(|(other, _)| *other != name);
-        if let Some((other, shared)) =
-            others.find_map(|(other, home)| Some((other, home.shared(planned)?)))
+        if let Some((other, shared_path)) =
+            others.find_map(|(other, record)| Some((other, record.shared_path(planned)?)))
         {
             return Err(format!(
-                "`{other}` was seeded for {shared}, and the plan was edited since: put that back. To give its ids from another \
-                 sequence, go back with `lseq migrate rollback` first, and discover again"
+                "`{other}` was seeded for {shared_path}, and the plan was edited since: revert \
+                 the edit. To use a different sequence, run `lseq migrate rollback` and discover \
+                 again"
             ));
         }
         if seeded.contains_key(name) {
             return Ok(());
         }
         let start = planned.definition.start_value();
-        match self.without_line().find(|(_, home)| home.start(planned) == Some(start)) {
+        match self.without_line().find(|(_, record)| record.start(planned) == Some(start)) {
             Some((former, _)) => Err(format!(
-                "this plan was seeded with `{former}`, which starts at the same id and is no longer in it: if this is the same \
-                 one, give it back that name, since two would give the same ids; if not, delete `{former}` below \
-                 [seeded.sequences]"
+                "this plan was seeded with `{former}`, which has the same start and no longer \
+                 has an entry: if you renamed it, restore the name to avoid duplicate IDs; \
+                 otherwise delete `{former}` from [seeded.sequences]"
             )),
             None => Ok(()),
         }
     }
 
-    /// Refuses a sequence that is another than `seed` has left there for this very line. `found` is the identity of the
-    /// one that the store has, if it has one.
+    /// Checks that the entry and the stored sequence both match the record. `found` is the identity
+    /// of the stored sequence, if it exists.
     pub(crate) fn check_seed_record(
         &self,
         planned: &Planned,
         found: Option<&str>,
     ) -> Result<(), String> {
         let Some(seeded) = &self.seeded else {
-            return Err(
-                "the plan was not seeded: seed it, into the store that gives its ids".to_owned()
-            );
+            return Err("the plan was not seeded: run `lseq migrate seed`".to_owned());
         };
         let store = &seeded.store;
-        let home = self.seed_record(planned).and_then(|home| Some((home, home.start(planned)?)));
-        match (home, found) {
-            (None, _) => Err("it was not seeded to the end: seed it again".to_owned()),
-            (Some(_), None) => {
-                Err(format!("this store does not have it: the plan was seeded into {store}"))
-            }
-            (Some((home, _)), Some(found)) if home.identity != found => Err(format!(
-                "this store has another sequence of that name: the plan was seeded into {store}, or it was brought back \
-                 by another plan since"
+        let record =
+            self.seed_record(planned).and_then(|record| Some((record, record.start(planned)?)));
+        match (record, found) {
+            (None, _) => Err("seeding did not complete: run `lseq migrate seed` again".to_owned()),
+            (Some(_), None) => Err(format!(
+                "the sequence does not exist in this store: the plan was seeded into {store}"
+            )),
+            (Some((record, _)), Some(found)) if record.identity != found => Err(format!(
+                "this store has another sequence of that name: the plan was seeded into {store}; \
+                 if that is this store, another plan has recreated the sequence"
             )),
             (Some((_, start)), _) if start != planned.definition.start_value() => Err(format!(
-                "it was seeded to start at {start}, and the plan was edited since: put that back, or seed it again"
+                "the sequence was seeded to start at {start}, and the plan was edited since: \
+                 revert the edit, or run `lseq migrate seed` again"
             )),
             _ => self.check_name(planned),
         }
     }
 
-    /// Takes over what another run has noted meanwhile. Whether it has.
+    /// Reloads `[seeded]` from the file, and returns whether a concurrent run has changed it.
     pub(crate) fn refresh(&mut self, timeout: Duration) -> bool {
         match Self::read(&self.file, timeout) {
             Ok(plan) if plan.seeded != self.seeded => {

@@ -1,4 +1,4 @@
-//! The new side: the sequences of a plan, in the store that gives their ids.
+//! The migration target: a plan's sequences in the store.
 
 mod concurrent;
 mod ownership;
@@ -8,26 +8,26 @@ mod target;
 
 use lamport_seq::{Catalog, Error, StoreHandle};
 
-use self::concurrent::{each, is_away};
-pub(crate) use self::ownership::check;
+use self::concurrent::{is_unavailable, run_concurrently};
+pub(crate) use self::ownership::check_ownership;
 pub use self::place::Placed;
-pub(crate) use self::place::{Before, Consent, Put, fits};
+pub(crate) use self::place::{Placement, PriorState, WriteMode, fits};
 pub(crate) use self::stored::{StoredSequence, is_unused};
 pub use self::target::{Target, Targeted, verify_targets};
 use crate::plan::Planned;
 use crate::source::{Progress, SourceOptions};
 
-/// The store, and how long it may take to answer.
+/// A store handle with the timeout and progress callback of the current step.
 #[derive(Clone)]
 pub(crate) struct Sequences {
     pub(crate) store: StoreHandle,
     pub(crate) options: SourceOptions,
 }
 
-/// What the store said of a sequence; `None` if it was not asked, since it had ceased to answer.
+/// The result of reading a sequence, or `None` if it was skipped because the store was unavailable.
 pub(crate) type Lookup = Option<Result<StoredSequence, Error>>;
 
-pub(crate) const STORE_UNAVAILABLE: &str = "not looked at, since the store does not answer";
+pub(crate) const STORE_UNAVAILABLE: &str = "skipped because the store is unavailable";
 
 impl Sequences {
     pub(crate) fn new(store: &StoreHandle, options: &SourceOptions) -> Self {
@@ -38,7 +38,7 @@ impl Sequences {
         Catalog::new(&self.store).timeout(self.options.timeout)
     }
 
-    /// What the store has of each sequence.
+    /// Reads the sequence of each plan entry.
     pub(crate) async fn lookup(
         &self,
         planned: impl ExactSizeIterator<Item = &Planned>,
@@ -48,7 +48,10 @@ impl Sequences {
             let (catalog, name) = (catalog.clone(), planned.name.clone());
             async move { StoredSequence::get(&catalog, &name).await }
         };
-        each(planned, call, is_away, |done| self.progress("sequences", done, total)).await
+        run_concurrently(planned, call, is_unavailable, |done| {
+            self.progress("sequences", done, total);
+        })
+        .await
     }
 
     fn progress(&self, unit: &'static str, done: usize, total: usize) {
@@ -56,6 +59,6 @@ impl Sequences {
     }
 }
 
-pub(crate) fn known(answer: &Lookup) -> Option<&StoredSequence> {
-    answer.as_ref()?.as_ref().ok()
+pub(crate) fn stored(lookup: &Lookup) -> Option<&StoredSequence> {
+    lookup.as_ref()?.as_ref().ok()
 }

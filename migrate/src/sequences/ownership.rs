@@ -1,4 +1,4 @@
-//! Which store a plan is seeded into, and whether the sequences there can be its own.
+//! Checks that a store and its sequences belong to a plan, and records that they do.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -7,81 +7,85 @@ use lamport_seq::{Error as StoreError, SequenceName};
 
 use super::place::is_missing;
 use super::stored::{is_unused, starts_before};
-use super::{Lookup, Placed, Put, STORE_UNAVAILABLE, Sequences, StoredSequence, known};
+use super::{Lookup, Placed, Placement, STORE_UNAVAILABLE, Sequences, StoredSequence, stored};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned, SeedRecord, Seeded};
 use crate::source::{Limit, Source};
 
-/// How many sequences are listed at once to see that a plan's are not there.
-const FEW: u32 = 1000;
+/// Stores with fewer sequences than this are checked with one listing instead of many lookups.
+const LISTING_LIMIT: u32 = 1000;
 
-/// A sequence that was placed, with what the store had of it before.
-pub(crate) type Settling<'p> = (&'p Planned, Option<&'p StoredSequence>, Put);
+/// A plan entry, its sequence before seeding, and the result of seeding it.
+pub(crate) type SeedResult<'p> = (&'p Planned, Option<&'p StoredSequence>, Placement);
 
 impl Sequences {
-    /// What the store has of the plan's sequences. Refuses any store but the one that the plan was seeded into.
-    pub(crate) async fn before(&self, plan: &Plan) -> Result<Vec<Lookup>, Error> {
+    /// Looks up the plan's sequences. Fails if the plan was seeded into a different store.
+    pub(crate) async fn lookup_plan(&self, plan: &Plan) -> Result<Vec<Lookup>, Error> {
         let Some(seeded) = &plan.seeded else {
-            if let Some(absent) = self.absent(plan).await {
-                return Ok(absent);
+            if let Some(all_absent) = self.all_absent(plan).await {
+                return Ok(all_absent);
             }
             return Ok(self.lookup(plan.sequences.iter()).await);
         };
-        let answers = self.lookup(plan.sequences.iter()).await;
-        let mut own = plan.sequences.iter().zip(&answers).filter_map(|(planned, answer)| {
-            Some(plan.seed_record(planned)?.identity == known(answer)?.identity)
+        let lookups = self.lookup(plan.sequences.iter()).await;
+        let mut matches = plan.sequences.iter().zip(&lookups).filter_map(|(planned, lookup)| {
+            Some(plan.seed_record(planned)?.identity == stored(lookup)?.identity)
         });
         let location = self.store.location();
-        // Its URL counts only as long as no sequence can tell.
-        let is_here =
-            own.next().map_or(seeded.store == location, |first| first && own.all(|own| own));
-        if is_here {
-            return Ok(answers);
+        // Compare URLs only when there are no sequence identities to compare.
+        let is_same_store = matches
+            .next()
+            .map_or(seeded.store == location, |first| first && matches.all(|matches| matches));
+        if is_same_store {
+            return Ok(lookups);
         }
         if seeded.store == location {
-            let message = "another plan has brought the sequences of this one back since";
+            let message = "another plan has recreated this plan's sequences";
             return Err(Error::refused(message).with_hint(
-                "nothing was changed: go on with that plan, or go back with it and discover again",
+                "nothing was changed: continue with that plan, or roll it back and discover again",
             ));
         }
-        let message = format!("the plan was seeded into {}, and this is {location}", seeded.store);
+        let message =
+            format!("the plan was seeded into {}, but this store is {location}", seeded.store);
         Err(Error::refused(message)
-            .with_hint("nothing was changed: name that store, or discover again"))
+            .with_hint("nothing was changed: select that store with --store, or discover again"))
     }
 
-    /// The same in a single question, where the store has few sequences and none of these. It misses one that is just being created,
-    /// and one that has lost its row: creating it finds out.
-    async fn absent(&self, plan: &Plan) -> Option<Vec<Lookup>> {
-        let listed = self.catalog().list(None, FEW).await.ok()?;
-        let names = listed.iter().map(|one| match one {
+    /// Returns `NotFound` for every entry if one listing shows that none of them exists.
+    ///
+    /// A listing can miss a sequence that is being created or has lost its row. The later attempt
+    /// to create it detects both.
+    async fn all_absent(&self, plan: &Plan) -> Option<Vec<Lookup>> {
+        let listed = self.catalog().list(None, LISTING_LIMIT).await.ok()?;
+        let names = listed.iter().map(|entry| match entry {
             Ok(info) => &info.name,
             Err(corrupt) => &corrupt.name,
         });
         let names: BTreeSet<&SequenceName> = names.collect();
         let is_known = |planned: &Planned| names.contains(&planned.name);
-        if listed.len() >= FEW as usize || plan.sequences.iter().any(is_known) {
+        if listed.len() >= LISTING_LIMIT as usize || plan.sequences.iter().any(is_known) {
             return None;
         }
         let location: Arc<str> = self.store.location().into();
-        let answer = |planned: &Planned| {
+        let lookup = |planned: &Planned| {
             let (sequence, location) = (planned.name.clone(), location.clone());
             Some(Err(StoreError::NotFound { sequence, location }))
         };
-        Some(plan.sequences.iter().map(answer).collect())
+        Some(plan.sequences.iter().map(lookup).collect())
     }
 
-    /// Sequences that the plan has seeded, that still give ids, and that it has no line for any more: it would forget to keep the source
-    /// from them.
+    /// Reports seeded sequences that are still active but have no plan entry, so nothing checks
+    /// their fences.
     pub(crate) async fn orphaned(&self, plan: &Plan) -> Vec<Problem> {
         let mut problems = Vec::new();
-        for (name, home) in plan.without_line() {
+        for (name, record) in plan.without_line() {
             let Ok(name) = SequenceName::new(name) else { continue };
             match StoredSequence::get(&self.catalog(), &name).await {
-                Ok(known) if known.info.retired || !home.is(&known.identity) => {}
+                Ok(stored) if stored.info.retired || !record.matches(&stored.identity) => {}
                 Ok(_) => problems.push(Problem::new(
                     &name,
-                    "this plan has seeded it, and its line was taken out: put that back, or, if nothing takes its ids, drop the \
-                     sequence with `lseq drop`",
+                    "the sequence was seeded, but its plan entry was removed: restore the entry, \
+                     or run `lseq drop` if the sequence is unused",
                 )),
                 Err(StoreError::NotFound { .. }) => {}
                 Err(error) => problems.push(Problem::from_store(&name, &error)),
@@ -90,9 +94,9 @@ impl Sequences {
         problems
     }
 
-    /// Notes the store and what will be created there or brought back, before anything is: a run that is killed is finished in the
-    /// same store, and no other plan's sequence is taken for this one's.
-    pub(crate) fn announce<'p>(
+    /// Records the store and the pending sequences before creating any. An interrupted run then
+    /// resumes in the same store and can tell its own sequences from another plan's.
+    pub(crate) fn record_pending<'p>(
         &self,
         plan: &mut Plan,
         new: impl Iterator<Item = &'p Planned>,
@@ -100,209 +104,220 @@ impl Sequences {
         let store = self.store.location().to_owned();
         let mut seeded = plan.seeded.clone().unwrap_or(Seeded { store, sequences: [].into() });
         for planned in new {
-            let home = SeedRecord::new(planned, String::new());
-            seeded.sequences.insert(planned.name.as_str().to_owned(), home);
+            let record = SeedRecord::new(planned, String::new());
+            seeded.sequences.insert(planned.name.as_str().to_owned(), record);
         }
         plan.save_seeded(seeded, self.options.timeout)
     }
 
-    /// Notes the identities of what was placed: from now on it is the plan's own. Returns those that are not.
-    pub(crate) async fn settle(
+    /// Records the identities of the seeded sequences, and reports those that the plan cannot
+    /// claim.
+    pub(crate) async fn record_seeded(
         &self,
         plan: &mut Plan,
-        placed: &[Settling<'_>],
+        placed: &[SeedResult<'_>],
     ) -> Result<Vec<Problem>, Error> {
-        // What this run has created needs no second look.
-        let found: Vec<_> = placed.iter().filter(|(.., put)| put.1.is_none()).collect();
-        let mut answers = self.lookup(found.iter().map(|(planned, ..)| *planned)).await.into_iter();
-        let (mut homes, mut problems) = (BTreeMap::new(), Vec::new());
+        // Sequences that this run created need no second lookup.
+        let found: Vec<_> = placed.iter().filter(|(.., placement)| placement.1.is_none()).collect();
+        let mut lookups = self.lookup(found.iter().map(|(planned, ..)| *planned)).await.into_iter();
+        let (mut records, mut problems) = (BTreeMap::new(), Vec::new());
         for (planned, before, (placed, created)) in placed {
-            let answer = match created {
+            let lookup = match created {
                 Some(created) => Some(Ok(created.clone())),
-                None => answers.next().flatten(),
+                None => lookups.next().flatten(),
             };
-            let checked = match answer {
-                Some(Ok(now)) => own(plan, planned, *before, *placed, now),
+            let checked = match lookup {
+                Some(Ok(now)) => confirm_record(plan, planned, *before, *placed, now),
                 Some(Err(error)) => {
-                    Err(format!("it is in place, and can't be read again: {error}"))
+                    Err(format!("the sequence was seeded, but reading it back failed: {error}"))
                 }
                 None => Err(STORE_UNAVAILABLE.to_owned()),
             };
             match checked {
-                Ok(home) => {
-                    homes.insert(planned.name.as_str().to_owned(), home);
+                Ok(record) => {
+                    records.insert(planned.name.as_str().to_owned(), record);
                 }
                 Err(problem) => problems.push(Problem::new(&planned.name, problem)),
             }
         }
-        // Another operator may have noted more meanwhile.
+        // Keep records that a concurrent run has added.
         plan.refresh(self.options.timeout);
         if let Some(mut seeded) = plan.seeded.clone() {
-            seeded.sequences.extend(homes);
+            seeded.sequences.extend(records);
             plan.save_seeded(seeded, self.options.timeout)?;
         }
         Ok(problems)
     }
 }
 
-/// Refuses what can't become the plan's own.
-pub(crate) async fn check(
+/// Checks that the plan can safely create or take over the sequence.
+pub(crate) async fn check_ownership(
     plan: &Plan,
     planned: &Planned,
-    answer: &Lookup,
+    lookup: &Lookup,
     furthest: i64,
     adopt: bool,
     source: &mut Source,
 ) -> Result<(), String> {
     plan.check_name(planned)?;
-    match answer {
-        // The way back may not be done yet. When it is, the source has come beyond the line of this plan.
-        Some(Ok(known))
-            if known.info.retired
-                && !is_unused(&known.info)
-                && plan.start_of(planned, &known.identity)
+    match lookup {
+        // The rollback may be incomplete. A complete one moves the source past this plan's
+        // boundary.
+        Some(Ok(stored))
+            if stored.info.retired
+                && !is_unused(&stored.info)
+                && plan.start_of(planned, &stored.identity)
                     == Some(planned.definition.start_value()) =>
         {
-            Err("it was dropped on the way back to the source: run `lseq migrate rollback` to its end, and discover \
-                 again"
+            Err("the sequence was dropped by a rollback: finish `lseq migrate rollback`, then \
+                 discover again"
                 .to_owned())
         }
-        Some(Ok(known)) if is_own(plan, planned, known) => Ok(()),
-        Some(Ok(known)) => {
-            let (last, value) = (planned.last_of_source(), known.info.timestamp.value);
+        Some(Ok(stored)) if is_owned(plan, planned, stored) => Ok(()),
+        Some(Ok(stored)) => {
+            let (last, value) = (planned.last_of_source(), stored.info.timestamp.value);
             let line = planned.direction().furthest(last, value);
             let is_limited = is_limited(planned, line, source).await;
-            if let Some(start) = plan.start_of(planned, &known.identity).filter(|_| is_limited) {
+            if let Some(start) = plan.start_of(planned, &stored.identity).filter(|_| is_limited) {
                 return Err(format!(
-                    "it was seeded to start at {start}, where the source has its fence, and the plan was edited since: \
-                     put that back"
+                    "the sequence was seeded and fenced to start at {start}, and the plan was \
+                     edited since: revert the edit"
                 ));
             }
-            admit(plan, planned, known, furthest, adopt)?;
-            if is_limited && !is_at_line(planned, source).await {
+            check_adoptable(plan, planned, stored, furthest, adopt)?;
+            if is_limited && !is_fenced_at_boundary(planned, source).await {
                 return Err(format!(
-                    "the source has the fence of an earlier plan: go back with that one first. {BY_HAND}"
+                    "the source is fenced by an earlier plan: roll that plan back first. \
+                     {EXISTING_FENCE_HINT}"
                 ));
             }
             Ok(())
         }
-        Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => Err(
-            "it was seeded, and this store does not have it any more: bring that store back, since nothing else knows \
-             which ids it has given"
-                .to_owned(),
-        ),
+        Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => {
+            Err("the sequence was seeded but no longer exists in this store: recover the original \
+             store, which has the only record of the issued IDs"
+                .to_owned())
+        }
         Some(Err(StoreError::NotFound { .. })) => {
             if is_limited(planned, planned.last_of_source(), source).await {
                 return Err(format!(
-                    "the source is limited already, and this store does not have the sequence: another store may give its ids. Use \
-                     that one, and the plan that was seeded into it. {BY_HAND}"
+                    "the source is already fenced or bounded, but the sequence does not exist in \
+                     this store: another store may be issuing its IDs. Use that store and its \
+                     plan. {EXISTING_FENCE_HINT}"
                 ));
             }
             Ok(())
         }
-        // Bringing it back has a consent of its own.
+        // `--recreate` decides later whether a missing row is restored.
         Some(Err(error)) if is_missing(error) => Ok(()),
         Some(Err(error)) => Err(error.to_string()),
         None => Err(STORE_UNAVAILABLE.to_owned()),
     }
 }
 
-const BY_HAND: &str = "If its table was renamed, write the new names into the line that it had. If there is no such plan, take the limit away by \
-                       hand first: in PostgreSQL with NO MAXVALUE and without the note in its comment, elsewhere by dropping the triggers whose \
-                       names begin with lseq_";
+const EXISTING_FENCE_HINT: &str = "If the table was renamed, update its original plan entry. If \
+     there is no such plan, remove the limit manually: in PostgreSQL, set NO MAXVALUE and remove \
+     the lseq note from the sequence's comment; elsewhere, drop the triggers named lseq_*";
 
-/// Whether the sequence is this plan's, and where the plan has put it: somebody may have edited the file.
-fn is_own(plan: &Plan, planned: &Planned, known: &StoredSequence) -> bool {
-    let value = known.info.timestamp.value;
-    let is_there = !planned.direction().is_beyond(planned.last_of_source(), value);
-    (is_there && plan.check_seed_record(planned, Some(&known.identity)).is_ok())
-        || plan.has_begun(planned, value)
+/// Returns whether this plan seeded the sequence at the entry's current boundary.
+fn is_owned(plan: &Plan, planned: &Planned, stored: &StoredSequence) -> bool {
+    let value = stored.info.timestamp.value;
+    let is_at_start = !planned.direction().is_beyond(planned.last_of_source(), value);
+    (is_at_start && plan.check_seed_record(planned, Some(&stored.identity)).is_ok())
+        || plan.is_pending_at(planned, value)
 }
 
-const FINISH: &str = "run `lseq migrate rollback` with the plan that has dropped it, to its end, or move the source beyond them";
+const FINISH_ROLLBACK_HINT: &str = "finish `lseq migrate rollback` with the plan that dropped \
+     it, or advance the source past those IDs";
 
-/// What to do about a sequence that another plan has seeded, from `first` on.
-fn go_on(planned: &Planned, first: i64, furthest: i64) -> String {
+/// Returns advice for a sequence that another plan seeded to start at `first`.
+fn other_plan_hint(planned: &Planned, first: i64, furthest: i64) -> String {
     let lost = if planned.direction().is_beyond(first, furthest) {
         format!(
-            "; if that plan is lost, write `start_value = {first}` into this one, and run it again with --adopt"
+            "; if that plan is lost, set `start_value = {first}` in this one and retry with --adopt"
         )
     } else {
         String::new()
     };
-    format!("go on with the plan that it was seeded by, or go back with that one first{lost}")
+    format!("continue with the plan that seeded it, or roll that plan back first{lost}")
 }
 
-/// Refuses a sequence that may have given ids before the plan's line, which the source can still give; and one that
-/// another plan may have put there.
-fn admit(
+/// Rejects an existing sequence that may have issued IDs in the source's remaining range, or that
+/// may belong to another plan.
+fn check_adoptable(
     plan: &Plan,
     planned: &Planned,
-    known: &StoredSequence,
+    stored: &StoredSequence,
     furthest: i64,
     adopt: bool,
 ) -> Result<(), String> {
-    let definition = &known.info.definition;
-    let (first, last) = (definition.start_value(), known.info.timestamp.value);
-    let is_dropped = known.info.retired;
-    if known.may_have_given(planned, furthest) {
+    let definition = &stored.info.definition;
+    let (first, last) = (definition.start_value(), stored.info.timestamp.value);
+    let is_dropped = stored.info.retired;
+    if stored.may_overlap(planned, furthest) {
         let (is, advice) = if is_dropped {
-            ("was dropped", FINISH.to_owned())
+            ("was dropped", FINISH_ROLLBACK_HINT.to_owned())
         } else {
-            ("is there", go_on(planned, first, furthest))
+            ("already exists", other_plan_hint(planned, first, furthest))
         };
         return Err(format!(
-            "it {is}, and may have given ids from {first} to {last}, where the source would go on up to {}: {advice}; if it is for \
-             something else, name another in the plan",
+            "the sequence {is} and may have issued IDs from {first} to {last}, but the source \
+             may continue up to {}: {advice}; if the sequence is unrelated, rename the plan \
+             entry",
             planned.last_of_source()
         ));
     }
-    // One that was made by hand starts where every sequence does, unless somebody has thought of it.
+    // The default start indicates a sequence that was created manually, not by a plan.
     let is_free = is_dropped || first.unsigned_abs() == 1;
     if is_free || adopt || plan.seed_record(planned).is_some() {
         return Ok(());
     }
     Err(format!(
-        "it is there, and this plan did not put it there. If an earlier plan of this database did, run it again with --adopt: \
-         a second sequence for the same table would give the same ids. If another database's plan did, name another in the \
-         plan, for example `{}`",
+        "the sequence already exists and was not created by this plan. If an earlier plan for \
+         this database created it, retry with --adopt: a second sequence for the same table \
+         would issue duplicate IDs. If it belongs to another database, rename the plan entry, \
+         for example to `{}`",
         plan.other_name(planned)
     ))
 }
 
-/// Whether the source has a fence at `line` or, where fences tell of themselves, at any other. It is another plan's, then.
+/// Returns whether the source has a fence at or before `boundary`. PostgreSQL fences are detected
+/// at any position.
 async fn is_limited(planned: &Planned, line: i64, source: &mut Source) -> bool {
     let reopen = Limit::Reopen { last: planned.direction().before_all(), line };
     let statements = source.statements(&planned.supply, planned.fence, reopen).await;
     statements.is_ok_and(|statements| !statements.is_empty())
 }
 
-/// Whether the source has the very fence that the plan would set: that of a plan that was lost, and is made again.
-async fn is_at_line(planned: &Planned, source: &mut Source) -> bool {
+/// Returns whether the source is fenced exactly at this entry's boundary, as it is when a lost plan
+/// is rewritten.
+async fn is_fenced_at_boundary(planned: &Planned, source: &mut Source) -> bool {
     let line = planned.last_of_source();
     let nearer = line.saturating_sub(planned.direction().unit());
     source.holds(&planned.supply, planned.fence, Limit::Fence(line)).await
         && !source.holds(&planned.supply, planned.fence, Limit::Fence(nearer)).await
 }
 
-/// What was placed is the plan's own, unless somebody has taken ids before its line since it was looked at.
-fn own(
+/// Builds the seed record, unless another client may have allocated IDs before the boundary since
+/// the first lookup.
+fn confirm_record(
     plan: &Plan,
     planned: &Planned,
     before: Option<&StoredSequence>,
     placed: Placed,
     now: StoredSequence,
 ) -> Result<SeedRecord, String> {
-    let is_own = plan.check_seed_record(planned, Some(&now.identity)).is_ok();
+    let is_owned = plan.check_seed_record(planned, Some(&now.identity)).is_ok();
     let found = match placed {
         Placed::Advanced { before, .. } => before,
         Placed::Created | Placed::Unchanged => now.info.timestamp.value,
     };
-    let is_untouched = before.is_some_and(|known| known.info.timestamp.value == found);
-    let is_right = is_own || is_untouched || plan.has_begun(planned, found);
-    if starts_before(&now.info.definition, planned) && !is_right {
+    let is_untouched = before.is_some_and(|stored| stored.info.timestamp.value == found);
+    let is_safe = is_owned || is_untouched || plan.is_pending_at(planned, found);
+    if starts_before(&now.info.definition, planned) && !is_safe {
         return Err(
-            "somebody has created it or taken ids from it meanwhile: do not fence the source; look at it with `lseq status`"
+            "another client created or used the sequence during seeding: inspect it with `lseq \
+             status` before fencing the source"
                 .to_owned(),
         );
     }

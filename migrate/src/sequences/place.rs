@@ -1,76 +1,77 @@
-//! Putting sequences where a plan says: created there, or advanced to there.
+//! Creates or advances sequences to their planned start.
 
 use lamport_seq::{Advance, Catalog, Definition, Error, SequenceInfo, StopCause};
 
-use super::concurrent::{each, is_away};
+use super::concurrent::{is_unavailable, run_concurrently};
 use super::{Sequences, StoredSequence};
 use crate::plan::Planned;
 
-/// What became of a sequence, or would.
+/// The change that seeding made to a sequence, or would make in a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Placed {
-    /// It was not there.
+    /// The sequence was created.
     Created,
-    /// It was there, further back.
+    /// The sequence already existed and was advanced.
     Advanced {
-        /// Its value until now.
+        /// The value before the advance.
         before: i64,
-        /// The first id that it can have given.
+        /// The first ID that the sequence may have issued.
         first: i64,
     },
-    /// It was there, and far enough.
+    /// The sequence was already at or past its planned start.
     Unchanged,
 }
 
-/// What became of a sequence, with what is known of it where this call has made it.
-pub(crate) type Put = (Placed, Option<StoredSequence>);
+/// The change made, with the new sequence if this call created it.
+pub(crate) type Placement = (Placed, Option<StoredSequence>);
 
-/// What a store was seen to have of a sequence.
+/// The state of a sequence when `seed` first looked it up.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Before {
+pub(crate) enum PriorState {
     Absent,
     Dropped,
-    There,
+    Active,
 }
 
-/// How far the consent goes.
+/// The writes that the operator has allowed.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Consent {
-    /// Without it nothing is written.
+pub(crate) struct WriteMode {
+    /// `false` for a dry run.
     pub(crate) execute: bool,
-    /// Bring back a sequence that was announced and has no row: one that somebody has deleted, or whose creation was
-    /// interrupted.
+    /// Whether to restore a sequence that has a creation record but no row.
     pub(crate) recreate: bool,
 }
 
 impl Sequences {
-    /// Puts every sequence where the plan says, and is told what the store was seen to have of it. `None` stands where it
-    /// was not tried, since the store had ceased to answer.
+    /// Seeds every sequence. Those skipped because the store became unavailable yield `None`.
     pub(crate) async fn place<'p>(
         &self,
-        planned: impl ExactSizeIterator<Item = (&'p Planned, Before)>,
-        consent: Consent,
-    ) -> Vec<Option<Result<Put, Error>>> {
+        planned: impl ExactSizeIterator<Item = (&'p Planned, PriorState)>,
+        mode: WriteMode,
+    ) -> Vec<Option<Result<Placement, Error>>> {
         let (catalog, total) = (self.catalog(), planned.len());
-        let call = |(planned, before): (&Planned, Before)| {
+        let call = |(planned, before): (&Planned, PriorState)| {
             let (catalog, planned) = (catalog.clone(), planned.clone());
-            async move { place(&catalog, &planned, before, consent).await }
+            async move { place(&catalog, &planned, before, mode).await }
         };
-        each(planned, call, is_away, |done| self.progress("sequences", done, total)).await
+        run_concurrently(planned, call, is_unavailable, |done| {
+            self.progress("sequences", done, total);
+        })
+        .await
     }
 }
 
-/// Makes sure that the sequence is there and gives no id before its start in the plan. Only ever forward; doing it again
-/// changes nothing.
+/// Ensures that the sequence exists and issues no ID before its planned start. Idempotent, and
+/// never moves a sequence backward.
 async fn place(
     catalog: &Catalog,
     planned: &Planned,
-    before: Before,
-    consent: Consent,
-) -> Result<Put, Error> {
+    before: PriorState,
+    mode: WriteMode,
+) -> Result<Placement, Error> {
     let Planned { name, definition, .. } = planned;
-    // A round trip less for each of hundreds.
-    if before == Before::Absent && consent.execute {
+    // Skip the lookup to save one round trip per sequence.
+    if before == PriorState::Absent && mode.execute {
         match create(catalog, planned).await {
             Ok(Some(created)) => return Ok((Placed::Created, Some(created))),
             Err(error) if !is_missing(&error) => return Err(error),
@@ -78,10 +79,10 @@ async fn place(
         }
     }
     let found = match catalog.get(name).await {
-        Err(error) if is_missing(&error) && consent.recreate => None,
-        Err(Error::NotFound { .. }) if !consent.execute => return Ok((Placed::Created, None)),
-        // Another operator may be between the two writes of a creation: the library waits for that.
-        Err(error) if may_be_created(&error) && consent.execute => {
+        Err(error) if is_missing(&error) && mode.recreate => None,
+        Err(Error::NotFound { .. }) if !mode.execute => return Ok((Placed::Created, None)),
+        // A concurrent run may be between the two writes of a creation; `create` waits for it.
+        Err(error) if may_be_created(&error) && mode.execute => {
             if let Some(created) = create(catalog, planned).await? {
                 return Ok((Placed::Created, Some(created)));
             }
@@ -90,15 +91,15 @@ async fn place(
         found => Some(found?),
     };
     if let Some(found) = &found {
-        check(found, definition)?;
+        check_definition(found, definition)?;
     }
-    // S12: the plan is the consent. It was reviewed, and its starts are checked against what the columns hold.
+    // S12: the reviewed plan confirms the jump, and its starts were checked against the columns.
     let mut advance = Advance::above(planned.last_of_source()).max_jump(u64::MAX);
-    if !consent.execute {
+    if !mode.execute {
         advance = advance.dry_run();
     }
-    // What was dropped since it was looked at is on its way back to the source.
-    if found.as_ref().is_none_or(|found| found.retired && before == Before::Dropped) {
+    // A sequence dropped since the first lookup is being rolled back and must stay dropped.
+    if found.as_ref().is_none_or(|found| found.retired && before == PriorState::Dropped) {
         advance = advance.recreate(*definition);
     }
     let advanced = catalog.advance(name, advance).await?;
@@ -112,7 +113,7 @@ async fn place(
     Ok((placed, None))
 }
 
-/// `None`: there is one, of whatever definition.
+/// Creates the sequence, or returns `None` if the name already exists.
 async fn create(catalog: &Catalog, planned: &Planned) -> Result<Option<StoredSequence>, Error> {
     match catalog.create(&planned.name, planned.definition).await {
         Err(Error::AlreadyExists { .. }) => Ok(None),
@@ -124,13 +125,12 @@ fn may_be_created(error: &Error) -> bool {
     matches!(error, Error::NotFound { .. }) || is_missing(error)
 }
 
-/// Whether a sequence was born, and has lost its row or never had one.
+/// Returns whether the error reports a creation record without a sequence row.
 pub(crate) fn is_missing(error: &Error) -> bool {
     error.stop().is_some_and(|stop| stop.cause == StopCause::Missing)
 }
 
-/// A sequence of the same name must be one that the columns can take ids from.
-fn check(found: &SequenceInfo, wanted: &Definition) -> Result<(), Error> {
+fn check_definition(found: &SequenceInfo, wanted: &Definition) -> Result<(), Error> {
     if fits(&found.definition, wanted) {
         return Ok(());
     }
@@ -138,7 +138,7 @@ fn check(found: &SequenceInfo, wanted: &Definition) -> Result<(), Error> {
     Err(Error::DefinitionMismatch { sequence, expected: *wanted, found: found.definition })
 }
 
-/// Whether the ids of `found` go the same way as those of `wanted`, and end within its bounds. Where they start does not matter.
+/// Returns whether `found` has the increment of `wanted` and ends within its bounds.
 pub(crate) fn fits(found: &Definition, wanted: &Definition) -> bool {
     let ends_within = if wanted.increment_by() > 0 {
         found.max_value() <= wanted.max_value()
@@ -152,19 +152,19 @@ pub(crate) fn fits(found: &Definition, wanted: &Definition) -> bool {
 mod tests {
     use super::*;
 
-    /// A later plan starts further on, and the sequence keeps the bound that it starts at.
+    /// A later plan starts further along, while the stored sequence keeps its original bounds.
     #[test]
-    fn a_sequence_that_has_come_further_still_fits() {
+    fn compatibility_ignores_the_starting_bound() {
         let definition = |start: i64, increment: i64, min: i64, max: i64| {
             let definition = Definition::builder().start_value(start).increment_by(increment);
             definition.min_value(min).max_value(max).build().unwrap()
         };
         let end = i32::MIN.into();
-        let falling = definition(2_000_000_000, -1, end, 2_000_000_000);
-        assert!(fits(&falling, &definition(1_990_000_000, -1, end, 1_990_000_000)));
-        assert!(!fits(&falling, &definition(1_990_000_000, -1, -30_000, 1_990_000_000)));
-        let rising = definition(-50, 1, -50, 100);
-        assert!(fits(&rising, &definition(7, 1, 1, 100)));
-        assert!(!fits(&rising, &definition(7, 1, 1, 99)));
+        let descending = definition(2_000_000_000, -1, end, 2_000_000_000);
+        assert!(fits(&descending, &definition(1_990_000_000, -1, end, 1_990_000_000)));
+        assert!(!fits(&descending, &definition(1_990_000_000, -1, -30_000, 1_990_000_000)));
+        let ascending = definition(-50, 1, -50, 100);
+        assert!(fits(&ascending, &definition(7, 1, 1, 100)));
+        assert!(!fits(&ascending, &definition(7, 1, 1, 99)));
     }
 }

@@ -1,4 +1,4 @@
-//! What a store knows of a sequence, with the identity that tells it from any other of the same name.
+//! A sequence as read from the store, with its unique identity.
 
 use lamport_seq::{Catalog, Definition, Error, SequenceInfo, SequenceName};
 
@@ -15,10 +15,10 @@ impl StoredSequence {
         catalog.get(name).await.map(Self::from)
     }
 
-    /// Whether it may have given ids that the source can still give: those from its start on, before the plan's line.
+    /// Returns whether the sequence may have issued IDs that the source can still issue.
     ///
-    /// One that was dropped has given none that lie beyond the source, once the source has gone on beyond them.
-    pub(crate) fn may_have_given(&self, planned: &Planned, furthest: i64) -> bool {
+    /// A dropped sequence cannot overlap once the source has advanced past its last reservation.
+    pub(crate) fn may_overlap(&self, planned: &Planned, furthest: i64) -> bool {
         let (direction, value) = (planned.direction(), self.info.timestamp.value);
         let is_unused =
             is_unused(&self.info) || direction.is_beyond(self.info.definition.start_value(), value);
@@ -27,21 +27,21 @@ impl StoredSequence {
     }
 }
 
-/// Whether it was never moved. One that was, and has given nothing since, counts as used: the source goes on beyond it all the
-/// same, since a later plan can't tell the two apart.
+/// Returns whether the sequence has never moved. An advance counts as use, because a later plan
+/// cannot distinguish it from a reservation.
 pub(crate) fn is_unused(info: &SequenceInfo) -> bool {
     info.timestamp.node.is_nil()
 }
 
 impl From<SequenceInfo> for StoredSequence {
     fn from(info: SequenceInfo) -> Self {
-        // One that was adopted has no identity, and no plan has put it there.
+        // A row adopted without a creation record has no identity, so no plan created it.
         let identity = info.created.map(|created| created.to_string()).unwrap_or_default();
         Self { info, identity }
     }
 }
 
-/// Whether ids of `found` may lie before the plan's line.
+/// Returns whether `found` starts on the source's side of the boundary.
 pub(crate) fn starts_before(found: &Definition, planned: &Planned) -> bool {
     planned.direction().is_beyond(planned.definition.start_value(), found.start_value())
 }

@@ -1,4 +1,4 @@
-//! The furthest id in a table of the new side, found part by part of the token ring.
+//! Scans target tables by token range to find IDs that were never reserved.
 
 use std::sync::Arc;
 
@@ -10,19 +10,19 @@ use lamport_seq::store::cql::scylla::value::CqlValue;
 use lamport_seq::{BoxFuture, SequenceName, StoreHandle};
 
 use super::Sequences;
-use super::concurrent::each;
+use super::concurrent::run_concurrently;
 use crate::direction::Direction;
 use crate::error::Problem;
 use crate::plan::Plan;
 use crate::source::{SourceOptions, quoted};
 
-/// Into how many parts a table is cut, so that each is read well within a node's own timeout.
-const PARTS: u16 = 1024;
+/// Enough ranges that each query finishes well within the node's read timeout.
+const TOKEN_RANGES: u16 = 1024;
 
-/// A column that takes ids of a sequence, as in `orders=shop.orders.id`.
+/// A Cassandra column that stores IDs from a sequence, written as `orders=shop.orders.id`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Target {
-    /// The sequence that its ids come from.
+    /// The sequence that issues the column's IDs.
     pub sequence: SequenceName,
     keyspace: String,
     table: String,
@@ -30,36 +30,37 @@ pub struct Target {
 }
 
 impl Target {
-    /// Reads `SEQUENCE=KEYSPACE.TABLE.COLUMN`; the error says how it is written.
+    /// Parses `SEQUENCE=KEYSPACE.TABLE.COLUMN`.
     pub fn parse(text: &str) -> Result<Self, String> {
-        let form =
-            || "write SEQUENCE=KEYSPACE.TABLE.COLUMN, as in orders=shop.orders.id".to_owned();
-        let (sequence, path) = text.rsplit_once('=').ok_or_else(form)?;
+        let usage =
+            || "expected SEQUENCE=KEYSPACE.TABLE.COLUMN, such as orders=shop.orders.id".to_owned();
+        let (sequence, path) = text.rsplit_once('=').ok_or_else(usage)?;
         let sequence = SequenceName::new(sequence).map_err(|error| error.to_string())?;
-        let mut parts = path.split('.').map(str::to_owned).filter(|part| !part.is_empty());
-        match (parts.next(), parts.next(), parts.next(), parts.next()) {
+        let mut ranges = path.split('.').map(str::to_owned).filter(|range| !range.is_empty());
+        match (ranges.next(), ranges.next(), ranges.next(), ranges.next()) {
             (Some(keyspace), Some(table), Some(column), None) => {
                 Ok(Self { sequence, keyspace, table, column })
             }
-            _ => Err(form()),
+            _ => Err(usage()),
         }
     }
 }
 
-/// How far the ids in a table of the new side have come.
+/// The result of scanning a target table.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Targeted {
-    /// The sequence that they come from.
+    /// The sequence that issues the table's IDs.
     pub sequence: SequenceName,
-    /// The last id that it has reserved.
+    /// The last ID that the sequence has reserved.
     pub value: i64,
-    /// The furthest id in the table; `None` if it is empty.
+    /// The table's high-water mark, or `None` if it is empty.
     pub furthest: Option<i64>,
 }
 
-/// Reads tables of the new side as a whole: no id in them may lie beyond what its sequence has reserved.
+/// Checks that no target table contains an ID beyond its sequence's last reservation.
 ///
-/// `session` is one on the cluster that the sequences live in. Each table is read in 1024 parts.
+/// `session` must connect to the cluster that stores the sequences. Each table is scanned in full,
+/// in 1,024 token ranges.
 pub async fn verify_targets(
     targets: &[Target],
     plan: &Plan,
@@ -68,14 +69,14 @@ pub async fn verify_targets(
     options: &SourceOptions,
 ) -> (Vec<Targeted>, Vec<Problem>) {
     let sequences = Sequences::new(store, options);
-    let (mut right, mut problems) = (Vec::new(), Vec::new());
+    let (mut verified, mut problems) = (Vec::new(), Vec::new());
     for target in targets {
         match sequences.check_target(target, plan, session).await {
-            Ok(targeted) => right.push(targeted),
+            Ok(targeted) => verified.push(targeted),
             Err(problem) => problems.push(problem),
         }
     }
-    (right, problems)
+    (verified, problems)
 }
 
 impl Sequences {
@@ -88,22 +89,23 @@ impl Sequences {
         let name = &target.sequence;
         let planned = plan.sequences.iter().find(|planned| planned.name == *name);
         let planned = planned
-            .ok_or_else(|| Problem::new(name, "it is a target, and the plan does not know it"))?;
+            .ok_or_else(|| Problem::new(name, "the target's sequence is not in the plan"))?;
         let direction = planned.direction();
         let furthest = self.furthest(session, target, direction).await;
         let furthest = furthest.map_err(|problem| Problem::new(name, problem))?;
-        // Read after the table: it only goes on.
+        // Read the sequence after the table, so that its value covers every row that was scanned.
         let info = self.catalog().get(name).await;
         let value = info.map_err(|error| Problem::from_store(name, &error))?.timestamp.value;
         if let Some(furthest) = furthest.filter(|id| direction.is_beyond(*id, value)) {
-            let problem =
-                format!("its table holds id {furthest}, and only ids up to {value} were reserved");
+            let problem = format!(
+                "the target table contains ID {furthest}, but only IDs up to {value} were reserved"
+            );
             return Err(Problem::new(name, problem));
         }
         Ok(Targeted { sequence: name.clone(), value, furthest })
     }
 
-    /// The furthest id in a table; `None` if it is empty.
+    /// Returns the table's high-water mark, or `None` if it is empty.
     async fn furthest(
         &self,
         session: &Arc<Session>,
@@ -111,19 +113,19 @@ impl Sequences {
         direction: Direction,
     ) -> Result<Option<i64>, String> {
         let scan = Scan::prepare(session.clone(), target, direction).await?;
-        let call = |part| {
+        let call = |range| {
             let scan = scan.clone();
-            async move { scan.part(part).await }
+            async move { scan.range(range).await }
         };
-        let step = |done| self.progress("parts", done, PARTS.into());
-        // A part that can't be read leaves the others worthless.
-        let parts = each(0..PARTS, call, |_| true, step).await;
-        let parts: Vec<Option<i64>> = parts.into_iter().flatten().collect::<Result<_, _>>()?;
-        Ok(parts.into_iter().flatten().reduce(|a, b| direction.furthest(a, b)))
+        let step = |done| self.progress("parts", done, TOKEN_RANGES.into());
+        // Every error is fatal, because a partial scan proves nothing.
+        let ranges = run_concurrently(0..TOKEN_RANGES, call, |_| true, step).await;
+        let ranges: Vec<Option<i64>> = ranges.into_iter().flatten().collect::<Result<_, _>>()?;
+        Ok(ranges.into_iter().flatten().reduce(|a, b| direction.furthest(a, b)))
     }
 }
 
-/// A table that is ready to be read.
+/// The query for the high-water mark of a token range.
 #[derive(Clone)]
 struct Scan {
     session: Arc<Session>,
@@ -139,28 +141,28 @@ impl Scan {
         let Target { keyspace, table, column, .. } = target;
         let columns = columns(&session, target).await?;
         if !columns.iter().any(|(name, ..)| name == column) {
-            return Err(format!("there is no column {keyspace}.{table}.{column}"));
+            return Err(format!("column {keyspace}.{table}.{column} does not exist"));
         }
         let mut key: Vec<_> =
             columns.iter().filter(|(_, kind, _)| kind == "partition_key").collect();
         key.sort_by_key(|(_, _, position)| *position);
         let key = key.iter().map(|(name, ..)| quoted(name)).collect::<Vec<_>>().join(", ");
         let furthest = if direction.unit() > 0 { "max" } else { "min" };
-        let (column, place) = (quoted(column), format!("{}.{}", quoted(keyspace), quoted(table)));
+        let (column, table) = (quoted(column), format!("{}.{}", quoted(keyspace), quoted(table)));
         let mut statement = Statement::new(format!(
-            "SELECT {furthest}({column}) FROM {place} WHERE token({key}) > ? AND token({key}) <= ?"
+            "SELECT {furthest}({column}) FROM {table} WHERE token({key}) > ? AND token({key}) <= ?"
         ));
-        // What a majority has acknowledged is seen.
+        // QUORUM reads see every write that a quorum acknowledged.
         statement.set_consistency(Consistency::Quorum);
         statement.set_is_idempotent(true);
         Ok(Self { session, statement })
     }
 
-    /// The furthest id in one of the [`PARTS`]; `None` if it is empty.
-    async fn part(&self, part: u16) -> Result<Option<i64>, String> {
-        let bounds = (border(part), border(part + 1));
+    /// Returns the high-water mark of one token range, or `None` if it is empty.
+    async fn range(&self, range: u16) -> Result<Option<i64>, String> {
+        let bounds = (range_start(range), range_start(range + 1));
         let rows = rows(&self.session, self.statement.clone(), &bounds).await?;
-        let (furthest,) = rows.first_row::<(Option<CqlValue>,)>().map_err(told)?;
+        let (furthest,) = rows.first_row::<(Option<CqlValue>,)>().map_err(message)?;
         match furthest {
             None => Ok(None),
             Some(CqlValue::BigInt(id)) => Ok(Some(id)),
@@ -168,12 +170,12 @@ impl Scan {
             Some(CqlValue::SmallInt(id)) => Ok(Some(id.into())),
             Some(CqlValue::TinyInt(id)) => Ok(Some(id.into())),
             Some(CqlValue::Varint(id)) => bigint(id.as_signed_bytes_be_slice()).map(Some),
-            Some(other) => Err(format!("its ids are no whole numbers: {other:?}")),
+            Some(other) => Err(format!("the target column is not an integer: {other:?}")),
         }
     }
 }
 
-/// A whole number of any length, if a bigint can hold it.
+/// Decodes a CQL `varint` that fits in an `i64`.
 fn bigint(bytes: &[u8]) -> Result<i64, String> {
     let sign = if bytes.first().is_some_and(|byte| byte >> 7 == 1) { u8::MAX } else { 0 };
     let (more, last) = bytes.split_at(bytes.len().saturating_sub(8));
@@ -183,39 +185,40 @@ fn bigint(bytes: &[u8]) -> Result<i64, String> {
     if fits {
         Ok(i64::from_be_bytes(id))
     } else {
-        Err("it holds an id that no bigint can".to_owned())
+        Err("the target table contains an ID outside the bigint range".to_owned())
     }
 }
 
-/// Name, kind and position of each.
+/// Returns the name, kind and position of each column of the table.
 async fn columns(session: &Session, target: &Target) -> Result<Vec<(String, String, i32)>, String> {
     let cql = "SELECT column_name, kind, position FROM system_schema.columns \
                WHERE keyspace_name = ? AND table_name = ?";
     let rows = rows(session, Statement::new(cql), &(&target.keyspace, &target.table)).await?;
-    let rows = rows.rows::<(String, String, i32)>().map_err(told)?;
-    rows.collect::<Result<_, _>>().map_err(told)
+    let rows = rows.rows::<(String, String, i32)>().map_err(message)?;
+    rows.collect::<Result<_, _>>().map_err(message)
 }
 
-/// It knows no type of values: the driver's requests take long to compile for each.
+/// Runs a query. `values` is type-erased because the driver's generic request code is slow to
+/// compile.
 fn rows<'a>(
     session: &'a Session,
     statement: Statement,
     values: &'a (dyn SerializeRow + Sync),
 ) -> BoxFuture<'a, Result<QueryRowsResult, String>> {
     Box::pin(async move {
-        let answer = session.query_unpaged(statement, values).await.map_err(told)?;
-        answer.into_rows_result().map_err(told)
+        let response = session.query_unpaged(statement, values).await.map_err(message)?;
+        response.into_rows_result().map_err(message)
     })
 }
 
-/// Where a part begins: the ring's tokens are all bigints.
-fn border(part: u16) -> i64 {
-    let width = (1_i128 << 64) / i128::from(PARTS);
-    let border = i128::from(i64::MIN) + width * i128::from(part);
-    i64::try_from(border).unwrap_or(i64::MAX)
+/// Returns the exclusive lower bound of a token range.
+fn range_start(range: u16) -> i64 {
+    let width = (1_i128 << 64) / i128::from(TOKEN_RANGES);
+    let range_start = i128::from(i64::MIN) + width * i128::from(range);
+    i64::try_from(range_start).unwrap_or(i64::MAX)
 }
 
-fn told(error: impl std::fmt::Display) -> String {
+fn message(error: impl std::fmt::Display) -> String {
     error.to_string()
 }
 
@@ -224,16 +227,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_parts_are_the_whole_ring() {
-        assert_eq!(border(0), i64::MIN);
-        assert_eq!(border(PARTS / 2), 0);
-        assert_eq!(border(PARTS), i64::MAX);
-        assert!((0..PARTS).all(|part| border(part) < border(part + 1)));
+    fn token_ranges_cover_the_ring() {
+        assert_eq!(range_start(0), i64::MIN);
+        assert_eq!(range_start(TOKEN_RANGES / 2), 0);
+        assert_eq!(range_start(TOKEN_RANGES), i64::MAX);
+        assert!((0..TOKEN_RANGES).all(|range| range_start(range) < range_start(range + 1)));
     }
 
-    /// Every bigint, with as few bytes as it takes, and with more.
     #[test]
-    fn a_whole_number_of_any_length_is_read() {
+    fn varints_of_any_length_are_decoded() {
         for id in [0, 1, -1, 127, 128, -128, -129, 1 << 40, i64::MAX, i64::MIN] {
             let all = i128::from(id).to_be_bytes();
             for length in 8..=16 {
@@ -249,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_target_names_a_sequence_and_a_column() {
+    fn target_requires_a_sequence_and_a_full_column_path() {
         let target = Target::parse("a=b=shop.orders.id").unwrap();
         assert_eq!((target.sequence.as_str(), target.keyspace.as_str()), ("a=b", "shop"));
         for text in ["", "orders", "orders=shop.orders", "orders=a.b.c.d", "=a.b.c", "orders=a..c"]

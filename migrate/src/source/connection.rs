@@ -1,4 +1,4 @@
-//! A connection to a server.
+//! A PostgreSQL or MySQL connection with timeouts and error classification.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use tokio::time::timeout;
 
 use crate::error::Error;
 
-/// How much longer than the server we wait: it ends a statement by itself, and says so.
+/// Added to client timeouts so that the server's own, more specific timeout error arrives first.
 const GRACE: Duration = Duration::from_secs(5);
 
 pub(super) struct Connection<D: Database> {
@@ -26,52 +26,51 @@ where
         options: &<D::Connection as sqlx::Connection>::Options,
         timeout: Duration,
     ) -> Result<Self, Error> {
-        let connection = wait(timeout, options.connect()).await?;
+        let connection = with_timeout(timeout, options.connect()).await?;
         Ok(Self { connection, timeout })
     }
 
-    /// Runs statements of ours, in which only names are filled in, quoted.
+    /// Executes raw SQL. Callers must quote every interpolated name and literal.
     pub(super) async fn run(&mut self, sql: String) -> Result<(), Error> {
-        let work = raw_sql(AssertSqlSafe(sql)).execute(&mut self.connection);
-        wait(self.timeout + GRACE, work).await.map(drop)
+        self.change(sql, self.timeout).await
     }
 
-    /// The same for a statement that may wait for a lock for as long as `timeout`.
+    /// Executes raw SQL that may wait up to `timeout` for a lock.
     pub(super) async fn change(&mut self, sql: String, timeout: Duration) -> Result<(), Error> {
-        let work = raw_sql(AssertSqlSafe(sql)).execute(&mut self.connection);
-        wait(self.timeout.max(timeout) + GRACE, work).await.map(drop)
+        let request = raw_sql(AssertSqlSafe(sql)).execute(&mut self.connection);
+        with_timeout(self.timeout.max(timeout) + GRACE, request).await.map(drop)
     }
 
-    /// The same for a query.
+    /// Runs a query and returns all rows.
     pub(super) async fn rows(&mut self, sql: String) -> Result<Vec<D::Row>, Error> {
-        let work = raw_sql(AssertSqlSafe(sql)).fetch_all(&mut self.connection);
-        wait(self.timeout + GRACE, work).await
+        let request = raw_sql(AssertSqlSafe(sql)).fetch_all(&mut self.connection);
+        with_timeout(self.timeout + GRACE, request).await
     }
 
-    /// The same for a query of one row.
+    /// Runs a query and returns its first row.
     pub(super) async fn row(&mut self, sql: String) -> Result<D::Row, Error> {
         first(self.rows(sql).await?)
     }
 
-    /// The SQLSTATE with which the server refuses a query; `None` if it answers.
+    /// Runs a query and returns the SQLSTATE of its error, or `None` if it succeeds.
     pub(super) async fn refusal(&mut self, sql: String) -> Result<Option<String>, Error> {
-        let work = async {
+        let request = async {
             match raw_sql(AssertSqlSafe(sql)).fetch_all(&mut self.connection).await {
                 Err(sqlx::Error::Database(error)) => Ok(error.code().map(String::from)),
-                answer => answer.map(|_| None),
+                result => result.map(|_| None),
             }
         };
-        wait(self.timeout + GRACE, work).await
+        with_timeout(self.timeout + GRACE, request).await
     }
 }
 
-/// The row of a query that answers with one, as long as what it is about is there.
+/// Returns the first row of a catalog query. No rows means that the object no longer exists.
 pub(super) fn first<R>(rows: Vec<R>) -> Result<R, Error> {
-    let lost = || Error::refused("the source has lost what the plan names");
+    let lost = || Error::refused("an object named in the plan no longer exists in the source");
     rows.into_iter().next().ok_or_else(lost)
 }
 
-/// A value of a row.
+/// Decodes one column of a row.
 pub(super) fn get<'r, R, T>(row: &'r R, column: impl ColumnIndex<R>) -> Result<T, Error>
 where
     R: Row,
@@ -80,61 +79,64 @@ where
     row.try_get(column).map_err(failure)
 }
 
-async fn wait<T>(
+async fn with_timeout<T>(
     limit: Duration,
-    work: impl Future<Output = Result<T, sqlx::Error>>,
+    request: impl Future<Output = Result<T, sqlx::Error>>,
 ) -> Result<T, Error> {
-    match timeout(limit, work).await {
-        Ok(answer) => answer.map_err(failure),
-        Err(_) => Err(gone(format!("the source has not answered for {limit:?}"))),
+    match timeout(limit, request).await {
+        Ok(result) => result.map_err(failure),
+        Err(_) => Err(unavailable(format!("the source did not respond within {limit:?}"))),
     }
 }
 
-/// What PostgreSQL says to a wrong password, and to none.
-pub(super) const WRONG_PASSWORD: &str = "the source refuses the password";
+/// The error message for a wrong or missing password.
+pub(super) const WRONG_PASSWORD: &str = "the source rejected the password";
 
-/// MySQL and MariaDB, with a binary log.
-const NO_TRIGGERS: &str = "the source writes a binary log, and lets nobody set triggers then but a user with the right SUPER: take one, or \
-     SET GLOBAL log_bin_trust_function_creators = 1 for as long as this takes";
+/// Explains MySQL and MariaDB error 1419.
+const SUPER_REQUIRED: &str = "creating triggers requires the SUPER privilege while binary \
+     logging is enabled: use such a user, or temporarily SET GLOBAL \
+     log_bin_trust_function_creators = 1";
 
-const LATE: &str = "the source has not answered in time: an open transaction may hold what this waits for. End that, or wait longer with \
-     --lock-timeout or --timeout";
+const STATEMENT_TIMEOUT: &str = "the statement timed out, possibly waiting for a lock: end the \
+     blocking transaction, or increase --lock-timeout or --timeout";
 
-/// What the client says, in our classes.
+/// Converts a driver error into a migration error.
 pub(super) fn failure(error: sqlx::Error) -> Error {
     match error {
         sqlx::Error::Database(error) if error.code().as_deref() == Some("28P01") => {
             Error::refused(WRONG_PASSWORD)
                 .with_source(error.message().to_owned())
-                .with_hint("blanks and quotation marks around a password are a part of it")
+                .with_hint("whitespace and quotation marks around a password count as part of it")
         }
         sqlx::Error::Database(error) => {
             let number =
                 error.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number);
-            let what = match number {
-                // As PostgreSQL ends a statement that has waited too long.
-                None if matches!(error.code().as_deref(), Some("57014" | "55P03")) => LATE,
-                Some(1419) => NO_TRIGGERS,
+            let message = match number {
+                // PostgreSQL's `query_canceled` and `lock_not_available`.
+                None if matches!(error.code().as_deref(), Some("57014" | "55P03")) => {
+                    STATEMENT_TIMEOUT
+                }
+                Some(1419) => SUPER_REQUIRED,
                 Some(1045) => WRONG_PASSWORD,
                 Some(1044 | 1142 | 1227) => {
-                    "the source's user has not the right (docs/migration.md has those that each step needs)"
+                    "the source user lacks a required privilege (see docs/migration.md)"
                 }
-                _ => "the source refuses",
+                _ => "the source rejected the statement",
             };
-            Error::refused(what).with_source(error.message().to_owned())
+            Error::refused(message).with_source(error.message().to_owned())
         }
         sqlx::Error::Configuration(error) => {
-            Error::invalid("the source's URL can't be used").with_source(error)
+            Error::invalid("invalid source URL").with_source(error)
         }
         sqlx::Error::Io(_) | sqlx::Error::Tls(_) | sqlx::Error::Protocol(_) => {
-            gone("the source can't be reached, or has gone").with_source(error)
+            unavailable("the connection to the source failed").with_source(error)
         }
-        error => Error::refused("the source answers as it should not").with_source(error),
+        error => Error::refused("unexpected response from the source").with_source(error),
     }
 }
 
-fn gone(message: impl Into<String>) -> Error {
+fn unavailable(message: impl Into<String>) -> Error {
     Error::unavailable(message).with_hint(
-        "nothing was changed: is it up, and is its address right? --timeout waits longer",
+        "nothing was changed: check the URL and that the server is running, or increase --timeout",
     )
 }

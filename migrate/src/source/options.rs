@@ -1,9 +1,9 @@
-//! How a source is treated, and what is told meanwhile.
+//! Connection options and progress reporting.
 
 use std::sync::Arc;
 use std::time::Duration;
 
-/// How to treat a [`Source`](super::Source).
+/// Options for connecting to a [`Source`](super::Source).
 #[derive(Clone)]
 pub struct SourceOptions {
     pub(crate) password: Option<String>,
@@ -12,19 +12,19 @@ pub struct SourceOptions {
     pub(crate) progress: Arc<dyn Fn(Progress) + Send + Sync>,
 }
 
-/// What every database and client takes for a timeout.
+/// Clamps a timeout to a range that every supported database and driver accepts.
 pub(super) fn bounded(timeout: Duration) -> Duration {
     timeout.clamp(Duration::from_millis(1), Duration::from_hours(1))
 }
 
-/// How far a step has come.
+/// The progress of a long-running step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Progress {
-    /// What is counted, as in "readings".
+    /// The unit of work, such as "readings".
     pub unit: &'static str,
-    /// How many are done.
+    /// The number of completed units.
     pub done: u64,
-    /// How many there are.
+    /// The total number of units.
     pub total: u64,
 }
 
@@ -36,29 +36,30 @@ impl Default for SourceOptions {
 }
 
 impl SourceOptions {
-    /// The user's password. Without it, PostgreSQL's own variables and files are asked (`PGPASSWORD`, `PGPASSFILE`).
+    /// Sets the password. PostgreSQL sources otherwise use `PGPASSWORD` or `PGPASSFILE`.
     #[must_use]
     pub fn password(mut self, password: impl Into<String>) -> Self {
         self.password = Some(password.into());
         self
     }
 
-    /// How long the source and the store may take to answer each question, 1 ms to 1 h. The default is 10 seconds.
+    /// Sets the timeout for each source and store request, clamped to between 1 ms and 1 hour. The
+    /// default is 10 seconds.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = bounded(timeout);
         self
     }
 
-    /// Whether the source may be a replica. What it shows may be behind the server that gives the ids, so without this every
-    /// step refuses one.
+    /// Allows the source to be a replica. Replicas are rejected by default because they can lag
+    /// behind the primary.
     #[must_use]
     pub fn replica(mut self, replica: bool) -> Self {
         self.replica = replica;
         self
     }
 
-    /// Is told how far a long step has come.
+    /// Sets a callback for progress updates.
     #[must_use]
     pub fn on_progress(mut self, progress: impl Fn(Progress) + Send + Sync + 'static) -> Self {
         self.progress = Arc::new(progress);

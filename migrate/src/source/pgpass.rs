@@ -1,4 +1,4 @@
-//! PostgreSQL's own file of passwords, where it was of no use.
+//! Diagnoses unusable PostgreSQL password files.
 
 use std::env;
 use std::fs::{self, File};
@@ -8,7 +8,8 @@ use std::path::PathBuf;
 
 use lamport_seq::text::shell_word;
 
-/// Why the client has passed over the file that `PGPASSFILE` names, or `~/.pgpass`; it says so only in its log.
+/// Explains why the driver ignored `PGPASSFILE` or `~/.pgpass`. The driver itself only logs the
+/// reason.
 pub(super) fn problem() -> Option<String> {
     if env::var_os("PGPASSWORD").is_some() {
         return None;
@@ -21,20 +22,21 @@ pub(super) fn problem() -> Option<String> {
     let metadata = match fs::metadata(&file) {
         Ok(metadata) => metadata,
         Err(error) => {
-            return Some(format!("no password was found: PGPASSFILE names {shown}: {error}"));
+            return Some(format!("cannot read PGPASSFILE {shown}: {error}"));
         }
     };
     if metadata.permissions().mode() & 0o077 != 0 {
         let word = shell_word(&file.to_string_lossy());
         return Some(format!(
-            "the passwords in {shown} are ignored, since other users may read them: `chmod 600 {word}`"
+            "{shown} is ignored because other users can access it: run `chmod 600 {word}`"
         ));
     }
-    let mut begin = [0; 3];
-    File::open(&file).and_then(|mut file| file.read_exact(&mut begin)).ok()?;
-    (begin == *b"\xef\xbb\xbf").then(|| {
+    let mut prefix = [0; 3];
+    File::open(&file).and_then(|mut file| file.read_exact(&mut prefix)).ok()?;
+    (prefix == *b"\xef\xbb\xbf").then(|| {
         format!(
-            "{shown} begins with a byte-order mark, which hides its first line: save it without"
+            "{shown} starts with a byte-order mark, so its first line never matches: remove the \
+             mark"
         )
     })
 }

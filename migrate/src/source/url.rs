@@ -1,4 +1,4 @@
-//! Which database, by its URL.
+//! Parses source URLs and connects to them.
 
 use std::path::Path;
 use std::str::FromStr as _;
@@ -17,18 +17,19 @@ use super::{Database, Source, SourceOptions};
 use crate::error::Error;
 
 impl Source {
-    /// How a source is written, for people who have to name one.
-    pub const URLS: &str = "a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or \
-         csv:FILE";
+    /// A description of the supported URL formats, for help and error messages.
+    pub const URLS: &str = "a source is postgres://USER@HOST/DATABASE, \
+         mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE";
 
-    /// Connects to `postgres://USER@HOST/DATABASE`, `mysql://USER@HOST/DATABASE` (MariaDB too), `sqlite:FILE` or
-    /// `csv:FILE`.
+    /// Connects to `postgres://USER@HOST/DATABASE`, `mysql://USER@HOST/DATABASE` (also MariaDB),
+    /// `sqlite:FILE` or `csv:FILE`.
     ///
     /// # Errors
     ///
-    /// [`Invalid`](crate::ErrorKind::Invalid): the URL is of no kind that is known, or names no database.
-    /// [`Unavailable`](crate::ErrorKind::Unavailable): the server does not answer.
-    /// [`Refused`](crate::ErrorKind::Refused): it does not let the user in, or the file is not there.
+    /// - [`Invalid`](crate::ErrorKind::Invalid) if the scheme is unsupported or the database name
+    ///   is missing.
+    /// - [`Unavailable`](crate::ErrorKind::Unavailable) if the server does not respond.
+    /// - [`Refused`](crate::ErrorKind::Refused) if authentication fails or the file does not exist.
     pub fn connect(
         url: &str,
         options: SourceOptions,
@@ -44,7 +45,7 @@ impl Source {
             "mysql" | "mariadb" => Database::MySql(mysql(rest, &options).await?),
             "sqlite" => Database::Sqlite(Sqlite::open(rest, timeout)?),
             "csv" => Database::Csv(Csv::open(rest, timeout)?),
-            _ => return Err(invalid("the source is of no kind that is known")),
+            _ => return Err(invalid("unsupported source URL scheme")),
         };
         Ok(Self { database, options })
     }
@@ -57,8 +58,8 @@ async fn postgres(rest: &str, options: &SourceOptions) -> Result<Postgres, Error
     }
     let connected = Postgres::connect(server, options.timeout).await;
     connected.map_err(|error| {
-        let is_own = options.password.is_none() && error.to_string() == WRONG_PASSWORD;
-        match pgpass::problem().filter(|_| is_own) {
+        let used_pgpass = options.password.is_none() && error.to_string() == WRONG_PASSWORD;
+        match pgpass::problem().filter(|_| used_pgpass) {
             Some(problem) => error.with_hint(problem),
             None => error,
         }
@@ -71,16 +72,14 @@ async fn mysql(rest: &str, options: &SourceOptions) -> Result<MySql, Error> {
         server = server.password(password);
     }
     if server.get_database().is_none() {
-        return Err(invalid("the source's URL names no database"));
+        return Err(invalid("the source URL has no database name"));
     }
     let connected = MySql::connect(&server, options.timeout).await;
     connected.map_err(|error| {
         if options.password.is_some() || error.to_string() != WRONG_PASSWORD {
             return error;
         }
-        error.with_hint(
-            "none was given: MYSQL_PWD holds it, or the file that LSEQ_SOURCE_PASSWORD_FILE names",
-        )
+        error.with_hint("no password was provided: set MYSQL_PWD or LSEQ_SOURCE_PASSWORD_FILE")
     })
 }
 
@@ -88,8 +87,8 @@ fn invalid(problem: impl Into<String>) -> Error {
     Error::invalid(problem).with_hint(Source::URLS)
 }
 
-/// The kind in small letters, and what follows it, without what files of variables leave around a URL. A file that is there
-/// is meant under exactly its name.
+/// Splits a URL into its lowercase scheme and the rest, trimming the quotes and whitespace that
+/// `.env` files leave. The name of an existing file is used verbatim.
 fn split(given: &str) -> Result<(String, &str), Error> {
     if let Some((kind @ ("sqlite" | "csv"), file)) = given.split_once(':')
         && Path::new(file).exists()
@@ -101,7 +100,7 @@ fn split(given: &str) -> Result<(String, &str), Error> {
     Ok((kind.to_ascii_lowercase(), rest))
 }
 
-/// The URL of a server's database, without the `/` with which many tools end a path.
+/// Rebuilds a server URL without the trailing slash that many tools add to the path.
 fn server_url(kind: &str, rest: &str) -> String {
     match rest.split_once('?') {
         Some((path, options)) => format!("{kind}:{}?{options}", path.trim_end_matches('/')),
@@ -114,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_url_is_taken_as_people_write_it() {
+    fn url_case_quotes_and_trailing_slashes_are_normalized() {
         for (given, kind, url) in [
             ("\"Postgres://shop@db1/shop/\"\r", "postgres", "postgres://shop@db1/shop"),
             ("mariadb://db1/shop/?charset=utf8", "mariadb", "mariadb://db1/shop?charset=utf8"),

@@ -1,4 +1,4 @@
-//! Closes the source for good.
+//! The `cutover` step: stops the source from issuing IDs.
 
 use std::time::Duration;
 
@@ -12,43 +12,45 @@ use crate::plan::{Plan, Planned};
 use crate::sequences::Sequences;
 use crate::source::{Limit, Source, Survey};
 
-/// When [`cutover()`] closes the source, and how much of it.
+/// Options for [`cutover()`].
 #[derive(Clone, Debug)]
 pub struct Cutover {
-    /// For how long the source is watched.
+    /// How long to observe the source for activity.
     pub over: Duration,
-    /// Close it though it gives ids meanwhile: the application brings them from then on. Not in PostgreSQL, where both kinds of
-    /// rows are taken side by side.
+    /// Whether to close a source that is still issuing IDs. The application must supply IDs from
+    /// then on. Not supported for PostgreSQL, which accepts generated and explicit IDs
+    /// concurrently.
     pub in_use: bool,
-    /// These sequences alone; empty: all of the plan.
+    /// The sequences to cut over. Empty means all.
     pub only: Vec<SequenceName>,
 }
 
-/// A sequence whose source gives no ids any more, or would not.
+/// The result of [`cutover()`] for one sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Closed {
-    /// The sequence.
+    /// The sequence name.
     pub sequence: SequenceName,
-    /// What was run in the source, or would be; empty if it was closed already.
+    /// The SQL that was run, or would be in a dry run. Empty if the source was already closed.
     pub statements: Vec<String>,
-    /// The last id that the source has given.
+    /// The last ID that the source issued.
     pub furthest: i64,
-    /// The trigger that fills its table and brings no id. Such a table is not closed, or every statement that runs the trigger
-    /// would fail. Its fence stays.
+    /// A trigger that inserts into the table without an ID. Such a table stays fenced instead of
+    /// closed, or every statement that fires the trigger would fail.
     pub filled_by: Option<String>,
 }
 
-/// Closes the source for good, once it stands still and every sequence is in place.
+/// Stops the source from issuing IDs, once it is idle and every sequence is seeded.
 ///
-/// Watches the source first. While anything is open, that is returned as the inner error, and nothing is changed. Then every
-/// counter of the source ends where it is: what still asks it for an id gets an error, instead of an id that nobody looks for there.
-/// A table in MySQL, MariaDB or SQLite takes rows that bring an id of the new side from then on.
+/// If any precondition fails, returns the problems as the inner error and changes nothing.
+/// Otherwise each source counter is stopped at its current value, so that a forgotten writer gets
+/// an error. MySQL, MariaDB and SQLite tables accept explicit target IDs from then on.
 ///
 /// # Errors
 ///
-/// [`Invalid`](crate::ErrorKind::Invalid): the plan lacks a sequence that is named in `only`.
-/// [`Refused`](crate::ErrorKind::Refused): the plan is for another source, or this one can't be closed while it is in use.
-/// [`Unavailable`](crate::ErrorKind::Unavailable): the source has gone.
+/// - [`Invalid`](crate::ErrorKind::Invalid) if `only` names a sequence that is not in the plan.
+/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source, or `in_use` is set
+///   for PostgreSQL.
+/// - [`Unavailable`](crate::ErrorKind::Unavailable) if the source does not respond.
 pub async fn cutover(
     plan: &Plan,
     source: &mut Source,
@@ -59,62 +61,63 @@ pub async fn cutover(
     let Cutover { over, in_use, only } = options;
     let chosen = plan.chosen(only)?;
     if *in_use && source.limits_counters() {
-        let message = "a PostgreSQL is closed when it stands still";
+        let message = "--in-use is not supported for PostgreSQL";
         return Err(Error::refused(message).with_hint(
-            "until then it takes rows with an id of the new side beside those that want one of its own",
+            "cut over once the source is idle; until then, PostgreSQL accepts both generated IDs \
+             and target IDs",
         ));
     }
     let survey = plan.survey(source).await?;
-    let mut open = coverage_problems(plan, &survey);
-    open.extend(Sequences::new(store, &source.options).orphaned(plan).await);
+    let mut blockers = coverage_problems(plan, &survey);
+    blockers.extend(Sequences::new(store, &source.options).orphaned(plan).await);
     let advice = if source.limits_counters() {
         ""
     } else {
-        ": stop what writes to it, or, if that can bring its ids from now on, close it with `--in-use`"
+        ": stop its writers, or pass `--in-use` if they can supply IDs from now on"
     };
-    let mut still = Vec::new();
-    for (planned, judged) in check_entries(source, plan, store, *over).await? {
+    let mut ready = Vec::new();
+    for (planned, status) in check_entries(source, plan, store, *over).await? {
         if !chosen.contains(&planned) {
             continue;
         }
-        // One that can't be closed keeps all others open.
-        let (filler, last) = (filler(planned, &survey), planned.last_of_source());
-        let limit = if filler.is_some() { Limit::Fence(last) } else { Limit::Close(last) };
+        // Check every entry before closing any.
+        let (dependent_trigger, last) =
+            (dependent_trigger(planned, &survey), planned.last_of_source());
+        let limit =
+            if dependent_trigger.is_some() { Limit::Fence(last) } else { Limit::Close(last) };
         let can_close = pending_statements(source, planned, limit).await;
-        let checked = judged.and_then(|(_, Measured { moved, furthest, over, .. })| {
+        let checked = status.and_then(|(_, Measured { moved, furthest, over, .. })| {
             can_close.map_err(|error| error.in_one_line())?;
             match moved {
                 0 => Ok(furthest),
-                _ if *in_use || filler.is_some() => Ok(furthest),
-                _ => {
-                    Err(format!("the source has given {moved} more ids within {over:.0?}{advice}"))
-                }
+                _ if *in_use || dependent_trigger.is_some() => Ok(furthest),
+                _ => Err(format!("the source issued {moved} more IDs within {over:.0?}{advice}")),
             }
         });
         match checked {
-            Ok(furthest) => still.push((planned, limit, furthest, filler)),
-            Err(problem) => open.push(Problem::new(&planned.name, problem)),
+            Ok(furthest) => ready.push((planned, limit, furthest, dependent_trigger)),
+            Err(problem) => blockers.push(Problem::new(&planned.name, problem)),
         }
     }
-    if !open.is_empty() {
-        return Ok(Err(open));
+    if !blockers.is_empty() {
+        return Ok(Err(blockers));
     }
     let mut report = Report::new();
-    for (planned, limit, furthest, filler) in still {
+    for (planned, limit, furthest, dependent_trigger) in ready {
         let statements = change.set(source, planned, limit).await;
         let closed = statements.map_err(|error| error.in_one_line()).map(|statements| Closed {
             sequence: planned.name.clone(),
             statements,
             furthest,
-            filled_by: filler.map(str::to_owned),
+            filled_by: dependent_trigger.map(str::to_owned),
         });
         report.add(&planned.name, closed);
     }
     Ok(Ok(report))
 }
 
-/// The trigger that fills its table and leaves the ids to it, if one does.
-fn filler<'s>(planned: &Planned, survey: &'s Survey) -> Option<&'s str> {
+/// Returns a trigger that relies on the entry's table to generate IDs.
+fn dependent_trigger<'s>(planned: &Planned, survey: &'s Survey) -> Option<&'s str> {
     let mut filled = survey.filled.iter().filter(|(supply, _)| planned.supply.covers(supply));
     filled.next().map(|(_, trigger)| &**trigger)
 }

@@ -1,4 +1,4 @@
-//! Keeps the source from ever giving an id of the new side.
+//! The `fence` step: makes the source database enforce the boundary.
 
 use std::time::Duration;
 
@@ -10,28 +10,28 @@ use crate::error::Error;
 use crate::plan::Plan;
 use crate::source::{Limit, Source};
 
-/// A sequence whose source can't go beyond the line, or could not.
+/// The result of [`fence()`] for one sequence.
 #[derive(Clone, Debug)]
 pub struct Fenced {
-    /// The sequence.
+    /// The sequence name.
     pub sequence: SequenceName,
-    /// What was run in the source, or would be; empty if it was fenced already.
+    /// The SQL that was run, or would be in a dry run. Empty if the source was already fenced.
     pub statements: Vec<String>,
-    /// How many ids the source may still give.
+    /// The number of IDs that the source may still issue.
     pub left: u64,
-    /// What it does.
+    /// The source's position and allocation rate.
     pub measured: Measured,
 }
 
-/// Keeps the source from ever giving an id of the new side.
+/// Prevents the source from issuing IDs in the target's range.
 ///
-/// Only a plan that was seeded is fenced, and against the store that it was seeded into. The source is watched for `over` to
-/// tell its pace.
+/// The plan must have been seeded into `store`. The source's allocation rate is measured for the
+/// duration `over`.
 ///
 /// # Errors
 ///
-/// [`Refused`](crate::ErrorKind::Refused): the plan is for another source.
-/// [`Unavailable`](crate::ErrorKind::Unavailable): the source has gone.
+/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source.
+/// - [`Unavailable`](crate::ErrorKind::Unavailable) if the source does not respond.
 pub async fn fence(
     plan: &Plan,
     source: &mut Source,
@@ -41,9 +41,9 @@ pub async fn fence(
 ) -> Result<Report<Fenced>, Error> {
     plan.survey(source).await?;
     let mut report = Report::new();
-    for (planned, judged) in check_entries(source, plan, store, over).await? {
+    for (planned, status) in check_entries(source, plan, store, over).await? {
         let fenced = async {
-            let (_, measured) = judged?;
+            let (_, measured) = status?;
             let limit = Limit::Fence(planned.last_of_source());
             let statements = change.set(source, planned, limit).await;
             let statements = statements.map_err(|error| error.in_one_line())?;

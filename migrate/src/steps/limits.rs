@@ -1,4 +1,4 @@
-//! Limits in the source: found out, or set.
+//! Inspects and applies a plan entry's limits in the source.
 
 use std::time::Duration;
 
@@ -7,24 +7,25 @@ use crate::plan::Planned;
 use crate::source::{Limit, NO_BOUNDARY, Source};
 use crate::supply::Fence;
 
-/// Whether and how a step changes the source.
+/// Options for steps that modify the source.
 #[derive(Clone, Copy, Debug)]
 pub struct Change {
-    /// Without it, the step only finds out what it would do.
+    /// Whether to apply the changes. `false` is a dry run.
     pub execute: bool,
-    /// How long a statement may wait for its locks, 1 ms to 1 h; the application waits behind it.
+    /// How long a statement may wait for locks, from 1 ms to 1 hour. Application writes can be
+    /// blocked for this long.
     pub lock_timeout: Duration,
 }
 
 impl Default for Change {
-    /// Changes nothing.
+    /// Returns a dry run with a lock timeout of 5 seconds.
     fn default() -> Self {
         Self { execute: false, lock_timeout: Duration::from_secs(5) }
     }
 }
 
 impl Change {
-    /// The statements that bring `limit` about: run, or only found out.
+    /// Returns the statements that enforce `limit`, and runs them unless this is a dry run.
     pub(super) async fn set(
         self,
         source: &mut Source,
@@ -38,37 +39,38 @@ impl Change {
         let Err(error) = source.run(&statements, self.lock_timeout).await else {
             return Ok(statements);
         };
-        // Another operator may have done the same meanwhile.
+        // A concurrent run may have applied the same limit.
         match pending_statements(source, planned, limit).await {
-            Ok(left) if left.is_empty() => Ok(left),
+            Ok(remaining) if remaining.is_empty() => Ok(remaining),
             _ => Err(error.about(&planned.supply)),
         }
     }
 }
 
-/// The statements that bring `limit` about; none if it holds already, or if the operator answers for ids that can't be limited.
+/// Returns the statements that enforce `limit`. Returns none if it is already enforced, or cannot
+/// be and the entry is `accepted`.
 pub(super) async fn pending_statements(
     source: &mut Source,
     planned: &Planned,
     limit: Limit,
 ) -> Result<Vec<String>, Error> {
     let is_limit = !matches!(limit, Limit::Reopen { .. });
-    let is_answered_for = planned.accepted.is_some() && is_limit;
-    // A table refuses either rows that want an id or rows that bring one, and these may be either until the cut-over. Then any id
-    // may be there.
+    let is_accepted = planned.accepted.is_some() && is_limit;
+    // An accepted table may receive both generated and target IDs until cutover, which a trigger
+    // fence cannot allow. Leave it unfenced, and close it regardless of the IDs it contains.
     let limit = match limit {
-        limit if !is_answered_for || source.limits_counters() => limit,
+        limit if !is_accepted || source.limits_counters() => limit,
         Limit::Close(_) => Limit::Close(NO_BOUNDARY),
         _ => return Ok(Vec::new()),
     };
 
-    // A fence around the table would go, since somebody has taken it out of the plan.
-    if has_nothing_to_limit(source, planned) && is_limit && !is_answered_for {
-        let problem = "the plan names no counter that could be limited: write `fence = \"table\"`";
+    // Otherwise, removing `fence = "table"` from the entry would silently drop its only fence.
+    if has_nothing_to_limit(source, planned) && is_limit && !is_accepted {
+        let problem = "the plan entry has no counter to fence: set `fence = \"table\"`";
         return Err(Error::refused(problem));
     }
     match source.statements(&planned.supply, planned.fence, limit).await {
-        Err(error) if is_answered_for && error.kind() == ErrorKind::Refused => Ok(Vec::new()),
+        Err(error) if is_accepted && error.kind() == ErrorKind::Refused => Ok(Vec::new()),
         statements => statements,
     }
 }

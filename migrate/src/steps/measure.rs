@@ -1,4 +1,4 @@
-//! Two readings of a source: how far it has come, and how fast it goes on.
+//! Measures a source's position and allocation rate from two readings.
 
 use std::time::Duration;
 
@@ -10,31 +10,32 @@ use crate::plan::Planned;
 use crate::source::{Reading, Source};
 use crate::supply::{Fence, Supply};
 
-/// What a supply does while we look.
+/// The position and allocation rate of an ID source.
 #[derive(Clone, Copy, Debug)]
 pub struct Measured {
     earlier: Reading,
     /// The later reading.
     pub(super) reading: Reading,
-    /// The furthest id that the source may have given.
+    /// The high-water mark: the last ID that the source may have issued.
     pub furthest: i64,
-    /// How many ids it has moved on between two readings; 0 if there was one.
+    /// The number of IDs issued between the readings, or 0 if there was only one reading.
     pub moved: u64,
-    /// How long that was.
+    /// The time between the readings.
     pub over: Duration,
 }
 
 impl Measured {
     fn new(earlier: Reading, reading: Reading, over: Duration, direction: Direction) -> Self {
-        // Each by itself: a row that was once written by hand may lie beyond all that the counter gives meanwhile.
+        // Track the counter and the column separately: a manually inserted high ID would hide
+        // counter movement.
         let moved = |from: Option<i64>, to: Option<i64>| match (from, to) {
             (Some(from), Some(to)) => direction.distance(from, to),
-            // The first row of a table whose counter had come far already.
+            // The table was empty, but its counter may already have been far along.
             (None, Some(to)) => direction.distance(earlier.furthest(direction), to).max(1),
             (_, None) => 0,
         };
         let counted = moved(earlier.counter, reading.counter);
-        // A row that comes from the counter may lie far beyond the last one: after `rollback`, the counter has jumped.
+        // After `rollback` the counter is far ahead of the stored IDs. That gap is not traffic.
         let stored = match (counted, earlier.stored, earlier.counter) {
             (1.., Some(stored), Some(last)) => Some(direction.furthest(stored, last)),
             _ => earlier.stored,
@@ -43,60 +44,60 @@ impl Measured {
         Self { earlier, reading, furthest: reading.furthest(direction), moved, over }
     }
 
-    /// The same without what says nothing of the ids that the source makes: those that rows have brought from the new side,
-    /// which has reserved them up to `value`, and those that the table refuses.
+    /// Discards IDs that the source did not issue: target IDs reserved up to `value`, and counter
+    /// values that the table rejected.
     pub(super) fn without_target_ids(self, source: &Source, planned: &Planned, value: i64) -> Self {
         let (direction, line) = (planned.direction(), planned.last_of_source());
-        let is_brought =
+        let is_target_id =
             |id: &i64| direction.is_beyond(*id, line) && !direction.is_beyond(*id, value);
-        // Before the cut-over nothing refuses rows that bring an id to such a table, and they move its counter.
-        let is_open = planned.accepted.is_some() && !source.limits_counters();
-        let own = |reading: Reading| match (planned.fence, reading.counter) {
+        // An accepted table has no trigger fence before cutover, so target IDs advance its counter.
+        let is_unfenced = planned.accepted.is_some() && !source.limits_counters();
+        let source_only = |reading: Reading| match (planned.fence, reading.counter) {
             (Fence::Table, Some(counter)) => {
                 Reading { counter: Some(direction.nearest(counter, line)), ..reading }
             }
-            (Fence::Counter, Some(counter)) if is_open => Reading {
+            (Fence::Counter, Some(counter)) if is_unfenced => Reading {
                 counter: Some(direction.nearest(counter, line)),
-                stored: reading.stored.filter(|id| !is_brought(id)),
+                stored: reading.stored.filter(|id| !is_target_id(id)),
             },
-            // The counter tells by itself how far it has come: a row that brings an id leaves it where it is. Where a table counts,
-            // that is so once it is fenced. Where there is no counter, the operator has to answer for the source.
+            // Trust the counter: explicit IDs do not move a PostgreSQL sequence or the reading of a
+            // fenced table. Without a counter, the entry must be accepted.
             (Fence::Counter, counter)
                 if source.has_counters() && (counter.is_some() || planned.accepted.is_some()) =>
             {
-                Reading { stored: reading.stored.filter(|id| !is_brought(id)), ..reading }
+                Reading { stored: reading.stored.filter(|id| !is_target_id(id)), ..reading }
             }
             _ => reading,
         };
-        Self::new(own(self.earlier), own(self.reading), self.over, direction)
+        Self::new(source_only(self.earlier), source_only(self.reading), self.over, direction)
     }
 
-    /// Ids a day at this pace.
+    /// Returns the allocation rate in IDs per day.
     #[expect(clippy::cast_precision_loss, reason = "an estimate")]
     pub fn per_day(&self) -> f64 {
         if self.moved == 0 { 0.0 } else { self.moved as f64 * 86_400.0 / self.over.as_secs_f64() }
     }
 
-    /// For how many days `left` ids last at this pace; `None` while the source stands still.
+    /// Returns how many days `left` IDs last at this rate, or `None` if the source is idle.
     #[expect(clippy::cast_precision_loss, reason = "an estimate")]
     pub fn days(&self, left: u64) -> Option<f64> {
         (self.moved > 0).then(|| left as f64 / self.per_day())
     }
 
-    /// The same in words.
+    /// Describes how long `left` IDs last, as a clause to append to a message.
     pub fn lasts(&self, left: u64) -> String {
         match self.days(left) {
-            None => "and the source stands still".to_owned(),
+            None => "and the source is idle".to_owned(),
             Some(days) if days < 0.1 => {
-                format!("for {:.0} minutes at the present pace", days * 1440.0)
+                format!("for {:.0} minutes at the current rate", days * 1440.0)
             }
-            Some(days) if days < 2.0 => format!("for {:.0} hours at the present pace", days * 24.0),
-            Some(days) => format!("for {days:.0} days at the present pace"),
+            Some(days) if days < 2.0 => format!("for {:.0} hours at the current rate", days * 24.0),
+            Some(days) => format!("for {days:.0} days at the current rate"),
         }
     }
 }
 
-/// Reads every sequence's supply twice, `over` apart; once if that is zero.
+/// Measures the source of each plan entry.
 pub(super) async fn measure_plan(
     source: &mut Source,
     planned: &[Planned],
@@ -106,7 +107,8 @@ pub(super) async fn measure_plan(
     measure(source, supplies, over).await
 }
 
-/// The same for any supplies. One that can't be read does not keep the others from it; a source that has gone does.
+/// Reads each ID source twice, `over` apart, or once if `over` is zero. Read errors are returned
+/// per item, unless the whole database is unavailable.
 pub(super) async fn measure<'s>(
     source: &mut Source,
     supplies: impl ExactSizeIterator<Item = (&'s Supply, Direction)> + Clone,
@@ -141,7 +143,7 @@ pub(super) async fn measure<'s>(
 
 async fn read(source: &mut Source, supply: &Supply) -> Result<Result<Reading, Error>, Error> {
     match source.read(supply).await {
-        // Is it this supply alone, or has the source gone?
+        // Probe the connection to distinguish an unreadable table from an outage.
         Err(error) => source.identity().await.map(|_| Err(error)),
         reading => Ok(reading),
     }
@@ -152,15 +154,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn counter_and_column_move_each_by_itself() {
+    fn counter_and_column_are_measured_separately() {
         let moved = |earlier: (i64, i64), later: (i64, i64)| {
             let reading =
                 |(counter, stored)| Reading { counter: Some(counter), stored: Some(stored) };
             let over = Duration::from_secs(1);
             Measured::new(reading(earlier), reading(later), over, Direction::Ascending).moved
         };
-        assert_eq!(moved((10, 9000), (30, 9000)), 20, "a row by hand hides what the counter gives");
-        assert_eq!(moved((9000, 10), (9000, 30)), 20, "rows come with ids of their own");
+        assert_eq!(moved((10, 9000), (30, 9000)), 20, "a manual high ID must not hide traffic");
+        assert_eq!(moved((9000, 10), (9000, 30)), 20, "explicit IDs count as traffic");
         assert_eq!(moved((10, 10), (10, 10)), 0);
         assert_eq!(moved((9000, 10), (9001, 9001)), 1, "the counter was far ahead of the rows");
         let empty = Reading { counter: None, stored: None };

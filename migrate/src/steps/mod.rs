@@ -1,4 +1,4 @@
-//! The steps of a migration, a file each.
+//! The migration steps.
 
 mod checks;
 mod cutover;
@@ -23,12 +23,12 @@ pub use self::verify::{Verified, verify};
 pub use self::watch::{Watched, watch};
 pub use crate::error::Problem;
 
-/// What became of each sequence of a plan: one that can't be done does not keep the others from it.
+/// The per-sequence results of a step. A failure for one sequence does not stop the others.
 #[derive(Debug)]
 pub struct Report<T> {
-    /// What was done, or would be, or is right.
+    /// The results for the sequences that succeeded.
     pub done: Vec<T>,
-    /// What was not, and why.
+    /// The failures and their causes.
     pub problems: Vec<Problem>,
 }
 

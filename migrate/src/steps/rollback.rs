@@ -1,4 +1,4 @@
-//! Goes back to the source.
+//! The `rollback` step: returns ID allocation to the source.
 
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
@@ -10,29 +10,30 @@ use crate::sequences::{Sequences, StoredSequence, is_unused};
 use crate::source::{Limit, Source};
 use crate::supply::{Fence, dotted};
 
-/// A sequence whose source goes on beyond all that the new side has reserved, or would.
+/// The result of [`rollback()`] for one sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Returned {
-    /// The sequence. It is dropped.
+    /// The name of the dropped sequence.
     pub sequence: SequenceName,
-    /// The last id that it had reserved; the source's own last where there is none.
+    /// The last ID that the sequence reserved, or the source's last ID if it reserved none.
     pub reserved: i64,
-    /// What was run in the source, or would be; empty if it goes on already.
+    /// The SQL that was run, or would be in a dry run. Empty if the source had already resumed.
     pub statements: Vec<String>,
 }
 
-/// Goes back to the source: it goes on beyond every id that the new side has reserved. `only`: these sequences alone; empty: all of
-/// the plan.
+/// Makes the source resume after every ID that the target has reserved. `only` selects sequences;
+/// empty means all.
 ///
-/// Each sequence is dropped first, so that nothing is reserved after that; clients with
-/// [`Verify::OnDoubt`](lamport_seq::Verify::OnDoubt) don't see it, and have to be stopped before. Then the source's counter
-/// is raised and its limits are taken away. A new plan can bring the sequences back later.
+/// Each sequence is dropped first, to prevent further reservations. Clients that use
+/// [`Verify::OnDoubt`](lamport_seq::Verify::OnDoubt) do not notice the drop and must be stopped
+/// beforehand. The source counter is then advanced and its fence removed. A new plan can recreate
+/// the sequences later.
 ///
 /// # Errors
 ///
-/// [`Invalid`](crate::ErrorKind::Invalid): the plan lacks a sequence that is named in `only`.
-/// [`Refused`](crate::ErrorKind::Refused): the plan is for another source.
-/// [`Unavailable`](crate::ErrorKind::Unavailable): the source has gone.
+/// - [`Invalid`](crate::ErrorKind::Invalid) if `only` names a sequence that is not in the plan.
+/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source.
+/// - [`Unavailable`](crate::ErrorKind::Unavailable) if the source does not respond.
 pub async fn rollback(
     plan: &Plan,
     source: &mut Source,
@@ -45,9 +46,9 @@ pub async fn rollback(
     let sequences = Sequences::new(store, &source.options);
     let mut report = Report::new();
     for planned in chosen {
-        // It could move a counter that gives no ids here any more.
+        // After a schema change, the plan may name a counter that no longer feeds the column.
         let returned = match entry_problem(plan, planned, &survey) {
-            None => one(plan, planned, source, &sequences, change).await,
+            None => roll_back_entry(plan, planned, source, &sequences, change).await,
             Some(problem) => Err(problem),
         };
         match returned {
@@ -59,7 +60,7 @@ pub async fn rollback(
     Ok(report)
 }
 
-async fn one(
+async fn roll_back_entry(
     plan: &Plan,
     planned: &Planned,
     source: &mut Source,
@@ -67,44 +68,46 @@ async fn one(
     change: Change,
 ) -> Result<Option<Returned>, Problem> {
     let refused = |error: Error| Problem::new(&planned.name, error.in_one_line());
-    let Some(known) = known(plan, planned, sequences).await? else { return Ok(None) };
+    let Some(stored) = seeded_sequence(plan, planned, sequences).await? else { return Ok(None) };
     let name = &planned.name;
-    if known.info.retired && is_back(planned, source, &known.info).await.map_err(refused)? {
-        let reserved = last_of_both(planned, source, &known.info).await.map_err(refused)?;
+    if stored.info.retired && has_resumed(planned, source, &stored.info).await.map_err(refused)? {
+        let reserved = last_used_id(planned, source, &stored.info).await.map_err(refused)?;
         return Ok(Some(Returned { sequence: name.clone(), reserved, statements: Vec::new() }));
     }
-    // The sequence stays if the source can't go on.
-    let limit = reopen(planned, &known.info);
-    check_maker(planned, source, &known.info).map_err(|problem| Problem::new(name, problem))?;
+    // Do not drop the sequence unless the source can resume.
+    let limit = reopen(planned, &stored.info);
+    check_can_resume(planned, source, &stored.info)
+        .map_err(|problem| Problem::new(name, problem))?;
     let statements =
         source.statements(&planned.supply, planned.fence, limit).await.map_err(refused)?;
-    if change.execute && !known.info.retired && !statements.is_empty() {
+    if change.execute && !stored.info.retired && !statements.is_empty() {
         let rehearsed = source.rehearse(&statements, change.lock_timeout).await;
         rehearsed.map_err(|error| refused(error.about(&planned.supply)))?;
     }
-    let info = if change.execute && !known.info.retired {
+    let info = if change.execute && !stored.info.retired {
         let dropped = sequences.catalog().drop(name).await;
         dropped.map_err(|error| Problem::from_store(name, &error))?
     } else {
-        known.info
+        stored.info
     };
-    // It may have given more until it was dropped.
-    check_maker(planned, source, &info).map_err(|problem| Problem::new(name, problem))?;
+    // The sequence may have reserved more IDs before it was dropped.
+    check_can_resume(planned, source, &info).map_err(|problem| Problem::new(name, problem))?;
     let statements = change.set(source, planned, reopen(planned, &info)).await;
     let statements = statements.map_err(|error| {
         let dropped = if info.retired {
-            "; the sequence is dropped already, and the source does not go on yet: run this step again before you do anything else"
+            "; the sequence is already dropped but the source has not resumed: run `lseq migrate \
+             rollback` again before any other step"
         } else {
             ""
         };
         Problem::new(name, error.in_one_line() + dropped)
     })?;
-    let reserved = last_of_both(planned, source, &info).await.map_err(refused)?;
+    let reserved = last_used_id(planned, source, &info).await.map_err(refused)?;
     Ok(Some(Returned { sequence: name.clone(), reserved, statements }))
 }
 
-/// The last id that the sequence has reserved; the source's own last where there is none.
-async fn last_of_both(
+/// Returns the last reserved ID, or the source's last ID if the sequence is unused.
+async fn last_used_id(
     planned: &Planned,
     source: &mut Source,
     info: &SequenceInfo,
@@ -116,8 +119,9 @@ async fn last_of_both(
     Ok(reading.furthest(planned.direction()))
 }
 
-/// Whether the source goes on already, beyond all that the dropped sequence had reserved. A fence that is there is another plan's then.
-async fn is_back(
+/// Returns whether the source has already resumed after the dropped sequence's reservations. Any
+/// remaining fence then belongs to another plan.
+async fn has_resumed(
     planned: &Planned,
     source: &mut Source,
     info: &SequenceInfo,
@@ -132,71 +136,75 @@ async fn is_back(
     if furthest.is_none_or(|id| planned.direction().is_beyond(last, id)) {
         return Ok(false);
     }
-    // A step that was killed may have moved the counter, and left a trigger.
+    // An interrupted rollback may have advanced the counter but left a trigger.
     let is_open = source.limits_counters()
         || source.holds(&planned.supply, planned.fence, reopen(planned, info)).await;
     Ok(is_open)
 }
 
-/// The sequence in the store, if it is the one that was seeded. `None`: this plan has never come so far as to create it.
-async fn known(
+/// Reads the sequence and checks that this plan seeded it. Returns `None` if the plan never tried
+/// to create it.
+async fn seeded_sequence(
     plan: &Plan,
     planned: &Planned,
     sequences: &Sequences,
 ) -> Result<Option<StoredSequence>, Problem> {
-    let known = match StoredSequence::get(&sequences.catalog(), &planned.name).await {
+    let stored = match StoredSequence::get(&sequences.catalog(), &planned.name).await {
         Err(StoreError::NotFound { .. }) if plan.is_untouched(planned) => return Ok(None),
-        // That a store doesn't know it never shows that nothing was given: another one may have given ids.
+        // Absence does not prove that no IDs were issued: this may be the wrong store.
         Err(StoreError::NotFound { .. }) => None,
-        known => Some(known.map_err(|error| Problem::from_store(&planned.name, &error))?),
+        stored => Some(stored.map_err(|error| Problem::from_store(&planned.name, &error))?),
     };
-    let is_own = known.as_ref().is_some_and(|StoredSequence { info, .. }| {
-        // Another plan may have brought it back and dropped it since: the source goes on beyond all that it has given.
+    let is_owned = stored.as_ref().is_some_and(|StoredSequence { info, .. }| {
+        // Another plan may have recreated and dropped the sequence. Resuming after its value is
+        // still safe.
         let is_dropped = info.retired && plan.is_seeded_into(sequences.store.location());
-        is_dropped || plan.has_begun(planned, info.timestamp.value)
+        is_dropped || plan.is_pending_at(planned, info.timestamp.value)
     });
     let refused = |problem: String| Problem::new(&planned.name, problem);
-    if !is_own {
-        let identity = known.as_ref().map(|known| &*known.identity);
+    if !is_owned {
+        let identity = stored.as_ref().map(|stored| &*stored.identity);
         plan.check_seed_record(planned, identity).map_err(refused)?;
     }
-    known.map(Some).ok_or_else(|| refused("it is not there".to_owned()))
+    stored.map(Some).ok_or_else(|| refused("the sequence does not exist".to_owned()))
 }
 
-/// A counter is moved beyond what the new side has reserved. Where that is nothing, it stays where it is.
+/// Returns the limit that resumes the source after the target's reservations, if there are any.
 fn reopen(planned: &Planned, info: &SequenceInfo) -> Limit {
     let last =
         if is_unused(info) { planned.direction().before_all() } else { info.timestamp.value };
     Limit::Reopen { last, line: planned.last_of_source() }
 }
 
-/// Only a counter can be moved on from here. Of whatever else makes the ids, the operator has to say that it goes on beyond the very
-/// last one: what he has accepted before was about the fence.
-fn check_maker(planned: &Planned, source: &Source, info: &SequenceInfo) -> Result<(), String> {
+/// Requires confirmation for ID generators that this tool cannot advance. `accepted` must contain
+/// the last reserved ID, so that an earlier note about the fence does not count.
+fn check_can_resume(planned: &Planned, source: &Source, info: &SequenceInfo) -> Result<(), String> {
     let last = info.timestamp.value;
-    let is_moved =
+    let is_automatic =
         planned.fence == Fence::Counter && planned.accepted.is_none() && source.has_counters();
-    let is_said = |text: &String| {
-        let sign = |c: char| !c.is_ascii_digit() && c != '-';
-        text.split_whitespace().any(|word| word.trim_matches(sign) == last.to_string())
+    let confirms_last_id = |text: &String| {
+        let is_not_numeric = |c: char| !c.is_ascii_digit() && c != '-';
+        text.split_whitespace().any(|word| word.trim_matches(is_not_numeric) == last.to_string())
     };
-    if is_moved || is_unused(info) || planned.accepted.as_ref().is_some_and(is_said) {
+    if is_automatic || is_unused(info) || planned.accepted.as_ref().is_some_and(confirms_last_id) {
         return Ok(());
     }
     if let Some(counter) = &planned.supply.counter {
         return Err(format!(
-            "this step moves {} beyond {last}, and can't tell whether that is all that makes its ids: have whatever else does go on beyond \
-             that too, and write into its line that it does, with that number: `accepted = \"... {last} ...\"`",
+            "rollback advances {} past {last}, but other ID generators may exist: advance them \
+             too, then confirm it in the plan entry, including that number: `accepted = \"... \
+             {last} ...\"`",
             dotted(counter)
         ));
     }
     let why = if source.has_counters() {
-        "its ids are not a counter's values"
+        "its IDs do not come from a counter"
     } else {
-        "a list alone tells of it"
+        "it is a CSV source"
     };
     Err(format!(
-        "{why}, so the source can't be moved beyond {last} from here: stop the new side, have whatever makes the ids go on beyond that, and \
-         write into the plan what was done, with that number: `accepted = \"... {last} ...\"`"
+        "cannot advance the source past {last} because {why}: stop the target's clients, advance \
+         the ID generator manually, then confirm it in the plan entry, including that number: \
+         `accepted = \"... {last} ...\"`"
     ))
 }

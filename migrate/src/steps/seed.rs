@@ -1,4 +1,4 @@
-//! Creates the sequences of a plan, or moves them to where it says.
+//! The `seed` step: creates or advances a plan's sequences.
 
 use std::time::Duration;
 
@@ -9,62 +9,67 @@ use super::checks::check_bounds;
 use super::measure::{Measured, measure_plan};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
-use crate::sequences::{Before, Consent, Lookup, Placed, Sequences, check, known};
+use crate::sequences::{
+    Lookup, Placed, PriorState, STORE_UNAVAILABLE, Sequences, WriteMode, check_ownership, stored,
+};
 use crate::source::{Source, Survey};
 
-/// How far the consent of [`seed()`] goes.
+/// Options for [`seed()`].
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Seed {
-    /// Without it, nothing is written.
+    /// Whether to apply the changes. `false` is a dry run.
     pub execute: bool,
-    /// Take over sequences that are there and have given no id, though this plan did not put them there: an earlier plan of
-    /// the same database did.
+    /// Whether to take over unused sequences that an earlier plan for the same database created.
     pub adopt: bool,
-    /// Bring back sequences that have lost their row, as an interrupted creation leaves them. Only where none of them has
-    /// given an id yet, or all that were given lie before the plan's start.
+    /// Whether to restore sequences whose row is missing, for example after an interrupted
+    /// creation. Only safe if they have issued no ID at or after the planned start.
     pub recreate: bool,
 }
 
-/// A sequence that is where the plan says, or would be.
+/// The result of [`seed()`] for one sequence.
 #[derive(Clone, Debug)]
 pub struct Seeded {
-    /// The sequence.
+    /// The sequence name.
     pub sequence: SequenceName,
-    /// The first id of the new side.
+    /// The target's first ID.
     pub start_value: i64,
-    /// What became of it.
+    /// The change made to the sequence.
     pub placed: Placed,
-    /// How far the source has come.
+    /// The source's high-water mark.
     pub furthest: i64,
-    /// How many ids it has given since the plan was made.
+    /// The number of IDs that the source has issued since discovery.
     pub moved: u64,
-    /// How many it may still give.
+    /// The number of IDs that the source may still issue.
     pub left: u64,
-    /// Whether the sequence may have given ids that the source has given too.
+    /// Whether the sequence and the source may already have issued the same IDs.
     pub may_overlap: bool,
 }
 
-/// Creates the sequences of a plan, or advances them to where it says. Only ever forward: running it again changes nothing.
+/// Creates a plan's sequences, or advances them to their planned start. Idempotent, and never moves
+/// a sequence backward.
 ///
-/// Reads the source again first, and refuses a sequence whose start the source has reached. Writes into the plan's file where the
-/// sequences live: every later step refuses any other store.
+/// Rereads the source and rejects entries whose start it has reached. Records the store in the plan
+/// file, so that later steps reject any other store.
 ///
 /// # Errors
 ///
-/// [`Refused`](crate::ErrorKind::Refused): the plan is for another source or was seeded into another store, or its file
-/// can't be written. What concerns one sequence is a problem in the report.
+/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source or store, or its file
+///   cannot be written.
+///
+/// Failures of individual sequences are returned in the report.
 pub async fn seed(
     plan: &mut Plan,
     source: &mut Source,
     store: &StoreHandle,
-    consent: Seed,
+    options: Seed,
 ) -> Result<Report<Seeded>, Error> {
-    let Seed { execute, adopt, recreate } = consent;
+    let Seed { execute, adopt, recreate } = options;
     let survey = plan.survey(source).await?;
     let sequences = Sequences::new(store, &source.options);
     let before = loop {
-        let before = sequences.before(plan).await?;
-        // Another operator may be at work with the same plan, and notes what he does: before it, and when it is done.
+        let before = sequences.lookup_plan(plan).await?;
+        // A concurrent run updates the plan before and after seeding. Retry until the lookups and
+        // the plan are consistent.
         if !plan.refresh(source.options().timeout) {
             break before;
         }
@@ -72,44 +77,43 @@ pub async fn seed(
     let mut report = Report::new();
     let ready = ready(plan, source, &survey, &before, adopt, &mut report).await?;
     if execute && !ready.is_empty() {
-        let new =
-            ready.iter().filter(|ready| known(ready.before).is_none_or(|known| known.info.retired));
-        sequences.announce(plan, new.map(|ready| &ready.planned))?;
+        let new = ready
+            .iter()
+            .filter(|ready| stored(ready.before).is_none_or(|stored| stored.info.retired));
+        sequences.record_pending(plan, new.map(|ready| &ready.planned))?;
     }
     let planned = ready.iter().map(|ready| (&ready.planned, ready.before()));
-    let answers = sequences.place(planned, Consent { execute, recreate }).await;
+    let results = sequences.place(planned, WriteMode { execute, recreate }).await;
     let mut placed = Vec::new();
-    for (ready, answer) in ready.iter().zip(answers) {
+    for (ready, result) in ready.iter().zip(results) {
         let name = &ready.planned.name;
-        match answer {
-            Some(Ok(put)) => placed.push((ready, put)),
+        match result {
+            Some(Ok(placement)) => placed.push((ready, placement)),
             Some(Err(error)) => report.problems.push(Problem::from_store(name, &error)),
-            None => {
-                let problem = "not tried, since the store does not answer";
-                report.problems.push(Problem::new(name, problem));
-            }
+            None => report.problems.push(Problem::new(name, STORE_UNAVAILABLE)),
         }
     }
     if execute {
-        let own: Vec<_> = placed
+        let results: Vec<_> = placed
             .iter()
-            .map(|(ready, put)| (&ready.planned, known(ready.before), put.clone()))
+            .map(|(ready, placement)| (&ready.planned, stored(ready.before), placement.clone()))
             .collect();
-        report.problems.extend(sequences.settle(plan, &own).await?);
+        report.problems.extend(sequences.record_seeded(plan, &results).await?);
     }
     report.done = placed.into_iter().map(|(ready, (change, _))| ready.seeded(change)).collect();
     Ok(report)
 }
 
-/// A sequence that may be put where the plan says.
+/// A plan entry that has passed all checks for seeding.
 struct Ready<'b> {
     planned: Planned,
     measured: Measured,
-    /// What the store had of it before.
+    /// The stored sequence before seeding.
     before: &'b Lookup,
 }
 
-/// The sequences that can be the plan's own, and whose line the source has not reached.
+/// Returns the entries whose sequence the plan can claim and whose boundary the source has not
+/// crossed.
 async fn ready<'b>(
     plan: &Plan,
     source: &mut Source,
@@ -120,21 +124,21 @@ async fn ready<'b>(
 ) -> Result<Vec<Ready<'b>>, Error> {
     let readings = measure_plan(source, &plan.sequences, Duration::ZERO).await?;
     let mut ready = Vec::new();
-    for ((planned, measured), answer) in plan.sequences.iter().zip(readings).zip(before) {
-        // Run again, it finds rows that have brought ids from the new side.
+    for ((planned, measured), lookup) in plan.sequences.iter().zip(readings).zip(before) {
+        // On a rerun, the source may already contain target IDs.
         let reserved =
-            known(answer).map_or(planned.last_of_source(), |known| known.info.timestamp.value);
+            stored(lookup).map_or(planned.last_of_source(), |stored| stored.info.timestamp.value);
         let checked = async {
             let measured = measured.map_err(|error| error.in_one_line())?;
             let measured = measured.without_target_ids(source, planned, reserved);
             planned.check_boundary(measured.furthest)?;
             check_bounds(planned, survey)?;
-            check(plan, planned, answer, measured.furthest, adopt, source).await?;
+            check_ownership(plan, planned, lookup, measured.furthest, adopt, source).await?;
             Ok::<_, String>(measured)
         };
         match checked.await {
             Ok(measured) => {
-                ready.push(Ready { planned: planned.clone(), measured, before: answer });
+                ready.push(Ready { planned: planned.clone(), measured, before: lookup });
             }
             Err(problem) => report.problems.push(Problem::new(&planned.name, problem)),
         }
@@ -143,19 +147,19 @@ async fn ready<'b>(
 }
 
 impl Ready<'_> {
-    fn before(&self) -> Before {
+    fn before(&self) -> PriorState {
         match self.before {
-            Some(Err(StoreError::NotFound { .. })) => Before::Absent,
-            Some(Ok(known)) if known.info.retired => Before::Dropped,
-            _ => Before::There,
+            Some(Err(StoreError::NotFound { .. })) => PriorState::Absent,
+            Some(Ok(stored)) if stored.info.retired => PriorState::Dropped,
+            _ => PriorState::Active,
         }
     }
 
     fn seeded(&self, placed: Placed) -> Seeded {
         let Self { planned, measured: Measured { furthest, .. }, .. } = self;
         let direction = planned.direction();
-        // One that was dropped has given only ids that the source has gone on beyond.
-        let may_overlap = self.before() != Before::Dropped
+        // The source has already advanced past every ID of a dropped sequence.
+        let may_overlap = self.before() != PriorState::Dropped
             && matches!(placed, Placed::Advanced { before, first }
             if !direction.is_beyond(first, direction.nearest(before, *furthest)));
         Seeded {

@@ -1,4 +1,4 @@
-//! How far the source is from the ids of the new side.
+//! The `watch` step: reports the source's remaining headroom.
 
 use std::time::Duration;
 
@@ -11,25 +11,25 @@ use crate::error::Error;
 use crate::plan::Plan;
 use crate::source::Source;
 
-/// How far a source is from the line.
+/// The result of [`watch()`] for one sequence.
 #[derive(Clone, Debug)]
 pub struct Watched {
-    /// The sequence on the other side of it.
+    /// The sequence name.
     pub sequence: SequenceName,
-    /// How many ids the source may still give.
+    /// The number of IDs that the source may still issue.
     pub left: u64,
-    /// What it does.
+    /// The source's position and allocation rate.
     pub measured: Measured,
-    /// Whether it was closed for good, and gives none of them.
+    /// Whether the source has been closed by a cutover.
     pub is_closed: bool,
 }
 
-/// Shows how far the source is from the ids of the new side, having watched it for `over`. Changes nothing.
+/// Reports the source's remaining headroom and its allocation rate during `over`. Changes nothing.
 ///
 /// # Errors
 ///
-/// [`Refused`](crate::ErrorKind::Refused): the plan is for another source.
-/// [`Unavailable`](crate::ErrorKind::Unavailable): the source has gone.
+/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source.
+/// - [`Unavailable`](crate::ErrorKind::Unavailable) if the source does not respond.
 pub async fn watch(
     plan: &Plan,
     source: &mut Source,
@@ -43,7 +43,8 @@ pub async fn watch(
         let found = survey.found.iter().find(|found| planned.supply.covers(&found.supply));
         let increment = found.map_or(1, |found| found.increment_by.unsigned_abs());
         let watched = measured.map_err(|error| error.in_one_line()).map(|measured| {
-            // The store isn't asked, so that any id beyond the line counts as one that a row has brought from there.
+            // This step does not read the store, so it assumes that stored IDs beyond the boundary
+            // came from the target.
             let measured = measured.without_target_ids(
                 source,
                 planned,

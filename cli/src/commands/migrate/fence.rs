@@ -5,26 +5,26 @@ use std::time::Duration;
 use lamport_seq_migrate::{Fenced, Planned, fence};
 use serde_json::json;
 
-use super::{Acting, Context, MEASURE, Outcome, PlanArgs, script};
+use super::{ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, script};
 use crate::duration;
 use crate::exit::Exit;
 
-/// Keep the source from ever giving an id of the new side
+/// Prevent the source from issuing IDs in the target's range
 ///
-/// A PostgreSQL sequence gets a last value, a table in MySQL, MariaDB or SQLite a trigger that refuses later ids. Prints
-/// the SQL, and for how long the source can go on before it. Only a plan that was seeded is fenced, and against the store
-/// that it was seeded into.
+/// Sets a bound or a CHECK constraint in PostgreSQL, and installs triggers in MySQL, MariaDB and
+/// SQLite. Prints the SQL and the remaining headroom. The plan must have been seeded into the
+/// selected store.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-What can't be fenced is named and makes it exit with 1; the others are done.
-With --json: {\"sequence\":..,\"statements\":[..],\"left\":..,\"days_left\":..,\"dry_run\":..} for each
-sequence; days_left is null while the source stands still.")]
+Exits with 1 if any sequence cannot be fenced; the others are still processed.
+With --json: {\"sequence\":..,\"statements\":[..],\"left\":..,\"days_left\":..,\"dry_run\":..}
+for each sequence; days_left is null while the source is idle.")]
 pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
     #[command(flatten)]
-    acting: Acting,
-    /// For how long the source is watched to tell its pace
+    change: ChangeArgs,
+    /// How long to measure the source's allocation rate
     #[arg(long, value_name = "TIME", default_value = MEASURE, value_parser = duration::parse)]
     measure: Duration,
 }
@@ -32,10 +32,10 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (mut outcome, execute) =
-            (Outcome::new(context.printer, self.acting.execute), self.acting.execute);
+            (Outcome::new(context.printer, self.change.execute), self.change.execute);
         let (plan, mut source, client) = self.plan.open_both(context)?;
         context.printer.note(source.about_limits());
-        let fence = fence(&plan, &mut source, &client.store, self.acting.into(), self.measure);
+        let fence = fence(&plan, &mut source, &client.store, self.change.into(), self.measure);
         let report = client.wait(fence)?;
         outcome.problems(&report.problems);
         for Fenced { sequence, statements, left, measured } in &report.done {
@@ -49,20 +49,14 @@ impl Args {
             let is_accepted =
                 |planned: &Planned| planned.name == *sequence && planned.accepted.is_some();
             let state = match statements.is_empty() {
-                true if plan.sequences.iter().any(is_accepted) => {
-                    "`accepted` in the plan answers for its fence, "
-                }
-                true => "fenced already, ",
+                true if plan.sequences.iter().any(is_accepted) => "marked `accepted` in the plan, ",
+                true => "already fenced, ",
                 false => "",
             };
-            let about =
-                format!("{sequence}: {state}{left} ids are left, {}", measured.lasts(*left));
-            outcome.answer(script(&about, &mut source, statements), &object);
+            let summary = format!("{sequence}: {state}{left} IDs left, {}", measured.lasts(*left));
+            outcome.answer(script(&summary, &mut source, statements), &object);
         }
         outcome.note_dry_run();
-        outcome.exit(
-            "not fenced",
-            "run it again when their cause is gone: what is fenced stays fenced",
-        )
+        outcome.exit("fencing incomplete", RETRY_HINT)
     }
 }

@@ -1,4 +1,4 @@
-//! `lseq migrate`: a step of moving off autoincrement each. The steps themselves are the package `lamport-seq-migrate`.
+//! `lseq migrate`: the command-line interface to the `lamport-seq-migrate` crate.
 
 mod cutover;
 mod discover;
@@ -23,10 +23,10 @@ use crate::client::{Client, Runner};
 use crate::duration;
 use crate::exit::Exit;
 
-/// Move tables off autoincrement: from PostgreSQL, MySQL, MariaDB or SQLite
+/// Migrate auto-increment columns from PostgreSQL, MySQL, MariaDB or SQLite
 ///
-/// `discover` writes a plan, a file to review and to commit; all other steps read it. docs/migration.md goes through
-/// an example from start to end.
+/// `discover` writes a plan file to review and commit; all other steps read it. See
+/// docs/migration.md for a walkthrough.
 #[derive(Debug, Subcommand)]
 #[command(disable_help_subcommand = true)]
 pub(crate) enum Command {
@@ -53,10 +53,10 @@ impl Command {
     }
 }
 
-/// A plan, and the source that it is for.
+/// The plan file and its source database.
 #[derive(clap::Args, Debug)]
 struct PlanArgs {
-    /// The plan that `lseq migrate discover` wrote
+    /// Plan file written by `lseq migrate discover`
     #[arg(value_name = "PLAN")]
     file: PathBuf,
     #[command(flatten)]
@@ -72,35 +72,37 @@ impl PlanArgs {
         Ok((plan, source, runner))
     }
 
-    /// The same, and connects to the store that its sequences live in.
+    /// Reads the plan, and connects to its source and to the store.
     fn open_both(self, context: &Context) -> anyhow::Result<(Plan, Source, Client)> {
         let (plan, source, runner) = self.open(context)?;
         Ok((plan, source, Client::on(runner, context.existing_settings()?, false)?))
     }
 }
 
-/// How a step acts on the source.
+/// Options for steps that modify the source.
 #[derive(Clone, Copy, Debug, clap::Args)]
-struct Acting {
-    /// Do it, instead of showing what would be done
+struct ChangeArgs {
+    /// Apply the changes (the default is a dry run)
     #[arg(long)]
     execute: bool,
-    /// How long a statement may wait for its locks; the application waits behind it
+    /// How long a statement may wait for locks; application writes can be blocked for this long
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration::parse)]
     lock_timeout: Duration,
 }
 
-impl From<Acting> for Change {
-    fn from(Acting { execute, lock_timeout }: Acting) -> Self {
+impl From<ChangeArgs> for Change {
+    fn from(ChangeArgs { execute, lock_timeout }: ChangeArgs) -> Self {
         Self { execute, lock_timeout }
     }
 }
 
-/// SQL that could be piped into the source's own client: what it is about as a comment, then the statements.
-fn script(about: &str, source: &mut Source, statements: &[String]) -> String {
+/// Formats statements for the source's SQL client, with `summary` as a leading comment.
+fn script(summary: &str, source: &mut Source, statements: &[String]) -> String {
     let script = source.script(statements);
-    format!("-- {about}{}{script}", if script.is_empty() { "" } else { "\n" })
+    format!("-- {summary}{}{script}", if script.is_empty() { "" } else { "\n" })
 }
 
-/// How long the source is watched to tell its pace.
+/// The default duration of a rate measurement.
 const MEASURE: &str = "10s";
+
+const RETRY_HINT: &str = "fix the errors above and retry; completed work is kept";

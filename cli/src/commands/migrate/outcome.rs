@@ -1,4 +1,4 @@
-//! What a step says of each sequence, and how it ends.
+//! Prints a step's per-sequence results and determines its exit code.
 
 use std::fmt::Display;
 
@@ -10,25 +10,24 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
 
-/// What every step says that has only shown what it would do.
-const DRY_RUN: &str = "nothing was changed: this was a dry run, and --execute does it";
+const DRY_RUN: &str = "dry run, nothing was changed; pass --execute to apply";
 
 pub(super) struct Outcome {
     printer: Printer,
     /// Whether the step changes anything.
-    acts: bool,
+    execute: bool,
     failed: usize,
     unknown: bool,
-    /// Once it has failed, nothing more is printed.
+    /// The first output error, after which nothing more is printed.
     output: Result<(), OutputError>,
 }
 
 impl Outcome {
-    pub(super) fn new(printer: Printer, acts: bool) -> Self {
-        Self { printer, acts, failed: 0, unknown: false, output: Ok(()) }
+    pub(super) fn new(printer: Printer, execute: bool) -> Self {
+        Self { printer, execute, failed: 0, unknown: false, output: Ok(()) }
     }
 
-    /// Prints whole lines, or an answer in the way of [`Printer::answer`].
+    /// Calls `print` unless an earlier write has failed.
     pub(super) fn print(&mut self, print: impl FnOnce() -> Result<(), OutputError>) {
         if self.output.is_ok() {
             self.output = print();
@@ -52,20 +51,22 @@ impl Outcome {
         }
     }
 
-    /// Says that nothing was changed, if that is so.
+    /// Prints a reminder if this was a dry run.
     pub(super) fn note_dry_run(&self) {
-        if !self.acts {
+        if !self.execute {
             self.printer.note(DRY_RUN);
         }
     }
 
-    /// `what`: as in "not seeded".
-    pub(super) fn exit(self, what: &str, hint: &str) -> anyhow::Result<Exit> {
+    /// Finishes the step. If there were problems, fails with `summary` and their count.
+    pub(super) fn exit(self, summary: &str, hint: &str) -> anyhow::Result<Exit> {
         if self.failed > 0 {
             let exit = if self.unknown { Exit::Unknown } else { Exit::Refused };
-            return Err(Failure::new(exit, format!("{what}: {}", self.failed)).hint(hint).into());
+            let plural = if self.failed == 1 { "" } else { "s" };
+            let message = format!("{summary}: {} problem{plural}", self.failed);
+            return Err(Failure::new(exit, message).hint(hint).into());
         }
-        check_output(self.output, self.acts)?;
+        check_output(self.output, self.execute)?;
         Ok(Exit::Done)
     }
 }

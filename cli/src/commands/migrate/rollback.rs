@@ -4,33 +4,35 @@ use lamport_seq::SequenceName;
 use lamport_seq_migrate::{Returned, rollback};
 use serde_json::json;
 
-use super::{Acting, Context, Outcome, PlanArgs, script};
+use super::{ChangeArgs, Context, Outcome, PlanArgs, RETRY_HINT, script};
 use crate::exit::Exit;
 
-/// Go back to the source: it goes on beyond every id that the new side has reserved
+/// Return ID allocation to the source, after every ID that the target has reserved
 ///
-/// Each sequence is dropped first, so that nothing is reserved after that; clients with `Verify::OnDoubt` don't see it,
-/// and have to be stopped before. Then the source's counter is raised and its limits are taken away. A new plan can bring
-/// the sequences back later.
+/// Drops each sequence to prevent further reservations, then advances the source counter and
+/// removes its fence. Stop clients that use `Verify::OnDoubt` first: they do not notice the drop. A
+/// new plan can recreate the sequences later.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-What can't go back is named and makes it exit with 1; the others are done. Until it is, its source gives no ids.
-With --json: {\"sequence\":..,\"reserved\":..,\"statements\":[..],\"dry_run\":..} for each sequence.")]
+Exits with 1 if any sequence cannot be rolled back; its source stays fenced or closed, and the
+others are still processed.
+With --json: {\"sequence\":..,\"reserved\":..,\"statements\":[..],\"dry_run\":..}
+for each sequence.")]
 pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
     #[command(flatten)]
-    acting: Acting,
-    /// Go back with this sequence, and leave the others; may be repeated
+    change: ChangeArgs,
+    /// Roll back only this sequence; can be repeated
     #[arg(long, value_name = "SEQUENCE")]
     only: Vec<SequenceName>,
 }
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let execute = self.acting.execute;
+        let execute = self.change.execute;
         let (plan, mut source, client) = self.plan.open_both(context)?;
-        let rollback = rollback(&plan, &mut source, &client.store, self.acting.into(), &self.only);
+        let rollback = rollback(&plan, &mut source, &client.store, self.change.into(), &self.only);
         let report = client.wait(rollback)?;
         let mut outcome = Outcome::new(context.printer, execute);
         outcome.problems(&report.problems);
@@ -41,14 +43,11 @@ impl Args {
                 "statements": statements,
                 "dry_run": !execute,
             });
-            let goes = if source.has_counters() { "the source goes" } else { "let the source go" };
-            let about = format!("{sequence}: {goes} on beyond {reserved}");
-            outcome.answer(script(&about, &mut source, statements), &object);
+            let resumes = if source.has_counters() { "resumes" } else { "must resume" };
+            let summary = format!("{sequence}: the source {resumes} after {reserved}");
+            outcome.answer(script(&summary, &mut source, statements), &object);
         }
         outcome.note_dry_run();
-        outcome.exit(
-            "not gone back",
-            "run it again when their cause is gone: what has gone back stays so",
-        )
+        outcome.exit("rollback incomplete", RETRY_HINT)
     }
 }

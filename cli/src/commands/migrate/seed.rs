@@ -3,33 +3,34 @@
 use lamport_seq_migrate::{Placed, Seed, Seeded, seed};
 use serde_json::json;
 
-use super::{Context, Outcome, PlanArgs};
+use super::{Context, Outcome, PlanArgs, RETRY_HINT};
 use crate::client::Client;
 use crate::exit::Exit;
 use crate::printer::Printer;
 
-/// Create the sequences of a plan, or advance them to where it says
+/// Create a plan's sequences, or advance them to their planned start
 ///
-/// Reads the source again first, and refuses a sequence whose start the source has reached. Only ever forward: what is
-/// far enough stays as it is, and running it again changes nothing. Writes into the plan where the sequences live: every
-/// later step refuses any other store.
+/// Rereads the source and rejects entries whose start it has reached. Never moves a sequence
+/// backward, and is safe to repeat. Records the store in the plan, so that later steps reject any
+/// other store.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-A sequence that can't be seeded is named and makes it exit with 1; the others are done.
-With --json: {\"sequence\":..,\"change\":..,\"start_value\":..,\"furthest\":..,\"moved\":..,\"dry_run\":..}
-for each that can; change is created, advanced or none.")]
+Exits with 1 if any sequence cannot be seeded; the others are still processed.
+With --json: {\"sequence\":..,\"change\":..,\"start_value\":..,\"furthest\":..,\
+\"moved\":..,\"dry_run\":..}
+for each seeded sequence; change is created, advanced or none.")]
 pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
-    /// Do it, instead of saying what would be done
+    /// Apply the changes (the default is a dry run)
     #[arg(long)]
     execute: bool,
-    /// Take over sequences that an earlier plan of the same database has put there, and that have given no id
+    /// Take over unused sequences that an earlier plan for the same database created
     #[arg(long)]
     adopt: bool,
-    /// Bring back sequences that have lost their row, as an interrupted creation leaves them
+    /// Restore sequences whose row is missing, for example after an interrupted creation
     ///
-    /// Only where none of them has given an id yet, or all that were given lie before the plan's start.
+    /// Only safe if they have issued no ID at or after the planned start.
     #[arg(long)]
     recreate: bool,
 }
@@ -37,11 +38,11 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (mut plan, mut source, runner) = self.plan.open(context)?;
-        // A plan that was seeded has its store.
+        // A seeded plan must use its existing store.
         let may_create = self.execute && !plan.is_seeded();
         let client = Client::on(runner, context.settings()?, may_create)?;
-        let consent = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
-        let report = client.wait(seed(&mut plan, &mut source, &client.store, consent))?;
+        let options = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
+        let report = client.wait(seed(&mut plan, &mut source, &client.store, options))?;
         let mut outcome = Outcome::new(context.printer, self.execute);
         outcome.problems(&report.problems);
         for seeded in &report.done {
@@ -49,14 +50,11 @@ impl Args {
             show(seeded, self.execute, &mut outcome);
         }
         outcome.note_dry_run();
-        outcome.exit(
-            "not seeded",
-            "mend what the errors say and run it again: what is done stays done",
-        )
+        outcome.exit("seeding incomplete", RETRY_HINT)
     }
 }
 
-/// A sequence that was there may have given ids before the line.
+/// Warns about an existing sequence, whose clients may hold IDs before the boundary.
 fn warn(seeded: &Seeded, printer: Printer) {
     let Seeded { sequence, placed: Placed::Advanced { before, first }, furthest, .. } = seeded
     else {
@@ -64,12 +62,14 @@ fn warn(seeded: &Seeded, printer: Printer) {
     };
     if seeded.may_overlap {
         printer.warning(&format!(
-            "{sequence} may have given ids from {first} to {before}, and the source has come to {furthest}: \
-             look for rows with the same id, unless `lseq migrate rollback` had dropped it"
+            "{sequence} may have issued IDs from {first} to {before}, and the source has reached \
+             {furthest}: check for duplicate IDs, unless `lseq migrate rollback` had dropped the \
+             sequence"
         ));
     }
     printer.warning(&format!(
-        "{sequence} was there: restart its clients, `lseq serve` too, before the cut-over; those that run since before give the rest of their ids, and then none"
+        "{sequence} already existed: restart its clients, including `lseq serve`, before the \
+         cutover; running clients issue their remaining IDs and then stop"
     ));
 }
 
@@ -82,7 +82,7 @@ fn show(seeded: &Seeded, execute: bool, outcome: &mut Outcome) {
         (Placed::Advanced { before, .. }, false) => {
             ("advanced", format!("would be advanced from {before}"))
         }
-        (Placed::Unchanged, _) => ("none", "far enough already".to_owned()),
+        (Placed::Unchanged, _) => ("none", "unchanged".to_owned()),
     };
     let object = json!({
         "sequence": sequence.as_str(),
@@ -93,7 +93,8 @@ fn show(seeded: &Seeded, execute: bool, outcome: &mut Outcome) {
         "dry_run": !execute,
     });
     let text = format!(
-        "{sequence}: {text}, starts at {start_value}; the source is at {furthest}, {moved} more than in the plan, {left} are left"
+        "{sequence}: {text}, starts at {start_value}; the source is at {furthest} ({moved} \
+         issued since discovery, {left} left)"
     );
     outcome.answer(text, &object);
 }

@@ -1,4 +1,4 @@
-//! Which database is left behind, and with which password.
+//! Source connection arguments and password lookup.
 
 use std::sync::Mutex;
 use std::time::Duration;
@@ -12,19 +12,20 @@ use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::{input, progress, secret};
 
-const PASSWORDS: &str = "write postgres://USER@HOST/DATABASE, and the password into PGPASSWORD or the file that PGPASSFILE \
-    names; for mysql:// into MYSQL_PWD; LSEQ_SOURCE_PASSWORD_FILE names a file for either";
+const PASSWORD_HINT: &str = "remove the password from the URL and set PGPASSWORD or PGPASSFILE \
+     (PostgreSQL), MYSQL_PWD (MySQL), or LSEQ_SOURCE_PASSWORD_FILE (either)";
 
-#[expect(clippy::doc_markdown, reason = "the comment is a help text")]
+#[expect(clippy::doc_markdown, reason = "doc comments are used as help text")]
 #[derive(clap::Args, Debug)]
 pub(super) struct SourceArgs {
-    /// The database that gives the ids today [env: LSEQ_SOURCE]
+    /// Database that currently issues the IDs [env: LSEQ_SOURCE]
     ///
-    /// postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE. The password
-    /// comes from PGPASSWORD, PGPASSFILE or MYSQL_PWD, or from the file that LSEQ_SOURCE_PASSWORD_FILE names.
+    /// postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (also MariaDB), sqlite:FILE or
+    /// csv:FILE. The password is read from LSEQ_SOURCE_PASSWORD_FILE, PGPASSWORD, PGPASSFILE or
+    /// MYSQL_PWD.
     #[arg(long, value_name = "URL")]
     source: Option<String>,
-    /// Read a replica of that database, which may be behind it
+    /// Allow the source to be a replica, which may lag behind the primary
     #[arg(long)]
     replica: bool,
 }
@@ -35,13 +36,14 @@ impl SourceArgs {
         let url = match self.source {
             Some(url) => url,
             None => input::variable("LSEQ_SOURCE")?.ok_or_else(|| {
-                Failure::usage("no source is given")
-                    .hint(format!("--source or LSEQ_SOURCE names it: {}", Source::URLS))
+                Failure::usage("no source specified")
+                    .hint(format!("pass --source or set LSEQ_SOURCE: {}", Source::URLS))
             })?,
         };
         if secret::credentials(&url).is_some() {
-            let message = "the source's URL holds a password, which process lists and shell histories would show";
-            return Err(Failure::usage(message).hint(PASSWORDS).into());
+            let message = "the source URL contains a password, which would be visible in process \
+                 lists and shell history";
+            return Err(Failure::usage(message).hint(PASSWORD_HINT).into());
         }
         let mut options = SourceOptions::default().timeout(timeout).replica(self.replica);
         options = options.on_progress(bar(context.printer));
@@ -54,17 +56,18 @@ impl SourceArgs {
     }
 }
 
-/// The password from a file of ours, which wins over what the database's own variables say. PostgreSQL's client reads its own.
-fn password(url: &str, patience: Duration) -> Result<Option<String>, Failure> {
+/// Reads `LSEQ_SOURCE_PASSWORD_FILE`, falling back to `MYSQL_PWD` for MySQL. The PostgreSQL driver
+/// reads its own variables.
+fn password(url: &str, timeout: Duration) -> Result<Option<String>, Failure> {
     if let Some(file) = input::path_variable("LSEQ_SOURCE_PASSWORD_FILE")? {
-        return input::read_password(&file, patience).map(Some);
+        return input::read_password(&file, timeout).map(Some);
     }
     let url = text::value(url).unwrap_or_default().to_ascii_lowercase();
     let is_mysql = url.starts_with("mysql:") || url.starts_with("mariadb:");
     if is_mysql { input::password_variable("MYSQL_PWD") } else { Ok(None) }
 }
 
-/// Shows how far a step has come, where a person watches.
+/// Returns a callback that draws a progress bar on a terminal.
 fn bar(printer: Printer) -> impl Fn(Progress) {
     let shown = Mutex::new(None);
     move |Progress { unit, done, total }| {

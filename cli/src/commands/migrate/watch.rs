@@ -9,20 +9,21 @@ use super::{Context, MEASURE, Outcome, PlanArgs};
 use crate::duration;
 use crate::exit::Exit;
 
-/// Show how far the source is from the ids of the new side
+/// Show the source's remaining headroom
 ///
-/// Changes nothing. Made for cron: it exits with 1 if a sequence is nearer than --days.
+/// Changes nothing. Suitable for cron: exits with 1 if the headroom is exhausted or will be within
+/// --days.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-With --json: {\"sequence\":..,\"furthest\":..,\"left\":..,\"per_day\":..,\"days_left\":..} for each sequence;
-days_left is null while the source stands still.")]
+With --json: {\"sequence\":..,\"furthest\":..,\"left\":..,\"per_day\":..,\"days_left\":..}
+for each sequence; days_left is null while the source is idle.")]
 pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
-    /// Exit with 1 if fewer days than this are left at the present pace
+    /// Exit with 1 if fewer than this many days remain at the current rate
     #[arg(long, value_name = "N", default_value_t = 7, allow_negative_numbers = true)]
     days: u32,
-    /// For how long the source is watched to tell its pace
+    /// How long to measure the source's allocation rate
     #[arg(long, value_name = "TIME", default_value = MEASURE, value_parser = duration::parse)]
     measure: Duration,
 }
@@ -48,16 +49,16 @@ impl Args {
                 continue;
             }
             let lasts = measured.lasts(*left);
-            let text =
-                format!("{sequence}: the source is at {furthest}, {left} ids are left, {lasts}");
+            let text = format!("{sequence}: the source is at {furthest}, {left} IDs left, {lasts}");
             outcome.answer(text, &object);
             if *left == 0 || days.is_some_and(|days| days < f64::from(self.days)) {
-                outcome.error(&format!("{sequence}: {left} ids are left, {lasts}"));
+                outcome.error(&format!("{sequence}: {left} IDs left, {lasts}"));
             }
         }
         outcome.exit(
-            "too near",
-            "cut over in time, or go back with `lseq migrate rollback` and carry out a new plan: its starts lie further on",
+            "headroom is low",
+            "cut over soon, or run `lseq migrate rollback` and create a new plan with more \
+             headroom",
         )
     }
 }

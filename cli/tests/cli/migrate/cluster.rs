@@ -1,10 +1,10 @@
-//! Onto a real Cassandra, where a sequence comes into being in two steps.
+//! Migration to a real Cassandra cluster, where creating a sequence takes two writes.
 
 use super::{CUTOVER, FENCE, SEED, VERIFY, change};
 use crate::env::{TestEnv, assert_distinct, finish, ids, wait_until};
 use crate::live::{Live, plain};
 
-/// A source with so many tables, and a plan that brings them onto the cluster.
+/// Creates a SQLite source with `tables` tables and writes its plan.
 fn planned(live: &Live, tables: usize) -> TestEnv {
     let env = live.another_world().with("LSEQ_SOURCE", "sqlite:shop.db");
     let tables = (0..tables).map(|table| {
@@ -20,7 +20,7 @@ fn planned(live: &Live, tables: usize) -> TestEnv {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_a_plan_is_carried_out_by_two_operators_at_once() {
+fn live_migration_survives_concurrent_seeding() {
     let live = Live::ready();
     let env = planned(&live, 40);
     let seed = [&SEED[..], &["--timeout", "60s"]].concat();
@@ -32,37 +32,37 @@ fn live_a_plan_is_carried_out_by_two_operators_at_once() {
     for step in [&FENCE[..], &VERIFY, &CUTOVER] {
         env.done(step);
     }
-    let crowd: Vec<_> = (0..4).map(|_| env.spawn(&["alloc", "t7", "--count", "500"])).collect();
-    let given: Vec<i64> =
-        crowd.into_iter().flat_map(|process| ids(&finish(process).stdout)).collect();
-    assert_eq!((given.len(), given.iter().min()), (2000, Some(&1008)));
+    let clients: Vec<_> = (0..4).map(|_| env.spawn(&["alloc", "t7", "--count", "500"])).collect();
+    let issued: Vec<i64> =
+        clients.into_iter().flat_map(|process| ids(&finish(process).stdout)).collect();
+    assert_eq!((issued.len(), issued.iter().min()), (2000, Some(&1008)));
 
     let table = format!("\"{}\".orders", live.keyspace());
-    let largest = given.iter().max().unwrap();
+    let largest = issued.iter().max().unwrap();
     let rows = [7, *largest].map(|id| format!("INSERT INTO {table} (id, place) VALUES ({id}, 1)"));
     let create = format!("CREATE TABLE {table} (id bigint, place int, PRIMARY KEY ((place, id)))");
     plain(&[&[create], &rows[..]].concat()).unwrap();
     let target = format!("t7={}.orders.id", live.keyspace());
     let verify = [&VERIFY[..], &["--target", &target]].concat();
-    let shown = env.done(&verify);
-    assert!(shown.contains(&format!("its table at {largest}\n")), "{shown}");
+    let output = env.done(&verify);
+    assert!(output.contains(&format!("its table at {largest}\n")), "{output}");
     plain(&[format!("INSERT INTO {table} (id, place) VALUES (5000000, 2)")]).unwrap();
-    env.refuses(1, "t7: its table holds id 5000000, and only ids up to", &verify);
-    assert_distinct(given);
+    env.refuses(1, "t7: the target table contains ID 5000000, but only IDs up to", &verify);
+    assert_distinct(issued);
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_a_seeding_that_is_killed_is_finished_by_the_next() {
+fn live_killed_seed_can_be_resumed() {
     let live = Live::ready();
     let env = planned(&live, 300);
     let seed = [&SEED[..], &["--timeout", "60s"]].concat();
     let mut killed = env.spawn(&seed);
-    wait_until("a sequence is there", || !env.done(&["list"]).is_empty());
+    wait_until("a sequence exists", || !env.done(&["list"]).is_empty());
     killed.kill().unwrap();
     killed.wait().unwrap();
-    let left = env.done(&["list", "--json"]).lines().count();
-    assert!(left < 300, "it was killed half way");
+    let created = env.done(&["list", "--json"]).lines().count();
+    assert!(created < 300, "seed finished before it was killed");
     env.done(&[&seed[..], &["--recreate"]].concat());
     assert_eq!(env.done(&["list", "--json"]).lines().count(), 300);
 }

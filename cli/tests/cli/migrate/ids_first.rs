@@ -1,4 +1,4 @@
-//! Ids first, rows later: the application draws its ids from the new side while its tables stay where they are.
+//! The application allocates IDs from the target while its tables stay in the source.
 
 use super::server::Database;
 use super::{CUTOVER, FENCE, ROLLBACK, VERIFY};
@@ -7,31 +7,32 @@ use crate::env::ids;
 const PLAN: &str = "plan.toml";
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_rows_with_ids_of_the_new_side_stay_in_postgresql_before_and_after_the_cut_over() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_postgresql_accepts_target_ids_before_and_after_cutover() {
     let database = Database::postgres();
     let env = &database.env;
     database.run(
-        "CREATE TABLE orders (id serial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES (1), (2), (3)",
+        "CREATE TABLE orders (id serial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES (1), \
+         (2), (3)",
     );
     env.plan_and_seed("10");
     env.done(&FENCE);
-    let bring = || {
+    let insert_target_id = || {
         let id = ids(env.done(&["alloc", "orders"]).as_bytes())[0];
         database.run(&format!("INSERT INTO orders (id, x) VALUES ({id}, 1)"));
         id
     };
-    assert_eq!(bring(), 14);
+    assert_eq!(insert_target_id(), 14);
     assert!(env.done(&VERIFY).contains("orders: at 14, the source at 3"));
     let watch = env.done(&["migrate", "watch", PLAN, "--measure", "1ms"]);
-    assert!(watch.contains("the source is at 3, 10 ids are left"), "{watch}");
-    // An id that nobody has drawn there is another matter.
+    assert!(watch.contains("the source is at 3, 10 IDs left"), "{watch}");
+    // An ID that the target never reserved fails verification.
     database.run("INSERT INTO orders VALUES (16)");
     env.refuses(1, "orders: the source has come to 16", &VERIFY);
     database.run("DELETE FROM orders WHERE id = 16");
 
     env.done(&CUTOVER);
-    assert_eq!(bring(), 15);
+    assert_eq!(insert_target_id(), 15);
     let refused = database.session().run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
     assert!(refused.contains("reached maximum value of sequence \"orders_id_seq\""), "{refused}");
     env.done(&VERIFY);
@@ -40,16 +41,15 @@ fn sources_rows_with_ids_of_the_new_side_stay_in_postgresql_before_and_after_the
     assert_eq!(next, [16]);
 }
 
-/// The plan has the statement that lets them in.
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_column_that_refuses_ids_of_the_new_side_is_named() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_plan_suggests_a_working_fix_for_generated_always() {
     let database = Database::postgres();
     let env = &database.env;
     database
         .run("CREATE TABLE \"Orders\" (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, x int)");
     env.plan_and_fence("10");
-    let plan = std::fs::read_to_string(env.path(PLAN)).unwrap();
+    let plan = env.plan();
     let (_, rest) = plan.split_once("public.Orders.id is GENERATED ALWAYS").unwrap();
     let (_, rest) = rest.split_once("ALTER TABLE ").unwrap();
     let (statement, _) = rest.split_once(", or write OVERRIDING SYSTEM VALUE").unwrap();
@@ -62,10 +62,10 @@ fn sources_a_column_that_refuses_ids_of_the_new_side_is_named() {
     env.done(&VERIFY);
 }
 
-/// The row hides what the counter gives, if only the larger of the two is looked at.
+/// Comparing only high-water marks would miss the counter's movement.
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_source_is_not_closed_while_rows_come_below_one_that_was_written_by_hand() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_cutover_detects_traffic_below_a_manual_high_id() {
     let database = Database::postgres();
     let env = &database.env;
     database.run(
@@ -79,8 +79,11 @@ fn sources_a_source_is_not_closed_while_rows_come_below_one_that_was_written_by_
         std::thread::sleep(std::time::Duration::from_millis(50));
     }
     let output = crate::env::finish(running);
-    let told = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(1), "{told}");
-    assert!(told.contains("orders: the source has given ") && told.contains("open: 1"), "{told}");
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
+    assert!(
+        stderr.contains("orders: the source issued ") && stderr.contains("cutover blocked: 1"),
+        "{stderr}"
+    );
     session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
 }

@@ -1,31 +1,31 @@
-//! Moving off autoincrement, step by step.
+//! End-to-end tests of `lseq migrate`.
 
-mod changed;
 mod cluster;
 mod derived_keys;
 mod discover;
 mod explicit_ids;
+mod file_formats;
 mod id_origins;
 mod ids_first;
-mod killed;
-mod life;
-mod limits;
+mod interrupted;
+mod invalid_input;
 mod mariadb;
 mod output_errors;
+mod ownership;
 mod pooled;
 mod postgres;
 mod privileges;
 mod random;
-mod refusals;
-mod returned;
-mod saved;
+mod rollback;
+mod round_trip;
+mod schema_changes;
 mod scripts;
 mod seed;
 pub(crate) mod server;
-mod sides;
+mod sqlite;
+mod timeouts;
 mod triggers;
-mod waits;
-mod walk;
+mod walkthrough;
 mod watch;
 
 use std::collections::BTreeMap;
@@ -34,7 +34,7 @@ use serde_json::Value;
 
 use crate::env::{TestEnv, finish};
 
-/// The steps on `plan.toml`. None watches the source for longer than it has to, or gives up on a slow machine.
+/// Arguments for each step, with short measurements and lock timeouts that suit slow machines.
 const SEED: [&str; 4] = ["migrate", "seed", "plan.toml", "--execute"];
 const FENCE: [&str; 8] =
     ["migrate", "fence", "plan.toml", "--measure", "1ms", "--execute", "--lock-timeout", "2m"];
@@ -45,27 +45,31 @@ const ROLLBACK: [&str; 6] =
     ["migrate", "rollback", "plan.toml", "--execute", "--lock-timeout", "2m"];
 
 impl TestEnv {
-    /// A plan that leaves so many ids to the source, with its sequences in place.
-    fn plan_and_seed(&self, head_room: &str) {
-        self.done(&["migrate", "discover", "--head-room", head_room, "-o", "plan.toml"]);
+    fn plan(&self) -> String {
+        std::fs::read_to_string(self.path("plan.toml")).unwrap()
+    }
+
+    /// Writes `plan.toml` with the given headroom and seeds it.
+    fn plan_and_seed(&self, headroom: &str) {
+        self.done(&["migrate", "discover", "--head-room", headroom, "-o", "plan.toml"]);
         self.done(&SEED);
     }
 
-    /// The same with a fence, and `verify` is content.
-    fn plan_and_fence(&self, head_room: &str) {
-        self.done(&["migrate", "discover", "--head-room", head_room, "-o", "plan.toml"]);
+    /// Writes `plan.toml` with the given headroom, then seeds, fences and verifies it.
+    fn plan_and_fence(&self, headroom: &str) {
+        self.done(&["migrate", "discover", "--head-room", headroom, "-o", "plan.toml"]);
         self.seed_and_fence();
     }
 
-    /// Three operators run the same step at the same time, and each succeeds.
-    fn three_at_once(&self, step: &[&str]) {
+    /// Runs a step in three concurrent processes and asserts that all succeed.
+    fn run_concurrently(&self, step: &[&str]) {
         for operator in [self.spawn(step), self.spawn(step), self.spawn(step)] {
             let output = finish(operator);
             assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
         }
     }
 
-    /// From a plan to two sides that can't give the same id.
+    /// Seeds, fences and verifies `plan.toml`.
     fn seed_and_fence(&self) {
         for step in [&SEED[..], &FENCE, &VERIFY] {
             self.done(step);
@@ -73,19 +77,19 @@ impl TestEnv {
     }
 }
 
-/// A folder with `shop.db`, an SQLite file that these statements have filled, as the source.
+/// Returns an environment whose source is the SQLite file `shop.db`, initialized with `sql`.
 fn shop(sql: &str) -> TestEnv {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "sqlite:shop.db");
     change(&env, sql);
     env
 }
 
-/// What the application does to its own database.
+/// Runs `sql` on the SQLite source.
 fn change(env: &TestEnv, sql: &str) {
     rusqlite::Connection::open(env.path("shop.db")).unwrap().execute_batch(sql).unwrap();
 }
 
-/// What was printed with `--json`: objects by their member `key`.
+/// Parses JSON Lines output into a map indexed by the field `key`.
 fn objects(stdout: &str, key: &str) -> BTreeMap<String, Value> {
     let objects = stdout.lines().map(|line| {
         let object: Value = serde_json::from_str(line).unwrap();

@@ -1,25 +1,26 @@
-//! A PostgreSQL behind a PgBouncer that gives its few connections to everybody by turns, and a standby of it.
+//! PostgreSQL behind PgBouncer in transaction mode, and on a standby.
 
 use super::server::{Database, Session};
 use crate::env::wait_until;
 
 const PLAN: &str = "plan.toml";
 
-/// Replaces the source's URL. The password stays in its own variable.
+/// Strips the password, which `lseq` rejects in URLs.
 fn without_password(url: &str) -> String {
     let (user, place) = url.split_once('@').unwrap();
     format!("{}@{place}", user.rsplit_once(':').unwrap().0)
 }
 
-/// A setting that outlives a step meets the application in the next transaction on the same connection.
+/// A leaked session setting would affect the application's next transaction on that connection.
 #[test]
-#[ignore = "sources: needs a PostgreSQL and a PgBouncer"]
-fn sources_a_hundred_pooled_connections_write_after_every_step_that_reads() {
+#[ignore = "sources: needs PostgreSQL and PgBouncer"]
+fn sources_steps_leak_no_settings_into_pooled_connections() {
     let database = Database::postgres();
     let env = &database.env;
     let pooled = database.through("LSEQ_TEST_PGBOUNCER");
     database.run(
-        "CREATE TABLE orders (id serial PRIMARY KEY, x int); CREATE TABLE others (id int PRIMARY KEY)",
+        "CREATE TABLE orders (id serial PRIMARY KEY, x int); CREATE TABLE others (id int PRIMARY \
+         KEY)",
     );
     let mut application: Vec<Session> = (0..100).map(|_| Session::open(&pooled)).collect();
     let source = without_password(&pooled);
@@ -45,16 +46,17 @@ fn sources_a_hundred_pooled_connections_write_after_every_step_that_reads() {
     let rows = database.session().ids("SELECT count(*) FROM orders");
     assert_eq!(rows, [100 * i64::try_from(steps.len()).unwrap()]);
     drop(application);
-    // The pool keeps its connections for a while.
+    // The pooler's idle connections would block `DROP DATABASE`.
     database.run(
-        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()",
+        "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = \
+         current_database() AND pid <> pg_backend_pid()",
     );
 }
 
-/// What it shows is older than what the other server has given, and seems to stand still.
+/// A lagging standby understates the high-water mark and can look idle.
 #[test]
-#[ignore = "sources: needs a PostgreSQL and a standby of it"]
-fn sources_a_standby_is_refused_unless_it_is_wanted() {
+#[ignore = "sources: needs PostgreSQL and a standby"]
+fn sources_standby_requires_the_replica_flag() {
     let database = Database::postgres();
     let env = &database.env;
     database.run("CREATE TABLE orders (id serial PRIMARY KEY)");

@@ -1,4 +1,4 @@
-//! On a real PostgreSQL.
+//! Discovery, seeding and authentication with a real PostgreSQL server.
 
 use std::os::unix::fs::PermissionsExt as _;
 
@@ -6,8 +6,8 @@ use super::server::Database;
 use super::{SEED, VERIFY, objects};
 use crate::env::{TestEnv, finish, wait_until};
 
-/// Statements that make one supply of ids each, how the plan names it, and how far it has come then.
-const SUPPLIES: &[(&str, &str, i64)] = &[
+/// The SQL, expected name and expected high-water mark of each ID source.
+const ID_SOURCES: &[(&str, &str, i64)] = &[
     ("CREATE TABLE serial4 (id serial PRIMARY KEY, phone bigint UNIQUE)", "public.serial4.id", 0),
     ("CREATE TABLE serial8 (id bigserial PRIMARY KEY)", "public.serial8.id", 0),
     ("CREATE TABLE serial2 (id smallserial PRIMARY KEY)", "public.serial2.id", 0),
@@ -36,7 +36,7 @@ const SUPPLIES: &[(&str, &str, i64)] = &[
         "public.default8.id",
         0,
     ),
-    // pgloader#1517: a table whose ids start late.
+    // pgloader#1517: IDs that do not start at 1.
     (
         "CREATE TABLE late (id int GENERATED ALWAYS AS IDENTITY (MINVALUE 1000) PRIMARY KEY)",
         "public.late.id",
@@ -48,7 +48,8 @@ const SUPPLIES: &[(&str, &str, i64)] = &[
         499,
     ),
     (
-        "CREATE TABLE cached (id int GENERATED ALWAYS AS IDENTITY (CACHE 20) PRIMARY KEY); INSERT INTO cached DEFAULT VALUES",
+        "CREATE TABLE cached (id int GENERATED ALWAYS AS IDENTITY (CACHE 20) PRIMARY KEY); \
+         INSERT INTO cached DEFAULT VALUES",
         "public.cached.id",
         20,
     ),
@@ -63,64 +64,76 @@ const SUPPLIES: &[(&str, &str, i64)] = &[
         0,
     ),
     (
-        "CREATE TABLE by5 (id int GENERATED ALWAYS AS IDENTITY (INCREMENT 5) PRIMARY KEY); INSERT INTO by5 DEFAULT VALUES",
+        "CREATE TABLE by5 (id int GENERATED ALWAYS AS IDENTITY (INCREMENT 5) PRIMARY KEY); \
+         INSERT INTO by5 DEFAULT VALUES",
         "public.by5.id",
         5,
     ),
     (
-        "CREATE TABLE down (id int GENERATED ALWAYS AS IDENTITY (INCREMENT -1) PRIMARY KEY); INSERT INTO down DEFAULT VALUES",
+        "CREATE TABLE down (id int GENERATED ALWAYS AS IDENTITY (INCREMENT -1) PRIMARY KEY); \
+         INSERT INTO down DEFAULT VALUES",
         "public.down.id",
         -1,
     ),
     (
-        "CREATE TABLE down5 (id bigint GENERATED ALWAYS AS IDENTITY (INCREMENT -5) PRIMARY KEY); INSERT INTO down5 DEFAULT VALUES",
+        "CREATE TABLE down5 (id bigint GENERATED ALWAYS AS IDENTITY (INCREMENT -5) PRIMARY KEY); \
+         INSERT INTO down5 DEFAULT VALUES",
         "public.down5.id",
         -5,
     ),
     (
-        "CREATE TABLE below0 (id int GENERATED ALWAYS AS IDENTITY (MINVALUE -100 START -100) PRIMARY KEY); INSERT INTO below0 DEFAULT VALUES",
+        "CREATE TABLE below0 (id int GENERATED ALWAYS AS IDENTITY (MINVALUE -100 START -100) \
+         PRIMARY KEY); INSERT INTO below0 DEFAULT VALUES",
         "public.below0.id",
         -100,
     ),
-    // gh-ost#381.
+    // gh-ost#381: the row with the highest ID was deleted.
     (
-        "CREATE TABLE deleted (id serial PRIMARY KEY, x int); INSERT INTO deleted (x) VALUES (1), (2), (3); DELETE FROM deleted WHERE id = 3",
+        "CREATE TABLE deleted (id serial PRIMARY KEY, x int); INSERT INTO deleted (x) VALUES \
+         (1), (2), (3); DELETE FROM deleted WHERE id = 3",
         "public.deleted.id",
         3,
     ),
-    // tidb#2285.
+    // tidb#2285: an explicit ID is ahead of the counter.
     (
         "CREATE TABLE by_hand (id serial PRIMARY KEY); INSERT INTO by_hand VALUES (150)",
         "public.by_hand.id",
         150,
     ),
     (
-        "CREATE TABLE set_back (id serial PRIMARY KEY); INSERT INTO set_back VALUES (70); SELECT setval('set_back_id_seq', 7)",
+        "CREATE TABLE set_back (id serial PRIMARY KEY); INSERT INTO set_back VALUES (70); SELECT \
+         setval('set_back_id_seq', 7)",
         "public.set_back.id",
         70,
     ),
     (
-        "CREATE TABLE restarted (id serial PRIMARY KEY); ALTER SEQUENCE restarted_id_seq RESTART WITH 3000",
+        "CREATE TABLE restarted (id serial PRIMARY KEY); ALTER SEQUENCE restarted_id_seq RESTART \
+         WITH 3000",
         "public.restarted.id",
         2999,
     ),
     (
-        "CREATE SEQUENCE shared; CREATE TABLE shared1 (id int PRIMARY KEY DEFAULT nextval('shared')); CREATE TABLE shared2 (id int PRIMARY KEY DEFAULT nextval('shared')); INSERT INTO shared2 VALUES (12)",
+        "CREATE SEQUENCE shared; CREATE TABLE shared1 (id int PRIMARY KEY DEFAULT \
+         nextval('shared')); CREATE TABLE shared2 (id int PRIMARY KEY DEFAULT \
+         nextval('shared')); INSERT INTO shared2 VALUES (12)",
         "public.shared1.id, public.shared2.id",
         12,
     ),
     (
-        "CREATE SEQUENCE unowned; CREATE TABLE unowned1 (id bigint PRIMARY KEY DEFAULT nextval('unowned'))",
+        "CREATE SEQUENCE unowned; CREATE TABLE unowned1 (id bigint PRIMARY KEY DEFAULT \
+         nextval('unowned'))",
         "public.unowned1.id",
         0,
     ),
     (
-        "CREATE SEQUENCE named_late; CREATE TABLE named_late1 (id bigint PRIMARY KEY DEFAULT nextval('named_late'::text))",
+        "CREATE SEQUENCE named_late; CREATE TABLE named_late1 (id bigint PRIMARY KEY DEFAULT \
+         nextval('named_late'::text))",
         "public.named_late1.id",
         0,
     ),
     (
-        "CREATE SEQUENCE \"Named 'late\"; CREATE TABLE named_late2 (id bigint PRIMARY KEY DEFAULT nextval('\"Named ''late\"'::text))",
+        "CREATE SEQUENCE \"Named 'late\"; CREATE TABLE named_late2 (id bigint PRIMARY KEY \
+         DEFAULT nextval('\"Named ''late\"'::text))",
         "public.named_late2.id",
         0,
     ),
@@ -131,22 +144,27 @@ const SUPPLIES: &[(&str, &str, i64)] = &[
     ),
     ("CREATE SEQUENCE orphan", "public.orphan", 0),
     (
-        "CREATE DOMAIN key AS int CHECK (VALUE > 0); CREATE TABLE domains (id key PRIMARY KEY DEFAULT nextval('orphan2'))",
+        "CREATE DOMAIN key AS int CHECK (VALUE > 0); CREATE TABLE domains (id key PRIMARY KEY \
+         DEFAULT nextval('orphan2'))",
         "public.domains.id",
         0,
     ),
     (
-        "CREATE TABLE numbers (id numeric(18) PRIMARY KEY DEFAULT nextval('orphan3')); INSERT INTO numbers VALUES (81)",
+        "CREATE TABLE numbers (id numeric(18) PRIMARY KEY DEFAULT nextval('orphan3')); INSERT \
+         INTO numbers VALUES (81)",
         "public.numbers.id",
         81,
     ),
     (
-        "CREATE TABLE parted (id bigserial, day int) PARTITION BY RANGE (day); CREATE TABLE parted1 PARTITION OF parted FOR VALUES FROM (1) TO (9); INSERT INTO parted VALUES (31, 5)",
+        "CREATE TABLE parted (id bigserial, day int) PARTITION BY RANGE (day); CREATE TABLE \
+         parted1 PARTITION OF parted FOR VALUES FROM (1) TO (9); INSERT INTO parted VALUES (31, \
+         5)",
         "public.parted.id",
         31,
     ),
     (
-        "CREATE TABLE parent (id serial PRIMARY KEY); CREATE TABLE child () INHERITS (parent); INSERT INTO child VALUES (44)",
+        "CREATE TABLE parent (id serial PRIMARY KEY); CREATE TABLE child () INHERITS (parent); \
+         INSERT INTO child VALUES (44)",
         "public.parent.id",
         44,
     ),
@@ -168,9 +186,10 @@ const SUPPLIES: &[(&str, &str, i64)] = &[
         "Other Schema.t.id",
         0,
     ),
-    // A serial's own sequence stays when its column is told to ask another.
+    // A serial column's original sequence remains when its default switches to another.
     (
-        "CREATE TABLE moved (id serial PRIMARY KEY); ALTER TABLE moved ALTER id SET DEFAULT nextval('orphan4'); INSERT INTO moved VALUES (9)",
+        "CREATE TABLE moved (id serial PRIMARY KEY); ALTER TABLE moved ALTER id SET DEFAULT \
+         nextval('orphan4'); INSERT INTO moved VALUES (9)",
         "public.moved.id",
         9,
     ),
@@ -181,16 +200,17 @@ const SUPPLIES: &[(&str, &str, i64)] = &[
         0,
     ),
     (
-        "CREATE TABLE a_b (id serial PRIMARY KEY); ALTER TABLE a_b RENAME TO renamed; ALTER TABLE renamed RENAME id TO key",
+        "CREATE TABLE a_b (id serial PRIMARY KEY); ALTER TABLE a_b RENAME TO renamed; ALTER \
+         TABLE renamed RENAME id TO key",
         "public.renamed.key",
         0,
     ),
 ];
 
-/// Keys whose ids the database does not make.
+/// Application-assigned keys.
 const KEYS: [&str; 3] = ["public.second.a", "public.plain.id", "public.fixed.id"];
 
-/// What makes those, and what takes no ids, or only for a session.
+/// Tables with application-assigned keys, and objects that discovery must skip.
 const OTHERS: &str = "
 CREATE TABLE plain (id int PRIMARY KEY);
 CREATE TABLE fixed (id int PRIMARY KEY DEFAULT 7);
@@ -198,10 +218,10 @@ CREATE TABLE uuids (id uuid PRIMARY KEY DEFAULT gen_random_uuid());
 CREATE TEMPORARY TABLE fleeting (id serial PRIMARY KEY);
 CREATE VIEW seen AS SELECT * FROM serial4;";
 
-fn filled() -> Database {
+fn populated_database() -> Database {
     let database = Database::postgres();
     database.run("CREATE SEQUENCE orphan2; CREATE SEQUENCE orphan3; CREATE SEQUENCE orphan4");
-    for (sql, _, _) in SUPPLIES {
+    for (sql, _, _) in ID_SOURCES {
         database.run(sql);
     }
     database.run(OTHERS);
@@ -209,13 +229,13 @@ fn filled() -> Database {
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_every_column_of_a_postgresql_is_found_and_no_other() {
-    let sources = SUPPLIES.iter().flat_map(|(_, source, _)| source.split(", "));
-    // Schema, table and column; a sequence that no column asks has two parts.
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_postgresql_discovery_finds_exactly_the_id_columns() {
+    let sources = ID_SOURCES.iter().flat_map(|(_, source, _)| source.split(", "));
+    // Column paths have three parts; standalone sequences have two.
     let columns = sources.filter(|path| path.matches('.').count() == 2).count();
     assert!(columns >= 40, "{columns}");
-    let database = filled();
+    let database = populated_database();
     let discover = ["migrate", "discover", "--json", "--head-room", "0"];
     let found = objects(&database.env.done(&discover), "source");
     let mut found: Vec<(&str, i64)> = found
@@ -223,51 +243,53 @@ fn sources_every_column_of_a_postgresql_is_found_and_no_other() {
         .map(|(name, object)| (name.as_str(), object["furthest"].as_i64().unwrap()))
         .collect();
     let mut expected: Vec<(&str, i64)> =
-        SUPPLIES.iter().map(|(_, source, furthest)| (*source, *furthest)).collect();
+        ID_SOURCES.iter().map(|(_, source, furthest)| (*source, *furthest)).collect();
     expected.extend(KEYS.map(|key| (key, 0)));
     found.sort_unstable();
     expected.sort_unstable();
     assert_eq!(found, expected);
 }
 
-/// The names in the plan must lead back to the tables, whatever is in them.
+/// Names with special characters must survive the round trip through the plan.
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
+#[ignore = "sources: needs PostgreSQL"]
 fn sources_a_plan_for_postgresql_is_seeded_and_verified() {
-    let database = filled();
+    let database = populated_database();
     let env = &database.env;
     env.done(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
-    // A last value of its own can't be told from a fence.
-    let shown = env.run(&SEED);
-    assert!(shown.contains("error: bounded: the source is limited already"), "{shown}");
-    assert!(shown.contains("error: not seeded: 1\n"), "{shown}");
+    // A custom `MAXVALUE` is indistinguishable from a fence.
+    let output = env.run(&SEED);
+    assert!(output.contains("error: bounded: the source is already fenced or bounded"), "{output}");
+    assert!(output.contains("error: seeding incomplete: 1 problem\n"), "{output}");
     database.run("ALTER TABLE bounded ALTER id SET NO MAXVALUE");
     env.seed_and_fence();
     assert_eq!(env.done(&["alloc", "by_hand"]), "1000151\n");
     assert_eq!(env.done(&["alloc", "down"]), "-1000002\n");
     database.run("CREATE TABLE new (id serial PRIMARY KEY); INSERT INTO serial8 VALUES (2000000)");
-    let shown = env.run(&VERIFY);
-    assert!(shown.contains("public.new.id: takes ids, and the plan does not know it"), "{shown}");
+    let output = env.run(&VERIFY);
+    assert!(output.contains("public.new.id: takes ids, and the plan does not know it"), "{output}");
     assert!(
-        shown.contains(
-            "serial8: the source has come to 2000000 in public.serial8.id, and the new side starts at 1000001"
+        output.contains(
+            "serial8: the source has come to 2000000 in public.serial8.id, and the new side \
+             starts at 1000001"
         ),
-        "{shown}"
+        "{output}"
     );
-    assert!(shown.contains("error: not right: 2"), "{shown}");
+    assert!(output.contains("error: not right: 2"), "{output}");
 }
 
-/// pgloader#1180: what can't be read, or can't be followed, is named, and all else is in the plan.
+/// pgloader#1180: unreadable or ambiguous columns are reported without blocking the rest.
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_what_postgresql_does_not_show_is_named() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_unreadable_postgresql_columns_are_reported() {
     let database = Database::postgres();
     let role = format!("{}_reader", database.name());
     database.run(&format!(
         "CREATE ROLE {role} LOGIN PASSWORD 'reader';
          CREATE TABLE open (id serial PRIMARY KEY); CREATE TABLE secret (id serial PRIMARY KEY);
          CREATE TABLE odd (id int PRIMARY KEY DEFAULT nextval('open' || '_id_seq'));
-         CREATE TABLE torn (id serial, day int) PARTITION BY RANGE (day); CREATE TABLE part (id serial, day int);
+         CREATE TABLE torn (id serial, day int) PARTITION BY RANGE (day); CREATE TABLE part (id \
+         serial, day int);
          ALTER TABLE torn ATTACH PARTITION part FOR VALUES FROM (1) TO (9);
          GRANT SELECT ON open, odd, open_id_seq, secret_id_seq TO {role}"
     ));
@@ -275,23 +297,26 @@ fn sources_what_postgresql_does_not_show_is_named() {
     let (_, place) = url.split_once('@').unwrap();
     let source = format!("postgres://{role}@{place}");
     let env = TestEnv::embedded().with("PGPASSWORD", "reader").with("LSEQ_SOURCE", &source);
-    let shown = env.run(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
+    let output = env.run(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
     database.run(&format!("DROP OWNED BY {role}; DROP ROLE {role}"));
-    assert!(shown.starts_with("open: starts at 1000001"), "{shown}");
+    assert!(output.starts_with("open: starts at 1000001"), "{output}");
     assert!(
-        shown.contains("public.secret.id: the source refuses: permission denied for table secret"),
-        "{shown}"
+        output.contains(
+            "public.secret.id: the source rejected the statement: permission denied for table \
+             secret"
+        ),
+        "{output}"
     );
-    let told = "public.torn.id takes ids from public.part_id_seq and from public.torn_id_seq";
-    assert!(shown.contains(told), "{shown}");
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let expected = "public.torn.id takes ids from public.part_id_seq and from public.torn_id_seq";
+    assert!(output.contains(expected), "{output}");
+    let plan = env.plan();
     assert!(plan.contains("public.odd.id: its ids are made by nextval("), "{plan}");
     assert!(plan.contains("\n# MISSING: public.secret.id: "), "{plan}");
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_the_plan_of_another_postgresql_is_refused() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_plan_for_another_database_is_rejected() {
     let (database, other) = (Database::postgres(), Database::postgres());
     database.run("CREATE TABLE t (id serial PRIMARY KEY)");
     database.env.done(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
@@ -300,17 +325,12 @@ fn sources_the_plan_of_another_postgresql_is_refused() {
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
+#[ignore = "sources: needs PostgreSQL"]
 fn sources_a_password_comes_from_a_file() {
     let database = Database::postgres();
     database.run("CREATE TABLE t (id serial PRIMARY KEY)");
-    let url = database.url();
-    let (user, password, place) = url
-        .strip_prefix("postgres://")
-        .and_then(|rest| rest.split_once('@'))
-        .and_then(|(credentials, place)| credentials.split_once(':').map(|(u, p)| (u, p, place)))
-        .unwrap();
-    let source = format!("postgres://{user}@{place}");
+    let [user, password, host, port, name] = &database.parts();
+    let source = format!("postgres://{user}@{host}:{port}/{name}");
     let discover = ["migrate", "discover", "--measure", "1ms"];
     for (variable, text) in [
         ("PGPASSFILE", format!("*:*:*:{user}:{password}\n")),
@@ -324,48 +344,53 @@ fn sources_a_password_comes_from_a_file() {
         assert!(refused.contains("--- exit 1\n") && !refused.contains(password), "{refused}");
         env.with(variable, &file.display().to_string()).done(&discover);
     }
-    // The client passes over it, and the server speaks of the password alone.
+    // The driver ignores a world-readable file, and the server only reports a wrong password.
     let env = TestEnv::embedded().with("LSEQ_SOURCE", &source);
     let file = env.path("secret").display().to_string();
     env.write("secret", "");
     std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o644)).unwrap();
     let refused = env.with("PGPASSFILE", &file).run(&discover);
-    assert!(refused.contains("since other users may read them: `chmod 600 "), "{refused}");
+    assert!(refused.contains("other users can access it: run `chmod 600 "), "{refused}");
 }
 
-/// Between its two readings everything that is connected is thrown out.
+/// The connection is terminated between the two readings.
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_postgresql_that_goes_away_half_way_leaves_no_plan() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_lost_connection_leaves_no_plan() {
     let database = Database::postgres();
     database.run("CREATE TABLE t (id serial PRIMARY KEY)");
     let mut session = database.session();
     let running =
         database.env.spawn(&["migrate", "discover", "--measure", "5s", "-o", "plan.toml"]);
-    wait_until("it is connected", || {
-        let throw = "SELECT pg_terminate_backend(pid)::int::bigint FROM pg_stat_activity \
+    wait_until("discover has taken its first reading", || {
+        let terminate = "SELECT pg_terminate_backend(pid)::int::bigint FROM pg_stat_activity \
                      WHERE application_name = 'lseq migrate' AND datname = current_database() \
                        AND query LIKE '%last_value%' AND state = 'idle'";
-        !session.ids(throw).is_empty()
+        !session.ids(terminate).is_empty()
     });
     let output = finish(running);
-    let told = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(4), "{told}");
-    assert!(!crate::env::exists(&database.env.path("plan.toml")), "half a plan forgets columns");
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(4), "{stderr}");
+    assert!(
+        !crate::env::exists(&database.env.path("plan.toml")),
+        "a partial plan would omit columns"
+    );
 }
 
-/// Who follows advice for keys that an application fills would have the default make ids of the new side.
+/// Suggesting `accepted`, as for application-assigned keys, would let the default generate target
+/// IDs.
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_default_that_asks_a_sequence_by_its_name_is_not_taken_for_an_application() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_dynamic_nextval_default_is_not_treated_as_application_assigned() {
     let database = Database::postgres();
     database.run(
         "CREATE SEQUENCE orders_id_seq;
-         CREATE FUNCTION next_id(t text) RETURNS bigint LANGUAGE sql AS 'SELECT nextval((t || ''_id_seq'')::regclass) * 1000 + 7';
+         CREATE FUNCTION next_id(t text) RETURNS bigint LANGUAGE sql AS 'SELECT nextval((t || \
+         ''_id_seq'')::regclass) * 1000 + 7';
          CREATE TABLE orders (id bigint PRIMARY KEY DEFAULT next_id('orders'), x text)",
     );
     database.env.plan_and_seed("5");
-    let plan = std::fs::read_to_string(database.env.path("plan.toml")).unwrap();
+    let plan = database.env.plan();
     assert!(
         plan.contains("its ids are made by next_id('orders'::text)") && !plan.contains("accepted"),
         "{plan}"

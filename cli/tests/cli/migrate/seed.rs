@@ -9,7 +9,7 @@ const TABLES: &str = "
 CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO orders VALUES (5000);
 CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO items VALUES (70);";
 
-/// The shop, its plan, and a store that is ready.
+/// Creates a SQLite source, its plan and an empty store.
 fn planned(sql: &str) -> TestEnv {
     let env = shop(sql);
     env.done(&["migrate", "discover", "--head-room", "1000", "-o", "plan.toml"]);
@@ -18,7 +18,7 @@ fn planned(sql: &str) -> TestEnv {
 }
 
 #[test]
-fn sequences_go_on_beyond_the_source() {
+fn sequences_start_beyond_the_source() {
     let env = planned(TABLES);
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
@@ -29,16 +29,16 @@ fn sequences_go_on_beyond_the_source() {
     hint: docs/migration.md says how to go on
     ");
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
-    items: would be created, starts at 1071; the source is at 70, 0 more than in the plan, 1000 are left
-    orders: would be created, starts at 6001; the source is at 5000, 0 more than in the plan, 1000 are left
+    items: would be created, starts at 1071; the source is at 70 (0 issued since discovery, 1000 left)
+    orders: would be created, starts at 6001; the source is at 5000 (0 issued since discovery, 1000 left)
     --- exit 0
     note: nothing was changed: this was a dry run, and --execute does it
     ");
     assert_eq!(env.done(&["list"]), "", "a dry run creates nothing");
     change(&env, "INSERT INTO orders VALUES (5042)");
     assert_snapshot!(env.run(&SEED), @"
-    items: created, starts at 1071; the source is at 70, 0 more than in the plan, 1000 are left
-    orders: created, starts at 6001; the source is at 5042, 42 more than in the plan, 958 are left
+    items: created, starts at 1071; the source is at 70 (0 issued since discovery, 1000 left)
+    orders: created, starts at 6001; the source is at 5042 (42 issued since discovery, 958 left)
     ");
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml", "--execute", "--json"]), @r#"
     {"sequence":"items","change":"none","start_value":1071,"furthest":70,"moved":0,"dry_run":false}
@@ -56,18 +56,18 @@ fn sequences_go_on_beyond_the_source() {
     assert_eq!(env.done(&["alloc", "items"]), "1071\n");
 }
 
-/// pgloader#1598: one column was left out, and nobody was told.
+/// pgloader#1598: a column was skipped silently.
 #[test]
-fn one_that_fails_is_named_and_the_others_are_done() {
+fn failed_entry_is_reported_and_the_rest_are_seeded() {
     let env = planned(TABLES);
     change(&env, "INSERT INTO orders VALUES (7000)");
     assert_snapshot!(env.run(&SEED), @r#"
-    items: created, starts at 1071; the source is at 70, 0 more than in the plan, 1000 are left
+    items: created, starts at 1071; the source is at 70 (0 issued since discovery, 1000 left)
     --- exit 1
     error: orders: the source has come to 7000 in main.orders.id, and the new side starts at 6001: an id may be there twice; if its ids are another table's, name it in `ignored`, and if not, discover again
-    error: not seeded: 1
+    error: seeding incomplete: 1 problem
 
-    hint: mend what the errors say and run it again: what is done stays done
+    hint: fix the errors above and retry; completed work is kept
     "#);
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
@@ -94,25 +94,29 @@ fn a_sequence_that_is_behind_and_was_used_is_refused() {
 
     hint: docs/migration.md says how to go on
     ");
-    env.refuses(1, "orders: it is there, and may have given ids from 1 to 1", &SEED);
+    env.refuses(
+        1,
+        "orders: the sequence already exists and may have issued IDs from 1 to 1",
+        &SEED,
+    );
 }
 
 #[test]
-fn a_sequence_that_has_given_nothing_is_only_raised() {
+fn unused_sequence_is_only_advanced() {
     let env = planned(TABLES);
     env.done(&["create", "orders"]);
     env.done(&SEED);
     assert_eq!(env.done(&["alloc", "orders"]), "6001\n");
     env.done(&["advance", "orders", "--above", "9000"]);
     env.done(&SEED);
-    assert_eq!(env.done(&["alloc", "orders"]), "9001\n", "it never goes back");
+    assert_eq!(env.done(&["alloc", "orders"]), "9001\n", "seed must not move a sequence backward");
     env.done(&FENCE);
     env.done(&VERIFY);
 }
 
-/// A definition that can give ids which the column can't hold, or that goes the other way, is not the column's.
+/// One sequence exceeds the column's range, and the other has the wrong direction.
 #[test]
-fn a_sequence_of_another_kind_is_not_taken_for_the_columns() {
+fn incompatible_existing_sequence_is_rejected() {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
     env.write(
         "columns.csv",
@@ -127,13 +131,12 @@ fn a_sequence_of_another_kind_is_not_taken_for_the_columns() {
     error: orders: sequence `orders` is defined as start 1 increment 1 min 1 max 9223372036854775807, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N orders` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
     error: not seeded: 2
 
-    hint: mend what the errors say and run it again: what is done stays done
+    hint: fix the errors above and retry; completed work is kept
     ");
 }
 
-/// The last id of an int column is its last, and is given.
 #[test]
-fn an_int_column_ends_where_it_must() {
+fn int_column_is_exhausted_after_its_maximum() {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
     env.write("columns.csv", "table,column,type,max_id,counter\norders,id,int,2147483644,\n");
     env.plan_and_seed("1");
@@ -141,17 +144,17 @@ fn an_int_column_ends_where_it_must() {
     env.refuses(1, "is exhausted", &["alloc", "orders"]);
 }
 
-/// Both sequences would give the same ids, and `verify` looks at one of them.
+/// After a rename, two sequences would issue the same IDs and `verify` would check only one.
 #[test]
 fn a_sequence_that_was_seeded_keeps_its_name() {
     let env = planned(TABLES);
     env.done(&SEED);
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     let renamed = plan.replacen("\norders = {", "\npurchases = {", 1);
     assert_ne!(plan, renamed);
     env.write("plan.toml", &renamed);
     env.refuses(1, "purchases: `orders` was seeded for main.orders.id", &SEED);
-    // Also where its table has another name by now.
+    // The rename is detected even if the table was renamed too.
     let moved = renamed.replace(r#"columns = [["main", "orders""#, r#"columns = [["main", "buys""#);
     assert_ne!(renamed, moved);
     change(&env, "ALTER TABLE orders RENAME TO buys");
@@ -162,16 +165,16 @@ fn a_sequence_that_was_seeded_keeps_its_name() {
     env.done(&SEED);
 }
 
-/// The source would go on with the ids of one table up to the line of the other.
+/// Otherwise one table would be fenced at another table's boundary.
 #[test]
 fn a_column_keeps_the_sequence_that_it_was_seeded_with() {
     let env = planned(TABLES);
     env.done(&SEED);
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     let (items, orders) =
         (r#"columns = [["main", "items", "id"]]"#, r#"columns = [["main", "orders", "id"]]"#);
     let swapped = plan.replace(items, "?").replace(orders, items).replace('?', orders);
-    // One line is deleted, and its column goes to the other.
+    // Delete one entry and move its column to the other.
     let both = r#"columns = [["main", "orders", "id"], ["main", "items", "id"]]"#;
     let (before, after) = plan.split_once("\nitems = {").unwrap();
     let merged = format!("{before}\n{}", after.split_once('\n').unwrap().1).replace(orders, both);
@@ -187,70 +190,79 @@ fn a_column_keeps_the_sequence_that_it_was_seeded_with() {
     env.done(&VERIFY);
 }
 
-/// As an editor replaces a number everywhere: what `seed` has noted is not among them.
 #[test]
-fn a_start_that_is_edited_everywhere_moves_no_line() {
+fn search_and_replace_cannot_move_a_seeded_boundary() {
     let env = planned(TABLES);
     env.done(&SEED);
     env.done(&["alloc", "orders", "--count", "3"]);
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     env.write("plan.toml", &plan.replace("6001", "6002"));
-    env.refuses(1, "orders: it is there, and may have given ids from 6001 to 6", &SEED);
-    env.refuses(1, "orders: it was seeded to start at 6001, and the plan was edited since", &FENCE);
-    env.refuses(1, "orders: it was seeded to start at 6001", &VERIFY);
+    env.refuses(
+        1,
+        "orders: the sequence already exists and may have issued IDs from 6001 to 6",
+        &SEED,
+    );
+    env.refuses(
+        1,
+        "orders: the sequence was seeded to start at 6001, and the plan was edited since",
+        &FENCE,
+    );
+    env.refuses(1, "orders: the sequence was seeded to start at 6001", &VERIFY);
 }
 
 #[test]
-fn a_column_that_the_plan_does_not_know_is_found() {
+fn column_missing_from_the_plan_fails_verification() {
     let env = planned(TABLES);
     env.done(&SEED);
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     env.refuses(1, "main.late.id: takes ids, and the plan does not know it", &VERIFY);
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     env.write("plan.toml", &plan.replace("ignored = []", "ignored = [\"main.late.id\"]"));
     env.done(&FENCE);
     env.done(&VERIFY);
 }
 
 #[test]
-fn two_operators_at_once_seed_each_sequence_once() {
+fn concurrent_seed_runs_create_each_sequence_once() {
     let tables = (0..40).map(|table| {
-        format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t{table} VALUES ({table});")
+        format!(
+            "CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t{table} \
+             VALUES ({table});"
+        )
     });
     let env = planned(&tables.collect::<String>());
     let seed = ["migrate", "seed", "plan.toml", "--execute", "--timeout", "60s"];
-    env.three_at_once(&seed);
+    env.run_concurrently(&seed);
     env.done(&FENCE);
     env.done(&VERIFY);
     assert_eq!(env.done(&["alloc", "t7"]), "1008\n");
 }
 
-/// What was dropped on the way back is brought back by whoever is first, and the others go on from there.
 #[test]
-fn two_operators_at_once_bring_back_what_was_dropped() {
+fn concurrent_seed_runs_recreate_dropped_sequences() {
     let tables = (0..40)
         .map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT);"));
     let env = planned(&tables.collect::<String>());
-    for head_room in ["2000", "3000"] {
+    for headroom in ["2000", "3000"] {
         env.done(&SEED);
         env.done(&["alloc", "t7"]);
         env.done(&ROLLBACK);
         std::fs::remove_file(env.path("plan.toml")).unwrap();
-        env.done(&["migrate", "discover", "--head-room", head_room, "-o", "plan.toml"]);
+        env.done(&["migrate", "discover", "--head-room", headroom, "-o", "plan.toml"]);
         let seed = [&SEED[..], &["--timeout", "60s"]].concat();
-        env.three_at_once(&seed);
+        env.run_concurrently(&seed);
         env.done(&FENCE);
         env.done(&VERIFY);
     }
 }
 
 #[test]
-fn a_seeding_that_is_killed_is_finished_by_the_next() {
+fn killed_seed_can_be_resumed() {
     let tables = (0..200).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
     let env = planned(&tables.collect::<String>());
     let seed = ["migrate", "seed", "plan.toml", "--execute", "--timeout", "60s"];
     let mut killed = env.spawn(&seed);
-    crate::env::wait_until("a sequence is there", || !env.done(&["list"]).is_empty());
+    crate::env::wait_until("a sequence exists", || !env.done(&["list"]).is_empty());
     killed.kill().unwrap();
     killed.wait().unwrap();
     env.done(&seed);

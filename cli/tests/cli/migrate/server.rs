@@ -1,5 +1,8 @@
-//! A database of the test's own on a real server. `cargo xtask test` starts the servers; by hand:
-//! `export $(cargo xtask databases up)`, then `cargo test --test cli -- --ignored sources`.
+//! Per-test databases on real servers.
+//!
+//! `cargo xtask test` starts the servers. To run these tests manually, use
+//! `export $(cargo xtask databases up)`, then
+//! `cargo test -p lamport-seq-cli --test cli -- --ignored sources`.
 
 use std::any::Any;
 use std::path::Path;
@@ -16,17 +19,17 @@ use crate::env::TestEnv;
 const MARIADB: &str = "LSEQ_TEST_MARIADB";
 const MYSQL: &str = "LSEQ_TEST_MYSQL";
 
-/// Held by those who use the MariaDB or the MySQL, and by one alone who changes a server as a whole.
-static SHARED: RwLock<()> = RwLock::new(());
+/// MariaDB and MySQL tests share this lock. Tests that change global settings hold it exclusively.
+static SERVER_LOCK: RwLock<()> = RwLock::new(());
 
-/// Dropped, with its database, when the test ends.
+/// A temporary database, dropped when the test passes.
 pub(crate) struct Database {
     pub(crate) env: TestEnv,
     name: String,
-    /// The server's own database, with the password.
+    /// The URL of the server's administrative database, including the password.
     server: String,
-    /// Others wait until it is dropped.
-    _share: Option<Box<dyn Any + Sync>>,
+    /// The guard for `SERVER_LOCK`.
+    _guard: Option<Box<dyn Any + Sync>>,
 }
 
 impl Database {
@@ -42,12 +45,12 @@ impl Database {
         Self::shared(TestEnv::embedded(), MYSQL, false)
     }
 
-    /// One after the other, for what has to be the same on both.
+    /// Yields a MariaDB database and then a MySQL database.
     pub(super) fn mariadb_and_mysql() -> impl Iterator<Item = Self> {
         [Self::mariadb, Self::mysql].into_iter().map(|open| open())
     }
 
-    /// The source of a env with another store.
+    /// Creates a PostgreSQL database as the source of `env`.
     pub(super) fn postgres_in(env: TestEnv) -> Self {
         Self::create(env, "LSEQ_TEST_POSTGRES", "PGPASSWORD", None)
     }
@@ -56,7 +59,7 @@ impl Database {
         Self::shared(env, MARIADB, false)
     }
 
-    /// While no other test uses the server.
+    /// Creates a database with exclusive access to the server.
     pub(super) fn mariadb_alone() -> Self {
         Self::shared(TestEnv::embedded(), MARIADB, true)
     }
@@ -65,24 +68,23 @@ impl Database {
         Self::shared(TestEnv::embedded(), MYSQL, true)
     }
 
-    fn shared(env: TestEnv, variable: &str, is_alone: bool) -> Self {
-        let share: Box<dyn Any + Sync> = if is_alone {
-            Box::new(SHARED.write().unwrap_or_else(PoisonError::into_inner))
+    fn shared(env: TestEnv, variable: &str, is_exclusive: bool) -> Self {
+        let guard: Box<dyn Any + Sync> = if is_exclusive {
+            Box::new(SERVER_LOCK.write().unwrap_or_else(PoisonError::into_inner))
         } else {
-            Box::new(SHARED.read().unwrap_or_else(PoisonError::into_inner))
+            Box::new(SERVER_LOCK.read().unwrap_or_else(PoisonError::into_inner))
         };
-        Self::create(env, variable, "MYSQL_PWD", Some(share))
+        Self::create(env, variable, "MYSQL_PWD", Some(guard))
     }
 
     fn create(
         env: TestEnv,
         variable: &str,
         password_variable: &str,
-        share: Option<Box<dyn Any + Sync>>,
+        guard: Option<Box<dyn Any + Sync>>,
     ) -> Self {
-        let server = std::env::var(variable).unwrap_or_else(|_| {
-            panic!("{variable} is the URL of a test server; `cargo xtask databases up` starts one")
-        });
+        let server = std::env::var(variable)
+            .unwrap_or_else(|_| panic!("{variable} is not set; run `cargo xtask databases up`"));
         let name = format!("lseq_{}", env.name().to_lowercase());
         let (scheme, rest) = server.split_once("://").unwrap();
         let (credentials, place) = rest.split_once('@').unwrap();
@@ -92,20 +94,20 @@ impl Database {
             .with("LSEQ_SOURCE", &format!("{scheme}://{user}@{host}/{name}"))
             .with(password_variable, password);
         Session::open(&server).run(&format!("CREATE DATABASE {name}")).unwrap();
-        Self { env, name, server, _share: share }
+        Self { env, name, server, _guard: guard }
     }
 
     pub(super) fn name(&self) -> &str {
         &self.name
     }
 
-    /// The URL of the test's database, with the password.
+    /// Returns the database URL, including the password.
     pub(super) fn url(&self) -> String {
         let (server, _) = self.server.rsplit_once('/').unwrap();
         format!("{server}/{}", self.name)
     }
 
-    /// User, password, host, port and name, as that URL has them.
+    /// Returns the user, password, host, port and database name.
     pub(super) fn parts(&self) -> [String; 5] {
         let url = self.url();
         let (_, rest) = url.split_once("://").unwrap();
@@ -113,26 +115,25 @@ impl Database {
         parts.try_into().unwrap()
     }
 
-    /// The same database through another server, which `variable` tells: a pooler or a standby.
+    /// Returns this database's URL on the pooler or standby that `variable` names.
     pub(super) fn through(&self, variable: &str) -> String {
         let other = std::env::var(variable)
-            .unwrap_or_else(|_| panic!("no {variable}: `cargo xtask databases up` says why"));
+            .unwrap_or_else(|_| panic!("{variable} is not set; run `cargo xtask databases up`"));
         let (other, _) = other.rsplit_once('/').unwrap();
         format!("{other}/{}", self.name)
     }
 
-    /// Statements of the application, in a session of their own.
+    /// Runs `sql` in a new session.
     pub(crate) fn run(&self, sql: &str) {
         self.session().run(sql).unwrap();
     }
 
-    /// A session that stays open.
     pub(crate) fn session(&self) -> Session {
         Session::open(&self.url())
     }
 }
 
-/// A connection of the application.
+/// A blocking database connection that plays the application.
 pub(crate) struct Session {
     runtime: Runtime,
     connection: Connection,
@@ -149,7 +150,7 @@ impl Session {
         let runtime = Builder::new_current_thread().enable_all().build().unwrap();
         let connection = runtime.block_on(async {
             if url.starts_with("postgres") {
-                // PgBouncer refuses clients that set it.
+                // PgBouncer rejects the `extra_float_digits` startup parameter.
                 let options: PgConnectOptions = url.parse().unwrap();
                 let options = options.extra_float_digits(None);
                 Connection::Postgres(PgConnection::connect_with(&options).await.unwrap())
@@ -160,7 +161,7 @@ impl Session {
         Self { runtime, connection }
     }
 
-    /// The same on an SQLite file. What it writes is not waited for.
+    /// Opens a SQLite file with syncing disabled.
     pub(super) fn sqlite(file: &Path) -> Self {
         let connection = rusqlite::Connection::open(file).unwrap();
         connection.execute_batch("PRAGMA synchronous = OFF; PRAGMA busy_timeout = 10000").unwrap();
@@ -168,7 +169,7 @@ impl Session {
         Self { runtime, connection: Connection::Sqlite(connection) }
     }
 
-    /// What the database says if it refuses.
+    /// Runs `sql`, returning the database's error message on failure.
     pub(crate) fn run(&mut self, sql: &str) -> Result<(), String> {
         if let Connection::Sqlite(connection) = &self.connection {
             return connection.execute_batch(sql).map_err(|error| error.to_string());
@@ -178,37 +179,39 @@ impl Session {
             match &mut self.connection {
                 Connection::Postgres(connection) => sql.execute(connection).await.map(drop),
                 Connection::MariaDb(connection) => sql.execute(connection).await.map(drop),
-                Connection::Sqlite(_) => unreachable!("it is asked above"),
+                Connection::Sqlite(_) => unreachable!("handled above"),
             }
         });
         done.map_err(|error| error.to_string())
     }
 
-    /// The text that a query of a MariaDB gives.
+    /// Returns the first value of a MariaDB or MySQL query as text.
     pub(super) fn text(&mut self, sql: &str) -> String {
-        let Connection::MariaDb(connection) = &mut self.connection else { panic!("no MariaDB") };
+        let Connection::MariaDb(connection) = &mut self.connection else {
+            panic!("not a MariaDB or MySQL session")
+        };
         let sql = raw_sql(AssertSqlSafe(sql.to_owned()));
         self.runtime.block_on(sql.fetch_one(connection)).unwrap().get(0)
     }
 
-    /// All numbers that a query gives.
+    /// Returns the first column of every result row.
     pub(crate) fn ids(&mut self, sql: &str) -> Vec<i64> {
         self.try_ids(sql).unwrap()
     }
 
-    /// The same, or what the database says if it refuses.
+    /// Like [`Self::ids`], but returns the database's error message on failure.
     pub(super) fn try_ids(&mut self, sql: &str) -> Result<Vec<i64>, String> {
-        let told = |error: sqlx::Error| error.to_string();
+        let message = |error: sqlx::Error| error.to_string();
         let query = raw_sql(AssertSqlSafe(sql.to_owned()));
         self.runtime.block_on(async {
             match &mut self.connection {
                 Connection::Postgres(connection) => {
-                    let rows = query.fetch_all(connection).await.map_err(told)?;
-                    rows.iter().map(|row| row.try_get(0).map_err(told)).collect()
+                    let rows = query.fetch_all(connection).await.map_err(message)?;
+                    rows.iter().map(|row| row.try_get(0).map_err(message)).collect()
                 }
                 Connection::MariaDb(connection) => {
-                    let rows = query.fetch_all(connection).await.map_err(told)?;
-                    rows.iter().map(|row| row.try_get(0).map_err(told)).collect()
+                    let rows = query.fetch_all(connection).await.map_err(message)?;
+                    rows.iter().map(|row| row.try_get(0).map_err(message)).collect()
                 }
                 Connection::Sqlite(connection) => {
                     let mut statements = rusqlite::Batch::new(connection, sql);

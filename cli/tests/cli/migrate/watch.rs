@@ -13,10 +13,10 @@ fn assert_alerts_until_cutover(env: &TestEnv, mut session: Session, id: &str, in
     session.run(&format!("CREATE TABLE t (id {id} PRIMARY KEY, x int)")).unwrap();
     env.plan_and_fence("5");
     session.run(insert).unwrap();
-    env.refuses(1, "t: 0 ids are left", &WATCH);
+    env.refuses(1, "t: 0 IDs left", &WATCH);
     env.done(&CUTOVER);
     assert!(env.done(&WATCH).contains("the source is closed"), "{id}");
-    assert!(env.done(&CUTOVER).contains("closed already"), "{id}");
+    assert!(env.done(&CUTOVER).contains("already closed"), "{id}");
     env.done(&VERIFY);
     env.done(&ROLLBACK);
     assert!(!env.run(&WATCH).contains("the source is closed"), "{id}");
@@ -62,7 +62,7 @@ fn sources_mysql_table_at_its_boundary_alerts_until_cutover() {
 fn accepted_entry_is_reported_as_closed_after_cutover() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     env.plan_and_seed("5");
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     env.write("plan.toml", &plan.replace("columns =", "accepted = 'reviewed', columns ="));
     env.done(&CUTOVER);
     change(&env, &format!("INSERT INTO t VALUES ({})", env.done(&["alloc", "t"])));

@@ -1,4 +1,4 @@
-//! A list of columns in a CSV file, for databases that no client here speaks to.
+//! A CSV file of ID columns, for databases without a built-in driver.
 
 mod parse;
 
@@ -6,25 +6,25 @@ use std::time::Duration;
 
 use lamport_seq::text;
 
-use self::parse::Line;
+use self::parse::Entry;
 use super::file::SourceFile;
 use super::{Catalog, Found, Identity, Limit, Reading, Survey};
 use crate::error::Error;
 use crate::supply::{Fence, Supply};
 
-const COLUMNS: &str = "one line names the columns table,column,type,max_id,counter, and those below it hold them: type is \
-    smallint, int or bigint, max_id the largest id in the column and counter the last one that the database has given; either \
-    may be empty, not both";
+const FORMAT_HINT: &str = "expected the header table,column,type,max_id,counter, where type is \
+     smallint, int or bigint, max_id is the largest stored ID and counter is the last issued ID; \
+     at least one of the last two is required";
 
-/// Room for tens of thousands of columns.
-const LARGEST: u64 = 16 * 1024 * 1024;
+/// Enough for tens of thousands of columns.
+const MAX_FILE_BYTES: u64 = 16 * 1024 * 1024;
 
-/// The file is read again for every reading: somebody may write a new one.
+/// A CSV source. Every query rereads the file, because a new export may have replaced it.
 pub(super) struct Csv {
     file: SourceFile,
     timeout: Duration,
-    /// Its text when it was last read, and the lines in it.
-    last: Option<(String, Vec<Line>)>,
+    /// The most recently parsed text and its entries.
+    last: Option<(String, Vec<Entry>)>,
 }
 
 impl Csv {
@@ -32,18 +32,18 @@ impl Csv {
         Ok(Self { file: SourceFile::find("csv", file)?, timeout, last: None })
     }
 
-    fn lines(&mut self) -> Result<&[Line], Error> {
+    fn entries(&mut self) -> Result<&[Entry], Error> {
         let path = self.file.path.display();
-        let text = text::read(&self.file.path, LARGEST, self.timeout).map_err(|error| {
-            Error::refused(format!("can't read the list {path}")).with_source(error)
+        let text = text::read(&self.file.path, MAX_FILE_BYTES, self.timeout).map_err(|error| {
+            Error::refused(format!("cannot read the CSV source {path}")).with_source(error)
         })?;
         if self.last.as_ref().is_none_or(|(last, _)| *last != text) {
-            let lines = parse::parse(&text).map_err(|problem| {
-                Error::refused(format!("{path}: {problem}")).with_hint(COLUMNS)
+            let entries = parse::parse(&text).map_err(|problem| {
+                Error::refused(format!("{path}: {problem}")).with_hint(FORMAT_HINT)
             })?;
-            self.last = Some((text, lines));
+            self.last = Some((text, entries));
         }
-        Ok(self.last.as_ref().map_or(&[], |(_, lines)| lines))
+        Ok(self.last.as_ref().map_or(&[], |(_, entries)| entries))
     }
 }
 
@@ -53,9 +53,9 @@ impl Catalog for Csv {
     }
 
     async fn survey(&mut self) -> Result<Survey, Error> {
-        let found = self.lines()?.iter().map(|line| Found {
-            bounds: line.bounds,
-            supply: Supply::of([String::new(), line.table.clone(), line.column.clone()]),
+        let found = self.entries()?.iter().map(|entry| Found {
+            bounds: entry.bounds,
+            supply: Supply::of([String::new(), entry.table.clone(), entry.column.clone()]),
             increment_by: 1,
             fence: Fence::Counter,
             is_explicit: false,
@@ -66,14 +66,14 @@ impl Catalog for Csv {
 
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error> {
         let path = self.file.path.display().to_string();
-        let lines = self.lines()?;
+        let entries = self.entries()?;
         let mut reading = Reading::default();
         for [_, table, column] in &supply.columns {
-            let line = lines.iter().find(|line| line.table == *table && line.column == *column);
-            let line = line.ok_or_else(|| {
-                Error::refused(format!("{path} has no line for {table}.{column}"))
-            })?;
-            reading = reading.max(Reading { counter: line.counter, stored: line.max_id });
+            let entry =
+                entries.iter().find(|entry| entry.table == *table && entry.column == *column);
+            let entry = entry
+                .ok_or_else(|| Error::refused(format!("{path} has no row for {table}.{column}")))?;
+            reading = reading.max(Reading { counter: entry.counter, stored: entry.max_id });
         }
         Ok(reading)
     }
@@ -84,15 +84,15 @@ impl Catalog for Csv {
         _: Fence,
         limit: Limit,
     ) -> Result<Vec<String>, Error> {
-        let what = match limit {
-            Limit::Fence(last) => format!("that it gives no id beyond {last}"),
-            Limit::Close(_) => "that it gives no id any more".to_owned(),
-            // Whoever has limited it lets it go on.
+        let requirement = match limit {
+            Limit::Fence(last) => format!("issues no ID beyond {last}"),
+            Limit::Close(_) => "issues no more IDs".to_owned(),
+            // The operator set the limit manually, and removes it manually.
             Limit::Reopen { .. } => return Ok(Vec::new()),
         };
         Err(Error::refused(format!(
-            "a list of columns can't be limited: see to it in the database itself {what}, and write `accepted = \"...\"` with what was \
-             done into the plan"
+            "cannot fence a CSV source: ensure manually that the database {requirement}, then \
+             describe how with `accepted = \"...\"` in the plan entry"
         )))
     }
 
@@ -101,11 +101,11 @@ impl Catalog for Csv {
     }
 
     fn about_limits(&self) -> &'static str {
-        "see to the limits in the database itself"
+        "a CSV source must be fenced manually in its database"
     }
 }
 
-/// What is wrong with a list, if anything is.
+/// Returns the parse error for a CSV source, if any.
 #[cfg(fuzzing)]
 pub(crate) fn problem_of_list(text: &str) -> Option<String> {
     parse::parse(text).err()
@@ -116,18 +116,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_list_is_parsed_again_only_when_somebody_has_written_a_new_one() {
-        let file = std::env::temp_dir().join(format!("lseq-list-{}.csv", std::process::id()));
+    fn file_is_parsed_again_only_when_it_changes() {
+        let file = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         let write = |max_id: i64| {
             let text = format!("table,column,type,max_id\norders,id,int,{max_id}\n");
             std::fs::write(&file, text).unwrap();
         };
         write(7);
-        let mut list = Csv::open(file.to_str().unwrap(), Duration::from_mins(1)).unwrap();
-        let first = list.lines().unwrap().as_ptr();
-        assert_eq!(list.lines().unwrap().as_ptr(), first);
+        let mut source = Csv::open(file.to_str().unwrap(), Duration::from_mins(1)).unwrap();
+        let first = source.entries().unwrap().as_ptr();
+        assert_eq!(source.entries().unwrap().as_ptr(), first);
         write(8);
-        assert_eq!(list.lines().unwrap()[0].max_id, Some(8));
-        std::fs::remove_file(&file).unwrap();
+        assert_eq!(source.entries().unwrap()[0].max_id, Some(8));
     }
 }

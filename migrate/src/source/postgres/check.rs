@@ -1,4 +1,4 @@
-//! A table that refuses every id beyond a line, however it is made: by a CHECK constraint, whose name tells up to where.
+//! PostgreSQL table fences: `CHECK` constraints whose names encode the boundary.
 
 use super::{closed_marker, literal, path};
 use crate::direction::Direction;
@@ -6,35 +6,34 @@ use crate::source::quoted;
 use crate::supply::ColumnPath;
 
 const PREFIX: &str = "lseq_fence_";
-/// How many bytes of a name PostgreSQL keeps.
+/// PostgreSQL truncates identifiers to this many bytes.
 const MAX_NAME_LEN: usize = 63;
 
-/// A constraint that looks at one column alone.
+/// A single-column `CHECK` constraint.
 pub(super) struct Constraint {
     name: String,
-    /// Whether it comes from a table that this one inherits from.
     is_inherited: bool,
-    /// The last id that it lets in; `None` if it does not do what its name says.
+    /// The last allowed ID, or `None` if the definition does not enforce the boundary in the name.
     last: Option<i64>,
     comment: Option<String>,
 }
 
 impl Constraint {
-    /// `text`: as PostgreSQL prints it.
+    /// Parses `text`, the output of `pg_get_constraintdef`.
     pub(super) fn new(
         name: String,
         is_inherited: bool,
         text: &str,
         comment: Option<String>,
     ) -> Self {
-        let last = guarded(&name).filter(|last| {
-            // Numbers may stand in brackets and quotes, in front of a type.
+        let last = boundary_in_name(&name).filter(|last| {
+            // Constants may be printed as casts, such as `(50)::numeric` or `'-50'::integer`.
             let text = text.replace(['(', ')', '\''], "");
-            let is_there = |sign: &str| {
-                let rest = text.split_once(&format!(" {sign} {last}")).map(|(_, rest)| rest);
+            let compares_with = |operator: &str| {
+                let rest = text.split_once(&format!(" {operator} {last}")).map(|(_, rest)| rest);
                 rest.is_some_and(|rest| !rest.starts_with(|c: char| c.is_ascii_digit() || c == '.'))
             };
-            (is_there("<=") || is_there(">=")) && !text.contains("NOT ENFORCED")
+            (compares_with("<=") || compares_with(">=")) && !text.contains("NOT ENFORCED")
         });
         Self { name, is_inherited, last, comment }
     }
@@ -48,39 +47,42 @@ pub(super) struct Checks<'c> {
 
 impl<'c> Checks<'c> {
     pub(super) fn new(column: &'c ColumnPath, constraints: Vec<Constraint>) -> Self {
-        let is_fence = |constraint: &Constraint| guarded(&constraint.name).is_some();
+        let is_fence = |constraint: &Constraint| boundary_in_name(&constraint.name).is_some();
         let fences = constraints.into_iter().filter(is_fence).collect();
         Self { column, fences }
     }
 
-    /// The statements after which the table takes no id beyond `last`, or any id again. A new fence comes before the old one
-    /// goes, so that there is always one. Rows that are there are not read: they lie before the line.
+    /// Returns the statements that fence the table at `last`, or remove the fence for `None`.
+    ///
+    /// The new constraint is added before the old one is dropped. It is `NOT VALID` to avoid
+    /// scanning existing rows, which are known to be within the boundary.
     pub(super) fn statements(&self, direction: Direction, last: Option<i64>) -> Vec<String> {
         let [schema, table, column] = self.column;
         let table = path([schema, table]);
         let drop = |constraint: &Constraint| {
             format!("ALTER TABLE {table} DROP CONSTRAINT {}", quoted(&constraint.name))
         };
-        let own = self.fences.iter().filter(|constraint| !constraint.is_inherited);
-        let Some(last) = last else { return own.map(drop).collect() };
-        let mut lines = self.fences.iter().filter_map(|constraint| constraint.last);
-        if lines.any(|line| !direction.is_beyond(line, last)) {
+        let local = self.fences.iter().filter(|constraint| !constraint.is_inherited);
+        let Some(last) = last else { return local.map(drop).collect() };
+        let mut boundaries = self.fences.iter().filter_map(|constraint| constraint.last);
+        if boundaries.any(|line| !direction.is_beyond(line, last)) {
             return Vec::new();
         }
-        // One that does not hold may have the very name of the new one.
-        let (whole, broken): (Vec<_>, Vec<_>) =
-            own.partition(|constraint| constraint.last.is_some());
-        let sign = if direction == Direction::Ascending { "<=" } else { ">=" };
+        // Drop broken fences first, because one may have the name of the new constraint.
+        let (intact, broken): (Vec<_>, Vec<_>) =
+            local.partition(|constraint| constraint.last.is_some());
+        let operator = if direction == Direction::Ascending { "<=" } else { ">=" };
         let create = format!(
-            "ALTER TABLE {table} ADD CONSTRAINT {} CHECK ({} {sign} {last}) NOT VALID",
+            "ALTER TABLE {table} ADD CONSTRAINT {} CHECK ({} {operator} {last}) NOT VALID",
             quoted(&name(column, last)),
             quoted(column)
         );
         let broken = broken.into_iter().map(drop);
-        broken.chain([create]).chain(whole.into_iter().map(drop)).collect()
+        broken.chain([create]).chain(intact.into_iter().map(drop)).collect()
     }
 
-    /// Returns the statement that marks the constraint at `boundary` as closed, unless it already is. Without the marker, it looks like a fence whose headroom is exhausted.
+    /// Returns the statement that marks the constraint at `boundary` as closed, unless it already
+    /// is. Without the marker, it looks like a fence whose headroom is exhausted.
     pub(super) fn mark_closed(&self, direction: Direction, boundary: i64) -> Option<String> {
         let [schema, table, column] = self.column;
         let marker = closed_marker(boundary);
@@ -103,7 +105,7 @@ fn name(column: &str, last: i64) -> String {
     name
 }
 
-fn guarded(name: &str) -> Option<i64> {
+fn boundary_in_name(name: &str) -> Option<i64> {
     name.strip_prefix(PREFIX)?.split('_').next()?.parse().ok()
 }
 
@@ -122,10 +124,11 @@ mod tests {
     }
 
     #[test]
-    fn a_new_fence_comes_before_the_old_one_goes() {
-        let add = |last, sign| {
+    fn new_fence_is_added_before_the_old_one_is_dropped() {
+        let add = |last, operator| {
             format!(
-                "ALTER TABLE \"shop\".\"t\" ADD CONSTRAINT \"lseq_fence_{last}_id\" CHECK (\"id\" {sign} {last}) NOT VALID"
+                "ALTER TABLE \"shop\".\"t\" ADD CONSTRAINT \"lseq_fence_{last}_id\" CHECK \
+                 (\"id\" {operator} {last}) NOT VALID"
             )
         };
         let drop = "ALTER TABLE \"shop\".\"t\" DROP CONSTRAINT \"lseq_fence_50_id\"";
@@ -141,9 +144,8 @@ mod tests {
         assert_eq!(statements(&inherited, Direction::Ascending, None), [""; 0]);
     }
 
-    /// Somebody has put another one in its place.
     #[test]
-    fn a_fence_that_does_not_hold_is_none() {
+    fn constraint_that_does_not_match_its_name_is_replaced() {
         let last = |text| Constraint::new("lseq_fence_50_id".to_owned(), false, text, None).last;
         for text in
             ["CHECK ((id <= 50)) NOT VALID", "CHECK ((id <= (50)::numeric))", "CHECK ((id >= 50))"]
@@ -167,9 +169,9 @@ mod tests {
     }
 
     #[test]
-    fn a_name_is_as_long_as_the_server_keeps_it() {
+    fn names_fit_the_identifier_limit() {
         let long = name(&"é".repeat(40), i64::MIN);
         assert!((MAX_NAME_LEN - 1..=MAX_NAME_LEN).contains(&long.len()), "{long}");
-        assert_eq!(guarded(&long), Some(i64::MIN));
+        assert_eq!(boundary_in_name(&long), Some(i64::MIN));
     }
 }

@@ -1,4 +1,4 @@
-//! What has to be run for a limit: on the counter, on the tables, or on both.
+//! Combines the sequence and table statements that enforce a limit in PostgreSQL.
 
 use super::check::{Checks, Constraint};
 use super::counter::{Bound, State, end_of_type};
@@ -10,7 +10,7 @@ use crate::source::{Catalog as _, Limit};
 use crate::supply::{ColumnPath, Fence, Supply};
 
 impl Postgres {
-    /// The statements that bring `limit` about; none if it holds already.
+    /// Returns the statements that enforce `limit`, or none if it is already enforced.
     pub(super) async fn limit(
         &mut self,
         supply: &Supply,
@@ -24,14 +24,14 @@ impl Postgres {
             && !matches!(limit, Limit::Reopen { .. })
         {
             return Err(Error::refused(
-                "it has no column whose table could refuse ids: name its `columns` in the plan",
+                "a table fence needs a column: add `columns` to the plan entry",
             ));
         }
         if let Some(counter) = &supply.counter {
             let path = counter_path(counter);
             let state = self.state(&path).await?;
             direction = state.direction();
-            // Where the table refuses the ids, its counter may go on as far as it likes.
+            // A table fence leaves the counter unbounded until cutover.
             if fence == Fence::Counter || !matches!(limit, Limit::Fence(_)) {
                 statements = state.statements(&path, limit);
             }
@@ -39,7 +39,7 @@ impl Postgres {
         let last = match (fence, limit) {
             (Fence::Counter, _) | (_, Limit::Reopen { .. }) => None,
             (Fence::Table, Limit::Fence(last)) => Some(last),
-            // It takes no row any more beyond those that it has.
+            // Close the table at its current high-water mark.
             (Fence::Table, Limit::Close(last)) => {
                 let stored = self.read(supply).await?.stored;
                 Some(direction.nearest(last, stored.unwrap_or(0)))
@@ -47,11 +47,11 @@ impl Postgres {
         };
         for column in &supply.columns {
             let checks = self.checks(column).await?;
-            let own = checks.statements(direction, last);
-            if last.is_some() && !own.is_empty() {
+            let changes = checks.statements(direction, last);
+            if last.is_some() && !changes.is_empty() {
                 self.check_table(column).await?;
             }
-            statements.extend(own);
+            statements.extend(changes);
             if let Limit::Close(boundary) = limit
                 && last == Some(boundary)
             {
@@ -63,47 +63,50 @@ impl Postgres {
 
     async fn state(&mut self, path: &str) -> Result<State, Error> {
         let sql = format!(
-            "SELECT last_value, is_called, seqincrement, seqcycle, seqtypid::regtype::text, \
-             CASE WHEN seqincrement > 0 THEN seqmax ELSE seqmin END, \
-             CASE WHEN seqincrement > 0 THEN seqmin ELSE seqmax END, \
-             coalesce(obj_description(seqrelid, 'pg_class'), '') \
-             FROM {path}, pg_sequence WHERE seqrelid = {}::regclass",
+            "SELECT last_value, is_called, seqincrement, seqcycle, seqtypid::regtype::text AS \
+             type, CASE WHEN seqincrement > 0 THEN seqmax ELSE seqmin END AS end_bound, CASE \
+             WHEN seqincrement > 0 THEN seqmin ELSE seqmax END AS start_bound, \
+             coalesce(obj_description(seqrelid, 'pg_class'), '') AS comment FROM {path}, \
+             pg_sequence WHERE seqrelid = {}::regclass",
             literal(path)
         );
         let row = self.row(&sql).await?;
-        let increment = get(&row, 2)?;
+        let increment = get(&row, "seqincrement")?;
         Ok(State {
-            last_value: get(&row, 0)?,
-            is_called: get(&row, 1)?,
+            last_value: get(&row, "last_value")?,
+            is_called: get(&row, "is_called")?,
             increment,
-            start: get(&row, 6)?,
-            bound: Bound { end: get(&row, 5)?, cycles: get(&row, 3)? },
-            end_of_type: end_of_type(get(&row, 4)?, Direction::of(increment)),
-            comment: get(&row, 7)?,
+            start: get(&row, "start_bound")?,
+            bound: Bound { end: get(&row, "end_bound")?, cycles: get(&row, "seqcycle")? },
+            end_of_type: end_of_type(get(&row, "type")?, Direction::of(increment)),
+            comment: get(&row, "comment")?,
         })
     }
 
-    /// A foreign table takes a constraint, and does not keep to it.
+    /// Rejects foreign tables, which accept constraints but do not enforce them.
     async fn check_table(&mut self, [schema, table, _]: &ColumnPath) -> Result<(), Error> {
         let path = path([schema, table]);
         let sql = format!(
-            "SELECT relkind IN ('r', 'p') FROM pg_class WHERE oid = {}::regclass",
+            "SELECT relkind IN ('r', 'p') AS is_local FROM pg_class WHERE oid = {}::regclass",
             literal(&path)
         );
-        if get(&self.row(&sql).await?, 0)? {
+        if get(&self.row(&sql).await?, "is_local")? {
             return Ok(());
         }
         Err(Error::refused(format!(
-            "the rows of {path} are elsewhere, so it can't refuse any: see to them there, and write `accepted = \"...\"`"
+            "cannot fence {path} because it is not a local table: fence the underlying table \
+             manually, then add `accepted = \"...\"` to the plan entry"
         )))
     }
 
     async fn checks<'c>(&mut self, column: &'c ColumnPath) -> Result<Checks<'c>, Error> {
         let [schema, table, name] = column;
         let sql = format!(
-            "SELECT c.conname::text AS name, c.coninhcount > 0 AS inherited, pg_get_constraintdef(c.oid) AS definition, obj_description(c.oid, 'pg_constraint') AS comment FROM pg_constraint c \
-             JOIN pg_attribute a ON a.attrelid = c.conrelid AND c.conkey = ARRAY[a.attnum] \
-             WHERE c.contype = 'c' AND c.conrelid = {}::regclass AND a.attname = {}",
+            "SELECT c.conname::text AS name, c.coninhcount > 0 AS inherited, \
+             pg_get_constraintdef(c.oid) AS definition, obj_description(c.oid, 'pg_constraint') \
+             AS comment FROM pg_constraint c JOIN pg_attribute a ON a.attrelid = c.conrelid AND \
+             c.conkey = ARRAY[a.attnum] WHERE c.contype = 'c' AND c.conrelid = {}::regclass AND \
+             a.attname = {}",
             literal(&path([schema, table])),
             literal(name)
         );

@@ -1,4 +1,4 @@
-//! PostgreSQL 12 and later: sequences, and the columns that they feed.
+//! The source driver for PostgreSQL 12 and later.
 
 mod check;
 mod counter;
@@ -11,7 +11,7 @@ use sqlx::Postgres as Engine;
 use sqlx::postgres::{PgConnectOptions, PgRow};
 
 use super::connection::{Connection, first, get};
-use super::{Catalog, Identity, Limit, Reading, Survey, bigint, quoted};
+use super::{Catalog, Identity, Limit, Reading, Survey, quoted};
 use crate::error::Error;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
@@ -25,17 +25,18 @@ impl Postgres {
         options: PgConnectOptions,
         timeout: Duration,
     ) -> Result<Self, Error> {
-        // PgBouncer refuses clients that set the last one. No digits behind a point are read here.
+        // PgBouncer rejects the `extra_float_digits` startup parameter, and no query reads floats.
         let options = options.application_name("lseq migrate").extra_float_digits(None);
         Ok(Self { connection: Connection::connect(&options, timeout).await?, timeout })
     }
 
-    /// The rows of a query, in a transaction that is read only.
+    /// Runs a query in a read-only transaction.
     ///
-    /// Its settings end with it: behind a pool of connections, the next transaction is the application's.
+    /// Settings are transaction-local, because a pooler may pass the connection to the application
+    /// next.
     async fn rows(&mut self, sql: &str) -> Result<Vec<PgRow>, Error> {
-        // A catalogue that was never analyzed tempts it to go through thousands of tables thousands of times. Rows that
-        // the user may not see would make the largest id too small: with row security off, the server refuses instead.
+        // Nested loops take quadratic time on a catalog without statistics. With `row_security`
+        // off, a query fails instead of hiding rows and understating the largest ID.
         let sql = format!(
             "BEGIN READ ONLY; SET LOCAL statement_timeout = {}; SET LOCAL enable_nestloop = off; \
              SET LOCAL jit = off; SET LOCAL row_security = off; {sql}; COMMIT",
@@ -49,15 +50,17 @@ impl Postgres {
         first(self.rows(sql).await?)
     }
 
-    /// Takes a transaction back that has failed. Where the connection itself is gone, the server does it.
-    async fn end<T>(&mut self, done: Result<T, Error>) -> Result<T, Error> {
-        if done.is_err() {
+    /// Rolls back the transaction after an error. If the connection is lost, the server does so
+    /// itself.
+    async fn end<T>(&mut self, result: Result<T, Error>) -> Result<T, Error> {
+        if result.is_err() {
             drop(self.connection.run("ROLLBACK".to_owned()).await);
         }
-        done
+        result
     }
 
-    /// Changes all or nothing. The application waits behind every lock until the last one is there, so they share one limit.
+    /// Runs statements in one transaction. They share one timeout, because the application is
+    /// blocked from the first lock until the transaction ends.
     async fn change(
         &mut self,
         statements: &[String],
@@ -65,16 +68,17 @@ impl Postgres {
         end: &str,
     ) -> Result<(), Error> {
         let since = Instant::now();
-        let left = || timeout.saturating_sub(since.elapsed()).as_millis().max(1);
-        // Should this process stand still between two statements, the server gives its locks free.
+        let remaining = || timeout.saturating_sub(since.elapsed()).as_millis().max(1);
+        // Have the server release the locks if this process stalls between statements.
         let idle = "idle_in_transaction_session_timeout";
-        let begin = format!("BEGIN READ WRITE; SET LOCAL {idle} = {}", left());
+        let begin = format!("BEGIN READ WRITE; SET LOCAL {idle} = {}", remaining());
         self.connection.change(begin, timeout).await?;
         for statement in statements {
-            // The lock of a table with partitions is many.
-            let left = left();
-            let limits =
-                format!("SET LOCAL lock_timeout = {left}; SET LOCAL statement_timeout = {left}");
+            // `lock_timeout` applies per lock, and a partitioned table takes many.
+            let remaining = remaining();
+            let limits = format!(
+                "SET LOCAL lock_timeout = {remaining}; SET LOCAL statement_timeout = {remaining}"
+            );
             self.connection.change(format!("{limits}; {statement}"), timeout).await?;
         }
         self.connection.change(end.to_owned(), timeout).await
@@ -83,13 +87,14 @@ impl Postgres {
 
 impl Catalog for Postgres {
     async fn identity(&mut self) -> Result<Identity, Error> {
-        let sql = "SELECT (SELECT system_identifier::text FROM pg_control_system()) || '/' || current_database()";
+        let sql = "SELECT system_identifier::text || '/' || current_database() AS identity FROM \
+             pg_control_system()";
         let row = self.row(sql).await?;
-        Ok(Identity { kind: "postgresql".to_owned(), identity: get(&row, 0)? })
+        Ok(Identity { kind: "postgresql".to_owned(), identity: get(&row, "identity")? })
     }
 
     async fn is_replica(&mut self) -> Result<bool, Error> {
-        get(&self.row("SELECT pg_is_in_recovery()").await?, 0)
+        get(&self.row("SELECT pg_is_in_recovery() AS is_replica").await?, "is_replica")
     }
 
     async fn survey(&mut self) -> Result<Survey, Error> {
@@ -97,29 +102,30 @@ impl Catalog for Postgres {
     }
 
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error> {
-        // Nulls are left out by `greatest` and `least`.
-        let stored = |pick: &str| {
-            let columns = supply.columns.iter().map(|column| stored(pick, column));
+        // `greatest` and `least` ignore NULLs.
+        let stored = |aggregate: &str| {
+            let columns = supply.columns.iter().map(|column| stored(aggregate, column));
             format!("NULL::bigint{}", columns.collect::<String>())
         };
         let (max, min) = (stored("max"), stored("min"));
         let stored =
-            format!("CASE WHEN increment > 0 THEN greatest({max}) ELSE least({min}) END::text");
+            format!("CASE WHEN increment > 0 THEN greatest({max}) ELSE least({min}) END AS stored");
         let Some(counter) = &supply.counter else {
-            let sql = format!("SELECT {stored} FROM (SELECT 1 AS increment) AS rising");
+            let sql = format!("SELECT {stored} FROM (SELECT 1 AS increment) AS ascending");
             let row = self.row(&sql).await?;
-            return Ok(Reading { counter: None, stored: number(&row, 0)? });
+            return Ok(Reading { counter: None, stored: get(&row, "stored")? });
         };
         let path = counter_path(counter);
         let sql = format!(
-            "SELECT last_value::text, is_called, increment, {stored} FROM {path}, \
-             (SELECT seqincrement AS increment FROM pg_sequence WHERE seqrelid = {}::regclass) AS \"lseq: steps\"",
+            "SELECT last_value, is_called, increment, {stored} FROM {path}, (SELECT seqincrement \
+             AS increment FROM pg_sequence WHERE seqrelid = {}::regclass) AS \"lseq: steps\"",
             literal(&path)
         );
         let row = self.row(&sql).await?;
-        let last = bigint(&get::<_, String>(&row, 0)?)?;
-        let counter = counter::reach(last, get(&row, 1)?, get(&row, 2)?);
-        Ok(Reading { counter: Some(counter), stored: number(&row, 3)? })
+        let last = get(&row, "last_value")?;
+        let counter =
+            counter::last_covered_id(last, get(&row, "is_called")?, get(&row, "increment")?);
+        Ok(Reading { counter: Some(counter), stored: get(&row, "stored")? })
     }
 
     async fn statements(
@@ -132,8 +138,8 @@ impl Catalog for Postgres {
     }
 
     async fn run(&mut self, statements: &[String], lock_timeout: Duration) -> Result<(), Error> {
-        let done = self.change(statements, lock_timeout, "COMMIT").await;
-        self.end(done).await
+        let result = self.change(statements, lock_timeout, "COMMIT").await;
+        self.end(result).await
     }
 
     async fn rehearse(
@@ -141,31 +147,32 @@ impl Catalog for Postgres {
         statements: &[String],
         lock_timeout: Duration,
     ) -> Result<(), Error> {
-        let done = self.change(statements, lock_timeout, "ROLLBACK").await;
-        self.end(done).await
+        let result = self.change(statements, lock_timeout, "ROLLBACK").await;
+        self.end(result).await
     }
 
     fn about_limits(&self) -> &'static str {
-        "each statement waits for the transactions that have taken an id, and what wants an id waits behind it, up to the \
-         lock timeout; at the limit an INSERT fails with SQLSTATE 2200H, reached maximum value of sequence, or 23514, \
-         violates check constraint \"lseq_fence_...\""
+        "each statement waits for transactions that have used the sequence, and blocks inserts \
+         for up to the lock timeout; at the fence, an INSERT fails with SQLSTATE 2200H (reached \
+         maximum value of sequence) or 23514 (violates check constraint \"lseq_fence_...\")"
     }
 }
 
-/// The largest or smallest id in a column, behind a comma. Texts are compared as the numbers that they are; of whole numbers,
-/// an index tells at once.
-fn stored(pick: &str, [schema, table, column]: &ColumnPath) -> String {
-    let (path, name, own) = (path([schema, table]), literal(column), quoted(column));
+/// Returns a comma followed by the SQL for a column's `max` or `min`. Text is compared numerically;
+/// integer columns can use an index.
+fn stored(aggregate: &str, [schema, table, column]: &ColumnPath) -> String {
+    let (path, name, identifier) = (path([schema, table]), literal(column), quoted(column));
     format!(
         ", CASE WHEN EXISTS (SELECT FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid \
-             WHERE a.attrelid = {}::regclass AND a.attname = {name} AND t.typcategory = 'S') \
-         THEN (SELECT {pick}(substring(trim({own}::text) FROM '^-?[0-9]{{1,18}}$')::bigint) FROM {path}) \
-         ELSE (SELECT {pick}({own}) FROM {path})::bigint END",
+         WHERE a.attrelid = {}::regclass AND a.attname = {name} AND t.typcategory = 'S') THEN \
+         (SELECT {aggregate}(substring(trim({identifier}::text) FROM \
+         '^-?[0-9]{{1,18}}$')::bigint) FROM {path}) ELSE (SELECT {aggregate}({identifier}) FROM \
+         {path})::bigint END",
         literal(&path)
     )
 }
 
-/// A table or sequence as it stands in SQL.
+/// Returns the quoted, schema-qualified name of a table or sequence.
 fn path([schema, name]: [&String; 2]) -> String {
     format!("{}.{}", quoted(schema), quoted(name))
 }
@@ -179,11 +186,7 @@ fn counter_path([schema, name]: &CounterPath) -> String {
     path([schema, name])
 }
 
-fn number(row: &PgRow, index: usize) -> Result<Option<i64>, Error> {
-    get::<_, Option<String>>(row, index)?.map(|text| bigint(&text)).transpose()
-}
-
-/// A text as it stands in SQL, whatever `standard_conforming_strings` says.
+/// Quotes a string literal, independently of `standard_conforming_strings`.
 fn literal(text: &str) -> String {
     let escape = if text.contains('\\') { "E" } else { "" };
     format!("{escape}'{}'", text.replace('\\', r"\\").replace('\'', "''"))
@@ -194,7 +197,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn texts_are_quoted() {
+    fn literals_are_escaped() {
         assert_eq!(literal("o'b\\r"), r"E'o''b\\r'");
         assert_eq!(literal("o'br"), "'o''br'");
     }

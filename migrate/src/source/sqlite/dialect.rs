@@ -1,54 +1,54 @@
-//! The triggers of a fence in SQLite's words.
+//! Fence SQL for SQLite.
 
 use std::collections::BTreeMap;
 
 use crate::source::fence::{
-    CLOSED_MARKER, Dialect, FenceTrigger, FenceTriggers, Rejects, truncate_name,
+    CLOSED_MARKER, Dialect, FenceTrigger, FenceTriggers, Rejects, UPDATE_GUARD, truncate_name,
 };
 use crate::source::quoted;
 
-/// Begins the name of a trigger that keeps rows from being moved beyond the line once they are in, as by a trigger of the
-/// application.
-const MOVES: &str = "lseq_moves_";
-
-/// A table, and its names.
+/// Generates fence SQL for one column.
 pub(super) struct SqliteDialect {
     pub(super) table: String,
     pub(super) column: String,
-    /// What the names of its fence end in: the table's and, where that is not the row's own number, the column's.
+    /// The suffix of trigger names: the table, followed by the column unless it is the rowid.
     pub(super) name: String,
-    /// Whether its ids are another table's. Then any may be there, and the table may give none of its own beyond the line.
+    /// Whether the column holds another table's IDs. Existing values are then not checked, but the
+    /// table still must not generate IDs beyond the boundary.
     pub(super) is_borrowed: bool,
-    /// The triggers that it has, by name, each as the statement that made it.
+    /// The `CREATE TRIGGER` statement of each trigger on the table, by name.
     pub(super) triggers: BTreeMap<String, String>,
-    /// Statements that drop what has the name of its fence and is not on it: what went along when a table was renamed, or stayed when
-    /// it was made anew.
+    /// Statements that drop this table's fence triggers from other tables, where a rename left
+    /// them.
     pub(super) strays: Vec<String>,
 }
 
 impl SqliteDialect {
-    /// The name and the text of the trigger that refuses to move a row beyond `last`.
-    fn moves(&self, last: i64) -> [String; 2] {
-        let name = truncate_name(&format!("{MOVES}{last}_{}", self.name));
+    /// Returns the name and SQL of the trigger that rejects updating an ID to a value beyond
+    /// `last`.
+    fn update_guard(&self, last: i64) -> [String; 2] {
+        let name = truncate_name(&format!("{UPDATE_GUARD}{last}_{}", self.name));
         let (table, column) = (quoted(&self.table), quoted(&self.column));
         let text = format!(
-            "CREATE TRIGGER {} BEFORE UPDATE ON {table} WHEN NEW.{column} > {last} AND NEW.{column} IS NOT OLD.{column} \
-             BEGIN SELECT RAISE(ABORT, 'lseq migrate: no row gets an id beyond {last} here: insert it with one of its sequence'); END",
+            "CREATE TRIGGER {} BEFORE UPDATE ON {table} WHEN NEW.{column} > {last} AND \
+             NEW.{column} IS NOT OLD.{column} BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot \
+             update an ID to a value beyond {last}'); END",
             quoted(&name)
         );
         [name, text]
     }
 }
 
-/// Whether a trigger has the name of a fence of `fenced`, at whatever line, and in any case: to SQLite it is the same.
+/// Returns whether `name` is a fence trigger name for `fenced` at any boundary. Like SQLite, this
+/// ignores case.
 pub(super) fn belongs(name: &str, fenced: &str) -> bool {
     let marker = if name.contains(CLOSED_MARKER) { CLOSED_MARKER } else { "" };
-    let is_own = |prefix: &str| {
+    let matches_prefix = |prefix: &str| {
         let last = name.strip_prefix(prefix).and_then(|rest| rest.split('_').next());
-        let own = last.map(|last| truncate_name(&format!("{prefix}{last}_{marker}{fenced}")));
-        own.is_some_and(|own| own.eq_ignore_ascii_case(name))
+        let expected = last.map(|last| truncate_name(&format!("{prefix}{last}_{marker}{fenced}")));
+        expected.is_some_and(|expected| expected.eq_ignore_ascii_case(name))
     };
-    ["lseq_fence_", "lseq_closed_", MOVES].into_iter().any(is_own)
+    ["lseq_fence_", "lseq_closed_", UPDATE_GUARD].into_iter().any(matches_prefix)
 }
 
 impl Dialect for SqliteDialect {
@@ -58,17 +58,17 @@ impl Dialect for SqliteDialect {
         }
         let (table, column) = (quoted(&self.table), quoted(&self.column));
         let until = line.map(|line| format!(" AND {column} <= {line}")).unwrap_or_default();
-        // A path that is none is an error that shows it.
+        // An invalid JSON path raises an error that quotes the path.
         vec![format!(
             "SELECT CASE WHEN EXISTS (SELECT 1 FROM {table} WHERE {column} > {last}{until}) \
-             THEN json_extract('{{}}', 'ids beyond {last} are there already') END"
+             THEN json_extract('{{}}', 'IDs beyond {last} already exist') END"
         )]
     }
 
     fn check_counter(&self, last: i64) -> String {
         format!(
             "SELECT CASE WHEN (SELECT seq FROM sqlite_sequence WHERE name = {}) > {last} \
-             THEN json_extract('{{}}', 'ids beyond {last} were given already') END",
+             THEN json_extract('{{}}', 'IDs beyond {last} were already issued') END",
             literal(&self.table)
         )
     }
@@ -76,43 +76,48 @@ impl Dialect for SqliteDialect {
     fn create(&self, trigger: &FenceTrigger) -> Vec<String> {
         let (name, table, column) =
             (quoted(&trigger.name), quoted(&self.table), quoted(&self.column));
-        let when = match trigger.refused {
-            Rejects::Rows => {
+        let when = match trigger.rejects {
+            Rejects::BeyondBoundary => {
                 format!("AFTER INSERT ON {table} WHEN NEW.{column} > {}", trigger.last)
             }
-            // Before a row is in, NEW has -1 where it has not brought an id. SQLite leaves that undefined, and has given no other
-            // value in any release. What is no id of the new side counts as none, so that another value would refuse too much.
-            Rejects::Ids => {
+            // In a BEFORE INSERT trigger, a rowid that is not yet assigned reads as -1. SQLite
+            // documents the value as undefined, so treat every value that cannot be a target ID as
+            // missing.
+            Rejects::MissingId => {
                 format!("BEFORE INSERT ON {table} WHEN coalesce(NEW.{column}, 0) < 1")
             }
         };
         let message = trigger.message();
-        let [_, moves] = self.moves(trigger.last);
+        let [_, update_guard] = self.update_guard(trigger.last);
         vec![
             format!("CREATE TRIGGER {name} {when} BEGIN SELECT RAISE(ABORT, '{message}'); END"),
-            moves,
+            update_guard,
         ]
     }
 
-    /// A table that was given another name keeps its triggers, under names that tell of the old one. Earlier
-    /// releases have set no trigger against moves: that is enough where the application has none that could move a row.
+    /// Checks the update guard, whose name goes stale when the table is renamed. Fences from the
+    /// first release have no guard, which is safe unless an application trigger updates rows.
     fn is_intact(&self, trigger: &FenceTrigger, _: &FenceTriggers) -> bool {
-        let [name, moves] = self.moves(trigger.last);
-        let may_move = |(name, text): (&String, &String)| {
+        let [name, update_guard] = self.update_guard(trigger.last);
+        let may_update = |(name, text): (&String, &String)| {
             !name.starts_with("lseq_") && text.to_ascii_lowercase().contains("update")
         };
-        self.triggers.get(&name) == Some(&moves) || !self.triggers.iter().any(may_move)
+        let has_guard = self
+            .triggers
+            .get(&name)
+            .is_some_and(|sql| without_message(sql) == without_message(&update_guard));
+        has_guard || !self.triggers.iter().any(may_update)
     }
 
     fn drop(&self, trigger: &str) -> String {
         format!("DROP TRIGGER {}", quoted(trigger))
     }
 
-    fn clean(&self) -> Vec<String> {
+    fn drop_strays(&self) -> Vec<String> {
         self.strays.clone()
     }
 
-    fn raise(&self, last: i64) -> Vec<String> {
+    fn advance(&self, last: i64) -> Vec<String> {
         let table = literal(&self.table);
         vec![
             format!("UPDATE sqlite_sequence SET seq = max(seq, {last}) WHERE name = {table}"),
@@ -123,13 +128,18 @@ impl Dialect for SqliteDialect {
         ]
     }
 
-    /// They run in one transaction.
-    fn alone(&self, statements: Vec<String>) -> Vec<String> {
+    /// The enclosing transaction already holds the write lock.
+    fn exclusively(&self, statements: Vec<String>) -> Vec<String> {
         statements
     }
 }
 
-/// A text as it stands in SQL.
+/// Strips the error message from a trigger's SQL, because its wording differs between releases.
+fn without_message(sql: &str) -> &str {
+    sql.rsplit_once("'lseq migrate: ").map_or(sql, |(start, _)| start)
+}
+
+/// Quotes a string literal.
 fn literal(text: &str) -> String {
     format!("'{}'", text.replace('\'', "''"))
 }

@@ -1,4 +1,4 @@
-//! SQLite files: `INTEGER PRIMARY KEY`, with and without `AUTOINCREMENT`.
+//! The source driver for SQLite files.
 
 mod dialect;
 mod survey;
@@ -16,19 +16,19 @@ use crate::error::Error;
 use crate::supply::{ColumnPath, Fence, Supply};
 
 pub(super) struct Sqlite {
-    /// Read only until a step changes the file, and then the one that changes it: any other would have to parse the whole schema
-    /// again after each change.
+    /// Read-only until the first change, then used for both reads and writes. A second connection
+    /// would have to parse the whole schema again after each change.
     connection: Connection,
     file: SourceFile,
     timeout: Duration,
-    /// As the last survey has found them, with which every step begins.
+    /// The rowid keys found by the schema scan that starts each step.
     rows: Vec<RowNumber>,
 }
 
-/// A key that is the row's own number: SQLite gives one to a row that has brought none.
+/// An `INTEGER PRIMARY KEY`, which SQLite generates when an insert omits it.
 struct RowNumber {
     column: ColumnPath,
-    /// The table that it refers to, as its definition spells it. What SQLite gives then may be the id of any row there.
+    /// The table whose IDs this key holds. A generated value could collide with any ID there.
     lender: Option<String>,
 }
 
@@ -36,14 +36,14 @@ impl Sqlite {
     pub(super) fn open(file: &str, timeout: Duration) -> Result<Self, Error> {
         let file = SourceFile::find("sqlite", file)?;
         let connection = connect(&file, OpenFlags::SQLITE_OPEN_READ_ONLY, timeout)?;
-        // What a writer that was killed has left half done is taken back by whoever may write: as any program does that opens it.
-        if let Err(error) = look(&connection)
+        // Rolling back the hot journal of a crashed writer requires a writable connection.
+        if let Err(error) = probe(&connection)
             && error.sqlite_error_code() == Some(ErrorCode::ReadOnly)
         {
-            look(&connect(&file, OpenFlags::SQLITE_OPEN_READ_WRITE, timeout)?).map_err(
+            probe(&connect(&file, OpenFlags::SQLITE_OPEN_READ_WRITE, timeout)?).map_err(
                 |error| {
-                    refusal(
-                        "the source was left by a writer that was killed, and can't be tidied up",
+                    classify(
+                        "cannot recover the source's journal after an interrupted write",
                         error,
                     )
                 },
@@ -52,26 +52,29 @@ impl Sqlite {
         Ok(Self { connection, file, timeout, rows: Vec::new() })
     }
 
-    /// The last id that the file's own counter has given for a table; `None` if the table has none.
+    /// Returns the last ID that `AUTOINCREMENT` issued, or `None` if the table does not use it.
     fn counter(&self, table: &str, column: &str) -> rusqlite::Result<Option<i64>> {
-        // SQLite's own word for it: the text of the table's definition may hold the keyword anywhere.
-        let (.., is_counted) = self.connection.column_metadata(Some("main"), table, column)?;
-        if !is_counted {
+        // Ask SQLite, because the keyword could appear in a name or comment in the table's SQL.
+        let (.., is_autoincrement) =
+            self.connection.column_metadata(Some("main"), table, column)?;
+        if !is_autoincrement {
             return Ok(None);
         }
-        // Somebody may have written anything into it.
+        // `sqlite_sequence` is user-writable, so `seq` can have any type.
         let sql = "SELECT CAST(coalesce(seq, 0) AS INTEGER) FROM sqlite_sequence WHERE name = ?1";
-        // Its line comes with the first row.
+        // The table has no entry until its first insert.
         Ok(Some(self.connection.query_row(sql, [table], |row| row.get(0)).optional()?.unwrap_or(0)))
     }
 
-    /// The keys that take their ids from `table`, also by way of others.
+    /// Returns the keys that hold IDs from `table`, directly or transitively.
     fn borrowers_of<'b>(&'b self, table: &'b str) -> Vec<&'b ColumnPath> {
         let mut found: Vec<&ColumnPath> = Vec::new();
         let mut lenders = vec![table];
         while let Some(lender) = lenders.pop() {
-            for RowNumber { lender: own, column } in &self.rows {
-                let is_lender = own.as_ref().is_some_and(|own| own.eq_ignore_ascii_case(lender));
+            for RowNumber { lender: candidate, column } in &self.rows {
+                let is_lender = candidate
+                    .as_ref()
+                    .is_some_and(|candidate| candidate.eq_ignore_ascii_case(lender));
                 if is_lender && !found.contains(&column) {
                     found.push(column);
                     lenders.push(&column[1]);
@@ -82,15 +85,15 @@ impl Sqlite {
     }
 
     fn row_number(&self, [_, table, column]: &ColumnPath) -> Option<&RowNumber> {
-        let is_it = |row: &&RowNumber| {
+        let matches = |row: &&RowNumber| {
             row.column[1].eq_ignore_ascii_case(table) && row.column[2].eq_ignore_ascii_case(column)
         };
-        self.rows.iter().find(is_it)
+        self.rows.iter().find(matches)
     }
 
-    fn words(&self, path: &ColumnPath) -> rusqlite::Result<SqliteDialect> {
+    fn dialect(&self, path: &ColumnPath) -> rusqlite::Result<SqliteDialect> {
         let [_, table, column] = path;
-        // A name is the same in any case, but not where SQLite keeps the table's counter.
+        // Identifiers are case-insensitive, but `sqlite_sequence` needs the exact spelling.
         let sql =
             "SELECT name FROM sqlite_schema WHERE type = 'table' AND name = ?1 COLLATE NOCASE";
         let found = self.connection.query_row(sql, [table], |row| row.get(0)).optional()?;
@@ -99,7 +102,7 @@ impl Sqlite {
         let sql = "SELECT name FROM pragma_table_info(?1) WHERE name = ?2 COLLATE NOCASE";
         let found =
             self.connection.query_row(sql, (&table, column), |row| row.get(0)).optional()?;
-        // To SQLite, a name in quotes that no column has is a text.
+        // SQLite would treat an unknown quoted column name as a string literal.
         let column: String = match found {
             None if is_known => {
                 return Err(rusqlite::Error::InvalidColumnName(format!("{table}.{column}")));
@@ -109,22 +112,22 @@ impl Sqlite {
         let row = self.row_number(path);
         let name = if row.is_some() { table.clone() } else { format!("{table}.{column}") };
         let (mut triggers, mut strays) = (BTreeMap::new(), Vec::new());
-        // A name that was cut off ends in something else.
+        // A truncated trigger name ends in a hash instead of the table name.
         let sql = format!(
-            "SELECT name, tbl_name, sql FROM sqlite_schema \
-             WHERE type = 'trigger' AND (tbl_name = ?1 COLLATE NOCASE OR (name LIKE 'lseq\\_%' ESCAPE '\\' \
-                 AND (length(name) >= {MAX_NAME_LEN} OR lower(substr(name, -length(?2))) = lower(?2))))"
+            "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' AND (tbl_name \
+             = ?1 COLLATE NOCASE OR (name LIKE 'lseq\\_%' ESCAPE '\\' AND (length(name) >= \
+             {MAX_NAME_LEN} OR lower(substr(name, -length(?2))) = lower(?2))))"
         );
         let mut rows = self.connection.prepare(&sql)?;
         let mut rows = rows.query((&table, &name))?;
         while let Some(row) = rows.next()? {
             let (trigger, on, text): (String, String, String) =
-                (row.get(0)?, row.get(1)?, row.get(2)?);
-            let is_about = text.contains(&format!("NEW.{}", quoted(&column)));
-            let is_here = on.eq_ignore_ascii_case(&table);
-            if is_here && (is_about || !trigger.starts_with("lseq_")) {
+                (row.get("name")?, row.get("tbl_name")?, row.get("sql")?);
+            let mentions_column = text.contains(&format!("NEW.{}", quoted(&column)));
+            let is_on_table = on.eq_ignore_ascii_case(&table);
+            if is_on_table && (mentions_column || !trigger.starts_with("lseq_")) {
                 triggers.insert(trigger, text);
-            } else if !is_here && belongs(&trigger, &name) {
+            } else if !is_on_table && belongs(&trigger, &name) {
                 strays.push(format!("DROP TRIGGER IF EXISTS {}", quoted(&trigger)));
             }
         }
@@ -149,20 +152,23 @@ impl Sqlite {
         if !self.connection.is_autocommit() {
             self.connection.execute_batch("ROLLBACK").map_err(failure)?;
         }
-        done.map_err(|error| refusal("the source refuses, and nothing was changed", error))
+        done.map_err(|error| {
+            classify("the source rejected the statement; nothing was changed", error)
+        })
     }
 
-    fn table(&self, words: &SqliteDialect) -> rusqlite::Result<Table> {
-        let triggers = FenceTriggers::new(words.triggers.keys().map(String::as_str));
+    fn table(&self, dialect: &SqliteDialect) -> rusqlite::Result<Table> {
+        let triggers = FenceTriggers::new(dialect.triggers.keys().map(String::as_str));
         let line = triggers.closed_boundary().unwrap_or(i64::MAX);
-        let (table, column) = (quoted(&words.table), quoted(&words.column));
+        let (table, column) = (quoted(&dialect.table), quoted(&dialect.column));
         let sql = format!(
-            "SELECT (SELECT max({column}) FROM {table}), \
-             (SELECT max({column}) FROM {table} WHERE {column} <= ?1)"
+            "SELECT (SELECT max({column}) FROM {table}) AS largest, \
+             (SELECT max({column}) FROM {table} WHERE {column} <= ?1) AS generated"
         );
-        let (largest, own) =
-            self.connection.query_row(&sql, [line], |row| Ok((row.get(0)?, row.get(1)?)))?;
-        let counter = self.counter(&words.table, &words.column)?;
+        let (largest, own) = self
+            .connection
+            .query_row(&sql, [line], |row| Ok((row.get("largest")?, row.get("generated")?)))?;
+        let counter = self.counter(&dialect.table, &dialect.column)?;
         Ok(Table { triggers, counter, largest, own })
     }
 }
@@ -179,7 +185,7 @@ impl Catalog for Sqlite {
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error> {
         let mut reading = Reading::default();
         for column in &supply.columns {
-            let table = self.words(column).and_then(|words| self.table(&words));
+            let table = self.dialect(column).and_then(|dialect| self.table(&dialect));
             reading = reading.max(table.map_err(failure)?.reading());
             for borrower in self.borrowers_of(&column[1]) {
                 let stored = self.largest(borrower).map_err(failure)?;
@@ -197,23 +203,24 @@ impl Catalog for Sqlite {
     ) -> Result<Vec<String>, Error> {
         let mut statements = Vec::new();
         for path in &supply.columns {
-            let words = self.words(path).map_err(failure)?;
-            let (state, table) = (self.table(&words).map_err(failure)?, &*words.table);
+            let dialect = self.dialect(path).map_err(failure)?;
+            let (state, table) = (self.table(&dialect).map_err(failure)?, &*dialect.table);
             if let (Limit::Reopen { last, .. }, Fence::Counter, None) =
                 (limit, fence, state.counter)
                 && self.row_number(path).is_some()
                 && state.largest.unwrap_or(0) < last
             {
                 return Err(Error::refused(format!(
-                    "{table} counts by its rows, and would give ids up to {last} again: bring the rows of the new side back first. If \
-                     none has id {last} or a later one, insert one that has, and keep it"
+                    "{table} has no AUTOINCREMENT counter and would reissue IDs up to {last}: \
+                     copy the target's rows back first. If none has ID {last} or higher, insert \
+                     and keep one that does"
                 )));
             }
-            statements.extend(state.statements(&words.name, fence, limit, &words));
+            statements.extend(state.statements(&dialect.name, fence, limit, &dialect));
             for borrower in self.borrowers_of(table) {
-                let words = self.words(borrower).map_err(failure)?;
-                let state = self.table(&words).map_err(failure)?;
-                statements.extend(state.statements(&words.name, Fence::Counter, limit, &words));
+                let dialect = self.dialect(borrower).map_err(failure)?;
+                let state = self.table(&dialect).map_err(failure)?;
+                statements.extend(state.statements(&dialect.name, Fence::Counter, limit, &dialect));
             }
         }
         Ok(statements)
@@ -228,7 +235,8 @@ impl Catalog for Sqlite {
         statements: &[String],
         lock_timeout: Duration,
     ) -> Result<(), Error> {
-        // Rolling back DDL makes SQLite parse the whole schema again, once for each plan entry. SQLite has no privileges, so it is enough to compile the statements and try any write.
+        // Rolling back DDL makes SQLite parse the whole schema again, once for each plan entry.
+        // SQLite has no privileges, so it is enough to compile the statements and try any write.
         for statement in statements {
             self.connection.prepare(statement).map_err(failure)?;
         }
@@ -236,11 +244,11 @@ impl Catalog for Sqlite {
     }
 
     fn about_limits(&self) -> &'static str {
-        "each statement waits for whoever writes to the file, up to the lock timeout; at the limit an INSERT without an id \
-         fails with SQLITE_CONSTRAINT_TRIGGER, and a message that names lseq migrate"
+        "each statement waits for other writers, up to the lock timeout; at the fence, an INSERT \
+         fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate"
     }
 
-    /// The shell goes on behind an error unless it is told not to.
+    /// Starts with `.bail on`, because the `sqlite3` shell continues after errors by default.
     fn script(&self, statements: &[String]) -> String {
         format!(".bail on\nBEGIN IMMEDIATE;\n{};\nCOMMIT;", statements.join(";\n"))
     }
@@ -252,20 +260,20 @@ fn connect(file: &SourceFile, access: OpenFlags, timeout: Duration) -> Result<Co
         .map_err(failure)
 }
 
-fn look(connection: &Connection) -> rusqlite::Result<i64> {
+fn probe(connection: &Connection) -> rusqlite::Result<i64> {
     connection.query_row("SELECT count(*) FROM sqlite_schema", (), |row| row.get(0))
 }
 
 fn failure(error: rusqlite::Error) -> Error {
-    refusal("the source can't be read", error)
+    classify("cannot read the source", error)
 }
 
-fn refusal(what: &str, error: rusqlite::Error) -> Error {
+fn classify(message: &str, error: rusqlite::Error) -> Error {
     match error.sqlite_error_code() {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
             Error::unavailable("the source is busy").with_source(error)
         }
-        _ => Error::refused(what).with_source(error),
+        _ => Error::refused(message).with_source(error),
     }
 }
 
@@ -273,10 +281,9 @@ fn refusal(what: &str, error: rusqlite::Error) -> Error {
 mod tests {
     use super::*;
 
-    /// Any other connection would parse the whole schema again after each change, and a plan has one for each table.
     #[test]
-    fn one_connection_makes_all_changes_and_reads_them() {
-        let file = std::env::temp_dir().join(format!("lseq-source-{}.db", std::process::id()));
+    fn all_changes_share_one_connection() {
+        let file = tempfile::NamedTempFile::new().unwrap().into_temp_path();
         Connection::open(&file).unwrap().execute_batch("CREATE TABLE orders (id)").unwrap();
         let timeout = Duration::from_mins(1);
         let mut source = Sqlite::open(file.to_str().unwrap(), timeout).unwrap();
@@ -285,8 +292,6 @@ mod tests {
         change("INSERT INTO invoices VALUES (1)").unwrap_err();
         change("INSERT INTO orders VALUES (2)").unwrap();
         assert_eq!(source.connection.total_changes(), 2);
-        drop(source);
-        std::fs::remove_file(&file).unwrap();
     }
 
     #[tokio::test]

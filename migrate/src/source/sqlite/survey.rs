@@ -5,7 +5,7 @@ use crate::error::Error;
 use crate::source::survey::{BROUGHT, REFUSES};
 use crate::source::triggers::{Origin, Trigger, filler, origin, undecided};
 use crate::source::written::Sql;
-use crate::source::{Found, Survey};
+use crate::source::{Found, Survey, quoted};
 use crate::supply::{ColumnPath, Fence, Supply};
 
 /// Keys of one column: its table, its name, and whether it is the row's own number, its type says that it holds whole numbers,

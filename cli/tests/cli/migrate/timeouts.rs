@@ -1,4 +1,4 @@
-//! How long a step waits. On real servers, a fence that can't be set at once does not keep the application waiting.
+//! Request and lock timeouts. A blocked fence must not stall the application indefinitely.
 
 use std::time::{Duration, Instant};
 
@@ -16,15 +16,15 @@ use crate::env::{TestEnv, finish, wait_until};
 
 const PLAN: &str = "plan.toml";
 
-/// A transaction that has taken an id keeps a fence waiting, and whoever wants an id then waits behind the fence.
-fn gives_up(database: &Database, id: &str) {
+/// An open transaction blocks the fence, and new inserts queue behind the fence.
+fn assert_fence_times_out(database: &Database, id: &str) {
     let env = &database.env;
     database.run(&format!("CREATE TABLE orders (id {id} PRIMARY KEY, what int)"));
     env.done(&["migrate", "discover", "--measure", "1ms", "-o", PLAN]);
     env.done(&SEED);
-    let mut long = database.session();
-    long.run("BEGIN").unwrap();
-    long.run("INSERT INTO orders (what) VALUES (1)").unwrap();
+    let mut blocker = database.session();
+    blocker.run("BEGIN").unwrap();
+    blocker.run("INSERT INTO orders (what) VALUES (1)").unwrap();
     let fence = ["migrate", "fence", PLAN, "--measure", "1ms", "--execute", "--lock-timeout", "1s"];
     let mut running = env.spawn(&fence);
     let (mut session, mut longest) = (database.session(), Duration::ZERO);
@@ -34,54 +34,55 @@ fn gives_up(database: &Database, id: &str) {
         longest = longest.max(since.elapsed());
     }
     let output = finish(running);
-    let told = String::from_utf8(output.stderr).unwrap();
-    assert_eq!(output.status.code(), Some(1), "{told}");
-    assert!(told.contains("not fenced: 1"), "{told}");
-    assert!(longest > Duration::from_millis(500), "it has waited behind the fence: {longest:?}");
-    assert!(longest < Duration::from_secs(3), "and no longer than the fence: {longest:?}");
-    long.run("COMMIT").unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
+    assert_eq!(output.status.code(), Some(1), "{stderr}");
+    assert!(stderr.contains("fencing incomplete: 1"), "{stderr}");
+    assert!(longest > Duration::from_millis(500), "inserts were never blocked: {longest:?}");
+    assert!(longest < Duration::from_secs(3), "inserts were blocked too long: {longest:?}");
+    blocker.run("COMMIT").unwrap();
     env.done(&fence);
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_fence_in_postgresql_gives_up_before_the_application_does() {
-    gives_up(&Database::postgres(), "serial");
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_postgresql_counter_fence_honors_the_lock_timeout() {
+    assert_fence_times_out(&Database::postgres(), "serial");
 }
 
-/// Here the table itself is locked, and not only its counter.
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_fence_around_a_table_in_postgresql_gives_up_before_the_application_does() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_postgresql_table_fence_honors_the_lock_timeout() {
     let database = Database::postgres();
     database.run("CREATE SEQUENCE s");
-    gives_up(&database, "bigint DEFAULT nextval('s') * 2");
+    assert_fence_times_out(&database, "bigint DEFAULT nextval('s') * 2");
 }
 
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_a_fence_in_mariadb_and_mysql_gives_up_before_the_application_does() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_mysql_fence_honors_the_lock_timeout() {
     for database in Database::mariadb_and_mysql() {
-        gives_up(&database, "int AUTO_INCREMENT");
+        assert_fence_times_out(&database, "int AUTO_INCREMENT");
     }
 }
 
-/// Whoever wants the fence to wait longer than the client waits for any other answer.
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_long_lock_timeout_is_kept_in_postgresql() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_lock_timeout_can_exceed_the_request_timeout() {
     let database = Database::postgres();
     let env = &database.env;
-    database.run("CREATE TABLE orders (id serial PRIMARY KEY, what int); ALTER SEQUENCE orders_id_seq MAXVALUE 2000000000");
+    database.run(
+        "CREATE TABLE orders (id serial PRIMARY KEY, what int); ALTER SEQUENCE orders_id_seq \
+         MAXVALUE 2000000000",
+    );
     env.plan_and_seed("5");
-    let (mut long, mut session) = (database.session(), database.session());
-    long.run("BEGIN; ALTER SEQUENCE orders_id_seq CACHE 1").unwrap();
+    let (mut blocker, mut session) = (database.session(), database.session());
+    blocker.run("BEGIN; ALTER SEQUENCE orders_id_seq CACHE 1").unwrap();
     let fence = env.spawn(&[&FENCE[..], &["--timeout", "1s"]].concat());
-    // It waits six seconds for any other answer.
+    // Other requests time out after six seconds, including the grace period.
     let waits = "SELECT pid::bigint FROM pg_stat_activity WHERE datname = current_database() \
                  AND wait_event_type = 'Lock' AND now() - query_start > interval '7 seconds'";
-    wait_until("it has waited for long", || !session.ids(waits).is_empty());
-    long.run("ROLLBACK").unwrap();
+    wait_until("the fence has outlasted the request timeout", || !session.ids(waits).is_empty());
+    blocker.run("ROLLBACK").unwrap();
     let output = finish(fence);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     env.done(&ROLLBACK);
@@ -89,8 +90,8 @@ fn sources_a_long_lock_timeout_is_kept_in_postgresql() {
     assert_eq!(session.ids(end), [2_000_000_000]);
 }
 
-/// A program that calls the steps itself, and has no limit of its own for them.
-fn waits_without_end(env: &TestEnv, url: &str) {
+/// Calls the library with `Duration::MAX` for every timeout.
+fn run_with_maximum_durations(env: &TestEnv, url: &str) {
     let runtime = Builder::new_current_thread().enable_all().build().unwrap();
     runtime.block_on(async {
         let options = SourceOptions::default().timeout(Duration::MAX);
@@ -99,8 +100,8 @@ fn waits_without_end(env: &TestEnv, url: &str) {
         discover(&mut source, options).await.unwrap().write(&env.path(PLAN)).unwrap();
         let mut plan = Plan::read(&env.path(PLAN), Duration::MAX).unwrap();
         let store = StoreHandle::new(MemoryStore::new());
-        let consent = Seed { execute: true, ..Seed::default() };
-        seed(&mut plan, &mut source, &store, consent).await.unwrap();
+        let options = Seed { execute: true, ..Seed::default() };
+        seed(&mut plan, &mut source, &store, options).await.unwrap();
         let change = Change { execute: true, lock_timeout: Duration::MAX };
         let fenced = fence(&plan, &mut source, &store, change, Duration::ZERO).await.unwrap();
         assert!(fenced.done.len() == 1 && fenced.problems.is_empty(), "{fenced:?}");
@@ -110,16 +111,16 @@ fn waits_without_end(env: &TestEnv, url: &str) {
 }
 
 #[test]
-fn a_program_may_wait_without_end() {
+fn maximum_durations_do_not_overflow() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
-    waits_without_end(&env, &format!("sqlite:{}", env.path("shop.db").display()));
+    run_with_maximum_durations(&env, &format!("sqlite:{}", env.path("shop.db").display()));
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL, a MariaDB and a MySQL"]
-fn sources_a_program_may_wait_without_end() {
+#[ignore = "sources: needs PostgreSQL, MariaDB and MySQL"]
+fn sources_maximum_durations_do_not_overflow() {
     for database in [Database::postgres()].into_iter().chain(Database::mariadb_and_mysql()) {
         database.run("CREATE TABLE orders (id int PRIMARY KEY)");
-        waits_without_end(&database.env, &database.url());
+        run_with_maximum_durations(&database.env, &database.url());
     }
 }

@@ -1,23 +1,25 @@
-//! `fence`, `watch`, `cutover` and `rollback` on a file.
+//! `fence`, `watch`, `cutover` and `rollback` on a SQLite source.
 
 use insta::assert_snapshot;
 
 use super::{CUTOVER, FENCE, ROLLBACK, SEED, VERIFY, change, shop};
 use crate::env::TestEnv;
 
-/// What the application does, and whether it got through.
+/// Inserts a row and returns its generated ID.
 fn insert(env: &TestEnv, table: &str) -> Result<i64, String> {
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     let inserted = source.execute(&format!("INSERT INTO {table} DEFAULT VALUES"), ());
     inserted.map(|_| source.last_insert_rowid()).map_err(|error| error.to_string())
 }
 
-fn seeded(head_room: &str) -> TestEnv {
+fn seeded(headroom: &str) -> TestEnv {
     let env = shop(
-        "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO orders VALUES (5000);
-         CREATE TABLE \"old \"\"items\" (id INTEGER PRIMARY KEY); INSERT INTO \"old \"\"items\" VALUES (70);",
+        "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO orders VALUES \
+         (5000);
+         CREATE TABLE \"old \"\"items\" (id INTEGER PRIMARY KEY); INSERT INTO \"old \"\"items\" \
+         VALUES (70);",
     );
-    env.plan_and_seed(head_room);
+    env.plan_and_seed(headroom);
     env
 }
 
@@ -33,20 +35,20 @@ fn the_source_stops_at_the_fence() {
     hint: docs/migration.md says how to go on
     "#);
     assert_snapshot!(env.run(&["migrate", "fence", "plan.toml", "--measure", "1ms"]), @r#"
-    -- old "items: 3 ids are left, and the source stands still
+    -- old "items: 3 IDs left, and the source is idle
     .bail on
     BEGIN IMMEDIATE;
-    SELECT CASE WHEN EXISTS (SELECT 1 FROM "old ""items" WHERE "id" > 73) THEN json_extract('{}', 'ids beyond 73 are there already') END;
-    CREATE TRIGGER "lseq_fence_73_old ""items" AFTER INSERT ON "old ""items" WHEN NEW."id" > 73 BEGIN SELECT RAISE(ABORT, 'lseq migrate: no id beyond 73 comes in here: see `lseq migrate cutover`'); END;
-    CREATE TRIGGER "lseq_moves_73_old ""items" BEFORE UPDATE ON "old ""items" WHEN NEW."id" > 73 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: no row gets an id beyond 73 here: insert it with one of its sequence'); END;
+    SELECT CASE WHEN EXISTS (SELECT 1 FROM "old ""items" WHERE "id" > 73) THEN json_extract('{}', 'IDs beyond 73 already exist') END;
+    CREATE TRIGGER "lseq_fence_73_old ""items" AFTER INSERT ON "old ""items" WHEN NEW."id" > 73 BEGIN SELECT RAISE(ABORT, 'lseq migrate: IDs beyond 73 are fenced off; see `lseq migrate cutover`'); END;
+    CREATE TRIGGER "lseq_moves_73_old ""items" BEFORE UPDATE ON "old ""items" WHEN NEW."id" > 73 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 73'); END;
     COMMIT;
-    -- orders: 3 ids are left, and the source stands still
+    -- orders: 3 IDs left, and the source is idle
     .bail on
     BEGIN IMMEDIATE;
-    SELECT CASE WHEN EXISTS (SELECT 1 FROM "orders" WHERE "id" > 5003) THEN json_extract('{}', 'ids beyond 5003 are there already') END;
-    SELECT CASE WHEN (SELECT seq FROM sqlite_sequence WHERE name = 'orders') > 5003 THEN json_extract('{}', 'ids beyond 5003 were given already') END;
-    CREATE TRIGGER "lseq_fence_5003_orders" AFTER INSERT ON "orders" WHEN NEW."id" > 5003 BEGIN SELECT RAISE(ABORT, 'lseq migrate: no id beyond 5003 comes in here: see `lseq migrate cutover`'); END;
-    CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: no row gets an id beyond 5003 here: insert it with one of its sequence'); END;
+    SELECT CASE WHEN EXISTS (SELECT 1 FROM "orders" WHERE "id" > 5003) THEN json_extract('{}', 'IDs beyond 5003 already exist') END;
+    SELECT CASE WHEN (SELECT seq FROM sqlite_sequence WHERE name = 'orders') > 5003 THEN json_extract('{}', 'IDs beyond 5003 were already issued') END;
+    CREATE TRIGGER "lseq_fence_5003_orders" AFTER INSERT ON "orders" WHEN NEW."id" > 5003 BEGIN SELECT RAISE(ABORT, 'lseq migrate: IDs beyond 5003 are fenced off; see `lseq migrate cutover`'); END;
+    CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 5003'); END;
     COMMIT;
     --- exit 0
     note: each statement waits for whoever writes to the file, up to the lock timeout; at the limit an INSERT without an id fails with SQLITE_CONSTRAINT_TRIGGER, and a message that names lseq migrate
@@ -55,30 +57,30 @@ fn the_source_stops_at_the_fence() {
     let first = env.done(&FENCE);
     assert!(first.contains("CREATE TRIGGER"), "{first}");
     assert_snapshot!(env.run(&FENCE), @r#"
-    -- old "items: fenced already, 3 ids are left, and the source stands still
-    -- orders: fenced already, 3 ids are left, and the source stands still
+    -- old "items: already fenced, 3 IDs left, and the source is idle
+    -- orders: already fenced, 3 IDs left, and the source is idle
     --- exit 0
     note: each statement waits for whoever writes to the file, up to the lock timeout; at the limit an INSERT without an id fails with SQLITE_CONSTRAINT_TRIGGER, and a message that names lseq migrate
     "#);
     env.done(&VERIFY);
-    let given: Vec<i64> = (0..3).map(|_| insert(&env, "orders").unwrap()).collect();
-    assert_eq!(given, [5001, 5002, 5003]);
+    let issued: Vec<i64> = (0..3).map(|_| insert(&env, "orders").unwrap()).collect();
+    assert_eq!(issued, [5001, 5002, 5003]);
     assert_eq!(env.done(&["alloc", "orders"]), "5004\n");
     let refused = insert(&env, "orders").unwrap_err();
-    assert_eq!(
-        refused,
-        "lseq migrate: no id beyond 5003 comes in here: see `lseq migrate cutover`"
-    );
+    assert_eq!(refused, "lseq migrate: IDs beyond 5003 are fenced off; see `lseq migrate cutover`");
     env.done(&VERIFY);
 }
 
-/// SQLite counts on in memory within a statement, also from rows that did not get in, and triggers of the application may insert
-/// and delete. Each of these gave an id of the new side.
+/// Within a statement, SQLite advances its counter even for skipped rows and for rows that a
+/// trigger deletes.
 #[test]
-fn no_statement_gets_an_id_beyond_the_line() {
-    let users = "CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT, email UNIQUE); INSERT INTO users (email) VALUES ('a');";
-    let queue = "CREATE TRIGGER queue AFTER INSERT ON users BEGIN DELETE FROM users WHERE id = NEW.id; END;";
-    let many = "INSERT OR IGNORE INTO users (email) VALUES ('a'), ('a'), ('a'), ('a'), ('a'), ('a'), ('b')";
+fn no_statement_generates_an_id_beyond_the_boundary() {
+    let users = "CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT, email UNIQUE); INSERT \
+         INTO users (email) VALUES ('a');";
+    let queue = "CREATE TRIGGER queue AFTER INSERT ON users BEGIN DELETE FROM users WHERE id = \
+         NEW.id; END;";
+    let many = "INSERT OR IGNORE INTO users (email) VALUES ('a'), ('a'), ('a'), ('a'), ('a'), \
+         ('a'), ('b')";
     for (schema, insert) in [
         (users.to_owned(), "INSERT OR IGNORE INTO users VALUES (7, 'a'), (NULL, 'c')"),
         (users.to_owned(), "INSERT INTO users VALUES (7, 'a'), (NULL, 'c') ON CONFLICT DO NOTHING"),
@@ -97,10 +99,10 @@ fn no_statement_gets_an_id_beyond_the_line() {
         env.done(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
         env.done(&SEED);
         env.done(&FENCE);
-        let line = env.done(&["alloc", "users"]).trim().parse::<i64>().unwrap() - 1;
+        let boundary = env.done(&["alloc", "users"]).trim().parse::<i64>().unwrap() - 1;
         let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
         let refused = source.execute_batch(insert).unwrap_err().to_string();
-        assert!(refused.contains(&format!("no id beyond {line} comes in here")), "{refused}");
+        assert!(refused.contains(&format!("IDs beyond {boundary} are fenced off")), "{refused}");
         env.done(&CUTOVER);
         source.execute_batch("INSERT OR IGNORE INTO users VALUES (20, 'x')").unwrap();
         source.execute_batch("INSERT OR IGNORE INTO users (email) VALUES ('y')").unwrap_err();
@@ -110,24 +112,26 @@ fn no_statement_gets_an_id_beyond_the_line() {
     }
 }
 
-/// The outer row could bring its id, and the inner one wants one of the table's own.
+/// The outer insert can supply an ID, but the trigger's insert needs a generated one.
 #[test]
-fn a_table_that_feeds_itself_gives_no_id_of_the_new_side() {
+fn self_inserting_table_never_generates_a_target_id() {
     let env = shop(
-        "CREATE TABLE users (id INTEGER PRIMARY KEY, email); INSERT INTO users (email) VALUES ('a');
-         CREATE TRIGGER pairs BEFORE INSERT ON users WHEN NEW.email <> 'x' BEGIN INSERT INTO users (email) VALUES ('x'); END;",
+        "CREATE TABLE users (id INTEGER PRIMARY KEY, email); INSERT INTO users (email) VALUES \
+         ('a');
+         CREATE TRIGGER pairs BEFORE INSERT ON users WHEN NEW.email <> 'x' BEGIN INSERT INTO \
+         users (email) VALUES ('x'); END;",
     );
     env.plan_and_fence("5");
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     let insert = |row: &str| source.execute_batch(&format!("INSERT INTO users {row}"));
     let refused = (0..9).find_map(|_| insert("(email) VALUES (1)").err()).unwrap().to_string();
-    assert!(refused.contains("no id beyond 6 comes in here"), "{refused}");
-    assert!(env.done(&CUTOVER).contains("users: stays as it is, since the trigger pairs"));
+    assert!(refused.contains("IDs beyond 6 are fenced off"), "{refused}");
+    assert!(env.done(&CUTOVER).contains("users: not closed, because trigger pairs"));
     insert("VALUES (7, 'x')").unwrap_err();
 }
 
 #[test]
-fn two_keys_of_one_table_have_a_fence_each() {
+fn each_key_of_a_table_has_its_own_fence() {
     let env =
         shop("CREATE TABLE u (x INT UNIQUE, y INT UNIQUE); INSERT INTO u VALUES (1, 1), (2, 2);");
     env.plan_and_seed("5");
@@ -141,22 +145,24 @@ fn two_keys_of_one_table_have_a_fence_each() {
     source.execute_batch("INSERT INTO u VALUES (8, 8)").unwrap();
 }
 
-/// As SQLite's manual says to change a table: a new one, a copy, and the old name, perhaps in another case.
+/// Follows SQLite's documented procedure for altering a table: create, copy, drop and rename.
 #[test]
-fn a_table_that_was_made_anew_is_fenced_and_gone_back_with() {
+fn recreated_table_can_be_fenced_and_rolled_back() {
     let env = shop(
-        "CREATE TABLE Orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x); INSERT INTO Orders (x) VALUES (1), (2);",
+        "CREATE TABLE Orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x); INSERT INTO Orders (x) \
+         VALUES (1), (2);",
     );
     env.plan_and_seed("5");
     env.done(&FENCE);
-    let anew = "CREATE TABLE new (id INTEGER PRIMARY KEY AUTOINCREMENT, x, y); INSERT INTO new (id, x) SELECT id, x FROM Orders;
+    let recreate = "CREATE TABLE new (id INTEGER PRIMARY KEY AUTOINCREMENT, x, y); INSERT INTO \
+         new (id, x) SELECT id, x FROM Orders;
         DROP TABLE Orders; ALTER TABLE new RENAME TO Orders;";
-    change(&env, anew);
+    change(&env, recreate);
     env.refuses(1, "nothing keeps the source from the ids of the new side", &VERIFY);
     env.done(&FENCE);
     env.done(&VERIFY);
     assert_eq!(env.done(&["alloc", "Orders", "--count", "2"]), "8\n9\n");
-    change(&env, &anew.replace("TO Orders", "TO orders"));
+    change(&env, &recreate.replace("TO Orders", "TO orders"));
     env.done(&ROLLBACK);
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     source.execute_batch("INSERT INTO orders (x) VALUES (1)").unwrap();
@@ -165,16 +171,16 @@ fn a_table_that_was_made_anew_is_fenced_and_gone_back_with() {
     assert_eq!(source.query_row(left, (), |row| row.get::<_, i64>(0)), Ok(0));
 }
 
-/// Its journal stays, and only whoever may write can take back what it left half done.
+/// Rolling back a hot journal needs write access, even in a read-only step.
 #[test]
-fn a_file_that_a_killed_writer_has_left_is_read() {
+fn source_with_a_hot_journal_is_recovered() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x)");
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     let write = "PRAGMA cache_size = 1; PRAGMA cache_spill = 1; BEGIN IMMEDIATE;
         WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5000)
         INSERT INTO orders (x) SELECT hex(randomblob(200)) FROM n";
     source.execute_batch(write).unwrap();
-    // As the disk is when the power goes.
+    // Copy the files mid-transaction to simulate a power failure.
     for file in ["shop.db", "shop.db-journal"] {
         std::fs::copy(env.path(file), env.path(&format!("left-{file}"))).unwrap();
     }
@@ -187,20 +193,20 @@ fn a_file_that_a_killed_writer_has_left_is_read() {
 }
 
 #[test]
-fn two_operators_at_once_fence_each_table_once() {
+fn concurrent_fence_runs_all_succeed() {
     let tables = (0..40).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
     let env = shop(&tables.collect::<String>());
     env.plan_and_seed("3");
-    env.three_at_once(&FENCE);
+    env.run_concurrently(&FENCE);
     env.done(&VERIFY);
 }
 
-/// The sequence may have another name.
+/// The sequence name alone may not identify the table.
 #[test]
-fn a_fence_that_can_not_be_set_names_its_table() {
+fn fence_errors_name_the_table() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
     env.done(&["migrate", "discover", "--head-room", "3", "-o", "plan.toml"]);
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     env.write("plan.toml", &plan.replace("\norders = {", "\nsales = {"));
     env.done(&SEED);
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
@@ -210,24 +216,24 @@ fn a_fence_that_can_not_be_set_names_its_table() {
     source.execute_batch("INSERT INTO orders VALUES (7); COMMIT").unwrap();
     env.refuses(1, "sales: the source has come to 7 in main.orders.id, and", &FENCE);
     source.execute_batch("ALTER TABLE orders RENAME TO others").unwrap();
-    env.refuses(1, "sales: main.orders.id: the source can't be read: no such table", &FENCE);
+    env.refuses(1, "sales: main.orders.id: cannot read the source: no such table", &FENCE);
 }
 
 #[test]
-fn a_source_that_comes_near_is_told_of() {
+fn watch_fails_when_headroom_is_exhausted() {
     let env = seeded("3");
     assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--measure", "1ms"]), @r#"
-    old "items: the source is at 70, 3 ids are left, and the source stands still
-    orders: the source is at 5000, 3 ids are left, and the source stands still
+    old "items: the source is at 70, 3 IDs left, and the source is idle
+    orders: the source is at 5000, 3 IDs left, and the source is idle
     "#);
     for _ in 0..3 {
         insert(&env, "orders").unwrap();
     }
     assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--measure", "1ms"]), @r#"
-    old "items: the source is at 70, 3 ids are left, and the source stands still
-    orders: the source is at 5003, 0 ids are left, and the source stands still
+    old "items: the source is at 70, 3 IDs left, and the source is idle
+    orders: the source is at 5003, 0 IDs left, and the source is idle
     --- exit 1
-    error: orders: 0 ids are left, and the source stands still
+    error: orders: 0 IDs left, and the source is idle
     error: too near: 1
 
     hint: cut over in time, or go back with `lseq migrate rollback` and carry out a new plan: its starts lie further on
@@ -236,13 +242,13 @@ fn a_source_that_comes_near_is_told_of() {
     {"sequence":"old \"items","furthest":70,"left":3,"per_day":0.0,"days_left":null}
     {"sequence":"orders","furthest":5003,"left":0,"per_day":0.0,"days_left":null}
     --- exit 1
-    {"error":"orders: 0 ids are left, and the source stands still","causes":[],"hint":null,"exit":1}
+    {"error":"orders: 0 IDs left, and the source is idle","causes":[],"hint":null,"exit":1}
     {"error":"too near: 1","causes":[],"hint":"cut over in time, or go back with `lseq migrate rollback` and carry out a new plan: its starts lie further on","exit":1}
     "#);
 }
 
 #[test]
-fn a_source_is_closed_only_when_nothing_is_open() {
+fn cutover_closes_nothing_if_any_check_fails() {
     let env = seeded("100000");
     let cutover = ["migrate", "cutover", "plan.toml", "--measure", "500ms", "--execute"];
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
@@ -252,16 +258,15 @@ fn a_source_is_closed_only_when_nothing_is_open() {
         std::thread::sleep(std::time::Duration::from_millis(20));
     }
     let output = crate::env::finish(running);
-    let told = String::from_utf8(output.stderr).unwrap();
+    let stderr = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1));
-    assert!(told.contains("main.late.id: takes ids, and the plan does not know it"), "{told}");
-    assert!(told.contains("orders: the source has "), "{told}");
+    assert!(stderr.contains("main.late.id: takes ids, and the plan does not know it"), "{stderr}");
+    assert!(stderr.contains("orders: the source issued "), "{stderr}");
     assert!(insert(&env, "orders").is_ok(), "nothing was closed");
 }
 
-/// Whether anything was changed, each table says for itself then.
 #[test]
-fn a_cut_over_that_has_begun_does_not_say_that_nothing_was_changed() {
+fn partial_cutover_does_not_claim_that_nothing_changed() {
     let env = seeded("3");
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     source.execute_batch("BEGIN IMMEDIATE").unwrap();
@@ -271,36 +276,36 @@ fn a_cut_over_that_has_begun_does_not_say_that_nothing_was_changed() {
     error: orders: main.orders.id: the source is busy: database is locked
     error: not closed: 2
 
-    hint: run it again when their cause is gone: what is closed stays closed
+    hint: fix the errors above and retry; completed work is kept
     "#);
 }
 
 #[test]
-fn a_closed_source_gives_nothing_and_a_reopened_one_goes_on_beyond_the_new_side() {
+fn source_stops_after_cutover_and_resumes_after_rollback() {
     let env = seeded("3");
     assert_eq!(insert(&env, "orders"), Ok(5001));
     assert_snapshot!(env.run(&CUTOVER), @r#"
-    -- old "items: the source stands still at 70
+    -- old "items: the source is idle at 70
     .bail on
     BEGIN IMMEDIATE;
-    SELECT CASE WHEN EXISTS (SELECT 1 FROM "old ""items" WHERE "id" > 73) THEN json_extract('{}', 'ids beyond 73 are there already') END;
-    CREATE TRIGGER "lseq_closed_73_old ""items" BEFORE INSERT ON "old ""items" WHEN coalesce(NEW."id", 0) < 1 BEGIN SELECT RAISE(ABORT, 'lseq migrate: no ids are given here any more: insert the row with one of its sequence'); END;
-    CREATE TRIGGER "lseq_moves_73_old ""items" BEFORE UPDATE ON "old ""items" WHEN NEW."id" > 73 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: no row gets an id beyond 73 here: insert it with one of its sequence'); END;
+    SELECT CASE WHEN EXISTS (SELECT 1 FROM "old ""items" WHERE "id" > 73) THEN json_extract('{}', 'IDs beyond 73 already exist') END;
+    CREATE TRIGGER "lseq_closed_73_old ""items" BEFORE INSERT ON "old ""items" WHEN coalesce(NEW."id", 0) < 1 BEGIN SELECT RAISE(ABORT, 'lseq migrate: this table no longer generates IDs; insert an ID from its sequence'); END;
+    CREATE TRIGGER "lseq_moves_73_old ""items" BEFORE UPDATE ON "old ""items" WHEN NEW."id" > 73 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 73'); END;
     COMMIT;
-    -- orders: the source stands still at 5001
+    -- orders: the source is idle at 5001
     .bail on
     BEGIN IMMEDIATE;
-    SELECT CASE WHEN EXISTS (SELECT 1 FROM "orders" WHERE "id" > 5003) THEN json_extract('{}', 'ids beyond 5003 are there already') END;
-    SELECT CASE WHEN (SELECT seq FROM sqlite_sequence WHERE name = 'orders') > 5003 THEN json_extract('{}', 'ids beyond 5003 were given already') END;
-    CREATE TRIGGER "lseq_closed_5003_orders" BEFORE INSERT ON "orders" WHEN coalesce(NEW."id", 0) < 1 BEGIN SELECT RAISE(ABORT, 'lseq migrate: no ids are given here any more: insert the row with one of its sequence'); END;
-    CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: no row gets an id beyond 5003 here: insert it with one of its sequence'); END;
+    SELECT CASE WHEN EXISTS (SELECT 1 FROM "orders" WHERE "id" > 5003) THEN json_extract('{}', 'IDs beyond 5003 already exist') END;
+    SELECT CASE WHEN (SELECT seq FROM sqlite_sequence WHERE name = 'orders') > 5003 THEN json_extract('{}', 'IDs beyond 5003 were already issued') END;
+    CREATE TRIGGER "lseq_closed_5003_orders" BEFORE INSERT ON "orders" WHEN coalesce(NEW."id", 0) < 1 BEGIN SELECT RAISE(ABORT, 'lseq migrate: this table no longer generates IDs; insert an ID from its sequence'); END;
+    CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 5003'); END;
     COMMIT;
     --- exit 0
     note: generators that run hold blocks beyond the source's ids, and may keep them
     "#);
     assert_snapshot!(env.run(&CUTOVER), @r#"
-    -- old "items: the source stands still at 70, closed already
-    -- orders: the source stands still at 5001, closed already
+    -- old "items: the source is idle at 70, already closed
+    -- orders: the source is idle at 5001, already closed
     --- exit 0
     note: generators that run hold blocks beyond the source's ids, and may keep them
     "#);
@@ -310,13 +315,13 @@ fn a_closed_source_gives_nothing_and_a_reopened_one_goes_on_beyond_the_new_side(
 
     assert_eq!(env.done(&["alloc", "orders"]), "5004\n");
     assert_snapshot!(env.run(&["migrate", "rollback", "plan.toml"]), @r#"
-    -- old "items: the source goes on beyond 70
+    -- old "items: the source resumes after 70
     .bail on
     BEGIN IMMEDIATE;
     DROP TRIGGER "lseq_closed_73_old ""items";
     DROP TRIGGER "lseq_moves_73_old ""items";
     COMMIT;
-    -- orders: the source goes on beyond 5004
+    -- orders: the source resumes after 5004
     .bail on
     BEGIN IMMEDIATE;
     UPDATE sqlite_sequence SET seq = max(seq, 5004) WHERE name = 'orders';
@@ -332,26 +337,25 @@ fn a_closed_source_gives_nothing_and_a_reopened_one_goes_on_beyond_the_new_side(
     let reserved = env.done(&["status", "orders", "--json"]);
     let reserved: serde_json::Value = serde_json::from_str(&reserved).unwrap();
     assert_snapshot!(env.run(&ROLLBACK), @r#"
-    -- old "items: the source goes on beyond 70
-    -- orders: the source goes on beyond 5005
+    -- old "items: the source resumes after 70
+    -- orders: the source resumes after 5005
     "#);
     assert_eq!(insert(&env, "orders"), Ok(reserved["value"].as_i64().unwrap() + 1));
     assert_eq!(insert(&env, "\"old \"\"items\""), Ok(71));
     env.refuses(1, "it was dropped", &["alloc", "orders"]);
 
-    // And on with a new plan.
+    // Migrate again with a new plan.
     env.refuses(1, "discover again", &SEED);
     std::fs::remove_file(env.path("plan.toml")).unwrap();
     env.done(&["migrate", "discover", "--head-room", "1000", "-o", "plan.toml"]);
-    env.refuses(1, "If an earlier plan of this database did", &SEED);
+    env.refuses(1, "retry with --adopt", &SEED);
     env.done(&[&SEED[..], &["--adopt"]].concat());
     let start = reserved["value"].as_i64().unwrap() + 1 + 1000 + 1;
     assert_eq!(env.done(&["alloc", "orders"]), format!("{start}\n"));
 }
 
-/// The names of fences begin with one word, and those of the application may as well.
 #[test]
-fn triggers_of_the_application_stay_when_fences_come_and_go() {
+fn application_triggers_with_similar_names_are_kept() {
     let env = seeded("3");
     change(
         &env,
@@ -367,11 +371,26 @@ fn triggers_of_the_application_stay_when_fences_come_and_go() {
 }
 
 #[test]
-fn tables_whose_long_names_begin_alike_are_fenced_both() {
+fn long_table_names_with_a_common_prefix_are_both_fenced() {
     let name = "x".repeat(60);
     let env = shop(&format!(
-        "CREATE TABLE {name}1 (id INTEGER PRIMARY KEY); CREATE TABLE {name}2 (id INTEGER PRIMARY KEY);"
+        "CREATE TABLE {name}1 (id INTEGER PRIMARY KEY); CREATE TABLE {name}2 (id INTEGER PRIMARY \
+         KEY);"
     ));
     env.done(&["migrate", "discover", "--head-room", "3", "-o", "plan.toml"]);
     env.seed_and_fence();
+}
+
+#[test]
+fn fence_with_the_wording_of_an_earlier_release_is_intact() {
+    let env = shop(
+        "CREATE TABLE t (id INTEGER PRIMARY KEY, edits);
+         CREATE TRIGGER touch AFTER INSERT ON t BEGIN UPDATE t SET edits = 0; END",
+    );
+    env.plan_and_seed("5");
+    let script = env.done(&FENCE[..5]).replace(".bail on", "");
+    let earlier = script.replace("cannot update an ID to a value", "no row gets an id");
+    assert_ne!(earlier, script);
+    change(&env, &earlier);
+    env.done(&VERIFY);
 }

@@ -1,4 +1,4 @@
-//! What docs/consistency.md says of a rule over several rows, in SQL: of those on duty, two must stay.
+//! The write skew example in docs/consistency.md: at least two people must stay on duty.
 
 use std::thread;
 
@@ -6,19 +6,19 @@ use crate::migrate::server::{Database, Session};
 
 const COUNT: &str = "SELECT count(*) FROM duties WHERE event = 42 AND on_duty";
 
-/// Three are on duty.
 fn three_on_duty() -> Database {
     let database = Database::postgres();
     database.run(
         "CREATE TABLE events (id int PRIMARY KEY);
-         CREATE TABLE duties (event int REFERENCES events, person text, on_duty boolean, PRIMARY KEY (event, person));
+         CREATE TABLE duties (event int REFERENCES events, person text, on_duty boolean, PRIMARY \
+         KEY (event, person));
          INSERT INTO events VALUES (42);
          INSERT INTO duties VALUES (42, 'a', true), (42, 'b', true), (42, 'c', true)",
     );
     database
 }
 
-/// A person leaves, if three are on duty in the eyes of this transaction.
+/// Takes `person` off duty if this transaction sees three people on duty.
 fn leave(session: &mut Session, person: char) -> Result<(), String> {
     if session.ids(COUNT) == [3] {
         let leaves =
@@ -29,8 +29,8 @@ fn leave(session: &mut Session, person: char) -> Result<(), String> {
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_under_snapshot_isolation_two_leave_at_once_and_one_is_left() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_snapshot_isolation_allows_write_skew() {
     let database = three_on_duty();
     let mut sessions = [database.session(), database.session()];
     for session in &mut sessions {
@@ -47,8 +47,8 @@ fn sources_under_snapshot_isolation_two_leave_at_once_and_one_is_left() {
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_who_locks_the_event_before_counting_leaves_two_on_duty() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_locking_the_parent_row_prevents_write_skew() {
     let database = three_on_duty();
     thread::scope(|scope| {
         for person in ['a', 'b', 'c'] {
@@ -65,8 +65,8 @@ fn sources_who_locks_the_event_before_counting_leaves_two_on_duty() {
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_serializable_transaction_is_refused_and_counts_anew() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_serializable_isolation_prevents_write_skew() {
     let database = three_on_duty();
     let begin = "BEGIN ISOLATION LEVEL SERIALIZABLE";
     let [mut first, mut second] = [database.session(), database.session()];
@@ -78,7 +78,7 @@ fn sources_a_serializable_transaction_is_refused_and_counts_anew() {
     first.run("COMMIT").unwrap();
     let refused = leave(&mut second, 'b').and_then(|()| second.run("COMMIT")).unwrap_err();
     assert!(refused.contains("could not serialize access"), "{refused}");
-    // The whole again, from the count on.
+    // Retry the whole transaction, including the count.
     second.run("ROLLBACK").unwrap();
     second.run(begin).unwrap();
     leave(&mut second, 'b').unwrap();

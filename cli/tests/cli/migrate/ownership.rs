@@ -1,4 +1,4 @@
-//! Two sides of one line: what could make both of them give the same ids is refused, and changes nothing.
+//! Using the wrong plan or store never makes the source and the target overlap.
 
 use super::{FENCE, ROLLBACK, SEED, VERIFY, change, shop};
 use crate::env::{TestEnv, assert_distinct, ids};
@@ -10,27 +10,27 @@ fn discover(env: &TestEnv, plan: &str) {
     env.done(&["migrate", "discover", "--head-room", "5", "-o", plan]);
 }
 
-/// All that the source gives until it refuses, up to `most`.
-fn insert(env: &TestEnv, most: usize) -> Vec<i64> {
+/// Inserts up to `limit` rows, stopping at the first error, and returns their IDs.
+fn insert(env: &TestEnv, limit: usize) -> Vec<i64> {
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     let insert = || source.execute("INSERT INTO orders (x) VALUES (1)", ()).ok();
-    (0..most).map_while(|_| insert().map(|_| source.last_insert_rowid())).collect()
+    (0..limit).map_while(|_| insert().map(|_| source.last_insert_rowid())).collect()
 }
 
-/// That a store knows nothing of a sequence does not show that no id was given.
+/// A sequence that is absent from one store may still have issued IDs from another.
 #[test]
-fn every_step_refuses_another_store_than_the_seeded_one() {
+fn every_step_rejects_a_store_other_than_the_seeded_one() {
     let env = shop(ORDERS);
     discover(&env, "plan.toml");
     env.done(&["init"]);
     env.refuses(1, "was not seeded", &ROLLBACK);
     env.done(&SEED);
     env.done(&FENCE);
-    let mut given = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
-    // A copy of the plan from before it was seeded, or a new one, knows nothing of the store.
+    let mut issued = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
+    // An unseeded plan has no record of the store.
     discover(&env, "new.toml");
     let elsewhere = ["migrate", "seed", "new.toml", "--execute", "--store", "sqlite:third.db"];
-    env.refuses(1, "the source is limited already", &elsewhere);
+    env.refuses(1, "the source is already fenced or bounded", &elsewhere);
     for name in ["unrelated", "orders"] {
         env.done(&["create", name, "--store", "sqlite:other.db"]);
         for step in [&["rollback"][..], &["seed"], &["verify"], &["cutover", "--measure", "1ms"]] {
@@ -44,49 +44,49 @@ fn every_step_refuses_another_store_than_the_seeded_one() {
         env.refuses(1, "the plan was seeded into sqlite:[FOLDER]/ids.db", &rollback);
     }
     assert_eq!(env.done(&["alloc", "orders", "--store", "sqlite:other.db"]), "1\n", "not dropped");
-    given.extend(insert(&env, 8));
-    given.extend(ids(env.done(&["alloc", "orders"]).as_bytes()));
-    assert_eq!(given.len(), 3 + 5 + 1, "the fence stands: {given:?}");
-    assert_distinct(given);
-    // The same place, and all is lost that was there.
+    issued.extend(insert(&env, 8));
+    issued.extend(ids(env.done(&["alloc", "orders"]).as_bytes()));
+    assert_eq!(issued.len(), 3 + 5 + 1, "the fence must still hold: {issued:?}");
+    assert_distinct(issued);
+    // Replace the store with an empty one at the same path.
     std::fs::rename(env.path("ids.db"), env.path("kept.db")).unwrap();
     env.done(&["init"]);
-    env.refuses(1, "does not have it any more", &SEED);
-    env.refuses(1, "does not have it", &ROLLBACK);
+    env.refuses(1, "no longer exists in this store", &SEED);
+    env.refuses(1, "does not exist in this store", &ROLLBACK);
     std::fs::rename(env.path("kept.db"), env.path("ids.db")).unwrap();
     env.done(&ROLLBACK);
 }
 
-/// The second plan's line lies beyond ids that the new side has given by the first.
+/// The second plan's boundary is beyond IDs that the target has already issued.
 #[test]
-fn a_second_plan_does_not_move_the_line_of_the_first() {
+fn second_plan_cannot_move_the_boundary() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
-    let mut given = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
-    given.extend(insert(&env, 2));
+    let mut issued = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
+    issued.extend(insert(&env, 2));
     discover(&env, "second.toml");
     let second = ["migrate", "seed", "second.toml", "--execute"];
-    env.refuses(1, "may have given ids from 16", &second);
+    env.refuses(1, "may have issued IDs from 16", &second);
     for step in ["fence", "cutover"] {
         let arguments = ["migrate", step, "second.toml", "--measure", "1ms", "--execute"];
         env.refuses(1, "orders: ", &arguments);
     }
     env.refuses(1, "orders: ", &["migrate", "verify", "second.toml"]);
-    // Nor does the first plan, edited.
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    // Editing the first plan cannot move the boundary either.
+    let plan = env.plan();
     env.write("plan.toml", &plan.replace("start_value = 16,", "start_value = 18,"));
     env.refuses(1, "the plan was edited since", &FENCE);
-    env.refuses(1, "may have given ids from 16", &SEED);
+    env.refuses(1, "may have issued IDs from 16", &SEED);
     env.write("plan.toml", &plan);
     env.done(&FENCE);
-    given.extend(insert(&env, 8));
-    assert_eq!(given.len(), 3 + 2 + 3, "{given:?}");
-    assert_distinct(given);
+    issued.extend(insert(&env, 8));
+    assert_eq!(issued.len(), 3 + 2 + 3, "{issued:?}");
+    assert_distinct(issued);
 }
 
-/// Two databases, each with a table of the same name, and one store.
+/// Two databases with the same table name share one store.
 #[test]
-fn a_plan_takes_no_sequence_that_another_plan_has_seeded() {
+fn plan_cannot_claim_another_plans_sequence() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
     std::fs::rename(env.path("shop.db"), env.path("first.db")).unwrap();
@@ -96,7 +96,7 @@ fn a_plan_takes_no_sequence_that_another_plan_has_seeded() {
     env.done(&step(&["discover", "--head-room", "5", "-o", "other.toml"]));
     let seed = step(&["seed", "other.toml", "--execute"]);
     for _ in 0..2 {
-        env.refuses(1, "name another in the plan, for example `other-orders`", &seed);
+        env.refuses(1, "rename the plan entry, for example to `other-orders`", &seed);
     }
     env.refuses(1, "orders: ", &step(&["rollback", "other.toml", "--execute"]));
     let plan = std::fs::read_to_string(env.path("other.toml")).unwrap();
@@ -105,57 +105,52 @@ fn a_plan_takes_no_sequence_that_another_plan_has_seeded() {
     assert_eq!(env.done(&["alloc", "orders"]), env.done(&["alloc", "other-orders"]));
 }
 
-/// Whoever makes a new plan meanwhile would have the old side give what the new side has given.
+/// Otherwise the new plan would let the source reissue the target's IDs.
 #[test]
-fn a_way_back_that_was_held_up_is_finished_before_a_new_plan_is_seeded() {
+fn interrupted_rollback_blocks_a_new_plan() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
-    let mut given = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
+    let mut issued = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     source.execute_batch("BEGIN IMMEDIATE").unwrap();
-    let back = ["migrate", "rollback", "plan.toml", "--execute", "--lock-timeout", "100ms"];
-    env.refuses(1, "the source is busy", &back);
+    let rollback = ["migrate", "rollback", "plan.toml", "--execute", "--lock-timeout", "100ms"];
+    env.refuses(1, "the source is busy", &rollback);
     assert_eq!(env.done(&["alloc", "orders"]), "19\n", "nothing was dropped");
     source.execute_batch("ROLLBACK").unwrap();
-    // As one leaves it that was killed.
+    // Simulate a rollback that was killed after dropping the sequence.
     env.done(&["drop", "orders", "--yes"]);
-    env.refuses(1, "orders: it was dropped on the way back to the source", &SEED);
+    env.refuses(1, "orders: the sequence was dropped by a rollback", &SEED);
     env.done(&["migrate", "discover", "--head-room", "100", "-o", "new.toml"]);
     let seed = ["migrate", "seed", "new.toml", "--execute", "--adopt"];
-    env.refuses(1, "with the plan that has dropped it, to its end", &seed);
+    env.refuses(1, "with the plan that dropped it", &seed);
     env.done(&ROLLBACK);
     env.done(&seed);
-    given.extend(insert(&env, 20));
-    given.extend(ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes()));
-    assert_eq!(given.len(), 26);
-    assert_distinct(given);
+    issued.extend(insert(&env, 20));
+    issued.extend(ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes()));
+    assert_eq!(issued.len(), 26);
+    assert_distinct(issued);
 }
 
-/// The old fence would hold, nearer than the new plan says.
+/// The old fence would stop the source before the new plan's boundary.
 #[test]
-fn a_new_plan_waits_until_the_old_one_is_gone_back_with() {
+fn new_plan_requires_rolling_back_the_old_fence() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
     env.done(&FENCE);
     env.done(&["migrate", "discover", "--head-room", "100", "-o", "new.toml"]);
     let seed = ["migrate", "seed", "new.toml", "--execute", "--adopt"];
-    env.refuses(
-        1,
-        "the source has the fence of an earlier plan: go back with that one first",
-        &seed,
-    );
+    env.refuses(1, "the source is fenced by an earlier plan", &seed);
     env.done(&ROLLBACK);
     env.done(&seed);
 }
 
-/// The fence is the new plan's, though its sequence has another name.
 #[test]
-fn a_way_back_that_is_done_touches_no_later_fence() {
-    for given in [0, 3] {
+fn repeated_rollback_keeps_a_later_plans_fence() {
+    for issued in [0, 3] {
         let env = shop(ORDERS);
         env.plan_and_seed("5");
         env.done(&FENCE);
-        for _ in 0..given {
+        for _ in 0..issued {
             env.done(&["alloc", "orders"]);
         }
         env.done(&ROLLBACK);
@@ -174,29 +169,27 @@ fn a_way_back_that_is_done_touches_no_later_fence() {
     }
 }
 
-/// It has given ids, and its table has gone on beyond them.
 #[test]
-fn a_sequence_that_went_back_alone_comes_back_into_the_plan() {
+fn rolled_back_sequence_can_rejoin_the_plan() {
     let env = shop(&format!("{ORDERS} CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT);"));
     env.plan_and_fence("5");
-    let mut given = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
+    let mut issued = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
     env.done(&[&ROLLBACK[..], &["--only", "orders"]].concat());
-    given.extend(insert(&env, 3));
+    issued.extend(insert(&env, 3));
     env.refuses(1, "have `lseq migrate discover --add-to` draw a new one", &VERIFY);
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     let is_kept = |line: &&str| !line.starts_with("orders = { start_value");
     env.write("plan.toml", &plan.lines().filter(is_kept).collect::<Vec<_>>().join("\n"));
     env.done(&["migrate", "discover", "--add-to", "plan.toml", "--head-room", "5"]);
     env.seed_and_fence();
-    given.extend(insert(&env, 9));
-    given.extend(ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes()));
-    assert_eq!(given.len(), 3 + 3 + 5 + 3, "{given:?}");
-    assert_distinct(given);
+    issued.extend(insert(&env, 9));
+    issued.extend(ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes()));
+    assert_eq!(issued.len(), 3 + 3 + 5 + 3, "{issued:?}");
+    assert_distinct(issued);
 }
 
-/// A plan that starts where the lost one did is the lost one.
 #[test]
-fn a_lost_plan_is_made_again_with_its_start() {
+fn lost_plan_can_be_rewritten_with_the_same_start() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
     env.done(&FENCE);
@@ -205,16 +198,15 @@ fn a_lost_plan_is_made_again_with_its_start() {
     discover(&env, "plan.toml");
     env.done(&["migrate", "discover", "--head-room", "100", "-o", "new.toml"]);
     let seed = ["migrate", "seed", "new.toml", "--execute", "--adopt"];
-    env.refuses(1, "if that plan is lost, write `start_value = 16` into this one", &seed);
+    env.refuses(1, "if that plan is lost, set `start_value = 16`", &seed);
     let new = std::fs::read_to_string(env.path("new.toml")).unwrap();
     env.write("new.toml", &new.replace("start_value = 111", "start_value = 16"));
     env.done(&seed);
     env.done(&["migrate", "verify", "new.toml"]);
 }
 
-/// Of two plans for one table, the second was gone back with first.
 #[test]
-fn a_way_back_ends_though_another_plan_has_come_between() {
+fn rollback_succeeds_after_a_later_plan_was_rolled_back() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
     env.done(&["alloc", "orders"]);
@@ -227,9 +219,8 @@ fn a_way_back_ends_though_another_plan_has_come_between() {
     env.done(&ROLLBACK);
 }
 
-/// Nothing of it was there to go back from, and the others went.
 #[test]
-fn a_sequence_that_was_never_seeded_holds_up_no_way_back() {
+fn unseeded_entry_does_not_block_rollback() {
     let env = shop(&format!("{ORDERS} CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT)"));
     discover(&env, "plan.toml");
     change(&env, "INSERT INTO items VALUES (50)");
@@ -237,41 +228,41 @@ fn a_sequence_that_was_never_seeded_holds_up_no_way_back() {
     env.done(&ROLLBACK);
 }
 
-/// A list of columns can't be opened again by anybody but its owner: the new side goes on.
+/// Only the operator can advance a CSV source, so the target stays active until they confirm it.
 #[test]
-fn nothing_is_dropped_before_the_source_can_go_on() {
+fn rollback_drops_nothing_until_the_source_can_resume() {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
     env.write("columns.csv", "table,column,type,max_id,counter\norders,id,int,10,12\n");
     env.plan_and_seed("5");
-    env.refuses(1, "see to it in the database itself that it gives no id beyond 17", &FENCE);
+    env.refuses(1, "ensure manually that the database issues no ID beyond 17", &FENCE);
     assert_eq!(env.done(&["alloc", "orders"]), "18\n");
-    env.refuses(1, "see to it in the database itself that it gives no id beyond 17", &VERIFY);
-    env.refuses(1, "the source can't be moved beyond 18 from here", &ROLLBACK);
+    env.refuses(1, "ensure manually that the database issues no ID beyond 17", &VERIFY);
+    env.refuses(1, "cannot advance the source past 18", &ROLLBACK);
     env.done(&["alloc", "orders"]);
 
-    // Its owner has moved it by hand, and says so.
+    // The operator records manual changes in `accepted`.
     let accepted = |what: &str| {
-        let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+        let plan = env.plan();
         let plan = plan.replace("accepted = 'it ends at 17', ", "");
         let accepted = format!("accepted = '{what}', columns =");
         env.write("plan.toml", &plan.replace("columns =", &accepted));
     };
     accepted("it ends at 17");
     let fenced = env.done(&FENCE);
-    assert!(fenced.contains("`accepted` in the plan answers for its fence"), "{fenced}");
+    assert!(fenced.contains("marked `accepted` in the plan"), "{fenced}");
     env.done(&VERIFY);
-    // That was about the fence, and not about the way back.
-    let held = env.run(&ROLLBACK);
-    let (_, last) = held.split_once("can't be moved beyond ").unwrap();
-    accepted(&format!("it goes on at 100, beyond {}", last.split(' ').next().unwrap()));
-    let back = env.done(&ROLLBACK);
-    assert!(back.starts_with("-- orders: let the source go on beyond "), "{back}");
+    // Accepting the fence does not confirm the rollback.
+    let blocked = env.run(&ROLLBACK);
+    let (_, last) = blocked.split_once("cannot advance the source past ").unwrap();
+    accepted(&format!("resumes at 100, after {}", last.split(' ').next().unwrap()));
+    let rollback = env.done(&ROLLBACK);
+    assert!(rollback.starts_with("-- orders: the source must resume after "), "{rollback}");
     env.refuses(1, "it was dropped", &["alloc", "orders"]);
 }
 
-/// Cron and people have other environments: one that names no store is no reason to make one.
+/// A cron job may lack the variables that are set in the operator's shell.
 #[test]
-fn a_step_without_a_store_makes_none() {
+fn steps_do_not_create_a_default_store() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
     let env = env.without("LSEQ_STORE");
@@ -282,24 +273,24 @@ fn a_step_without_a_store_makes_none() {
 }
 
 #[test]
-fn a_fence_behind_the_source_is_refused() {
+fn fence_behind_the_source_is_rejected() {
     let env = shop(ORDERS);
     discover(&env, "plan.toml");
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     env.write("plan.toml", &plan.replace("columns", "increment_by = 10, columns"));
     env.refuses(1, "its last id by the plan is 6", &SEED);
     env.refuses(1, "", &FENCE);
-    let falling = plan
+    let descending = plan
         .replace("columns", "increment_by = -1, max_value = 9, columns")
         .replace("start_value = 16", "start_value = 9");
-    env.write("plan.toml", &falling);
+    env.write("plan.toml", &descending);
     env.refuses(1, "would not go the same way", &SEED);
     env.refuses(1, "would not go the same way", &FENCE);
     change(&env, "INSERT INTO orders (x) VALUES (1)");
 }
 
 #[test]
-fn a_source_without_ids_is_told_of() {
+fn source_without_id_columns_is_rejected() {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
     env.write("columns.csv", "table,column,type,max_id,counter\n");
     let discover = ["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"];

@@ -1,6 +1,6 @@
-//! Killed half way: the next run finishes every step, and until then nothing is half done without saying so.
+//! A killed step leaves a detectable state, and running it again completes it.
 //!
-//! On a server, a transaction of the application keeps one table of five from the step, so that it is known where it stands.
+//! The server tests lock the third of five tables, so that the step is killed at a known point.
 
 use std::process::Command;
 
@@ -11,15 +11,15 @@ use crate::env::{TestEnv, exists, ids, wait_until};
 const TABLES: [&str; 5] = ["t0", "t1", "t2", "t3", "t4"];
 const ROLLBACK: [&str; 5] = ["migrate", "rollback", "plan.toml", "--execute", "--json"];
 
-/// A server, and how it says these things.
+/// A test database and its dialect-specific SQL.
 struct Server {
     database: Database,
     id: &'static str,
-    /// Takes a lock on `t2` that keeps everybody from changing how it counts.
+    /// Takes a lock that blocks changes to the counter of `t2`.
     lock: &'static str,
-    /// The sessions that wait for it. The server itself keeps others waiting for a moment, after rows have changed.
+    /// Lists the sessions blocked on `t2`, excluding brief waits caused by server maintenance.
     waiting: &'static str,
-    end: fn(i64) -> String,
+    terminate: fn(i64) -> String,
 }
 
 impl Server {
@@ -31,7 +31,7 @@ impl Server {
             waiting: "SELECT pid::bigint FROM pg_stat_activity \
                       WHERE datname = current_database() AND wait_event_type = 'Lock' \
                         AND query LIKE '%t2_id_seq%'",
-            end: |session| format!("SELECT pg_terminate_backend({session})"),
+            terminate: |session| format!("SELECT pg_terminate_backend({session})"),
         }
     }
 
@@ -43,138 +43,139 @@ impl Server {
             waiting: "SELECT CAST(ID AS SIGNED) FROM information_schema.PROCESSLIST \
                       WHERE DB = DATABASE() AND STATE LIKE 'Waiting for table metadata lock%' \
                         AND INFO LIKE '%`t2`%'",
-            end: |session| format!("KILL {session}"),
+            terminate: |session| format!("KILL {session}"),
         })
     }
 
-    /// Five tables with a row each, and their sequences on the new side.
+    /// Creates five tables with one row each, and seeds their sequences.
     fn seeded(self) -> Self {
         let Self { database, id, .. } = &self;
         for table in TABLES {
             database.run(&format!("CREATE TABLE {table} (id {id} PRIMARY KEY, what int)"));
         }
-        assert_eq!(self.open(), TABLES);
+        assert_eq!(self.open_tables(), TABLES);
         database.env.plan_and_seed("1000");
         self
     }
 
-    /// The tables for which the source gives an id.
-    fn open(&self) -> Vec<&'static str> {
+    /// Returns the tables that still generate IDs.
+    fn open_tables(&self) -> Vec<&'static str> {
         let mut session = self.database.session();
-        let mut gives =
+        let mut generates_id =
             |table: &&str| session.run(&format!("INSERT INTO {table} (what) VALUES (1)")).is_ok();
-        TABLES.into_iter().filter(|table| gives(table)).collect()
+        TABLES.into_iter().filter(|table| generates_id(table)).collect()
     }
 
-    /// Kills a step that has done `t0` and `t1` and is about to change the source of `t2`.
-    fn kill_half_way(&self, step: &[&str]) {
-        let Self { database, lock, waiting, end, .. } = self;
+    /// Kills a step after it has finished `t0` and `t1`, while it waits for `t2`.
+    fn kill_halfway(&self, step: &[&str]) {
+        let Self { database, lock, waiting, terminate, .. } = self;
         let (mut application, mut session) = (database.session(), database.session());
         application.run(lock).unwrap();
         let mut killed = database.env.spawn(step);
-        wait_until("it waits for the application", || !session.ids(waiting).is_empty());
+        wait_until("the step is blocked", || !session.ids(waiting).is_empty());
         killed.kill().unwrap();
         killed.wait().unwrap();
-        // The server would still do what it was asked for.
+        // The server would otherwise still execute the pending statement.
         for waiting in session.ids(waiting) {
-            session.run(&end(waiting)).unwrap();
+            session.run(&terminate(waiting)).unwrap();
         }
-        wait_until("its session has ended", || session.ids(waiting).is_empty());
+        wait_until("the step's session has ended", || session.ids(waiting).is_empty());
         application.run("ROLLBACK").unwrap();
     }
 }
 
-fn fencing(server: &Server) {
+fn assert_fence_resumes(server: &Server) {
     let env = &server.database.env;
-    server.kill_half_way(&FENCE);
-    let shown = env.run(&VERIFY);
-    let unfenced = |table: &&str| shown.contains(&format!("error: {table}: nothing keeps"));
+    server.kill_halfway(&FENCE);
+    let output = env.run(&VERIFY);
+    let unfenced = |table: &&str| output.contains(&format!("error: {table}: nothing keeps"));
     assert_eq!(TABLES.into_iter().filter(unfenced).collect::<Vec<_>>(), ["t2", "t3", "t4"]);
     let again = env.done(&FENCE);
-    assert_eq!(again.matches(": fenced already").count(), 2, "{again}");
+    assert_eq!(again.matches(": already fenced").count(), 2, "{again}");
     env.done(&VERIFY);
 }
 
-fn cutting_over(server: &Server) {
+fn assert_cutover_resumes(server: &Server) {
     let env = &server.database.env;
-    server.kill_half_way(&CUTOVER);
-    assert_eq!(server.open(), ["t2", "t3", "t4"]);
+    server.kill_halfway(&CUTOVER);
+    assert_eq!(server.open_tables(), ["t2", "t3", "t4"]);
     let again = env.done(&CUTOVER);
-    assert_eq!(again.matches(", closed already").count(), 2, "{again}");
-    assert_eq!(server.open(), [""; 0]);
+    assert_eq!(again.matches(", already closed").count(), 2, "{again}");
+    assert_eq!(server.open_tables(), [""; 0]);
 }
 
-/// `kept`: whether the new side keeps `t2` until the source is seen to take it back. If not, neither gives an id for it.
-fn going_back(server: &Server, kept: bool) {
+/// `rehearses` is true if the source supports a trial rollback, which blocks before `t2` is
+/// dropped.
+fn assert_rollback_resumes(server: &Server, rehearses: bool) {
     let env = &server.database.env;
-    let given = |table: &&str| ids(&env.output(&["alloc", table, "--count", "50"]).stdout);
-    let goes_on = |table: &&str| !given(table).is_empty();
-    assert!(TABLES.iter().all(goes_on));
+    let issued = |table: &&str| ids(&env.output(&["alloc", table, "--count", "50"]).stdout);
+    let is_active = |table: &&str| !issued(table).is_empty();
+    assert!(TABLES.iter().all(is_active));
     env.done(&CUTOVER);
-    assert_eq!(server.open(), [""; 0]);
-    server.kill_half_way(&ROLLBACK);
-    assert_eq!(server.open(), ["t0", "t1"]);
-    let left = if kept { &TABLES[2..] } else { &TABLES[3..] };
-    assert_eq!(TABLES.into_iter().filter(goes_on).collect::<Vec<_>>(), left);
+    assert_eq!(server.open_tables(), [""; 0]);
+    server.kill_halfway(&ROLLBACK);
+    assert_eq!(server.open_tables(), ["t0", "t1"]);
+    let left = if rehearses { &TABLES[2..] } else { &TABLES[3..] };
+    assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), left);
     env.refuses(
         1,
-        if kept { "error: t1: it was dropped" } else { "error: t2: it was dropped" },
+        if rehearses { "error: t1: it was dropped" } else { "error: t2: it was dropped" },
         &VERIFY,
     );
 
-    let back = objects(&env.done(&ROLLBACK), "sequence");
-    assert_eq!(TABLES.into_iter().filter(goes_on).collect::<Vec<_>>(), [""; 0]);
-    assert_eq!(server.open(), TABLES);
+    let rollback = objects(&env.done(&ROLLBACK), "sequence");
+    assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), [""; 0]);
+    assert_eq!(server.open_tables(), TABLES);
     let reserved = objects(&env.done(&["list", "--json"]), "sequence");
     let mut session = server.database.session();
     for table in TABLES {
         let value = reserved[table]["value"].as_i64().unwrap();
         assert!(value >= 1051, "{table}: {value}");
-        assert_eq!(back[table]["reserved"], value);
+        assert_eq!(rollback[table]["reserved"], value);
         let reserved = format!("SELECT count(*) FROM {table} WHERE id BETWEEN 2 AND {value}");
         assert_eq!(session.ids(&reserved), [0], "{table}: {value}");
     }
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_fencing_postgresql_is_finished_by_the_next_run() {
-    fencing(&Server::postgres().seeded());
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_killed_postgresql_fence_can_be_resumed() {
+    assert_fence_resumes(&Server::postgres().seeded());
 }
 
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_fencing_mariadb_and_mysql_is_finished_by_the_next_run() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_killed_mysql_fence_can_be_resumed() {
     for server in Server::mariadb_and_mysql() {
-        fencing(&server.seeded());
+        assert_fence_resumes(&server.seeded());
     }
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_cut_over_from_postgresql_is_finished_by_the_next_run() {
-    cutting_over(&Server::postgres().seeded());
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_killed_postgresql_cutover_can_be_resumed() {
+    assert_cutover_resumes(&Server::postgres().seeded());
 }
 
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_a_cut_over_from_mariadb_and_mysql_is_finished_by_the_next_run() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_killed_mysql_cutover_can_be_resumed() {
     for server in Server::mariadb_and_mysql() {
-        cutting_over(&server.seeded());
+        assert_cutover_resumes(&server.seeded());
     }
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_way_back_to_postgresql_is_finished_by_the_next_run() {
-    going_back(&Server::postgres().seeded(), true);
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_killed_postgresql_rollback_can_be_resumed() {
+    assert_rollback_resumes(&Server::postgres().seeded(), true);
 }
 
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_a_way_back_to_mariadb_and_mysql_is_finished_by_the_next_run() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_killed_mysql_rollback_can_be_resumed() {
     for server in Server::mariadb_and_mysql() {
-        going_back(&server.seeded(), false);
+        assert_rollback_resumes(&server.seeded(), false);
     }
 }
 
@@ -187,12 +188,12 @@ fn read(env: &TestEnv, plan: &str) -> String {
 }
 
 #[test]
-fn a_discovery_leaves_a_whole_plan_or_none() {
+fn killed_discover_never_leaves_a_partial_plan() {
     let tables = (0..1000).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
     let env = shop(&tables.collect::<String>());
     env.done(&discover("whole.toml"));
-    let (whole, plan) = (read(&env, "whole.toml"), env.path("plan.toml"));
-    wait_until("one was killed while it wrote", || {
+    let (complete, plan) = (read(&env, "whole.toml"), env.path("plan.toml"));
+    wait_until("discover is killed while writing", || {
         let files = || std::fs::read_dir(env.path(".")).unwrap().count();
         let before = files();
         let mut killed = env.spawn(&discover("plan.toml"));
@@ -202,23 +203,24 @@ fn a_discovery_leaves_a_whole_plan_or_none() {
         killed.kill().unwrap();
         killed.wait().unwrap();
         if exists(&plan) {
-            assert_eq!(read(&env, "plan.toml"), whole);
+            assert_eq!(read(&env, "plan.toml"), complete);
             std::fs::remove_file(&plan).unwrap();
             return false;
         }
         files() > before
     });
     env.done(&discover("plan.toml"));
-    assert_eq!(read(&env, "plan.toml"), whole);
+    assert_eq!(read(&env, "plan.toml"), complete);
 }
 
-/// In a container every process has the same number, and one that was killed may have left its plan a second name.
+/// Earlier releases could leave a hard link to the plan, named after a process ID that containers
+/// reuse.
 #[test]
-fn what_a_killed_discovery_has_left_is_not_written_to() {
+fn stale_temporary_file_is_not_overwritten() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
     env.done(&discover("plan.toml"));
     let plan = read(&env, "plan.toml");
-    // `exec` keeps the number.
+    // `exec` keeps the process ID.
     let script = "ln plan.toml .lseq-plan-$$ && exec \"$0\" \"$@\"";
     let mut command = Command::new("sh");
     command.args(["-c", script, crate::env::LSEQ]).args(discover("second.toml"));

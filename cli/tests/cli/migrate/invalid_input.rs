@@ -1,4 +1,4 @@
-//! Sources and plans that can't be used: named, with nothing changed and no password shown.
+//! Invalid sources and plans produce clear errors, change nothing and reveal no password.
 
 use std::io::Write as _;
 use std::process::{Command, Stdio};
@@ -9,7 +9,7 @@ use super::shop;
 use crate::env::{TestEnv, exists};
 
 #[test]
-fn a_source_that_is_none_is_refused() {
+fn invalid_source_is_rejected() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["migrate", "discover"]), @"
     --- exit 2
@@ -43,10 +43,13 @@ fn a_source_that_is_none_is_refused() {
 
     hint: nothing was changed: is it up, and is its address right? --timeout waits longer
     ");
-    env.write("text.db", "This is no database, and it is long enough to be seen as something else than an empty one.");
+    env.write(
+        "text.db",
+        "This is not a database, and it is too long to be mistaken for an empty one.",
+    );
     assert_snapshot!(env.run(&["migrate", "discover", "--source", "sqlite:text.db"]), @"
     --- exit 1
-    error: the source can't be read
+    error: cannot read the source
     caused by: Error code 26: file is not a database
     ");
 }
@@ -56,21 +59,21 @@ fn a_password_in_the_url_is_refused_and_not_shown() {
     let env = TestEnv::embedded();
     for scheme in ["postgres", "postgresql", "mysql", "mariadb"] {
         let url = format!("{scheme}://shop:5150515@127.0.0.1:1/shop");
-        for shown in [
+        for output in [
             env.run(&["migrate", "discover", "--source", &url]),
             TestEnv::embedded().with("LSEQ_SOURCE", &url).run(&["migrate", "discover"]),
         ] {
             assert!(
-                shown.contains("--- exit 2\n") && shown.contains("holds a password"),
-                "{shown}"
+                output.contains("--- exit 2\n") && output.contains("contains a password"),
+                "{output}"
             );
-            assert!(!shown.contains("5150515"), "{shown}");
+            assert!(!output.contains("5150515"), "{output}");
         }
     }
 }
 
 #[test]
-fn a_plan_that_is_none_is_refused() {
+fn invalid_plan_is_rejected() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY)");
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
     --- exit 2
@@ -80,7 +83,7 @@ fn a_plan_that_is_none_is_refused() {
     hint: `lseq migrate discover -o FILE` writes one
     ");
     env.done(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
-    let good = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let good = env.plan();
     env.write("plan.toml", &good.replace("start_value = 1000001", "start_value = 0"));
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
     --- exit 2
@@ -104,32 +107,31 @@ fn a_plan_that_is_none_is_refused() {
 
     hint: nothing was changed; where the database has moved, put its new identity into the plan by hand
     ");
-    assert!(!exists(&env.path("ids.db")), "no store was made");
+    assert!(!exists(&env.path("ids.db")), "no store may be created");
 }
 
-/// Whoever opens a pipe waits for somebody who writes to it, however little patience there is.
+/// Opening a FIFO blocks until it has a writer, regardless of the timeout.
 #[test]
-fn a_source_that_is_no_regular_file_is_refused_at_once() {
+fn source_must_be_a_regular_file() {
     let env = TestEnv::embedded();
     let made = Command::new("mkfifo").arg(env.path("pipe")).status().unwrap();
     assert!(made.success());
     for source in ["sqlite:pipe", "csv:pipe", "sqlite:.", "csv:."] {
         let discover = ["migrate", "discover", "--source", source];
-        env.refuses(1, "caused by: it is no regular file\n\nhint: ", &discover);
+        env.refuses(1, "caused by: not a regular file\n\nhint: ", &discover);
     }
 }
 
 #[test]
-fn a_list_whose_first_line_is_no_text_is_refused() {
+fn csv_with_invalid_utf8_is_rejected() {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
     std::fs::write(env.path("columns.csv"), b"table,col\xffumn,type,max_id,counter\n").unwrap();
     let why = "caused by: line 1 is not UTF-8: save the file as UTF-8\n";
     env.refuses(1, why, &["migrate", "discover"]);
 }
 
-/// A folder that is not there is found before anything is watched for the plan.
 #[test]
-fn a_plan_without_a_place_is_refused_before_the_source_is_watched() {
+fn missing_output_directory_is_reported_before_measuring() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY)");
     let discover = ["migrate", "discover", "--measure", "1h", "-o", "plans/plan.toml"];
     assert_snapshot!(env.run(&discover), @"
@@ -142,7 +144,7 @@ fn a_plan_without_a_place_is_refused_before_the_source_is_watched() {
 }
 
 #[test]
-fn a_wrong_option_is_explained_by_the_step_that_has_it() {
+fn invalid_option_points_to_the_subcommand_help() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["migrate", "discover", "--head-room", "-1"]), @"
     --- exit 2
@@ -158,9 +160,8 @@ fn a_wrong_option_is_explained_by_the_step_that_has_it() {
     ");
 }
 
-/// The patience for a source is that for the store: it stands in the same file.
 #[test]
-fn a_source_is_waited_for_as_the_configuration_file_says() {
+fn configured_timeout_applies_to_the_source() {
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let source = format!("postgres://shop@{}/shop", silent.local_addr().unwrap());
     let env = TestEnv::embedded().with("LSEQ_SOURCE", &source);
@@ -168,10 +169,10 @@ fn a_source_is_waited_for_as_the_configuration_file_says() {
     let output = env.output(&["migrate", "discover", "--config", "lseq.toml"]);
     let errors = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(4), "{errors}");
-    assert!(errors.starts_with("error: the source has not answered for 300ms\n"), "{errors}");
+    assert!(errors.starts_with("error: the source did not respond within 300ms\n"), "{errors}");
 }
 
-/// As `--config <(...)`: a second look would find nothing there, and take the file in the user's folder for the store.
+/// With `--config <(...)`, a second read would be empty and select the default store.
 #[test]
 fn a_configuration_from_a_pipe_is_read_once() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY)").without("LSEQ_STORE");

@@ -1,21 +1,22 @@
-//! What a PostgreSQL had before its fence comes back with `rollback`.
+//! `rollback` restores the source's original settings.
 
 use super::server::Database;
 use super::{CUTOVER, FENCE, ROLLBACK};
 use crate::env::{assert_distinct, ids};
 
-/// End, whether it cycles, last value, whether that was given, and the length of the comment.
+/// Selects the bound, cycle flag, last value, `is_called` and comment length.
 const STATE: &str = "SELECT unnest(ARRAY[seqmax, seqcycle::int, last_value, is_called::int, \
     coalesce(length(obj_description(seqrelid)), 0)]) FROM pg_sequence, orders_id_seq \
     WHERE seqrelid = 'orders_id_seq'::regclass";
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_counter_gets_its_own_bound_back_and_stays_where_it_is_if_nothing_was_given() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_rollback_of_an_unused_target_restores_the_counter_exactly() {
     let database = Database::postgres();
     let env = &database.env;
     database.run(
-        "CREATE TABLE orders (id bigserial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES (1), (2), (3);
+        "CREATE TABLE orders (id bigserial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES \
+         (1), (2), (3);
          INSERT INTO orders VALUES (70); ALTER SEQUENCE orders_id_seq MAXVALUE 2000000000 CYCLE;
          COMMENT ON SEQUENCE orders_id_seq IS 'it''s ours'",
     );
@@ -29,17 +30,19 @@ fn sources_a_counter_gets_its_own_bound_back_and_stays_where_it_is_if_nothing_wa
     session.run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
     env.done(&ROLLBACK);
     assert_eq!(session.ids(STATE), before);
-    assert!(!env.done(&ROLLBACK).contains("ALTER"), "once is enough");
+    assert!(!env.done(&ROLLBACK).contains("ALTER"), "rollback must be idempotent");
     session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
 }
 
-/// As old applications have them. Under MySQL's usual mode such a table can't be altered, and by then the sequence is dropped.
+/// MySQL's default `sql_mode` rejects altering such a table, which would fail after the sequence
+/// was dropped.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_a_table_with_dates_that_are_not_allowed_any_more_goes_back() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_table_with_zero_dates_can_be_rolled_back() {
     for database in Database::mariadb_and_mysql() {
         database.run(
-            "SET SESSION sql_mode = ''; CREATE TABLE posts (id int AUTO_INCREMENT PRIMARY KEY, x int, d datetime NOT NULL DEFAULT '0000-00-00 00:00:00')",
+            "SET SESSION sql_mode = ''; CREATE TABLE posts (id int AUTO_INCREMENT PRIMARY KEY, x \
+             int, d datetime NOT NULL DEFAULT '0000-00-00 00:00:00')",
         );
         let env = &database.env;
         env.plan_and_fence("5");
@@ -49,23 +52,24 @@ fn sources_a_table_with_dates_that_are_not_allowed_any_more_goes_back() {
     }
 }
 
-/// Ids that fall from two billion: the bound that they start at is further on in every later plan.
+/// Each new plan for a sequence descending from two billion has a lower `max_value`.
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_a_falling_sequence_is_seeded_again_after_the_way_back() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_descending_sequence_can_be_seeded_again_after_rollback() {
     let database = Database::postgres();
     let env = &database.env;
     database.run(
         "CREATE SEQUENCE s INCREMENT -1 MINVALUE 1 MAXVALUE 2000000000 START 2000000000;
-         CREATE TABLE orders (id int PRIMARY KEY DEFAULT nextval('s'), x int); INSERT INTO orders (x) VALUES (1)",
+         CREATE TABLE orders (id int PRIMARY KEY DEFAULT nextval('s'), x int); INSERT INTO \
+         orders (x) VALUES (1)",
     );
     env.plan_and_fence("10");
     assert_eq!(env.done(&["alloc", "orders"]), "1999999989\n");
     env.done(&ROLLBACK);
     std::fs::remove_file(env.path("plan.toml")).unwrap();
     env.plan_and_fence("10");
-    let mut given = ids(env.done(&["alloc", "orders", "--count", "20"]).as_bytes());
-    given.extend(database.session().ids("INSERT INTO orders (x) VALUES (1) RETURNING id::bigint"));
-    given.push(1_999_999_989);
-    assert_distinct(given);
+    let mut issued = ids(env.done(&["alloc", "orders", "--count", "20"]).as_bytes());
+    issued.extend(database.session().ids("INSERT INTO orders (x) VALUES (1) RETURNING id::bigint"));
+    issued.push(1_999_999_989);
+    assert_distinct(issued);
 }

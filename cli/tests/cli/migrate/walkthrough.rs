@@ -1,21 +1,21 @@
-//! The walk of docs/migration.md, step by step as it stands there.
+//! Runs the walkthrough in docs/migration.md and compares its output.
 
 use super::server::Database;
 
-const WALK: &str = include_str!("../../../../docs/migration.md");
+const MANUAL: &str = include_str!("../../../../docs/migration.md");
 
-/// The walk's blocks of SQL and of commands, in their order.
+/// Returns the manual's SQL and console blocks in order.
 fn blocks() -> impl Iterator<Item = (&'static str, &'static str)> {
-    // Every other piece lies within a fence.
-    let fenced = WALK.split("```").skip(1).step_by(2);
+    // Every second piece is inside a code block.
+    let fenced = MANUAL.split("```").skip(1).step_by(2);
     fenced
         .filter_map(|block| block.split_once('\n'))
         .filter(|(kind, _)| ["sql", "console"].contains(kind))
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_the_walk_of_the_documentation_works() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_documented_walkthrough_works() {
     let database = Database::postgres();
     let env = &database.env;
     env.done(&["init"]);
@@ -26,13 +26,13 @@ fn sources_the_walk_of_the_documentation_works() {
             continue;
         }
         for step in block.split("$ ").skip(1) {
-            let (command, shown) = step.split_once('\n').unwrap();
+            let (command, expected) = step.split_once('\n').unwrap();
             let Some(arguments) = command.strip_prefix("lseq ") else {
-                assert!(command.starts_with("export LSEQ_"), "nothing runs `{command}`");
+                assert!(command.starts_with("export LSEQ_"), "unsupported command `{command}`");
                 continue;
             };
             let arguments: Vec<&str> = arguments.split_whitespace().collect();
-            assert_eq!(env.done(&arguments), shown, "{command}");
+            assert_eq!(env.done(&arguments), expected, "{command}");
             runs += 1;
         }
     }
