@@ -1,21 +1,22 @@
-//! Moves tables off autoincrement: finds what gives ids in PostgreSQL, MySQL, MariaDB or SQLite, and lets sequences of
-//! [`lamport_seq`] go on beyond it.
+//! Migrates auto-increment columns in PostgreSQL, MySQL, MariaDB or SQLite to [`lamport_seq`]
+//! sequences.
 //!
-//! A [`Plan`] draws a line through the ids of every column: up to it they are the source's, beyond it they are the new
-//! side's. The steps are those of `lseq migrate`, which calls nothing else; `docs/migration.md` goes through an example.
+//! A [`Plan`] sets a boundary for each ID column. The source database issues IDs up to the
+//! boundary, and the target sequence issues those beyond it. Each function below implements one
+//! `lseq migrate` step; `docs/migration.md` walks through an example.
 //!
-//! | step | source | store |
+//! | Step | Source | Store |
 //! |---|---|---|
-//! | [`discover()`]: finds what gives ids, and proposes a plan | reads | |
-//! | [`extend()`]: adds to a plan what the source has since | reads | |
-//! | [`seed()`]: creates the sequences, or moves them beyond the line | reads | writes |
-//! | [`fence()`]: keeps the source from going beyond the line | writes | reads |
-//! | [`verify()`]: no id can come from both sides, and nothing is forgotten | reads | reads |
-//! | [`watch()`]: how far the source is from the line | reads | |
-//! | [`cutover()`]: the source gives no ids any more | writes | reads |
-//! | [`rollback()`]: the source goes on beyond all that the new side has reserved | writes | writes |
+//! | [`discover()`]: finds ID columns and proposes a plan | reads | |
+//! | [`extend()`]: adds new ID columns to a plan | reads | |
+//! | [`seed()`]: creates the sequences, or advances them to the boundary | reads | writes |
+//! | [`fence()`]: makes the source enforce the boundary | writes | reads |
+//! | [`verify()`]: checks that the plan is complete and prevents duplicates | reads | reads |
+//! | [`watch()`]: reports the source's remaining headroom | reads | |
+//! | [`cutover()`]: stops the source from issuing IDs | writes | reads |
+//! | [`rollback()`]: resumes the source beyond every reserved ID | writes | writes |
 //!
-//! Each step can be run again at any time: what is done stays done. A program can take them along in its own deployment:
+//! Every step is idempotent, so a deployment program can run it repeatedly:
 //!
 //! ```no_run
 //! use lamport_seq::StoreHandle;
@@ -50,20 +51,20 @@ pub use self::steps::{
 };
 pub use self::supply::{ColumnPath, CounterPath, Fence, Supply};
 
-/// The parsers, for the fuzz targets in `fuzz/`: what is wrong with a text, if anything is.
+/// Parser entry points for the fuzz targets in `verification/fuzz/`.
 #[cfg(fuzzing)]
 pub mod fuzzing {
-    /// Of a plan.
+    /// Parses a plan and returns the error, if any.
     pub fn plan(text: &str) -> Option<String> {
         crate::Plan::parse(text).err()
     }
 
-    /// Of the statements in a trigger, which are read as far as they go.
+    /// Analyzes a trigger body in every dialect and returns the number of findings.
     pub fn trigger(text: &str) -> usize {
         crate::source::statements_in(text)
     }
 
-    /// Of a list of columns.
+    /// Parses a CSV source and returns the error, if any.
     pub fn list(text: &str) -> Option<String> {
         crate::source::problem_of_list(text)
     }

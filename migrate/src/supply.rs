@@ -1,34 +1,34 @@
-//! What gives ids, and the columns that they go to.
+//! ID counters, the columns they feed, and the ways to fence them.
 
 use std::fmt;
 
-/// A sequence object: schema and name.
+/// The schema and name of a sequence object in the source.
 pub type CounterPath = [String; 2];
-/// Schema, table and column.
+/// The schema, table and name of a column in the source.
 pub type ColumnPath = [String; 3];
 
-/// What gives ids: a counter, and the columns that they go to.
+/// One ID space in the source: a counter and the columns that store its IDs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Supply {
-    /// A sequence object; `None` where the table itself counts.
+    /// The sequence object, or `None` if there is none, as with `AUTO_INCREMENT`.
     pub counter: Option<CounterPath>,
-    /// None at all if only application code uses the counter.
+    /// The ID columns. Empty if only application code uses the counter.
     pub columns: Vec<ColumnPath>,
 }
 
 impl Supply {
-    /// A column for which no sequence object is known.
+    /// Returns the supply of a column that has no known sequence object.
     pub(crate) fn of(column: ColumnPath) -> Self {
         Self { counter: None, columns: vec![column] }
     }
 
-    /// The counter and the columns, each by its path.
+    /// Returns the paths of the counter and of every column.
     pub(crate) fn paths(&self) -> impl Iterator<Item = &[String]> {
         let columns = self.columns.iter().map(|column| &column[..]);
         self.counter.iter().map(|counter| &counter[..]).chain(columns)
     }
 
-    /// Whether a reading of this one is a reading of `found` too.
+    /// Returns whether this supply includes the counter and all columns of `found`.
     pub(crate) fn covers(&self, found: &Self) -> bool {
         let counter = found.counter.is_none() || found.counter == self.counter;
         counter && found.columns.iter().all(|column| self.columns.contains(column))
@@ -47,23 +47,23 @@ impl fmt::Display for Supply {
     }
 }
 
-/// A path for people. A database without schemas leaves the first part empty.
+/// Formats a path for display, omitting the empty schema of a source that has none.
 pub(crate) fn dotted(path: &[String]) -> String {
     let parts: Vec<&str> =
         path.iter().map(String::as_str).filter(|part| !part.is_empty()).collect();
     parts.join(".")
 }
 
-/// How the ids beyond the line are kept from the source.
+/// How the source is prevented from issuing IDs beyond the boundary.
 ///
-/// An id that an application brings itself passes [`Fence::Counter`]: rows with ids of the new side can be written while
-/// their tables stay where they are. It does not pass [`Fence::Table`].
+/// [`Fence::Counter`] allows explicit IDs, so a table can stay in the source while its rows use
+/// target IDs. [`Fence::Table`] rejects those rows too.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, serde::Deserialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Fence {
-    /// The counter gives none of them. Enough only where the ids are that counter's values.
+    /// Limits the counter. Sufficient only if nothing else in the database generates the IDs.
     #[default]
     Counter,
-    /// The table takes no row with one of them, however the id was made.
+    /// Rejects every row with an ID beyond the boundary, however the ID was generated.
     Table,
 }

@@ -1,4 +1,4 @@
-//! The plan as TOML.
+//! Parses and renders the plan's TOML format.
 
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
@@ -11,7 +11,7 @@ use super::{Plan, Planned, Review, Scope, Seeded};
 use crate::source::Identity;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
-/// What is written. Plans of version 1, whose sequences are a list, are read as well.
+/// The format version of new plans. Version 1 is still readable.
 pub(super) const VERSION: u32 = 2;
 
 #[derive(serde::Deserialize)]
@@ -21,10 +21,10 @@ struct File {
     source: Identity,
     #[serde(default)]
     scope: Scope,
-    /// As version 1 has them.
+    /// The entries of a version 1 plan.
     #[serde(default)]
     sequence: Vec<Entry>,
-    /// By their names.
+    /// The entries of a version 2 plan, by sequence name.
     #[serde(default)]
     sequences: BTreeMap<String, Entry>,
     seeded: Option<Seeded>,
@@ -33,7 +33,7 @@ struct File {
 #[derive(serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 struct Entry {
-    /// In version 1 alone.
+    /// Present only in version 1.
     name: Option<String>,
     start_value: i64,
     increment_by: Option<i64>,
@@ -55,14 +55,16 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
     })?;
     let File { version, source, scope, sequence, sequences, seeded } = file;
     if !(1..=VERSION).contains(&version) {
-        return Err(format!("its version is {version}, and this reads versions 1 to {VERSION}"));
+        return Err(format!("unsupported plan version {version}; expected 1 to {VERSION}"));
     }
     let listed = sequence.into_iter().map(|mut entry| match entry.name.take() {
         Some(name) => planned(name, entry),
         None => Err("a [[sequence]] has no `name`".to_owned()),
     });
     let named = sequences.into_iter().map(|(name, entry)| match &entry.name {
-        Some(other) => Err(format!("sequence `{name}` is named `{other}` as well: take that out")),
+        Some(other) => {
+            Err(format!("sequence `{name}` has a second name, `{other}`: remove `name`"))
+        }
         None => planned(name, entry),
     });
     let sequences = listed.chain(named).collect::<Result<_, _>>()?;
@@ -85,13 +87,13 @@ fn planned(name: String, entry: Entry) -> Result<Planned, String> {
     let Entry { furthest, fence, accepted, .. } = entry;
     if accepted.as_ref().is_some_and(|text| text.trim().is_empty()) {
         return Err(format!(
-            "sequence `{name}`: `accepted` is empty: write the reason into it, or take it out"
+            "sequence `{name}`: `accepted` is empty: state a reason or remove the key"
         ));
     }
     Ok(Planned { name, definition, furthest, supply, fence, accepted })
 }
 
-/// The file of a new plan: what a reviewer has to decide comes first, the rest is a line each.
+/// Renders a new plan, with the items that need review first.
 pub(crate) fn render(plan: &Plan, review: &Review) -> String {
     let mut text = String::new();
     for line in review.summary(plan) {
@@ -102,7 +104,8 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
     // Writing to a string does not fail.
     let _ = write!(
         text,
-        "\nversion = {VERSION}\nsource = {{ kind = {}, identity = {} }}\n\n[scope]\nschemas = {}\ntables = {}\nignored = {}\n",
+        "\nversion = {VERSION}\nsource = {{ kind = {}, identity = {} }}\n\n[scope]\nschemas = \
+         {}\ntables = {}\nignored = {}\n",
         value(kind),
         value(identity),
         value(schemas),
@@ -120,7 +123,7 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
     text + &sequences(&plan.sequences, &review.remarks)
 }
 
-/// Those with remarks, each below what is to be said of it, and then all others.
+/// Renders the entries that have review notes, each below its notes, followed by the rest.
 pub(super) fn sequences(planned: &[Planned], remarks: &[Vec<String>]) -> String {
     let (mut text, mut rest) = (String::new(), String::new());
     for (planned, remarks) in planned.iter().zip(remarks) {
@@ -143,7 +146,7 @@ fn comment(text: &mut String, line: &str) {
     let _ = writeln!(text, "# {}", visible(&one_line(line)));
 }
 
-/// A sequence in a line, without what goes without saying.
+/// Renders an entry on one line, omitting default values.
 fn line(planned: &Planned) -> String {
     let Planned { name, definition, furthest, supply, fence, accepted } = planned;
     let (start, increment) = (definition.start_value(), definition.increment_by());
@@ -151,11 +154,11 @@ fn line(planned: &Planned) -> String {
     if increment != 1 {
         members.push(format!("increment_by = {increment}"));
     }
-    let usual = Definition::builder().start_value(start).increment_by(increment).build().ok();
-    if usual.map(|usual| usual.min_value()) != Some(definition.min_value()) {
+    let default = Definition::builder().start_value(start).increment_by(increment).build().ok();
+    if default.map(|default| default.min_value()) != Some(definition.min_value()) {
         members.push(format!("min_value = {}", definition.min_value()));
     }
-    if usual.map(|usual| usual.max_value()) != Some(definition.max_value()) {
+    if default.map(|default| default.max_value()) != Some(definition.max_value()) {
         members.push(format!("max_value = {}", definition.max_value()));
     }
     if let Some(counter) = &supply.counter {
@@ -171,13 +174,13 @@ fn line(planned: &Planned) -> String {
     format!("{} = {{ {} }}\n", key(name.as_str()), members.join(", "))
 }
 
-/// A name as it stands before a `=`.
+/// Formats a TOML key, quoting it if necessary.
 pub(super) fn key(name: &str) -> String {
     let is_bare = |c: char| c.is_ascii_alphanumeric() || c == '_' || c == '-';
     if !name.is_empty() && name.chars().all(is_bare) { name.to_owned() } else { value(name) }
 }
 
-/// Texts and lists of them are written as in JSON, but for one character that TOML wants escaped.
+/// Formats a string or an array as TOML, which matches JSON except that DEL must be escaped.
 pub(super) fn value(value: impl serde::Serialize) -> String {
     json!(value)
         .to_string()

@@ -1,4 +1,4 @@
-//! The plan: which sequences go on for which columns, and from where. A file that people review, edit and commit.
+//! The migration plan: a reviewable file that maps source columns to target sequences.
 
 mod edit;
 mod file;
@@ -19,39 +19,39 @@ use crate::error::Error;
 use crate::source::{Identity, Source, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
-/// Room for tens of thousands of sequences.
+/// Large enough for tens of thousands of entries.
 const MAX_PLAN_BYTES: u64 = 64 * 1024 * 1024;
 
-/// A plan without contradictions: names and columns are there once, and every sequence starts beyond what the source
-/// had given when the plan was made.
+/// A validated migration plan: each name and column appears once, and each sequence starts beyond
+/// the source's high-water mark at discovery.
 #[derive(Debug)]
 pub struct Plan {
-    /// The database that it was made for.
+    /// The database that the plan belongs to.
     pub source: Identity,
-    /// Which part of it.
+    /// The part of the source being migrated.
     pub scope: Scope,
-    /// What goes on on the new side.
+    /// One entry for each target sequence.
     pub sequences: Vec<Planned>,
-    /// Where it is kept.
+    /// The file that the plan was read from.
     pub(crate) file: PathBuf,
-    /// Where they live, once they were seeded.
+    /// The store and sequence identities recorded by `seed`.
     pub(crate) seeded: Option<Seeded>,
 }
 
-/// A sequence that is to go on where a supply of the source ends.
+/// A plan entry: a target sequence and the supply that it replaces.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Planned {
-    /// Its name on the new side.
+    /// The name of the target sequence.
     pub name: SequenceName,
-    /// Its start is the first id of the new side; the source must never reach it.
+    /// The definition of the target sequence. The source must never reach its start value.
     pub definition: Definition,
-    /// How far the source had come when the plan was made.
+    /// The source's high-water mark at discovery.
     pub furthest: i64,
-    /// What it goes on from.
+    /// The counter and columns in the source.
     pub supply: Supply,
-    /// What keeps the source from the ids beyond the line.
+    /// How the source enforces the boundary.
     pub fence: Fence,
-    /// Where the operator answers for something that the source can't show: in his words.
+    /// The operator's reason why this entry is safe although the catalog cannot prove it.
     pub accepted: Option<String>,
 }
 
@@ -60,50 +60,52 @@ impl Planned {
         Direction::of(self.definition.increment_by())
     }
 
-    /// The last id that the source may give. Every id of the new side lies beyond it.
+    /// Returns the boundary: the last ID that the source may issue.
     pub fn last_of_source(&self) -> i64 {
-        // A definition is only built if this fits.
+        // `Definition` guarantees that this does not overflow.
         self.definition.start_value().wrapping_sub(self.definition.increment_by())
     }
 
-    /// How many ids the source may still give, if it has come to `furthest`.
+    /// Returns the remaining headroom, given the source's high-water mark.
     pub(crate) fn left(&self, furthest: i64) -> u64 {
         self.direction().distance(furthest, self.last_of_source())
     }
 
-    /// Refuses a source that has reached the new side's ids, or gone beyond its own last one.
+    /// Fails if the source's high-water mark is beyond the boundary.
     pub(crate) fn check_boundary(&self, furthest: i64) -> Result<(), String> {
         let (start, last) = (self.definition.start_value(), self.last_of_source());
         let (direction, supply) = (self.direction(), &self.supply);
         if !direction.is_beyond(start, furthest) {
             return Err(format!(
-                "the source has come to {furthest} in {supply}, and the new side starts at {start}: an id may be there twice; \
-                 if its ids are another table's, name it in `ignored`, and if not, discover again"
+                "the source has reached {furthest} in {supply}, but the target starts at {start}, \
+                 so IDs may be duplicated; if the column copies another table's IDs, list it in \
+                 `ignored`; otherwise discover again"
             ));
         }
         if direction.is_beyond(furthest, last) {
             return Err(format!(
-                "the source has come to {furthest} in {supply}, and its last id by the plan is {last}: discover again"
+                "the source has reached {furthest} in {supply}, but the plan's boundary is \
+                 {last}: discover again"
             ));
         }
         Ok(())
     }
 }
 
-/// Which part of the source a plan is about.
+/// The part of the source that a plan covers.
 #[derive(Clone, Debug, Default, serde::Deserialize)]
 #[serde(deny_unknown_fields, default)]
 pub struct Scope {
-    /// Only these schemas; none means all.
+    /// The schemas to include. Empty means all.
     pub schemas: Vec<String>,
-    /// Only these tables, with or without their schema; none means all.
+    /// The tables to include, optionally qualified by schema. Empty means all.
     pub tables: Vec<String>,
-    /// What the new side needs no sequence for, as `lseq migrate discover` names it.
+    /// Columns and counters that need no sequence, named as `lseq migrate discover` prints them.
     pub ignored: Vec<String>,
 }
 
 impl Scope {
-    /// Whether it is named in `ignored`: as a whole, or by each of its columns.
+    /// Returns whether `ignored` lists the supply itself or all of its columns.
     fn ignores(&self, supply: &Supply) -> bool {
         let is_ignored = |name: String| self.ignored.contains(&name);
         let mut columns = supply.columns.iter().map(|column| dotted(column));
@@ -125,7 +127,7 @@ impl Scope {
 }
 
 impl Survey {
-    /// Leaves out what the scope does not cover.
+    /// Removes the supplies outside `scope`.
     pub(crate) fn keep(&mut self, scope: &Scope) {
         self.found.retain(|found| scope.covers(&found.supply));
         self.unclear.retain(|(supply, _)| scope.covers(supply));
@@ -142,25 +144,27 @@ impl Plan {
         Self { source, scope, sequences, file: PathBuf::new(), seeded: None }
     }
 
-    /// Reads a plan from a file, or from a pipe that comes to its end within `timeout`.
+    /// Reads a plan from a file, or from a pipe that closes within `timeout`.
     ///
     /// # Errors
     ///
-    /// [`Invalid`](crate::ErrorKind::Invalid): it can't be read, or contradicts itself. Nothing was changed.
+    /// [`Invalid`](crate::ErrorKind::Invalid): the plan is unreadable or inconsistent.
     pub fn read(file: &Path, timeout: Duration) -> Result<Self, Error> {
         let text = text::read(file, MAX_PLAN_BYTES, timeout).map_err(|error| {
-            Error::invalid(format!("can't read the plan {}", file.display()))
+            Error::invalid(format!("cannot read the plan {}", file.display()))
                 .with_source(error)
-                .with_hint("`lseq migrate discover -o FILE` writes one")
+                .with_hint("create a plan with `lseq migrate discover -o FILE`")
         })?;
         let plan = Self::parse(&text).map_err(|problem| {
-            Error::invalid(format!("{}: {problem}", file.display()))
-                .with_hint("nothing was changed: mend the plan, or have a new one written by `lseq migrate discover`")
+            Error::invalid(format!("{}: {problem}", file.display())).with_hint(
+                "nothing was changed: fix the plan, or create a new one with `lseq migrate \
+                 discover`",
+            )
         })?;
         Ok(Self { file: file.to_owned(), ..plan })
     }
 
-    /// The sequences that are named, or all if none is.
+    /// Returns the entries named in `only`, or all entries if it is empty.
     pub(crate) fn chosen(&self, only: &[SequenceName]) -> Result<Vec<&Planned>, Error> {
         let find = |name: &SequenceName| {
             let found = self.sequences.iter().find(|planned| planned.name == *name);
@@ -182,11 +186,11 @@ impl Plan {
         for planned in &plan.sequences {
             let Planned { name, definition, furthest, supply, .. } = planned;
             if !names.insert(name) {
-                return Err(format!("sequence `{name}` is there twice"));
+                return Err(format!("sequence `{name}` appears twice"));
             }
             for path in supply.paths() {
                 if !supplied.insert(path) {
-                    return Err(format!("{} is there twice", dotted(path)));
+                    return Err(format!("{} appears twice", dotted(path)));
                 }
             }
             if supply.counter.is_none() && supply.columns.is_empty() {
@@ -195,38 +199,39 @@ impl Plan {
             let start = definition.start_value();
             if !planned.direction().is_beyond(start, *furthest) {
                 return Err(format!(
-                    "sequence `{name}` would start at {start}, and the source had already come to {furthest}"
+                    "sequence `{name}` would start at {start}, but the source had already reached \
+                     {furthest}"
                 ));
             }
         }
         Ok(plan)
     }
 
-    /// A name for a sequence whose own is another database's: with this one's before it.
+    /// Suggests a name prefixed with the database, for a sequence whose name is already in use.
     pub(crate) fn other_name(&self, planned: &Planned) -> String {
         let database = self.source.identity.rsplit(['/', '\\']).next().unwrap_or_default();
         let database = database.split('.').next().unwrap_or_default();
         format!("{database}-{}", planned.name)
     }
 
-    /// Whether it says where its sequences live.
+    /// Returns whether the plan records the store that it was seeded into.
     pub fn is_seeded(&self) -> bool {
         self.seeded.is_some()
     }
 
-    /// Refuses any other database than the one that the plan was made for.
+    /// Fails unless `source` is the database that the plan belongs to.
     pub async fn check_source(&self, source: &mut Source) -> Result<(), Error> {
         let found = source.identity().await?;
         if found == self.source {
             return Ok(());
         }
-        let message = format!("the plan is for {}, and this source is {found}", self.source);
+        let message = format!("the plan is for {}, but this source is {found}", self.source);
         Err(Error::refused(message).with_hint(
-            "nothing was changed; where the database has moved, put its new identity into the plan by hand",
+            "nothing was changed; if the database has moved, update `source.identity` in the plan",
         ))
     }
 
-    /// What the source has, if it is the one that the plan was made for.
+    /// Checks the source's identity and scans the part of its schema that is in scope.
     pub(crate) async fn survey(&self, source: &mut Source) -> Result<Survey, Error> {
         self.check_source(source).await?;
         let mut survey = source.survey().await?;
@@ -235,17 +240,18 @@ impl Plan {
         Ok(survey)
     }
 
-    /// Refuses sequences that go the other way than what they are to follow: a fence would lie behind the source.
+    /// Rejects a sequence that runs opposite to its counter, whose fence would never be reached.
     fn check_directions(&self, survey: &Survey) -> Result<(), Error> {
         for planned in &self.sequences {
             let mut own = survey.found.iter().filter(|found| planned.supply.covers(&found.supply));
             if let Some(found) = own.find(|found| found.direction() != planned.direction()) {
                 let message = format!(
-                    "the ids of `{}` would not go the same way as those of {}",
+                    "sequence `{}` runs in the opposite direction to {}",
                     planned.name, found.supply
                 );
                 return Err(Error::refused(message).with_hint(
-                    "nothing was changed: give it an `increment_by` of the same sign in the plan, or discover again",
+                    "nothing was changed: reverse the sign of its `increment_by` in the plan, or \
+                     discover again",
                 ));
             }
         }

@@ -22,7 +22,7 @@ fn problem(from: &str, to: &str) -> String {
 }
 
 #[test]
-fn what_is_written_is_read_again_whatever_the_names_are() {
+fn special_characters_round_trip() {
     let mut plan = Plan::parse(GOOD).unwrap();
     let name = "a\"b\\c\u{7f}\u{1}\n','\",\" # ü\u{202e}";
     plan.source.identity = name.to_owned();
@@ -43,10 +43,10 @@ fn what_is_written_is_read_again_whatever_the_names_are() {
 }
 
 #[test]
-fn what_it_does_not_know_is_refused() {
+fn unknown_versions_fields_and_types_are_rejected() {
     assert_eq!(
         problem("version = 1", "version = 3"),
-        "its version is 3, and this reads versions 1 to 2"
+        "unsupported plan version 3; expected 1 to 2"
     );
     assert!(problem("furthest", "furthesd").starts_with("line 12: unknown field `furthesd`"));
     assert!(problem("[source]", "password = 'x'\n[source]").contains("unknown field `password`"));
@@ -54,9 +54,9 @@ fn what_it_does_not_know_is_refused() {
     assert!(problem("1005001", "99999999999999999999").starts_with("line 8: "));
 }
 
-/// The members that are left out of a line go without saying, for ids of either direction.
+/// Omitted keys must default to the right values in both directions.
 #[test]
-fn a_line_holds_a_definition_whole() {
+fn definitions_round_trip() {
     for (start, increment, min, max) in [
         (5001, 1, 1, i64::MAX),
         (5001, 1, 1, i32::MAX.into()),
@@ -77,7 +77,7 @@ fn a_line_holds_a_definition_whole() {
 fn a_start_that_the_source_has_passed_is_refused() {
     assert_eq!(
         problem("start_value = 1005001", "start_value = 5000"),
-        "sequence `orders` would start at 5000, and the source had already come to 5000"
+        "sequence `orders` would start at 5000, but the source had already reached 5000"
     );
 }
 
@@ -87,18 +87,18 @@ fn contradictions_are_refused() {
     let twice = |change: &dyn Fn(&str) -> String| {
         Plan::parse(&(GOOD.to_owned() + &change(entry))).unwrap_err()
     };
-    assert_eq!(twice(&str::to_owned), "sequence `orders` is there twice");
+    assert_eq!(twice(&str::to_owned), "sequence `orders` appears twice");
     let renamed = |entry: &str| entry.replace("name = \"orders\"", "name = \"other\"");
-    assert_eq!(twice(&renamed), "public.orders_id_seq is there twice");
-    let counter =
-        "counter = [\"public\", \"orders_id_seq\"]\ncolumns = [[\"public\", \"orders\", \"id\"]]";
+    assert_eq!(twice(&renamed), "public.orders_id_seq appears twice");
+    let counter = "counter = [\"public\", \"orders_id_seq\"]\ncolumns = [[\"public\", \"orders\", \
+        \"id\"]]";
     assert!(problem(counter, "").contains("neither a counter nor columns"));
     assert!(problem("increment_by = 1", "increment_by = 0").contains("must not be 0"));
     assert!(problem("name = \"orders\"", "name = \"\"").contains("empty"));
 }
 
 #[test]
-fn a_scope_names_schemas_and_tables() {
+fn a_scope_filters_by_schema_and_table() {
     let plan = Plan::parse(GOOD).unwrap();
     let supply = &plan.sequences[0].supply;
     let scope = |schemas: &[&str], tables: &[&str], ignored: &[&str]| {
@@ -113,10 +113,9 @@ fn a_scope_names_schemas_and_tables() {
     assert!(!scope(&[], &[], &["public.orders.id"]));
 }
 
-/// Each step looks at every sequence, and whether the plan has lost the line of another. Were all of these compared with each other, this
-/// would take many times as long.
+/// Every step runs these checks for every entry, so they must not be quadratic.
 #[test]
-fn a_plan_of_many_tables_is_checked_at_once() {
+fn seed_records_of_a_large_plan_are_checked() {
     let line = |table: i32, members: &str| {
         let path = format!("[\"main\", \"t{table}\", \"id\"]");
         format!("t{table} = {{ {members} = [{path}] }}\n")

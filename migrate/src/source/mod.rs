@@ -1,4 +1,4 @@
-//! The databases that people come from, behind one small trait.
+//! Source databases and their common interface.
 
 mod connection;
 mod csv;
@@ -35,10 +35,11 @@ pub(crate) use self::written::statements_in;
 use crate::error::Error;
 use crate::supply::{Fence, Supply};
 
-/// A database whose columns take their ids from counters of its own.
+/// A connection to the database being migrated.
 ///
-/// It is read in transactions that are read only. Only [`fence`](crate::fence()), [`cutover`](crate::cutover()) and
-/// [`rollback`](crate::rollback()) change it, and only when they are told to.
+/// Only [`fence`](crate::fence()), [`cutover`](crate::cutover()) and
+/// [`rollback`](crate::rollback()) modify the source, and only with
+/// [`Change::execute`](crate::Change::execute). All other access is read-only.
 pub struct Source {
     database: Database,
     pub(crate) options: SourceOptions,
@@ -51,25 +52,26 @@ enum Database {
     Csv(Csv),
 }
 
-/// What a source has to know and to do.
+/// The operations that each kind of source implements.
 ///
-/// Names are as the database keeps them, without quotes. Numbers that are no bigint are refused, never cut off.
+/// Names are unquoted, as the catalog stores them. Numbers outside the bigint range are errors and
+/// are never truncated.
 trait Catalog {
-    /// What tells this database from any other. Cheap: it also shows that the source is still there.
+    /// Identifies the database. Cheap enough to serve as a connectivity check.
     async fn identity(&mut self) -> Result<Identity, Error>;
 
-    /// Whether it follows another server, and so may be behind it and takes no changes.
+    /// Returns whether the server is a replica, which may lag and cannot be modified.
     fn is_replica(&mut self) -> impl Future<Output = Result<bool, Error>> {
         ready(Ok(false))
     }
 
-    /// Everything that gives ids, by the catalogue alone: no table is read.
+    /// Finds all counters and ID columns from the catalog, without scanning tables.
     async fn survey(&mut self) -> Result<Survey, Error>;
 
-    /// How far one supply has come, by its counter and by the ids in its columns.
+    /// Reads the counter and the furthest stored ID of a supply.
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error>;
 
-    /// The statements that would bring about `limit`; none if it holds already. Changes nothing.
+    /// Returns the statements needed to enforce `limit`, without running them.
     async fn statements(
         &mut self,
         supply: &Supply,
@@ -77,11 +79,12 @@ trait Catalog {
         limit: Limit,
     ) -> Result<Vec<String>, Error>;
 
-    /// Runs what [`statements`](Self::statements) has given. It waits no longer than `lock_timeout` for a lock, since
-    /// the application waits behind it, and has changed nothing then.
+    /// Runs the result of [`statements`](Self::statements). Gives up on a lock after
+    /// `lock_timeout`, because application queries queue behind the request.
     async fn run(&mut self, statements: &[String], lock_timeout: Duration) -> Result<(), Error>;
 
-    /// Runs the same and takes it back, where that can be: it finds out whether the user may. Where not, it does nothing.
+    /// Checks privileges by running the statements and rolling back. Does nothing on databases
+    /// without transactional DDL.
     fn rehearse(
         &mut self,
         _statements: &[String],
@@ -90,44 +93,42 @@ trait Catalog {
         ready(Ok(()))
     }
 
-    /// What the application gets to see of a limit, and what setting one costs it.
+    /// Describes how fencing affects the application.
     fn about_limits(&self) -> &'static str;
 
-    /// The same statements for the database's own client.
+    /// Formats statements as a script for the database's command-line client.
     fn script(&self, statements: &[String]) -> String {
         format!("{};", statements.join(";\n"))
     }
 }
 
-/// Asks whichever database it is.
-macro_rules! ask {
-    ($source:expr, $database:ident => $answer:expr) => {
+/// Evaluates an expression on the concrete database type.
+macro_rules! dispatch {
+    ($source:expr, $database:ident => $call:expr) => {
         match &mut $source.database {
-            Database::Postgres($database) => $answer,
-            Database::MySql($database) => $answer,
-            Database::Sqlite($database) => $answer,
-            Database::Csv($database) => $answer,
+            Database::Postgres($database) => $call,
+            Database::MySql($database) => $call,
+            Database::Sqlite($database) => $call,
+            Database::Csv($database) => $call,
         }
     };
 }
 
-// The futures that ask a database are compiled here, with the three clients that they call.
+// Boxing the futures keeps the three database clients from being compiled into each calling crate.
 impl Source {
     pub(crate) fn identity(&mut self) -> BoxFuture<'_, Result<Identity, Error>> {
-        Box::pin(async { ask!(self, database => database.identity().await) })
+        Box::pin(async { dispatch!(self, database => database.identity().await) })
     }
 
-    /// Every step begins with it.
+    /// Scans the schema. Every step calls this first, since other methods use the cached results.
     pub(crate) fn survey(&mut self) -> BoxFuture<'_, Result<Survey, Error>> {
         Box::pin(async {
-            if !self.options.replica && ask!(self, database => database.is_replica().await)? {
-                let message =
-                    "the source is a replica, and may be behind the server that gives the ids";
-                return Err(Error::refused(message).with_hint(
-                    "nothing was changed: name that server as the source, or say with --replica that a replica is wanted",
-                ));
+            if !self.options.replica && dispatch!(self, database => database.is_replica().await)? {
+                let message = "the source is a replica and may lag behind the primary";
+                return Err(Error::refused(message)
+                    .with_hint("nothing was changed: connect to the primary, or pass --replica"));
             }
-            ask!(self, database => database.survey().await)
+            dispatch!(self, database => database.survey().await)
         })
     }
 
@@ -135,7 +136,7 @@ impl Source {
         &'a mut self,
         supply: &'a Supply,
     ) -> BoxFuture<'a, Result<Reading, Error>> {
-        Box::pin(async { ask!(self, database => database.read(supply).await) })
+        Box::pin(async { dispatch!(self, database => database.read(supply).await) })
     }
 
     pub(crate) fn statements<'a>(
@@ -144,12 +145,12 @@ impl Source {
         fence: Fence,
         limit: Limit,
     ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
-        Box::pin(
-            async move { ask!(self, database => database.statements(supply, fence, limit).await) },
-        )
+        Box::pin(async move {
+            dispatch!(self, database => database.statements(supply, fence, limit).await)
+        })
     }
 
-    /// Whether `limit` holds already. One that can't be set does not.
+    /// Returns whether `limit` is already enforced. An error counts as not enforced.
     pub(crate) async fn holds(&mut self, supply: &Supply, fence: Fence, limit: Limit) -> bool {
         let statements = self.statements(supply, fence, limit).await;
         statements.is_ok_and(|statements| statements.is_empty())
@@ -161,11 +162,11 @@ impl Source {
         lock_timeout: Duration,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            ask!(self, database => database.run(statements, bounded(lock_timeout)).await)
+            dispatch!(self, database => database.run(statements, bounded(lock_timeout)).await)
         })
     }
 
-    /// Whether a fence that lets in rows which bring their id is one around a sequence object, and not around the table.
+    /// Returns whether a counter fence bounds a sequence object instead of using table triggers.
     pub(crate) fn limits_counters(&self) -> bool {
         matches!(self.database, Database::Postgres(_))
     }
@@ -176,29 +177,30 @@ impl Source {
         lock_timeout: Duration,
     ) -> BoxFuture<'a, Result<(), Error>> {
         Box::pin(async move {
-            ask!(self, database => database.rehearse(statements, bounded(lock_timeout)).await)
+            dispatch!(self, database => database.rehearse(statements, bounded(lock_timeout)).await)
         })
     }
 
-    /// Whether its counters can be read, limited and moved from here. Of those in a list, somebody tells.
+    /// Returns whether the counters can be read and modified directly. False for a CSV source.
     pub fn has_counters(&self) -> bool {
         !matches!(self.database, Database::Csv(_))
     }
 
-    /// What the application gets to see of a limit, and what setting one costs it.
+    /// Describes how fencing affects the application: the locks taken and the errors it will see.
     pub fn about_limits(&mut self) -> &'static str {
-        ask!(self, database => database.about_limits())
+        dispatch!(self, database => database.about_limits())
     }
 
-    /// What the database's own client does the same with as [`Change::execute`](crate::Change). Empty if there are no statements.
+    /// Formats statements as a script for the database's command-line client, as an alternative to
+    /// [`Change::execute`](crate::Change). Returns an empty string if there are none.
     pub fn script(&mut self, statements: &[String]) -> String {
         if statements.is_empty() {
             return String::new();
         }
-        ask!(self, database => database.script(statements))
+        dispatch!(self, database => database.script(statements))
     }
 
-    /// How it is treated.
+    /// Returns the options that the source was opened with.
     pub fn options(&self) -> &SourceOptions {
         &self.options
     }
@@ -209,30 +211,30 @@ impl Source {
 }
 
 impl fmt::Debug for Source {
-    /// Without the password.
+    /// Omits the connection details, which include the password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Source").finish_non_exhaustive()
     }
 }
 
-/// Up to where a supply may give ids.
+/// A restriction on the IDs that the source may issue.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Limit {
-    /// It gives no id beyond this one.
+    /// Issue no ID beyond this boundary.
     Fence(i64),
-    /// The same, and it gives none before it either.
+    /// Keep this boundary, and stop issuing IDs altogether.
     Close(i64),
-    /// It goes on beyond `last`, and a fence at or before `line` is no longer in its way.
+    /// Resume after `last`, removing any fence at or before the boundary `line`.
     Reopen { last: i64, line: i64 },
 }
 
-/// Which database a plan is for.
+/// Identifies the database that a plan belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
 #[serde(deny_unknown_fields)]
 pub struct Identity {
-    /// As in `postgresql`.
+    /// The kind of database, such as `postgresql`.
     pub kind: String,
-    /// What this database has and no other.
+    /// A unique identifier, such as a server ID with a database name, or a file path.
     pub identity: String,
 }
 
@@ -242,12 +244,12 @@ impl fmt::Display for Identity {
     }
 }
 
-/// A name as it stands in standard SQL, and in CQL.
+/// Quotes an identifier for standard SQL or CQL.
 pub(crate) fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-/// What fits into a whole number of this type; `None`: it is another type.
+/// Returns the range of a standard integer type, or `None` for any other type.
 fn bounds_of(kind: &str) -> Option<(i64, i64)> {
     match kind {
         "smallint" => Some((i16::MIN.into(), i16::MAX.into())),
@@ -257,11 +259,11 @@ fn bounds_of(kind: &str) -> Option<(i64, i64)> {
     }
 }
 
-/// A number that a database gave as text, if a bigint can hold it.
+/// Parses a number that the source returned as text.
 fn bigint(text: &str) -> Result<i64, Error> {
     text.parse().map_err(|_| {
-        Error::refused(format!("{text} is no bigint: neither Cassandra nor this can hold it"))
-            .with_hint("such a column can't be moved as it is: give its rows smaller ids first")
+        Error::refused(format!("{text} is not a valid bigint"))
+            .with_hint("IDs must fit in a signed 64-bit integer: renumber the rows first")
     })
 }
 

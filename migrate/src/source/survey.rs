@@ -7,10 +7,12 @@ use crate::supply::{Fence, Supply};
 #[derive(Debug, Default)]
 pub(crate) struct Survey {
     pub(crate) found: Vec<Found>,
-    /// What takes or gives ids in a way that can't be followed, each with what is known of it. A plan may know better: it
-    /// names them in a sequence whose [`Fence`] is the table's, or for which the operator answers.
+    /// What takes or gives ids in a way that can't be followed, each with what is known of it. A
+    /// plan may know better: it names them in a sequence whose [`Fence`] is the table's, or for
+    /// which the operator answers.
     pub(crate) unclear: Vec<(Supply, String)>,
-    /// Keys that refer to another table, or that a trigger copies there, and so take their ids from elsewhere.
+    /// Keys that refer to another table, or that a trigger copies there, and so take their ids from
+    /// elsewhere.
     pub(crate) borrowed: Vec<Supply>,
     /// Columns of tables that a trigger fills, which leaves the ids to them; and that trigger.
     pub(crate) filled: Vec<(Supply, String)>,
@@ -25,7 +27,8 @@ pub(crate) struct Found {
     pub(crate) increment_by: i64,
     /// What has to keep its ids from going beyond the line.
     pub(crate) fence: Fence,
-    /// Whether rows bring their ids, as far as the catalogue tells: nothing in the database makes them.
+    /// Whether rows bring their ids, as far as the catalogue tells: nothing in the database makes
+    /// them.
     pub(crate) is_explicit: bool,
     /// What fits into the narrowest of its columns.
     pub(crate) bounds: (i64, i64),
@@ -61,8 +64,8 @@ pub(crate) struct Reading {
 }
 
 impl Reading {
-    /// The furthest id that the source may have given. A counter knows of rows that were deleted, the columns of
-    /// ids that were written by hand: neither is enough.
+    /// The furthest id that the source may have given. A counter knows of rows that were deleted,
+    /// the columns of ids that were written by hand: neither is enough.
     pub(crate) fn furthest(&self, direction: Direction) -> i64 {
         let known = [self.counter, self.stored].into_iter().flatten();
         known.reduce(|a, b| direction.furthest(a, b)).unwrap_or(0)
@@ -75,16 +78,18 @@ impl Reading {
 }
 
 /// What follows where a table's ids are not its counter's values.
-pub(super) const REFUSES: &str =
-    "so that its table has to refuse those of the new side, rows that bring one included";
+pub(super) const REFUSES: &str = "so that its table has to refuse those of the new side, rows \
+    that bring one included";
 
 /// What follows a default whose values are not known.
-pub(super) const CLOCK: &str =
-    " (if they hold the time, set `start_value` beyond all that come until the cut-over)";
+pub(super) const CLOCK: &str = " (if they hold the time, set `start_value` beyond all that come \
+    until the cut-over)";
 
 /// What a person should know of a key that the database does not fill.
-pub(super) const BROUGHT: &str = "an application makes its ids, so that its table has to refuse those of the new side, rows that bring one included; \
-     ids of deleted rows above its largest are not known; if it needs no sequence, as where it repeats the ids of another table, name it in `ignored`";
+pub(super) const BROUGHT: &str = "an application makes its ids, so that its table has to refuse \
+    those of the new side, rows that bring one included; ids of deleted rows above its largest \
+    are not known; if it needs no sequence, as where it repeats the ids of another table, name it \
+    in `ignored`";
 
 #[cfg(test)]
 mod tests {

@@ -1,4 +1,4 @@
-//! Finds what gives ids, and proposes how to go on from it.
+//! The `discover` step: finds ID columns and proposes a plan.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -8,67 +8,67 @@ use std::time::Duration;
 use lamport_seq::SequenceName;
 
 use super::Measured;
-use super::checks::{unknown, unread};
+use super::checks::{read_failure, unplanned};
 use super::measure::measure;
-use super::propose::{join, names, propose};
+use super::propose::{names, pair_by_name, propose};
 use crate::error::Error;
 use crate::plan::{Plan, Planned, Review, Scope, render};
 use crate::source::{Found, Source, Survey};
 use crate::supply::Supply;
 
-/// What [`discover()`] looks at.
+/// Options for [`discover()`].
 #[derive(Clone, Debug, Default)]
 pub struct Discover {
-    /// Which part of the source.
+    /// The part of the source to migrate.
     pub scope: Scope,
-    /// How many more ids the source may give; `None`: a million or what it gives in 30 days, at most a hundredth of what
-    /// the column holds.
+    /// How many more IDs the source may issue. Defaults to one million or 30 days' worth, whichever
+    /// is larger, capped at 1% of the column's range.
     pub head_room: Option<u64>,
-    /// For how long the source is watched to tell its pace; not at all with a `head_room`.
+    /// How long to measure the source's ID rate. Ignored if `head_room` is set.
     pub measure: Duration,
 }
 
-/// What [`discover()`] has found.
+/// The result of [`discover()`].
 #[derive(Debug)]
 pub struct Discovery {
-    /// What can go on.
+    /// The proposed plan.
     pub plan: Plan,
     review: Review,
-    /// What the user of the source could not see.
+    /// Warnings about objects that the database user lacks the privileges to see.
     pub hidden: Vec<String>,
 }
 
 impl Discovery {
-    /// For each sequence of the plan, what somebody has to see to.
+    /// Returns the review notes for each plan entry, in plan order.
     pub fn remarks(&self) -> &[Vec<String>] {
         &self.review.remarks
     }
 
-    /// What takes ids and can't go on by this plan, and why.
+    /// Returns the problems that the operator must resolve before the plan can be verified.
     pub fn missing(&self) -> &[String] {
         &self.review.missing
     }
 
-    /// The plan as a file to review, to edit and to commit.
+    /// Renders the plan as TOML, with the review notes as comments.
     pub fn to_toml(&self) -> String {
         render(&self.plan, &self.review)
     }
 
-    /// Writes that file, whole or not at all. It must not be there yet: somebody may have edited it.
+    /// Writes the plan atomically. Fails if `file` exists, since it may contain manual edits.
     pub fn write(&self, file: &Path) -> io::Result<()> {
         lamport_seq::text::atomic_write::create(file, &self.to_toml())
     }
 }
 
-/// Finds every column that takes ids, and proposes a sequence for each, beyond all that the source has given and will give
-/// until the cut-over.
+/// Finds every ID column and proposes a sequence that starts beyond its high-water mark plus
+/// headroom.
 ///
-/// Reads the catalogue, every counter and the largest id of every column. Changes nothing.
+/// Reads the catalog, every counter and the largest ID of every column. Changes nothing.
 ///
 /// # Errors
 ///
-/// [`Refused`](crate::ErrorKind::Refused): nothing in the source takes ids.
-/// [`Unavailable`](crate::ErrorKind::Unavailable): the source has gone.
+/// - [`Refused`](crate::ErrorKind::Refused): the source has no ID columns or counters.
+/// - [`Unavailable`](crate::ErrorKind::Unavailable): the source is unreachable.
 pub async fn discover(source: &mut Source, options: Discover) -> Result<Discovery, Error> {
     let identity = source.identity().await?;
     let mut survey = source.survey().await?;
@@ -76,22 +76,23 @@ pub async fn discover(source: &mut Source, options: Discover) -> Result<Discover
     let plan = Plan::new(identity, options.scope.clone(), Vec::new());
     let discovery = propose_all(source, survey, plan, BTreeSet::new(), &options).await?;
     if discovery.plan.sequences.is_empty() && discovery.missing().is_empty() {
-        let message = "nothing in the source takes ids, so there is nothing to plan";
-        let hint = "nothing was written: is it the right source, and do --schema and --table name what it has?";
+        let message = "no ID columns or counters were found in the source";
+        let hint = "nothing was written: check --source, --schema and --table";
         return Err(Error::refused(message).with_hint(hint));
     }
     Ok(discovery)
 }
 
-/// Finds what a plan does not know yet, as a table that was added since, and writes it into the plan's file. What is there
-/// stays as it is, also while both sides give ids. The scope is the plan's.
+/// Adds entries for new ID columns within the plan's scope to the plan and its file.
 ///
-/// Returns what was added alone.
+/// Existing entries are unchanged, so this is safe while both source and target issue IDs. Returns
+/// only the additions.
 ///
 /// # Errors
 ///
-/// [`Refused`](crate::ErrorKind::Refused): the plan is for another source, or its file can't be written.
-/// [`Unavailable`](crate::ErrorKind::Unavailable): the source has gone.
+/// - [`Refused`](crate::ErrorKind::Refused): the plan is for another source, or its file cannot be
+///   written.
+/// - [`Unavailable`](crate::ErrorKind::Unavailable): the source is unreachable.
 pub async fn extend(
     plan: &mut Plan,
     source: &mut Source,
@@ -101,19 +102,23 @@ pub async fn extend(
     let is_new = |supply: &Supply| !plan.sequences.iter().any(|own| own.supply.covers(supply));
     survey.found.retain(|found| is_new(&found.supply));
     survey.unclear.retain(|(supply, _)| is_new(supply));
-    // One that was renamed would get a second sequence, which gives the ids of the first.
+    // A renamed table would look new and get a second sequence that duplicates the first.
     for planned in &plan.sequences {
         if let Err(error) = source.read(&planned.supply).await {
-            return Err(Error::refused(format!("{}: {}", planned.name, unread(planned, error)))
-                .with_hint("nothing was added: mend that line first"));
+            return Err(Error::refused(format!(
+                "{}: {}",
+                planned.name,
+                read_failure(planned, error)
+            ))
+            .with_hint("nothing was added: fix that plan entry first"));
         }
     }
-    // Somebody has to decide what becomes of a line that is there.
+    // A supply that overlaps an existing entry is reported for the operator to resolve.
     let paths: BTreeSet<_> = plan.sequences.iter().flat_map(|own| own.supply.paths()).collect();
-    let is_apart = |found: &Found| !found.supply.paths().any(|path| paths.contains(path));
-    let (apart, known): (Vec<_>, Vec<_>) = survey.found.into_iter().partition(is_apart);
-    survey.found = apart;
-    let known = known.iter().map(|found| unknown(plan, found).to_string()).collect::<Vec<_>>();
+    let is_disjoint = |found: &Found| !found.supply.paths().any(|path| paths.contains(path));
+    let (disjoint, known): (Vec<_>, Vec<_>) = survey.found.into_iter().partition(is_disjoint);
+    survey.found = disjoint;
+    let known = known.iter().map(|found| unplanned(plan, found).to_string()).collect::<Vec<_>>();
     let taken = plan.sequences.iter().map(|own| own.name.clone()).collect();
     let new = Plan::new(plan.source.clone(), plan.scope.clone(), Vec::new());
     let mut added = propose_all(source, survey, new, taken, options).await?;
@@ -122,7 +127,7 @@ pub async fn extend(
     Ok(added)
 }
 
-/// Fills an empty `plan` with a sequence for all that was found, under names that are not `taken`.
+/// Fills an empty `plan` with an entry for each supply, avoiding the names in `taken`.
 async fn propose_all(
     source: &mut Source,
     survey: Survey,
@@ -131,7 +136,7 @@ async fn propose_all(
     options: &Discover,
 ) -> Result<Discovery, Error> {
     let Survey { found, unclear, borrowed, hidden, filled: _ } = survey;
-    let found = join(found);
+    let found = pair_by_name(found);
     let over = if options.head_room.is_some() { Duration::ZERO } else { options.measure };
     let supplies = found.iter().map(|found| (&found.supply, found.direction()));
     let measured = measure(source, supplies, over).await?;
@@ -139,7 +144,7 @@ async fn propose_all(
     let missing = unclear.into_iter().map(|(supply, problem)| format!("{supply} {problem}"));
     let borrowed = borrowed.iter().map(ToString::to_string).collect();
     let mut review = Review { missing: missing.collect(), borrowed, ..Review::default() };
-    let mut paces = Vec::new();
+    let mut measurements = Vec::new();
     let furthest = |own: &Found| {
         let others = found.iter().zip(&measured).filter(|(other, _)| own.may_take_from(other));
         let others = others.filter_map(|(_, measured)| Some(measured.as_ref().ok()?.furthest));
@@ -158,31 +163,33 @@ async fn propose_all(
             Ok((planned, remarks, measured)) => {
                 plan.sequences.push(planned);
                 review.remarks.push(remarks);
-                paces.push(measured);
+                measurements.push(measured);
             }
             Err(problem) => review.missing.push(format!("{what}: {problem}")),
         }
     }
-    review.lasts = lasts(&plan.sequences, &paces, over);
+    review.lasts = lasts(&plan.sequences, &measurements, over);
     Ok(Discovery { plan, review, hidden })
 }
 
-/// For how long the source can go on before the first of its counters reaches the line.
-fn lasts(sequences: &[Planned], paces: &[Measured], over: Duration) -> String {
+/// Describes how long the headroom lasts until the first counter reaches its boundary.
+fn lasts(sequences: &[Planned], measurements: &[Measured], over: Duration) -> String {
     if over.is_zero() {
-        return "How long the source can go on was not measured; `lseq migrate watch` tells."
+        return "The ID rate was not measured; `lseq migrate watch` shows how long the headroom \
+            lasts."
             .to_owned();
     }
-    let days = sequences.iter().zip(paces).filter_map(|(planned, measured)| {
+    let days = sequences.iter().zip(measurements).filter_map(|(planned, measured)| {
         let left = planned.left(measured.furthest);
         Some((measured.days(left)?, planned, measured.lasts(left)))
     });
     match days.min_by(|a, b| a.0.total_cmp(&b.0)) {
         Some((_, planned, lasts)) => {
-            format!("The source can go on {lasts}: then `{}` is at its line.", planned.name)
+            format!("`{}` reaches its boundary first; headroom: {lasts}.", planned.name)
         }
         None => format!(
-            "The source gave no ids for {over:?}; `lseq migrate watch` tells how long it can go on."
+            "The source issued no IDs in {over:?}; `lseq migrate watch` shows how long the \
+             headroom lasts."
         ),
     }
 }

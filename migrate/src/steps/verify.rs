@@ -1,4 +1,4 @@
-//! Checks that no id can come from both sides, and that the plan forgets nothing.
+//! The `verify` step: checks that source and target cannot issue the same ID.
 
 use std::time::Duration;
 
@@ -13,25 +13,26 @@ use crate::sequences::Sequences;
 use crate::source::{Limit, Source};
 use crate::supply::Fence;
 
-/// A sequence that is right.
+/// A plan entry whose sequence and fence passed verification.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Verified {
-    /// The sequence.
+    /// The name of the target sequence.
     pub sequence: SequenceName,
-    /// The last id that it has reserved.
+    /// The last ID that the target has reserved.
     pub value: i64,
-    /// How far the source has come.
+    /// The source's high-water mark.
     pub furthest: i64,
 }
 
-/// Checks that no id can come from both sides, and that the plan forgets nothing. Changes nothing.
+/// Checks that the plan is complete and that source and target cannot issue the same ID.
 ///
-/// While the report has no problem, the source can't make an id that the new side gives.
+/// Changes nothing. The result applies to the current schema, so verify again after changing it.
+/// `docs/migration-analysis.md` lists what the check cannot see.
 ///
 /// # Errors
 ///
-/// [`Refused`](crate::ErrorKind::Refused): the plan is for another source.
-/// [`Unavailable`](crate::ErrorKind::Unavailable): the source has gone.
+/// - [`Refused`](crate::ErrorKind::Refused): the plan is for another source.
+/// - [`Unavailable`](crate::ErrorKind::Unavailable): the source is unreachable.
 pub async fn verify(
     plan: &Plan,
     source: &mut Source,
@@ -39,15 +40,15 @@ pub async fn verify(
 ) -> Result<Report<Verified>, Error> {
     let survey = plan.survey(source).await?;
     let mut report = Report { done: Vec::new(), problems: coverage_problems(plan, &survey) };
-    // Before the ids are read: those that were made without a fence are seen then.
+    // Check the fences first, so that the readings include every ID issued before they existed.
     let mut fences = Vec::with_capacity(plan.sequences.len());
     for planned in &plan.sequences {
         fences.push(check_fence(planned, source).await);
     }
     report.problems.extend(Sequences::new(store, &source.options).orphaned(plan).await);
-    let judged = check_entries(source, plan, store, Duration::ZERO).await?;
-    for ((planned, judged), fence) in judged.into_iter().zip(fences) {
-        let verified = judged.and_then(|(value, measured)| {
+    let checked = check_entries(source, plan, store, Duration::ZERO).await?;
+    for ((planned, checked), fence) in checked.into_iter().zip(fences) {
+        let verified = checked.and_then(|(value, measured)| {
             let furthest = measured.furthest;
             fence.map(|()| Verified { sequence: planned.name.clone(), value, furthest })
         });
@@ -60,9 +61,9 @@ async fn check_fence(planned: &Planned, source: &mut Source) -> Result<(), Strin
     let limit = Limit::Fence(planned.last_of_source());
     match pending_statements(source, planned, limit).await {
         Ok(statements) if statements.is_empty() => Ok(()),
-        // A table that refuses every row beyond the line does more than it has to, as the first release had it.
+        // A table fence, which the first release always installed, is stricter and also suffices.
         Ok(_) if source.holds(&planned.supply, Fence::Table, limit).await => Ok(()),
-        Ok(_) => Err("nothing keeps the source from the ids of the new side: fence it".to_owned()),
+        Ok(_) => Err("the source is not fenced; run `lseq migrate fence`".to_owned()),
         Err(error) => Err(error.in_one_line()),
     }
 }

@@ -1,4 +1,4 @@
-//! What `lseq migrate` reads of the triggers in a source.
+//! Fuzzes the trigger and routine analysis of `lseq migrate`.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|text: &str| {

@@ -13,38 +13,39 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
 
-/// Find every column that takes ids, and write a plan
+/// Find the source's ID columns and write a migration plan
 ///
-/// Reads the catalogue, every counter and the largest id of every column, in transactions that are read only. Changes
-/// nothing. The first id of each new sequence lies beyond the larger of the two, with room for what the source gives
-/// until the cut-over.
+/// Reads the catalog, every counter and the largest ID of every column, without changing anything.
+/// Each sequence starts beyond both the counter and the largest ID, leaving headroom for the IDs
+/// that the source issues until cutover.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-What can't be read, or can't go on, is named, stands in the plan as MISSING, and makes it exit
-with 1; all else is in the plan.
-With --json: {\"sequence\":..,\"source\":..,\"furthest\":..,\"start_value\":..,\"remarks\":[..]} for each
-sequence; the plan itself is written with -o only.")]
+Exits with 1 if a column cannot be read or migrated, or a routine needs a decision. The plan is
+still written, with those problems marked MISSING.
+With --json, prints one object per sequence, and writes the plan only if -o is given:
+{\"sequence\":..,\"source\":..,\"furthest\":..,\"start_value\":..,\"remarks\":[..]}")]
 pub(crate) struct Args {
     #[command(flatten)]
     source: SourceArgs,
-    /// Only this schema; can be given several times
+    /// Include only this schema (repeatable)
     #[arg(long = "schema", value_name = "NAME")]
     schemas: Vec<String>,
-    /// Only this table, as NAME or SCHEMA.NAME; can be given several times
+    /// Include only this table, as NAME or SCHEMA.NAME (repeatable)
     #[arg(long = "table", value_name = "NAME")]
     tables: Vec<String>,
-    /// How many more ids the source may give [default: a million or 30 days, at most 1 % of what the column holds]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    /// How many more IDs the source may issue [default: one million or 30 days' worth, at most 1%
+    /// of the column's range]
+    #[arg(long = "headroom", alias = "head-room", value_name = "N", allow_negative_numbers = true)]
     head_room: Option<u64>,
-    /// For how long the source is watched to tell its pace; not at all with --head-room
+    /// How long to measure the source's ID rate; ignored with --headroom
     #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration::parse)]
     measure: Duration,
-    /// Write the plan to this file, which must not be there yet, instead of standard output
+    /// Write the plan to this new file instead of standard output
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Add what this plan doesn't know yet, as a table that is new, and leave all else in it as it is
+    /// Add new ID columns to an existing plan, leaving its entries unchanged
     ///
-    /// Made for the time in which both sides give ids. `seed` and `fence` see to the new sequences afterwards.
+    /// Safe while both source and target issue IDs. Run `seed` and `fence` afterward.
     #[arg(long, value_name = "PLAN", conflicts_with_all = ["output", "schemas", "tables"])]
     add_to: Option<PathBuf>,
 }
@@ -53,7 +54,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let printer = context.printer;
         if let Some(file) = &self.output {
-            check_free(file)?;
+            check_new_file(file)?;
         }
         let mut plan = match &self.add_to {
             Some(file) => Some(Plan::read(file, context.timeout()?)?),
@@ -83,8 +84,8 @@ impl Args {
             outcome.error(problem);
         }
         outcome.exit(
-            "missing in the plan",
-            "mend what the errors say and discover again, or see to those by hand",
+            "the plan is incomplete",
+            "fix the errors above and discover again, or resolve them in the plan",
         )
     }
 }
@@ -100,25 +101,24 @@ fn show(discovery: &Discovery, outcome: &mut Outcome) {
             "start_value": start,
             "remarks": remarks,
         });
-        let text = format!("{name}: starts at {start}, {supply} has come to {furthest}");
+        let text = format!("{name}: starts at {start}, {supply} has reached {furthest}");
         outcome.answer(text, &object);
     }
 }
 
-fn check_free(file: &Path) -> Result<(), Failure> {
-    let folder = file.parent().filter(|folder| !folder.as_os_str().is_empty());
-    let is_taken = folder.unwrap_or(Path::new(".")).metadata().and_then(|_| file.try_exists());
+fn check_new_file(file: &Path) -> Result<(), Failure> {
+    let directory = file.parent().filter(|directory| !directory.as_os_str().is_empty());
+    let is_taken = directory.unwrap_or(Path::new(".")).metadata().and_then(|_| file.try_exists());
     match is_taken {
         Ok(false) => Ok(()),
-        Ok(true) => Err(Failure::refused(format!("{} is there already", file.display())).hint(
-            "nothing was written: a plan may have been edited, so it is never replaced; name another file",
-        )),
+        Ok(true) => Err(Failure::refused(format!("{} already exists", file.display()))
+            .hint("nothing was written: plans are never overwritten; choose another file")),
         Err(error) => Err(unwritable(file, error)),
     }
 }
 
 fn unwritable(file: &Path, error: io::Error) -> Failure {
-    Failure::refused(format!("can't write {}", file.display()))
+    Failure::refused(format!("cannot write {}", file.display()))
         .source(error)
-        .hint("nothing was written: -o names a new file in a folder that is there")
+        .hint("nothing was written: -o must name a new file in an existing directory")
 }

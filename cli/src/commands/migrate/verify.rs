@@ -11,20 +11,20 @@ use crate::client::Client;
 use crate::exit::Exit;
 use crate::failure::Failure;
 
-/// Check that no id can come from both sides, and that the plan forgets nothing
+/// Check that the plan is complete and that source and target cannot issue the same ID
 ///
-/// Changes nothing.
+/// Changes nothing. Run it again after every schema change in the source.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Exits with 1 if anything is wrong, and names it.
-With --json: {\"sequence\":..,\"value\":..,\"furthest\":..} for each sequence that is right, and
-{\"sequence\":..,\"value\":..,\"target\":..} for each table.")]
+Prints each problem and exits with 1 if there are any.
+With --json: {\"sequence\":..,\"value\":..,\"furthest\":..} for each verified sequence, and
+{\"sequence\":..,\"value\":..,\"target\":..} for each target table.")]
 pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
-    /// Read a table of the new side too: no id in it may lie beyond its sequence; can be given several times
+    /// Also check that a target table has no ID beyond its sequence's watermark (repeatable)
     ///
-    /// It is read as a whole, in parts, from the cluster that the sequences live in.
+    /// Scans the whole table, which must be in the same cluster as the sequences.
     #[arg(long = "target", value_name = "SEQUENCE=KEYSPACE.TABLE.COLUMN", value_parser = Target::parse)]
     targets: Vec<Target>,
 }
@@ -59,16 +59,16 @@ impl Args {
                 outcome.answer(format!("{sequence}: at {value}, its table at {furthest}"), &object);
             }
         }
-        outcome.exit("not right", "docs/migration.md says how to go on")
+        outcome.exit("verification failed", "see docs/migration.md for how to resolve each problem")
     }
 }
 
-/// A session of the driver, on the cluster that the sequences live in.
+/// Returns a driver session for the cluster that stores the sequences.
 fn connect(client: &Client) -> anyhow::Result<Arc<Session>> {
     if client.store.location().starts_with("sqlite:") {
-        let message = "--target reads tables of Cassandra and ScyllaDB, and the store is a file";
+        let message = "--target requires a Cassandra or ScyllaDB store, but the store is SQLite";
         return Err(Failure::usage(message)
-            .hint("leave it out, or name the cluster with --store")
+            .hint("omit --target, or select the cluster with --store")
             .into());
     }
     Ok(client.cluster()?.session().clone())

@@ -41,13 +41,13 @@ impl Column {
     }
 
     /// Its default, if that asks a sequence object: columns with the same one share their ids.
-    pub(super) fn asked(&self) -> Option<&str> {
+    pub(super) fn sequences(&self) -> Option<&str> {
         self.default.as_deref().filter(|_| self.asks(None))
     }
 
     /// The sequence object that its default asks, as it stands in SQL.
     pub(super) fn sequence(&self) -> Option<&str> {
-        let (_, rest) = self.asked()?.split_once("nextval(")?;
+        let (_, rest) = self.sequences()?.split_once("nextval(")?;
         rest.split_once(')').map(|(sequence, _)| sequence)
     }
 
@@ -59,7 +59,8 @@ impl Column {
         Supply::of([database.to_owned(), self.table.clone(), self.name.clone()])
     }
 
-    /// `engine`: that of its table, if it has no transactions. `maker`: what makes its ids, if the table's counter does not.
+    /// `engine`: that of its table, if it has no transactions. `maker`: what makes its ids, if the
+    /// table's counter does not.
     pub(super) fn add(
         &self,
         survey: &mut Survey,
@@ -73,7 +74,8 @@ impl Column {
         let Some(bounds) = bounds_of(&self.kind) else {
             if self.is_counted || self.asks(None) {
                 let problem = format!(
-                    "takes ids as {}, and only whole numbers can be followed: change its type, or name it in `ignored` and see to it yourself",
+                    "takes ids as {}, and only whole numbers can be followed: change its type, or \
+                     name it in `ignored` and see to it yourself",
                     self.kind
                 );
                 survey.unclear.push((supply, problem));
@@ -89,7 +91,8 @@ impl Column {
         if let Some(engine) = engine {
             let table = format!("{}.{}", quoted(database), quoted(&self.table));
             remarks.push(format!(
-                "{engine} keeps a row that a trigger refuses, so {path} can't be fenced: ALTER TABLE {table} ENGINE = InnoDB"
+                "{engine} keeps a row that a trigger refuses, so {path} can't be fenced: ALTER \
+                 TABLE {table} ENGINE = InnoDB"
             ));
         }
         let default = self.default.as_ref().filter(|default| default.contains('('));

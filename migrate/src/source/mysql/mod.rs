@@ -1,8 +1,8 @@
-//! MySQL 8 and MariaDB 10.6 and later: columns with `AUTO_INCREMENT`, and keys that applications fill.
+//! The source implementation for MySQL 8 and MariaDB 10.6 or later.
 
 mod column;
 mod dialect;
-mod rights;
+mod privileges;
 mod survey;
 mod table;
 
@@ -24,14 +24,14 @@ pub(super) struct MySql {
     database: String,
     is_mariadb: bool,
     timeout: Duration,
-    /// What the last survey has found, with which every step begins: the application's triggers,
+    /// The application's triggers. This and the following fields are cached by the last survey.
     triggers: Vec<Trigger>,
-    /// tables whose engine has no transactions, with that engine,
+    /// The engine of each non-transactional table.
     engines: BTreeMap<String, String>,
-    /// the names of the triggers of fences, with their tables,
+    /// The name and table of each fence trigger.
     fences: Vec<(String, String)>,
-    /// and the sequence objects that keys ask, by table and column.
-    asked: BTreeMap<(String, String), String>,
+    /// The sequence object that each column default calls, by table and column.
+    sequences: BTreeMap<(String, String), String>,
 }
 
 impl MySql {
@@ -53,25 +53,26 @@ impl MySql {
             triggers: Vec::new(),
             engines: BTreeMap::new(),
             fences: Vec::new(),
-            asked: BTreeMap::new(),
+            sequences: BTreeMap::new(),
         })
     }
 
-    /// The rows of a query of ours. Its settings end with it: behind a proxy, the application has the connection next.
+    /// Runs a query and restores the session settings, since a proxy may hand the connection to the
+    /// application next.
     async fn rows(&mut self, sql: &str) -> Result<Vec<MySqlRow>, Error> {
         if self.is_mariadb {
             let seconds = self.timeout.as_secs_f64();
             let sql = format!("SET STATEMENT max_statement_time = {seconds:.3} FOR {sql}");
             return self.connection.rows(sql).await;
         }
-        // MySQL shows counters that are a day old unless it is told not to.
+        // By default, MySQL caches AUTO_INCREMENT statistics for a day.
         let settings = [
             Setting("information_schema_stats_expiry", 0),
             Setting("max_execution_time", self.timeout.as_millis()),
         ];
         self.set(&settings).await?;
         let rows = self.connection.rows(sql.to_owned()).await;
-        self.put_back(&settings).await?;
+        self.restore(&settings).await?;
         rows
     }
 
@@ -87,7 +88,7 @@ impl MySql {
         Ok(())
     }
 
-    async fn put_back(&mut self, settings: &[Setting]) -> Result<(), Error> {
+    async fn restore(&mut self, settings: &[Setting]) -> Result<(), Error> {
         for Setting(name, _) in settings {
             self.connection.run(format!("SET SESSION {name} = @lseq_{name}")).await?;
         }
@@ -99,29 +100,32 @@ impl MySql {
         match hides_refusals(&self.triggers, table) {
             None => Ok(()),
             Some(name) => Err(Error::refused(format!(
-                "{name} catches errors, and by it rows may come into {table}, where the server keeps what a fence has refused then: take its \
-                 handler out, or write `accepted = \"...\"`"
+                "{name} catches errors, and by it rows may come into {table}, where the server \
+                 keeps what a fence has refused then: take its handler out, or write `accepted = \
+                 \"...\"`"
             ))),
         }
     }
 
-    /// A trigger that refuses a row can't take it back where there are no transactions.
+    /// Rejects non-transactional engines, which keep a row even if a trigger raises an error.
     fn check_engine(&self, [schema, table, _]: &ColumnPath) -> Result<(), Error> {
         let Some(engine) = self.engines.get(table) else { return Ok(()) };
         let table = format!("{}.{}", quoted(schema), quoted(table));
         Err(Error::refused(format!(
-            "{engine} keeps a row that a trigger refuses, so it can't be limited: ALTER TABLE {table} ENGINE = InnoDB"
+            "{engine} keeps rows that a trigger rejects, so the table cannot be fenced: ALTER \
+             TABLE {table} ENGINE = InnoDB"
         )))
     }
 
-    /// Each statement commits by itself; the lock keeps the application from seeing what is half done.
+    /// Runs DDL statements. Each commits separately; the table lock hides intermediate states.
     async fn change(&mut self, statements: &[String], timeout: Duration) -> Result<(), Error> {
         for (done, statement) in statements.iter().enumerate() {
             let Err(error) = self.connection.change(statement.clone(), timeout).await else {
                 continue;
             };
             if statement.starts_with("SELECT") && error.kind() == ErrorKind::Refused {
-                let message = "the source has come beyond the line meanwhile, or it can't be read: discover again";
+                let message = "the source has crossed the boundary or cannot be read: run `lseq \
+                    migrate discover` again";
                 return Err(Error::refused(message).with_source(error.in_one_line()));
             }
             let changes = ["CREATE", "DROP", "ALTER"];
@@ -140,14 +144,14 @@ impl MySql {
     }
 }
 
-/// A session setting, and its value.
+/// The name and value of a session variable.
 struct Setting(&'static str, u128);
 
 impl Catalog for MySql {
     async fn identity(&mut self) -> Result<Identity, Error> {
-        // MySQL has a name for each server; where there is none, host and port must do.
-        let sql =
-            "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('server_uuid', 'hostname', 'port')";
+        // MariaDB has no server UUID, so fall back to the host and port.
+        let sql = "SHOW GLOBAL VARIABLES WHERE Variable_name IN ('server_uuid', 'hostname', \
+            'port')";
         let (mut uuid, mut host, mut port) = (None, String::new(), String::new());
         for row in self.connection.rows(sql.to_owned()).await? {
             match get::<_, String>(&row, 0)?.as_str() {
@@ -165,7 +169,8 @@ impl Catalog for MySql {
         if !["0", "OFF"].contains(&get::<_, String>(&row, 0)?.as_str()) {
             return Ok(true);
         }
-        // The first is MariaDB's, the last that of MySQL before 8.0.22. They want a right that the user may not have.
+        // The syntax of MariaDB, MySQL, and MySQL before 8.0.22. Each requires a privilege that the
+        // user may lack.
         for sql in ["SHOW ALL SLAVES STATUS", "SHOW REPLICA STATUS", "SHOW SLAVE STATUS"] {
             match self.connection.rows(sql.to_owned()).await {
                 Ok(rows) => return Ok(!rows.is_empty()),
@@ -173,7 +178,7 @@ impl Catalog for MySql {
                 Err(error) => return Err(error),
             }
         }
-        // Anybody may read this one, which MySQL 8 does not have.
+        // This status variable needs no privilege, but MySQL 8 does not have it.
         let running =
             self.connection.rows("SHOW GLOBAL STATUS LIKE 'Slaves_running'".to_owned()).await?;
         let running = running.first().map(|row| get::<_, String>(row, 1)).transpose()?;
@@ -190,8 +195,8 @@ impl Catalog for MySql {
             let (table, _) = self.table(column).await?;
             reading = reading.max(table.reading());
             let [_, table, name] = column;
-            if let Some(sequence) = self.asked.get(&(table.clone(), name.clone())).cloned() {
-                // What the server has taken for its cache counts as given.
+            if let Some(sequence) = self.sequences.get(&(table.clone(), name.clone())).cloned() {
+                // Values in the server's sequence cache count as issued.
                 let sql = format!("SELECT CAST(next_not_cached_value - 1 AS CHAR) FROM {sequence}");
                 let counter = Some(bigint(&get::<_, String>(&self.row(&sql).await?, 0)?)?);
                 reading = reading.max(Reading { counter, stored: None });
@@ -208,11 +213,11 @@ impl Catalog for MySql {
     ) -> Result<Vec<String>, Error> {
         let mut statements = Vec::new();
         for path in &supply.columns {
-            let (table, words) = self.table(path).await?;
-            // A table that counts in one column may have its key in another.
-            let name = if table.counter.is_some() { &words.label } else { &words.path };
-            let own = table.statements(name, fence, limit, &words);
-            // Somebody may have changed it since there is a fence.
+            let (table, dialect) = self.table(path).await?;
+            // The AUTO_INCREMENT column and the primary key can differ, and need distinct names.
+            let name = if table.counter.is_some() { &dialect.label } else { &dialect.path };
+            let own = table.statements(name, fence, limit, &dialect);
+            // Check fenced tables too: the schema may have changed since they were fenced.
             if !matches!(limit, Limit::Reopen { .. }) {
                 self.check_engine(path)?;
                 self.check_triggers(&path[1])?;
@@ -223,28 +228,29 @@ impl Catalog for MySql {
     }
 
     async fn run(&mut self, statements: &[String], lock_timeout: Duration) -> Result<(), Error> {
-        // It counts in whole seconds.
+        // `lock_wait_timeout` is in whole seconds.
         let seconds = lock_timeout.as_millis().div_ceil(1000).max(1);
-        // In a strict mode, no table can be altered whose dates have the default that such modes forbid.
+        // Strict modes refuse to alter a table that has a zero date as a column default.
         let mut settings = vec![Setting("lock_wait_timeout", seconds), Setting("sql_mode", 0)];
-        // The counter is looked at once more when the table is locked.
+        // The counter is checked again under the table lock and must not be a cached value.
         if !self.is_mariadb {
             settings.push(Setting("information_schema_stats_expiry", 0));
         }
         self.set(&settings).await?;
         let done = self.change(statements, lock_timeout).await;
         let unlocked = self.connection.run("UNLOCK TABLES".to_owned()).await;
-        let put_back = self.put_back(&settings).await;
-        done.and(unlocked).and(put_back)
+        let restore = self.restore(&settings).await;
+        done.and(unlocked).and(restore)
     }
 
     fn about_limits(&self) -> &'static str {
-        "each table is locked for a moment: that waits for the transactions that use it, and what wants the table waits behind \
-         it, up to the lock timeout; at the limit an INSERT without an id fails with SQLSTATE 45000, and a message that names \
-         lseq migrate. The triggers act with the rights of this user: keep it, or every INSERT fails"
+        "each table is locked briefly: the lock waits for open transactions, and other queries \
+         queue behind it for up to the lock timeout. At the boundary, an INSERT without an ID \
+         fails with SQLSTATE 45000 and a message that mentions lseq migrate. The triggers run \
+         with this user's privileges: if the user is dropped, every INSERT fails"
     }
 
-    /// A trigger holds the sign that ends a statement.
+    /// Changes the delimiter, because trigger bodies contain semicolons.
     fn script(&self, statements: &[String]) -> String {
         format!(
             "SET SESSION sql_mode = '';\nDELIMITER //\n{}//\nDELIMITER ;",

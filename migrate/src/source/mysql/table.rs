@@ -1,4 +1,4 @@
-//! How one table stands: its counter, its ids, and the triggers that see its rows.
+//! Reads the counter, largest ID and fence triggers of a MySQL table.
 
 use super::MySql;
 use super::dialect::{MySqlDialect, literal, quoted};
@@ -8,15 +8,15 @@ use crate::source::connection::get;
 use crate::source::fence::{FenceTriggers, Table};
 use crate::supply::ColumnPath;
 
-/// A trigger of a fence.
-struct Found {
+/// A fence trigger found in the catalog.
+struct InstalledTrigger {
     name: String,
-    does: String,
+    body: String,
 }
 
-impl Found {
-    fn is_about(&self, column: &str) -> bool {
-        self.does.contains(&format!("NEW.{}", quoted(column)))
+impl InstalledTrigger {
+    fn refers_to(&self, column: &str) -> bool {
+        self.body.contains(&format!("NEW.{}", quoted(column)))
     }
 }
 
@@ -35,14 +35,14 @@ impl MySql {
             quoted(table)
         );
         let own = match triggers.closed_boundary() {
-            Some(line) => format!("{largest} WHERE {} <= {line}", quoted(column)),
+            Some(boundary) => format!("{largest} WHERE {} <= {boundary}", quoted(column)),
             None => largest.clone(),
         };
-        // A table that never had a row may have no next id yet.
+        // AUTO_INCREMENT can be NULL for a table that has never had a row.
         let sql = format!(
             "SELECT CAST((SELECT COALESCE(t.AUTO_INCREMENT, 1) FROM information_schema.COLUMNS c \
-                 WHERE {} AND c.COLUMN_NAME = {} AND c.EXTRA LIKE '%auto_increment%') AS CHAR), ({largest}), ({own}) \
-             FROM information_schema.TABLES t WHERE {}",
+             WHERE {} AND c.COLUMN_NAME = {} AND c.EXTRA LIKE '%auto_increment%') AS CHAR), \
+             ({largest}), ({own}) FROM information_schema.TABLES t WHERE {}",
             is_table(path, "c.TABLE_SCHEMA", "c.TABLE_NAME"),
             literal(column),
             is_table(path, "t.TABLE_SCHEMA", "t.TABLE_NAME")
@@ -54,47 +54,50 @@ impl MySql {
         };
         let counter = number(0)?.map(|next| next.saturating_sub(1));
         let state = Table { triggers, counter, largest: number(1)?, own: number(2)? };
-        let is_current = found.iter().all(|trigger| trigger.is_about(column));
-        let words = MySqlDialect::new(path, self.label(table, column), is_current);
-        Ok((state, words))
+        let is_current = found.iter().all(|trigger| trigger.refers_to(column));
+        let dialect = MySqlDialect::new(path, self.label(table, column), is_current);
+        Ok((state, dialect))
     }
 
-    /// The triggers of this column's fence. What looks at a column that is gone keeps every row out, and belongs to whichever fence is
-    /// set next.
-    async fn triggers_for(&mut self, path: &ColumnPath) -> Result<Vec<Found>, Error> {
+    /// Returns the fence triggers of a column. Includes triggers that refer to a renamed or dropped
+    /// column: they reject every row, so the next fence must replace them.
+    async fn triggers_for(&mut self, path: &ColumnPath) -> Result<Vec<InstalledTrigger>, Error> {
         let sql = format!(
-            "SELECT CAST(TRIGGER_NAME AS CHAR), CAST(ACTION_STATEMENT AS CHAR) FROM information_schema.TRIGGERS \
-             WHERE {} AND LEFT(TRIGGER_NAME, 5) = 'lseq_'",
+            "SELECT CAST(TRIGGER_NAME AS CHAR), CAST(ACTION_STATEMENT AS CHAR) FROM \
+             information_schema.TRIGGERS WHERE {} AND LEFT(TRIGGER_NAME, 5) = 'lseq_'",
             is_table(path, "EVENT_OBJECT_SCHEMA", "EVENT_OBJECT_TABLE")
         );
         let rows = self.rows(&sql).await?;
-        let rows =
-            rows.iter().map(|row| Ok::<_, Error>(Found { name: get(row, 0)?, does: get(row, 1)? }));
+        let rows = rows
+            .iter()
+            .map(|row| Ok::<_, Error>(InstalledTrigger { name: get(row, 0)?, body: get(row, 1)? }));
         let mut found = rows.collect::<Result<Vec<_>, _>>()?;
         let column = &path[2];
-        if found.iter().all(|trigger| trigger.is_about(column)) {
+        if found.iter().all(|trigger| trigger.refers_to(column)) {
             return Ok(found);
         }
         let sql = format!(
-            "SELECT CAST(COLUMN_NAME AS CHAR) FROM information_schema.COLUMNS WHERE {} AND COLUMN_NAME <> {}",
+            "SELECT CAST(COLUMN_NAME AS CHAR) FROM information_schema.COLUMNS WHERE {} AND \
+             COLUMN_NAME <> {}",
             is_table(path, "TABLE_SCHEMA", "TABLE_NAME"),
             literal(column)
         );
         for row in self.rows(&sql).await? {
             let other: String = get(&row, 0)?;
-            found.retain(|trigger| !trigger.is_about(&other));
+            found.retain(|trigger| !trigger.refers_to(&other));
         }
         Ok(found)
     }
 
-    /// What the names of a table's triggers end in: its own name, unless another one took its fence along when it was renamed.
+    /// Returns the suffix for a table's fence trigger names: the table name, extended if a renamed
+    /// table still has triggers with that suffix.
     fn label(&self, table: &str, column: &str) -> String {
         let end = |name: &str| {
             let (_, end) = name.strip_prefix("lseq_")?.split_once('_')?;
             let last = end.split_once('_').filter(|(last, _)| last.parse::<i64>().is_ok());
             Some(last.map_or(end, |(_, end)| end).to_owned())
         };
-        // To the server, names of triggers are the same in any case.
+        // Trigger names are case-insensitive.
         let is_taken = |label: &str| {
             let ends = [label.to_lowercase(), format!("{label}.{column}").to_lowercase()];
             let mut others = self.fences.iter().filter(|(_, on)| on != table);
@@ -108,10 +111,12 @@ impl MySql {
     }
 }
 
-/// The first comparison finds the table without opening all of them, the second tells capitals apart.
+/// Returns a SQL condition that selects one table. The plain comparison avoids opening every table,
+/// and the binary one makes the match case-sensitive.
 fn is_table([schema, table, _]: &ColumnPath, schema_column: &str, table_column: &str) -> String {
     let (schema, table) = (literal(schema), literal(table));
     format!(
-        "{schema_column} = {schema} AND {table_column} = {table} AND BINARY {table_column} = {table}"
+        "{schema_column} = {schema} AND {table_column} = {table} AND BINARY {table_column} = \
+         {table}"
     )
 }

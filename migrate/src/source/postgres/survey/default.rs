@@ -1,8 +1,7 @@
-//! Whether a column's default gives a counter's values as they are.
+//! Recognizes column defaults that return a sequence's value unchanged.
 
-/// Whether `expression`, as PostgreSQL prints it, is nothing but a call of `function` for one sequence.
-///
-/// A type's name may follow: a number of another width is the same number.
+/// Returns whether `expression`, as PostgreSQL prints it, is a single call of `function` on one
+/// sequence. A trailing cast is allowed, since it preserves the value.
 pub(super) fn is_call(function: &str, expression: &str) -> bool {
     let is_type = |kind: &str| kind.chars().all(|c| c.is_alphanumeric() || " _(),.\"".contains(c));
     let inner = expression.strip_prefix('(').and_then(|rest| rest.rsplit_once(")::"));
@@ -10,7 +9,8 @@ pub(super) fn is_call(function: &str, expression: &str) -> bool {
     let argument = call.strip_prefix(function).and_then(|rest| rest.strip_prefix('('));
     let argument = argument.and_then(|rest| rest.strip_suffix("::regclass)"));
     let name = argument.map(|text| {
-        // As text, it is looked up at every call: without a schema, other users may find another one.
+        // A text argument is resolved on each call, so an unqualified name depends on the caller's
+        // search path.
         let text = text
             .strip_prefix('(')
             .and_then(|text| text.strip_suffix("::text)"))
@@ -27,7 +27,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_call_by_itself_gives_the_counters_values() {
+    fn only_a_bare_call_is_recognized() {
         for expression in [
             "nextval('s'::regclass)",
             "nextval('shop.\"o''s\"'::regclass)",

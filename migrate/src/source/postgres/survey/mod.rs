@@ -1,6 +1,6 @@
 //! What PostgreSQL's catalogue tells of its sequences and keys, and what stops the ids of each.
 
-mod catalogue;
+mod catalog;
 mod column;
 mod default;
 mod trigger;
@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use sqlx::postgres::PgRow;
 
-use self::catalogue::{COLUMNS, PARENTS, SEQUENCES, TRIGGERS};
+use self::catalog::{COLUMNS, PARENTS, SEQUENCES, TRIGGERS};
 use self::column::{Column, Maker};
 use self::trigger::Trigger;
 use super::Postgres;
@@ -164,8 +164,8 @@ impl Fed {
 fn ambiguous(column: ColumnPath, counters: &BTreeSet<CounterPath>) -> (Supply, String) {
     let counters: Vec<String> = counters.iter().map(|counter| dotted(counter)).collect();
     let problem = format!(
-        "takes ids from {}: let it ask one of them, in its partitions too, or write a sequence for it into the plan by hand, \
-         beyond the ids of all of them and with `fence = \"table\"`",
+        "takes ids from {}: let it ask one of them, in its partitions too, or write a sequence \
+         for it into the plan by hand, beyond the ids of all of them and with `fence = \"table\"`",
         counters.join(" and from ")
     );
     (Supply::of(column), problem)
@@ -222,14 +222,15 @@ impl Sequence {
             && direction.is_beyond(last, self.end)
         {
             remarks.push(format!(
-                "its counter ends at {}, by a bound of its own or by an earlier fence: if that lies before the start here, \
-                 `seed` refuses it until the bound is taken away",
+                "its counter ends at {}, by a bound of its own or by an earlier fence: if that \
+                 lies before the start here, `seed` refuses it until the bound is taken away",
                 self.end
             ));
         }
         if self.increment_by.unsigned_abs() != 1 {
             remarks.push(format!(
-                "its counter goes by {}: ids in between count as given, and the new side goes by {}",
+                "its counter goes by {}: ids in between count as given, and the new side goes by \
+                 {}",
                 self.increment_by,
                 self.increment_by.signum()
             ));

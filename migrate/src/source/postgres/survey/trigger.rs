@@ -40,7 +40,8 @@ impl Trigger {
         Ok(Self { name: get(row, 2)?, table, is_first, language, source, written })
     }
 
-    /// Whether it may make the ids of `column`: in the row that it sees, or in whatever table its function writes to.
+    /// Whether it may make the ids of `column`: in the row that it sees, or in whatever table its
+    /// function writes to.
     pub(super) fn may_make(&self, path: &ColumnPath) -> bool {
         let [schema, table, column] = path;
         let sees = self.is_first && self.table == [schema.as_str(), table];
@@ -129,7 +130,8 @@ mod tests {
         for body in [
             "NEW.changed_at := now(); RETURN NEW;",
             "IF NEW.id = 5 THEN RAISE 'no'; END IF; RETURN NEW;",
-            "INSERT INTO log (id, what) VALUES (NEW.id, 'new.id := 5;'); RETURN COALESCE(NEW, OLD);",
+            "INSERT INTO log (id, what) VALUES (NEW.id, 'new.id := 5;'); RETURN COALESCE(NEW, \
+             OLD);",
             "SELECT count(*) INTO NEW.count FROM t WHERE t.id = NEW.id; RETURN NEW;",
             "-- NEW.id := 5;\n NEW.\"Id\" := 5; RETURN NULL;",
         ] {

@@ -1,40 +1,40 @@
-//! What a user sees of a database. Where a right is missing, the server shows less, and says nothing.
+//! Parses `SHOW GRANTS`. MySQL silently omits catalog rows that the user has no privilege for.
 
-/// What `SHOW GRANTS` tells.
-pub(super) struct Rights {
-    /// Each right with the pattern of its databases, and a table; `None` stands for all.
+/// The privileges of the current user.
+pub(super) struct Privileges {
+    /// Privilege, database pattern and table. A table of `None` means all tables.
     granted: Vec<(String, String, Option<String>)>,
 }
 
-impl Rights {
+impl Privileges {
     pub(super) fn new<'g>(grants: impl Iterator<Item = &'g str>) -> Self {
         Self { granted: grants.filter_map(granted).flatten().collect() }
     }
 
-    pub(super) fn see_triggers_of(&self, database: &str, table: &str) -> bool {
-        self.have("TRIGGER", database, Some(table))
+    pub(super) fn can_see_triggers(&self, database: &str, table: &str) -> bool {
+        self.has("TRIGGER", database, Some(table))
     }
 
-    pub(super) fn see_events_of(&self, database: &str) -> bool {
-        self.have("EVENT", database, None)
+    pub(super) fn can_see_events(&self, database: &str) -> bool {
+        self.has("EVENT", database, None)
     }
 
-    /// Whether none of its procedures and functions is left out. Their texts may be.
-    pub(super) fn see_routines_of(&self, database: &str) -> bool {
-        let rights =
+    /// Returns whether the catalog lists every routine. Their bodies may still be hidden.
+    pub(super) fn can_see_routines(&self, database: &str) -> bool {
+        let privileges =
             ["EXECUTE", "CREATE ROUTINE", "ALTER ROUTINE", "SHOW_ROUTINE", "SHOW CREATE ROUTINE"];
-        // Where MariaDB keeps them.
-        self.have("SELECT", "mysql", Some("proc"))
-            || rights.iter().any(|right| self.have(right, database, None))
+        // MariaDB stores routines in `mysql.proc`.
+        self.has("SELECT", "mysql", Some("proc"))
+            || privileges.iter().any(|privilege| self.has(privilege, database, None))
     }
 
-    /// Whether there is a right to a table; `None` stands for all.
-    fn have(&self, right: &str, database: &str, table: Option<&str>) -> bool {
+    /// Returns whether the user has a privilege on `table`, or on all tables if it is `None`.
+    fn has(&self, privilege: &str, database: &str, table: Option<&str>) -> bool {
         self.granted.iter().any(|(own, pattern, only)| {
-            let is_it = own == right || own == "ALL PRIVILEGES";
-            is_it
+            let is_granted = own == privilege || own == "ALL PRIVILEGES";
+            is_granted
                 && match only {
-                    // Wildcards stand for databases in a grant on all tables alone.
+                    // Wildcards apply only in database-level grants.
                     None => matches(pattern, database),
                     Some(only) => pattern == database && Some(&**only) == table,
                 }
@@ -42,25 +42,25 @@ impl Rights {
     }
 }
 
-/// The rights that a grant gives, and where.
+/// Parses one `GRANT` statement into its privileges and their scope.
 fn granted(grant: &str) -> Option<impl Iterator<Item = (String, String, Option<String>)>> {
-    let (rights, rest) = grant.strip_prefix("GRANT ")?.split_once(" ON ")?;
+    let (privileges, rest) = grant.strip_prefix("GRANT ")?.split_once(" ON ")?;
     let (database, rest) = name(rest)?;
     let (table, _) = name(rest.strip_prefix('.')?)?;
     let (database, table) = match database {
         None => ("%".to_owned(), None),
         Some(database) => (database, table),
     };
-    let rights = rights.split(',').map(|right| right.trim().to_owned());
-    Some(rights.map(move |right| (right, database.clone(), table.clone())))
+    let privileges = privileges.split(',').map(|privilege| privilege.trim().to_owned());
+    Some(privileges.map(move |privilege| (privilege, database.clone(), table.clone())))
 }
 
-/// A name at the beginning, `None` for a star; and what follows.
+/// Splits a quoted identifier, or `None` for `*`, from the start of `text`.
 fn name(text: &str) -> Option<(Option<String>, &str)> {
     if let Some(rest) = text.strip_prefix('*') {
         return Some((None, rest));
     }
-    // Quotation marks where the session has ANSI_QUOTES.
+    // The server uses double quotes in ANSI_QUOTES mode.
     let quote = text.chars().next().filter(|first| ['`', '"'].contains(first))?;
     let mut name = String::new();
     let mut rest = &text[1..];
@@ -77,7 +77,7 @@ fn name(text: &str) -> Option<(Option<String>, &str)> {
     }
 }
 
-/// As LIKE has it.
+/// Matches `name` against a SQL `LIKE` pattern.
 fn matches(pattern: &str, name: &str) -> bool {
     let mut chars = pattern.chars();
     match chars.next() {
@@ -105,21 +105,35 @@ mod tests {
 
     use super::*;
 
+    const PIECES: [&str; 12] =
+        ["GRANT ", "TRIGGER", " ON ", "`", "\"", ".", "*", "%", "_", "\\", "ü", ","];
+
     proptest! {
-        /// Whatever a server says, and wherever it breaks off.
         #[test]
-        fn any_grant_is_read_to_its_end(
-            text in vec(select(&["GRANT ", "TRIGGER", " ON ", "`", "\"", ".", "*", "%", "_", "\\", "ü", ","][..]), 0..20)
-        ) {
-            let text = text.concat();
-            Rights::new([&*text].into_iter()).see_triggers_of("ü_", "%`");
+        fn malformed_grants_confer_no_other_privilege(pieces in vec(select(&PIECES), 0..20)) {
+            let text = pieces.concat();
+            let privileges = Privileges::new([&*text].into_iter());
+            prop_assert!(!privileges.can_see_events("ü_"));
+            prop_assert!(text.contains("TRIGGER") || !privileges.can_see_triggers("ü_", "%`"));
+        }
+
+        #[test]
+        fn both_quoting_styles_name_the_same_table(pieces in vec(select(&PIECES), 1..8)) {
+            let table = pieces.concat();
+            for quote in ["`", "\""] {
+                let escaped = table.replace(quote, &quote.repeat(2));
+                let grant = format!("GRANT TRIGGER ON `shop`.{quote}{escaped}{quote} TO `u`");
+                let privileges = Privileges::new([&*grant].into_iter());
+                prop_assert!(privileges.can_see_triggers("shop", &table));
+                prop_assert!(!privileges.can_see_triggers("shop", "other"));
+            }
         }
     }
 
     #[test]
-    fn grants_tell_whose_triggers_are_seen() {
+    fn grants_determine_trigger_visibility() {
         let sees = |grant: &str, table: &str| {
-            Rights::new([grant].into_iter()).see_triggers_of("shop_1", table)
+            Privileges::new([grant].into_iter()).can_see_triggers("shop_1", table)
         };
         for grant in [
             "GRANT ALL PRIVILEGES ON *.* TO `lseq`@`127.0.0.1` IDENTIFIED BY PASSWORD '*80'",
@@ -145,10 +159,10 @@ mod tests {
     }
 
     #[test]
-    fn grants_tell_whose_procedures_and_events_are_seen() {
+    fn grants_determine_routine_and_event_visibility() {
         let sees = |grant: &str| {
-            let rights = Rights::new([grant].into_iter());
-            (rights.see_routines_of("shop"), rights.see_events_of("shop"))
+            let privileges = Privileges::new([grant].into_iter());
+            (privileges.can_see_routines("shop"), privileges.can_see_events("shop"))
         };
         for (grant, seen) in [
             ("GRANT ALL PRIVILEGES ON `shop`.* TO `u`@`%`", (true, true)),
