@@ -1,5 +1,5 @@
--- What a table of the published three-column form (name, node, value) lacks. `lseq init --adopt` adds what is missing,
--- and writes a birth for each of its rows.
+-- Adds the columns that an existing three-column table (name, node, value) lacks.
+-- `lseq init --adopt` does this and also writes a creation record for each row.
 ALTER TABLE lseq.counters ADD (
     created uuid,
     start_value bigint,

@@ -1,8 +1,8 @@
--- The tables of lamport-seq, for keyspace `lseq`. `lseq init` makes the same ones; by hand: cqlsh -f cql/tables.cql
--- (the keyspace first, cql/keyspace.cql). Nothing but lightweight transactions may ever write them, but for the last
--- table, which decides nothing.
+-- The tables that `lseq init` creates, here for the keyspace `lseq`. To create them manually, run
+-- cql/keyspace.cql and then this file with `cqlsh -f`.
+-- All tables except `reservations` must be written only by lightweight transactions.
 
--- One row per sequence. `value` is the last id that has been reserved, `node` the attempt that reserved it.
+-- One row per sequence. `value` is the last reserved ID, and `node` the attempt that reserved it.
 CREATE TABLE IF NOT EXISTS lseq.counters (
     name text PRIMARY KEY,
     node uuid,
@@ -18,16 +18,16 @@ CREATE TABLE IF NOT EXISTS lseq.counters (
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
--- The birth of every sequence. Written before its row and never deleted: a birth without a row is a lost row.
+-- Creation records. Each is written before its row and never deleted, so a lost row is detected.
 CREATE TABLE IF NOT EXISTS lseq.sequences (
     name text PRIMARY KEY,
     created uuid,
     created_at timestamp
-) WITH comment = 'Births of the sequences of lamport-seq: never deleted'
+) WITH comment = 'Creation records of lamport-seq: never deleted'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
--- Which format these tables have.
+-- The format version of these tables.
 CREATE TABLE IF NOT EXISTS lseq.lseq_meta (
     key text PRIMARY KEY,
     value text
@@ -35,7 +35,8 @@ CREATE TABLE IF NOT EXISTS lseq.lseq_meta (
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
--- One row per lease. Every write but a renewal raises `fencing_token`; the row of a free lease vanishes after 30 days.
+-- One row per lease. Every write except a renewal increases `fencing_token`.
+-- The row of a free lease expires after 30 days.
 CREATE TABLE IF NOT EXISTS lseq.leases (
     name text PRIMARY KEY,
     fencing_token bigint,
@@ -47,8 +48,8 @@ CREATE TABLE IF NOT EXISTS lseq.leases (
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
--- What became of reserved ids, for `lseq explain`. Clients write it afterwards and don't wait for it. To keep it for ten
--- years: WITH default_time_to_live = 315360000 AND compaction = {..., 'compaction_window_size': 90}
+-- Reservation records for `lseq explain`, written in the background. To keep them for ten years:
+-- WITH default_time_to_live = 315360000 AND compaction = {..., 'compaction_window_size': 90}
 CREATE TABLE IF NOT EXISTS lseq.reservations (
     name text,
     day date,
@@ -62,10 +63,10 @@ CREATE TABLE IF NOT EXISTS lseq.reservations (
     client text,
     at timestamp,
     PRIMARY KEY ((name, day), last, attempt, kind)
-) WITH comment = 'Who reserved which ids of lamport-seq, and when'
+) WITH comment = 'Reservation records of lamport-seq'
     AND default_time_to_live = 7776000
     AND gc_grace_seconds = 86400
     AND compaction = {'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'DAYS', 'compaction_window_size': 3};
 
--- At SERIAL CONSISTENCY SERIAL, when all nodes agree on the schema.
+-- Run this with SERIAL CONSISTENCY SERIAL, once all nodes agree on the schema.
 INSERT INTO lseq.lseq_meta (key, value) VALUES ('format', '1') IF NOT EXISTS;

@@ -37,9 +37,9 @@ impl Catalog {
         // A listing is not linearizable, so confirm each candidate.
         let mut missing = Vec::new();
         for name in candidates {
-            let (attempts, deadline) = self.begin().await?;
+            let (rng, deadline) = self.begin().await?;
             let read = || self.store.store().read(&name, deadline);
-            if self.store.retry_read(&attempts, deadline, read).await?.is_none() {
+            if self.store.retry_read(&rng, deadline, read).await?.is_none() {
                 missing.push(name);
             }
         }
@@ -50,9 +50,9 @@ impl Catalog {
         let mut names = BTreeSet::new();
         let mut after = None;
         loop {
-            let (attempts, deadline) = self.begin().await?;
+            let (rng, deadline) = self.begin().await?;
             let list = || self.store.store().list_creations(after.as_ref(), PAGE_SIZE, deadline);
-            let page = self.store.retry_read(&attempts, deadline, list).await?;
+            let page = self.store.retry_read(&rng, deadline, list).await?;
             let Some(end) = page.last() else { return Ok(names) };
             after = Some(end.clone());
             names.extend(page);

@@ -1,28 +1,26 @@
-//! A store's address as people write it, by one rule for options, variables, configurations and programs.
+//! Normalization of store URLs from arguments, environment variables and configuration files.
 
 use std::path::Path;
 
 use crate::error::{Error, invalid};
 use crate::text;
 
-/// The URL that is meant by `given`: what [`text::value`] drops is dropped, and its scheme is in small letters.
+/// Trims a store URL with [`text::value`] and lowercases its scheme.
 ///
-/// A file in another place than its owner means is a store that begins at 1, so that ids come again. Therefore a file
-/// that is there is taken under exactly this name, and no new one gets a name that means something else elsewhere.
-/// Looking for it may block.
+/// Creating a SQLite file at an unintended path would restart its sequences and reissue IDs. An existing file is therefore used under its exact name, and ambiguous names are rejected for new files. This function may block on the file system.
 ///
 /// # Errors
 ///
-/// [`Error::InvalidOption`], which repeats the path of a file and nothing else.
-pub fn address(given: &str) -> Result<String, Error> {
-    if let Some(file) = given.strip_prefix("sqlite:").filter(|file| Path::new(file).exists()) {
-        check_root(file)?;
-        check_twin(file)?;
-        return Ok(given.to_owned());
+/// Returns [`Error::InvalidOption`]. The message quotes only file paths, never other URLs.
+pub fn address(input: &str) -> Result<String, Error> {
+    if let Some(file) = input.strip_prefix("sqlite:").filter(|file| Path::new(file).exists()) {
+        reject_double_slash(file)?;
+        reject_lookalike(file)?;
+        return Ok(input.to_owned());
     }
-    let meant = text::value(given).map_err(|why| invalid(format!("the store's URL {why}")))?;
-    let Some((scheme, rest)) = meant.split_once(':') else {
-        return Ok(meant.to_owned());
+    let url = text::value(input).map_err(|why| invalid(format!("the store URL {why}")))?;
+    let Some((scheme, rest)) = url.split_once(':') else {
+        return Ok(url.to_owned());
     };
     let (scheme, rest) = (scheme.to_ascii_lowercase(), rest.trim_ascii_start());
     if scheme == "sqlite" {
@@ -31,69 +29,68 @@ pub fn address(given: &str) -> Result<String, Error> {
     Ok(format!("{scheme}:{rest}"))
 }
 
-/// Fails if `file` looks like another file that is there: nobody can tell which one holds the ids that were given.
-fn check_twin(file: &str) -> Result<(), Error> {
-    let seen: String = file.chars().filter(|c| !text::is_hidden(*c)).collect();
-    let seen = seen.trim_matches(' ');
-    if seen == file || !Path::new(seen).exists() {
+/// Fails if another file's name looks identical, since either file could be the real store.
+fn reject_lookalike(file: &str) -> Result<(), Error> {
+    let visible: String = file.chars().filter(|c| !text::is_hidden(*c)).collect();
+    let visible = visible.trim_matches(' ');
+    if visible == file || !Path::new(visible).exists() {
         return Ok(());
     }
     let hidden = text::visible_name(file);
     Err(invalid(format!(
-        "the store's URL means the file {hidden}, and {seen} is there too: move one of them away, and advance the \
-         sequences of the other beyond its ids"
+        "the store URL names the file {hidden}, but {visible} also exists; move one of them away, and advance the remaining file's sequences past the IDs issued from both"
     )))
 }
 
-/// Others read `sqlite://ids.db` as a file in this folder. As a path it would be one in the root folder.
-fn check_root(file: &str) -> Result<(), Error> {
+/// Rejects `sqlite://ids.db`, which other tools treat as relative although the path is absolute.
+fn reject_double_slash(file: &str) -> Result<(), Error> {
     match file.strip_prefix("//").filter(|file| !file.starts_with('/')) {
         Some(file) => Err(invalid(format!(
-            "it is not clear which file sqlite://{file} is; write sqlite:{file} for one in this folder, or sqlite:/{file}"
+            "sqlite://{file} is ambiguous; use sqlite:{file} for a relative path or sqlite:/{file} for an absolute one"
         ))),
         None => Ok(()),
     }
 }
 
-/// Whether a file can be looked for, and made, under this name.
+/// Checks that `file` exists or is a safe name for a new file.
 fn check_file(file: &str) -> Result<(), Error> {
     if file.is_empty() {
-        let message = "the store's URL names no file; write sqlite:FILE";
+        let message = "the store URL names no file; expected sqlite:FILE";
         return Err(invalid(message));
     }
-    check_root(file)?;
+    reject_double_slash(file)?;
     let path = Path::new(file);
     if path.exists() {
         return Ok(());
     }
-    // A folder that is there has the name that it is meant to have.
-    let folder = path.parent().filter(|folder| folder.is_dir());
-    let new = folder.and_then(|_| path.file_name()?.to_str()).unwrap_or(file);
-    match doubt(new) {
-        Some(doubt) => Err(invalid(format!(
-            "there is no file {file}, and none is made under this name: {doubt}; write sqlite:FILE with the plain path"
+    // The name of an existing directory needs no check.
+    let directory = path.parent().filter(|directory| directory.is_dir());
+    let new = directory.and_then(|_| path.file_name()?.to_str()).unwrap_or(file);
+    match ambiguity(new) {
+        Some(ambiguity) => Err(invalid(format!(
+            "{file} does not exist and was not created: {ambiguity}; use sqlite:FILE with a plain path"
         ))),
         None => Ok(()),
     }
 }
 
-/// What a name would mean to other programs, and does not mean here.
-fn doubt(name: &str) -> Option<&'static str> {
+/// Describes any syntax in `name` that other tools interpret but this store takes literally.
+fn ambiguity(name: &str) -> Option<&'static str> {
     let is_escape = |after: &str| {
         after.len() >= 2 && after.bytes().take(2).all(|digit| digit.is_ascii_hexdigit())
     };
     let is_variable =
         |after: &str| after.starts_with(|c: char| c.is_ascii_alphabetic() || c == '_');
     if name.starts_with("file:") {
-        Some("`file:` is a part of the name here")
+        Some("`file:` URIs are not supported")
     } else if name.contains('?') {
-        Some("no options follow a `?` here")
+        Some("options after `?` are not supported")
     } else if name.split('%').skip(1).any(is_escape) {
-        Some("a `%` stands for itself here")
+        Some("percent-encoding is not supported")
     } else if name.contains('\\') {
-        Some("a `\\` parts no folders here")
+        Some("`\\` is not a path separator")
     } else if name.starts_with("~/") || name.split('$').skip(1).any(is_variable) {
-        Some("no shell has replaced its `~` or `$`")
+        Some("the path contains an unexpanded `~` or `$`")
     } else {
         None
     }
@@ -105,13 +102,13 @@ mod tests {
 
     use super::*;
 
-    fn refusal(given: &str) -> String {
-        address(given).unwrap_err().to_string()
+    fn error_for(input: &str) -> String {
+        address(input).unwrap_err().to_string()
     }
 
     #[test]
-    fn an_address_is_taken_where_its_meaning_is_plain() {
-        for (given, meant) in [
+    fn normalizes_unambiguous_urls() {
+        for (input, url) in [
             ("sqlite:/nowhere/my ids.db\r", "sqlite:/nowhere/my ids.db"),
             ("\"SQLite: /nowhere/ids.db\"", "sqlite:/nowhere/ids.db"),
             ("'Cassandra://db1/shop'\r\n", "cassandra://db1/shop"),
@@ -120,60 +117,59 @@ mod tests {
             ("sqlite:/nowhere/100%.db", "sqlite:/nowhere/100%.db"),
             ("ids.db", "ids.db"),
         ] {
-            assert_eq!(address(given).unwrap(), meant);
+            assert_eq!(address(input).unwrap(), url);
         }
     }
 
     #[test]
-    fn no_new_file_gets_a_name_that_means_something_else_elsewhere() {
-        for (given, doubt) in [
-            ("sqlite:ids.db?mode=rwc", "no options follow a `?`"),
-            ("sqlite:file:ids.db", "`file:` is a part of the name"),
-            ("sqlite:my%20ids.db", "a `%` stands for itself"),
-            (r"sqlite:data\ids.db", r"a `\` parts no folders"),
-            ("sqlite:~/ids.db", "no shell has replaced its `~`"),
-            ("sqlite:$HOME/ids.db", "no shell has replaced its `~` or `$`"),
+    fn rejects_ambiguous_names_for_new_files() {
+        for (input, ambiguity) in [
+            ("sqlite:ids.db?mode=rwc", "options after `?`"),
+            ("sqlite:file:ids.db", "`file:` URIs"),
+            ("sqlite:my%20ids.db", "percent-encoding"),
+            (r"sqlite:data\ids.db", r"`\` is not a path separator"),
+            ("sqlite:~/ids.db", "unexpanded `~`"),
+            ("sqlite:$HOME/ids.db", "unexpanded `~` or `$`"),
             ("sqlite:${IDS}", "holds a variable that nothing has filled in"),
-            ("sqlite:ids.db\u{200b}", r"holds `\u{200b}`, which can't be seen, as character 14"),
-            ("sqlite:ids.db\u{a0}", r"holds `\u{a0}`, which can't be seen"),
+            ("sqlite:ids.db\u{200b}", r"holds `\u{200b}`, which cannot be seen, as character 14"),
+            ("sqlite:ids.db\u{a0}", r"holds `\u{a0}`, which cannot be seen"),
             ("sqlite:\r", "names no file"),
-            ("sqlite://ids.db", "it is not clear which file"),
-            ("\"\"", "the store's URL is empty"),
+            ("sqlite://ids.db", "is ambiguous"),
+            ("\"\"", "the store URL is empty"),
         ] {
-            let error = refusal(given);
-            assert!(error.contains(doubt), "{given:?}: {error}");
+            let error = error_for(input);
+            assert!(error.contains(ambiguity), "{input:?}: {error}");
         }
     }
 
-    /// What an earlier version has made under any name holds ids that were given.
+    /// Earlier versions created files under any name, and those files may have issued IDs.
     #[test]
-    fn a_file_that_is_there_is_taken_under_its_name() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = |name: &str| format!("sqlite:{}/{name}", folder.path().display());
+    fn accepts_existing_files_under_any_name() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = |name: &str| format!("sqlite:{}/{name}", directory.path().display());
         for name in ["ids.db\r", "ids.db?mode=rwc", "a%20b.db", "$x.db", "c ", "d\u{200b}", "e'"] {
-            std::fs::write(folder.path().join(name), "").unwrap();
+            std::fs::write(directory.path().join(name), "").unwrap();
             assert_eq!(address(&path(name)).unwrap(), path(name));
         }
-        // Which of two holds the ids that were given, nobody can tell from the address.
+        // With two lookalike files, the URL does not show which one is the real store.
         for (name, hidden) in [("ids.db", "ids.db\r"), ("d", "d\u{200b}")] {
-            std::fs::write(folder.path().join(name), "").unwrap();
-            let error = refusal(&path(hidden));
-            assert!(error.contains(&format!("/{name} is there too")), "{error}");
+            std::fs::write(directory.path().join(name), "").unwrap();
+            let error = error_for(&path(hidden));
+            assert!(error.contains(&format!("/{name} also exists")), "{error}");
             assert_eq!(address(&path(name)).unwrap(), path(name));
         }
-        // In a folder of such a name, new files are plain ones.
-        std::fs::create_dir(folder.path().join("a%20b")).unwrap();
+        // An existing directory may have an ambiguous name.
+        std::fs::create_dir(directory.path().join("a%20b")).unwrap();
         address(&path("a%20b/new.db")).unwrap();
     }
 
     proptest! {
-        /// An address that is taken is one that a person sees as it is, and is taken again.
         #[test]
-        fn what_is_taken_can_be_seen(file in "[ -~\r\n\u{a0}\u{200b}é]{1,12}") {
-            let given = format!("sqlite:/nowhere/{file}");
-            if let Ok(meant) = address(&given) {
-                prop_assert!(!meant.chars().any(text::is_hidden), "{meant}");
-                prop_assert_eq!(address(&meant).unwrap(), meant);
+        fn accepted_urls_are_visible_and_stable(file in "[ -~\r\n\u{a0}\u{200b}é]{1,12}") {
+            let input = format!("sqlite:/nowhere/{file}");
+            if let Ok(url) = address(&input) {
+                prop_assert!(!url.chars().any(text::is_hidden), "{url}");
+                prop_assert_eq!(address(&url).unwrap(), url);
             }
         }
     }

@@ -1,4 +1,4 @@
-//! From a URL to a store, for code that does not care which one it is. A new store gets its scheme here, and a folder beside it.
+//! Opens a store from its URL. Register the scheme of a new store here.
 
 use std::fmt;
 use std::future::{Future, IntoFuture};
@@ -10,8 +10,7 @@ use super::StoreHandle;
 use crate::error::{Error, invalid};
 use crate::runtime::{self, TIMEOUT, deadline};
 
-/// Connects to a store; made by [`StoreHandle::connect`]. Await it, or call
-/// [`connect_blocking`](Self::connect_blocking).
+/// A connection builder, returned by [`StoreHandle::connect`]. Await it or call [`connect_blocking`](Self::connect_blocking).
 #[derive(Clone)]
 #[must_use = "nothing is connected until it is awaited"]
 pub struct Connect {
@@ -23,20 +22,17 @@ pub struct Connect {
 }
 
 impl StoreHandle {
-    /// Starts connecting to the store at `url`; await what it returns, or call one of its methods.
+    /// Returns a builder that connects to the store at `url` when awaited.
     ///
     /// | URL | store | feature |
     /// |---|---|---|
     /// | `cassandra://[user@]host[:port][,host...]/keyspace[?...]` | Apache Cassandra | `cassandra` |
-    /// | `scylla://...`, alike | ScyllaDB | `cassandra` |
+    /// | `scylla://...` (same syntax) | ScyllaDB | `cassandra` |
     /// | `sqlite:FILE` | an embedded file | `sqlite` |
     ///
-    /// What follows the scheme is read by the store itself: see `CqlOptions::from_url` and `SqliteStore`. A URL
-    /// holds no password, since it ends in logs, process lists and shell histories: see
-    /// [`password`](Connect::password).
+    /// See `CqlOptions::from_url` and `SqliteStore` for the rest of the URL. Passwords are not allowed in URLs, which end up in logs, process lists and shell history; use [`password`](Connect::password).
     ///
-    /// Blanks, line ends and quotation marks around the URL are dropped: files of variables leave them there. A new
-    /// file has a plain name, with no character that can't be seen.
+    /// Surrounding whitespace and quotes, which environment files often leave, are removed. The name of a new SQLite file must not contain invisible characters.
     ///
     /// # Example: an embedded file
     ///
@@ -46,8 +42,8 @@ impl StoreHandle {
     ///
     /// # #[tokio::main(flavor = "current_thread")]
     /// # async fn main() -> Result<(), lamport_seq::Error> {
-    /// # let folder = tempfile::tempdir().unwrap();
-    /// # let url = format!("sqlite:{}/ids.db", folder.path().display());
+    /// # let directory = tempfile::tempdir().unwrap();
+    /// # let url = format!("sqlite:{}/ids.db", directory.path().display());
     /// let store = StoreHandle::connect(url).await?;
     /// Catalog::new(&store).create("orders", Definition::default()).await?;
     /// let orders = Sequence::open(&store, "orders").await?;
@@ -56,7 +52,7 @@ impl StoreHandle {
     /// # }
     /// ```
     ///
-    /// # Example: a cluster that asks for a password
+    /// # Example: password authentication
     ///
     /// ```no_run
     /// # async fn example() -> Result<(), Box<dyn std::error::Error>> {
@@ -80,7 +76,7 @@ impl StoreHandle {
 }
 
 impl Connect {
-    /// The password of the user that the URL names. The default is none. A store that asks for none ignores it.
+    /// Sets the password for the user in the URL. Stores without authentication ignore it.
     pub fn password(mut self, password: impl Into<String>) -> Self {
         self.password = Some(password.into());
         self
@@ -93,56 +89,54 @@ impl Connect {
         self
     }
 
-    /// How long connecting may take, 1 ms to 1 h. The default is 10 seconds.
+    /// Sets the connection timeout, from 1 ms to 1 h. The default is 10 seconds.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Whether an embedded file is made if there is none; its folder must be there. The default is `true`. The
-    /// tables in a cluster are never made by connecting.
+    /// Sets whether a missing SQLite file is created. Its directory must exist. The default is `true`. Connecting never creates tables in a cluster.
     pub fn create(mut self, create: bool) -> Self {
         self.create = create;
         self
     }
 
-    /// Connects, blocking this thread; for code without a runtime. The connection is kept up by a thread that the
-    /// library starts for itself.
+    /// Connects and blocks the current thread, for code without an async runtime. The library maintains the connection on a background thread.
     ///
     /// # Errors
     ///
-    /// As awaiting it.
+    /// Returns the same errors as awaiting the builder.
     ///
     /// # Panics
     ///
-    /// If the operating system has no thread to give.
+    /// Panics if the background thread cannot be spawned.
     pub fn connect_blocking(self) -> Result<StoreHandle, Error> {
         runtime::block_on(self.into_future())
     }
 
     async fn connect(mut self) -> Result<StoreHandle, Error> {
-        // For its bounds.
+        // Validates the timeout.
         deadline(self.timeout)?;
         self.url = self.address().await?;
         match self.url.split_once(':') {
             Some(("sqlite", _)) => self.sqlite().await,
             Some(("cassandra" | "scylla", _)) => self.cassandra().await,
-            // Only what is certainly no secret is repeated.
+            // Quote only a plausible scheme, since other text could be a secret.
             Some((scheme, _)) if is_scheme(scheme) => {
-                Err(invalid(format!("no store has the URL scheme `{scheme}:`; {}", known())))
+                Err(invalid(format!("unknown store URL scheme `{scheme}:`; {}", supported_schemes())))
             }
-            _ => Err(invalid(format!("the store's URL begins with no scheme; {}", known()))),
+            _ => Err(invalid(format!("the store URL has no scheme; {}", supported_schemes()))),
         }
     }
 
-    /// The URL that is meant. S13: a file system may hang, and must not take this thread along.
+    /// Normalizes the URL on a blocking thread, since the file system may hang (S13).
     async fn address(&self) -> Result<String, Error> {
-        let given = self.url.clone();
-        let looking = tokio::task::spawn_blocking(move || super::address(&given));
-        match tokio::time::timeout(self.timeout, looking).await {
+        let url = self.url.clone();
+        let normalize = tokio::task::spawn_blocking(move || super::address(&url));
+        match tokio::time::timeout(self.timeout, normalize).await {
             Ok(Ok(address)) => address,
             _ => {
-                let location = "the folder of the store's file".into();
+                let location = "the directory of the store file".into();
                 Err(Error::Unavailable { location, waited: self.timeout, source: None })
             }
         }
@@ -153,16 +147,16 @@ impl Connect {
         use super::sqlite::SqliteStore;
 
         let path = self.url.strip_prefix("sqlite:").unwrap_or_default();
-        let began = tokio::time::Instant::now();
+        let started = tokio::time::Instant::now();
         let opening = SqliteStore::builder(path).timeout(self.timeout).create(self.create);
-        // Only tables may have been made, and opening again finds them.
-        let failed = |source| Error::from_read_error(self.url.into(), began.elapsed(), source);
+        // Opening only creates tables, which is idempotent, so a failure counts as a failed read.
+        let failed = |source| Error::from_read_error(self.url.into(), started.elapsed(), source);
         Ok(StoreHandle::new(opening.open().await.map_err(failed)?))
     }
 
     #[cfg(not(feature = "sqlite"))]
     async fn sqlite(self) -> Result<StoreHandle, Error> {
-        std::future::ready(Err(lacking("sqlite"))).await
+        std::future::ready(Err(missing_feature("sqlite"))).await
     }
 
     #[cfg(feature = "cassandra")]
@@ -178,7 +172,7 @@ impl Connect {
 
     #[cfg(not(feature = "cassandra"))]
     async fn cassandra(self) -> Result<StoreHandle, Error> {
-        std::future::ready(Err(lacking("cassandra"))).await
+        std::future::ready(Err(missing_feature("cassandra"))).await
     }
 }
 
@@ -186,19 +180,18 @@ impl IntoFuture for Connect {
     type Output = Result<StoreHandle, Error>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
-    /// Connects. Reads and writes nothing of any sequence.
+    /// Connects without reading or writing any sequence.
     ///
-    /// Its errors are [`Error::InvalidOption`] for a URL that can't be one, [`Error::Refused`] and
-    /// [`Error::Unavailable`]: nothing was changed, but that an embedded file may have been made.
+    /// Fails with [`Error::InvalidOption`] for an invalid URL, [`Error::Refused`] or [`Error::Unavailable`]. The only possible side effect is a new SQLite file.
     ///
-    /// Dropping the future closes what was opened.
+    /// Dropping the future closes any open connections.
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.connect())
     }
 }
 
 impl fmt::Debug for Connect {
-    /// Without the URL, which may hold what it should not, and without the password.
+    /// Omits the password and the URL, which may contain a misplaced secret.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Connect").field("timeout", &self.timeout).finish_non_exhaustive()
     }
@@ -211,8 +204,7 @@ fn is_scheme(text: &str) -> bool {
         && bytes.all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit())
 }
 
-/// What this build can connect to.
-fn known() -> String {
+fn supported_schemes() -> String {
     let mut forms = Vec::new();
     if cfg!(feature = "sqlite") {
         forms.push("sqlite:FILE");
@@ -221,13 +213,13 @@ fn known() -> String {
         forms.extend(["cassandra://HOST/KEYSPACE", "scylla://HOST/KEYSPACE"]);
     }
     match forms.split_last() {
-        None => "this build knows no store".to_owned(),
-        Some((last, [])) => format!("this build knows {last}"),
-        Some((last, forms)) => format!("this build knows {} and {last}", forms.join(", ")),
+        None => "this build supports no store".to_owned(),
+        Some((last, [])) => format!("this build supports {last}"),
+        Some((last, forms)) => format!("this build supports {} and {last}", forms.join(", ")),
     }
 }
 
 #[cfg(not(all(feature = "sqlite", feature = "cassandra")))]
-fn lacking(feature: &str) -> Error {
-    invalid(format!("this build lacks the feature `{feature}` of lamport-seq; {}", known()))
+fn missing_feature(feature: &str) -> Error {
+    invalid(format!("this build lacks the feature `{feature}` of lamport-seq; {}", supported_schemes()))
 }

@@ -1,4 +1,4 @@
-//! A store as applications hold it: the store itself, and a watermark for each sequence.
+//! The application's handle to a store, with a watermark for each sequence.
 
 use std::any::Any;
 use std::fmt;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::by_name::ByName;
+use super::name_map::NameMap;
 use super::lease_watch::Watch;
 use super::record_queue::RecordQueue;
 use super::record_writer::RecordWriter;
@@ -21,9 +21,7 @@ use crate::values::SequenceName;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
 ///
-/// The handle remembers, for each sequence, the furthest timestamp that was seen through it (S4) and whether the
-/// sequence has stopped (S5). Use one handle per store in a process: two handles know nothing of each other,
-/// which is safe and notices less. What it has seen of a lease that another client holds adds up too.
+/// For each sequence, the handle remembers the most advanced timestamp it has seen (S4) and whether the sequence has stopped (S5). It also accumulates observations of leases held by other clients. Use one handle per store in a process: separate handles are safe, but share no state and so detect fewer problems.
 #[derive(Clone)]
 pub struct StoreHandle(Arc<Inner>);
 
@@ -33,30 +31,30 @@ struct Inner {
     is_checked: AtomicBool,
     /// Held by the caller that checks the store.
     checking: Mutex<()>,
-    watermarks: sync::Mutex<ByName<Watermark>>,
-    watches: sync::Mutex<ByName<Watch>>,
+    watermarks: sync::Mutex<NameMap<Watermark>>,
+    watches: sync::Mutex<NameMap<Watch>>,
     records: Arc<RecordQueue>,
     clock: Arc<dyn Clock>,
 }
 
 impl StoreHandle {
-    /// A handle on a store of your own. Nothing is sent yet.
+    /// Wraps a store. Sends no request.
     pub fn new(store: impl Store) -> Self {
         Self::from_arc(Arc::new(store))
     }
 
-    /// A handle on a store that is shared already. Nothing is sent yet.
+    /// Wraps a shared store. Sends no request.
     pub fn from_arc(store: Arc<dyn Store>) -> Self {
         Self::on_clock(store, Arc::new(OsClock))
     }
 
-    /// A handle whose leases go by `clock`. The default is the operating system's.
+    /// Wraps a store and times its leases with `clock` instead of the system clock.
     #[cfg(feature = "testing")]
     pub fn with_clock(store: impl Store, clock: Arc<dyn Clock>) -> Self {
         Self::on_clock(Arc::new(store), clock)
     }
 
-    /// A handle on `store` that goes by the same clock as `other`.
+    /// Wraps `store`, using the same clock as `other`.
     pub(crate) fn with_clock_of(other: Option<&Self>, store: impl Store) -> Self {
         let clock =
             other.map_or_else(|| Arc::new(OsClock) as Arc<dyn Clock>, |h| h.clock().clone());
@@ -78,7 +76,7 @@ impl StoreHandle {
         }))
     }
 
-    /// Where this is: a URL without user or password.
+    /// Returns the store's URL without credentials.
     pub fn location(&self) -> &str {
         &self.0.location
     }
@@ -87,26 +85,25 @@ impl StoreHandle {
         &self.0.location
     }
 
-    /// The store, without its memory of marks and stops.
+    /// Returns the underlying store. Calls on it bypass the handle's watermarks and stops.
     pub fn store(&self) -> &Arc<dyn Store> {
         &self.0.store
     }
 
-    /// The store as what it is, if that is an `S`: for what only such a store has.
+    /// Returns the underlying store if its type is `S`.
     pub fn downcast<S: Store>(&self) -> Option<&S> {
         let store: &dyn Any = &*self.0.store;
         store.downcast_ref()
     }
 
-    /// Writes the records that still wait, for at most `timeout`. Whether all records of this handle are written.
+    /// Writes the queued reservation records, waiting at most `timeout`. Returns whether every record of this handle has been written.
     ///
-    /// No call ever waits for a record, so the last ones would be lost with the process. Call this when it ends, after
-    /// [`Sequence::close`](crate::Sequence::close): then `lseq explain` can tell what was left unused.
+    /// Records are written in the background, so the last ones are lost when the process exits. Call this at shutdown, after [`Sequence::close`](crate::Sequence::close), so that `lseq explain` can report the unused IDs.
     pub async fn flush_records(&self, timeout: Duration) -> bool {
         self.0.records.flush(timeout).await
     }
 
-    /// Checks the store once per handle (S9, S16); a check that failed is made again.
+    /// Validates the store until the first success on this handle (S9, S16).
     pub(crate) async fn check(&self, rng: &ClientRng, deadline: Instant) -> Result<(), Error> {
         self.retry_read(rng, deadline, || Box::pin(self.check_once(deadline))).await
     }
@@ -116,9 +113,9 @@ impl StoreHandle {
         if is_checked.load(Ordering::Acquire) {
             return Ok(());
         }
-        // S11: the check of another caller may never end, if its runtime has stalled. Half of the time is for this one's.
-        let patience = deadline.saturating_duration_since(Instant::now()) / 2;
-        let _turn = timeout(patience, checking.lock()).await;
+        // S11: another caller's check may never finish if its runtime has stalled, so keep half of the time for checking without the lock.
+        let lock_timeout = deadline.saturating_duration_since(Instant::now()) / 2;
+        let _guard = timeout(lock_timeout, checking.lock()).await;
         if !is_checked.load(Ordering::Acquire) {
             store.check(deadline).await?;
             is_checked.store(true, Ordering::Release);
@@ -126,20 +123,20 @@ impl StoreHandle {
         Ok(())
     }
 
-    /// A question to the store as a whole, repeated until it answers or the deadline passes: it changes nothing.
+    /// Runs a read-only operation, retrying transient failures until `deadline`.
     pub(crate) async fn retry_read<'a, T>(
         &'a self,
         rng: &ClientRng,
         deadline: Instant,
-        question: impl Fn() -> StoreFuture<'a, T>,
+        read: impl Fn() -> StoreFuture<'a, T>,
     ) -> Result<T, Error> {
-        let began = Instant::now();
+        let started = Instant::now();
         let mut backoff = Backoff::default();
-        let mut trouble = None;
+        let mut last_error = None;
         loop {
-            match tokio::time::timeout_at(deadline, question()).await {
-                Ok(Ok(answer)) => return Ok(answer),
-                Ok(Err(source)) if source.is_transient() => trouble = Some(source),
+            match tokio::time::timeout_at(deadline, read()).await {
+                Ok(Ok(response)) => return Ok(response),
+                Ok(Err(source)) if source.is_transient() => last_error = Some(source),
                 Ok(Err(source)) => return Err(self.refused(source)),
                 // The deadline has passed.
                 Err(_) => {}
@@ -147,35 +144,35 @@ impl StoreHandle {
             if !backoff.wait(rng, deadline).await {
                 return Err(Error::Unavailable {
                     location: self.location_arc().clone(),
-                    waited: began.elapsed(),
-                    source: trouble,
+                    waited: started.elapsed(),
+                    source: last_error,
                 });
             }
         }
     }
 
-    /// The error for what the store has refused for good.
+    /// Converts a permanent store failure to an [`Error`].
     pub(crate) fn refused(&self, source: StoreError) -> Error {
         Error::Refused { location: self.location_arc().clone(), source }
     }
 
-    /// The one watermark of `name` on this handle (S5), and what writes records about it.
+    /// Returns this handle's shared watermark for `name` (S5) and a record writer for it.
     pub(crate) fn track(&self, name: &SequenceName) -> (Arc<Watermark>, RecordWriter) {
         let mut watermarks = self.0.watermarks.lock().unwrap_or_else(PoisonError::into_inner);
         let new = || Watermark::new(name.clone(), self.location_arc().clone());
-        let watermark = watermarks.of(name, new, Watermark::remembers);
+        let watermark = watermarks.get_or_insert(name, new, Watermark::has_state);
         let record_writer = RecordWriter::new(self.0.records.clone(), watermark.clone());
         (watermark, record_writer)
     }
 
-    /// What this handle has seen of the lease `name`.
+    /// Returns this handle's observations of the lease `name`.
     pub(crate) fn watch(&self, name: &SequenceName) -> Arc<Watch> {
         let mut watches = self.0.watches.lock().unwrap_or_else(PoisonError::into_inner);
         let now = self.0.clock.elapsed();
-        watches.of(name, Watch::default, |watch| watch.is_on(now))
+        watches.get_or_insert(name, Watch::default, |watch| watch.is_tracking_holder(now))
     }
 
-    /// The clock that its leases go by.
+    /// Returns the clock that times leases.
     pub(crate) fn clock(&self) -> &Arc<dyn Clock> {
         &self.0.clock
     }

@@ -1,4 +1,4 @@
-//! The rows of leases, and what may be done to one.
+//! Lease rows and the conditional writes that change them.
 
 use std::time::Duration;
 
@@ -6,42 +6,42 @@ use uuid::Uuid;
 
 use crate::values::SequenceName;
 
-/// For how long the row of a free lease is kept.
+/// How long the row of a free lease is kept.
 #[cfg(any(feature = "cassandra", feature = "sqlite"))]
-pub(super) const FREE_KEPT: Duration = Duration::from_secs(30 * 24 * 3600);
+pub(super) const FREE_LEASE_RETENTION: Duration = Duration::from_secs(30 * 24 * 3600);
 
-/// What the row of a lease holds.
+/// The stored state of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LeaseRow {
-    /// Raised by every write but a renewal (L1, L7).
+    /// Increases with every write except a renewal (L1, L7).
     pub fencing_token: i64,
-    /// The attempt that raised it (S2).
+    /// The attempt that last increased the fencing token (S2).
     pub node: Uuid,
-    /// New in every write (L6). A `UUIDv7`, so it shows the writer's clock.
+    /// A `UUIDv7` that changes with every write (L6) and carries the writer's wall-clock time.
     pub renewal: Uuid,
-    /// For how long a renewal holds the lease, in milliseconds. 0: the lease is free.
+    /// How long each renewal is valid, in milliseconds. Zero means that the lease is free.
     pub ttl_ms: u32,
-    /// Who holds the lease, or held it last, for people.
+    /// A human-readable description of the current or last holder.
     pub holder: String,
 }
 
 impl LeaseRow {
-    /// Whether nobody holds the lease.
+    /// Returns whether the lease has no holder.
     pub fn is_free(&self) -> bool {
         self.ttl_ms == 0
     }
 
-    /// For how long a renewal holds the lease.
+    /// Returns how long each renewal is valid.
     pub fn ttl(&self) -> Duration {
         Duration::from_millis(self.ttl_ms.into())
     }
 
-    /// Whether both rows show one grant: the token as well as the attempt that raised it (S1).
+    /// Returns whether both rows have the same fencing token and attempt (S1).
     pub fn is_same_grant(&self, other: &Self) -> bool {
         (self.fencing_token, self.node) == (other.fencing_token, other.node)
     }
 
-    /// When the row was written last: the time since the beginning of 1970, by the writer's clock.
+    /// Returns the Unix time of the last write, according to the writer's clock.
     pub fn renewed(&self) -> Duration {
         let (unix_ms, ..) = self.renewal.as_u64_pair();
         Duration::from_millis(unix_ms >> 16)
@@ -52,38 +52,35 @@ impl LeaseRow {
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum LeaseChange {
-    /// Gives the lease to a new holder: writes the whole row, if it is what was seen.
+    /// Grants the lease to a new holder by replacing the row, if it still matches `seen`.
     Grant {
-        /// The row as it was seen. Its token, its node and its renewal must still be there (L5). `None`: there must be
-        /// no row.
+        /// The observed row, whose token, node and renewal must be unchanged (L5). `None` requires that no row exists.
         seen: Option<LeaseRow>,
-        /// The row after it.
+        /// The new row.
         row: LeaseRow,
     },
-    /// Prolongs the lease: writes `renewal` and nothing else (L7), if the grant is still there.
+    /// Extends the lease by writing only `renewal` (L7), if the grant is still current.
     Renew {
         /// The token of the grant.
         fencing_token: i64,
         /// The attempt that the lease was granted to.
         node: Uuid,
-        /// The renewal after it.
+        /// The new renewal UUID.
         renewal: Uuid,
     },
-    /// Frees the lease: writes the whole row, with a ttl of 0, if the grant is still there. A store may forget the row
-    /// of a free lease after 30 days.
+    /// Frees the lease by writing a row with a TTL of zero, if the grant is still current. A store may delete the row of a free lease after 30 days.
     Free {
         /// The token of the grant.
         fencing_token: i64,
         /// The attempt that the lease was granted to.
         node: Uuid,
-        /// The row after it.
+        /// The new row.
         row: LeaseRow,
     },
 }
 
 impl LeaseChange {
-    /// The row after this change of `row`. `None`: the change is not applied. A store that holds whole rows needs no
-    /// other logic.
+    /// Returns the result of applying this change to `row`, or `None` if its condition fails. A store that reads and writes whole rows needs no other logic.
     pub fn of(&self, row: Option<&LeaseRow>) -> Option<LeaseRow> {
         let is_granted = |token: i64, node: Uuid| {
             row.filter(|row| row.fencing_token == token && row.node == node).cloned()
@@ -103,18 +100,17 @@ impl LeaseChange {
     }
 }
 
-/// The error for a row that is no lease's.
 #[cfg(any(feature = "cassandra", feature = "sqlite"))]
 pub(super) fn corrupt(name: &SequenceName, problem: &str) -> super::StoreError {
-    let message = format!("the row of lease `{name}` can't be used: {problem}");
+    let message = format!("the row of lease `{name}` is invalid: {problem}");
     super::StoreError::new(super::StoreErrorKind::Corrupt, message)
 }
 
-/// One line of a listing of leases.
+/// An entry returned by [`Store::list_leases`](super::Store::list_leases).
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ListedLease {
-    /// The lease.
+    /// The name of the lease.
     pub name: SequenceName,
-    /// Its row, or what is wrong with it.
+    /// The row, or the reason it could not be decoded.
     pub row: Result<LeaseRow, String>,
 }

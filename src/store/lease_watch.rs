@@ -1,64 +1,63 @@
-//! What one store handle has seen of each lease: since when its row has stood still. So short calls add up.
+//! Tracks how long a lease row has been unchanged, so that several short acquisition attempts on one handle can add up to a takeover.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use super::LeaseRow;
 
-/// A row that was seen first so long ago is forgotten if room is needed. It only has to be watched again.
-const OLD: Duration = Duration::from_secs(3600);
+/// Older observations may be evicted. Eviction is safe: it only restarts the wait.
+const EVICT_AFTER: Duration = Duration::from_secs(3600);
 
-/// A row of a lease, and since when it is known to have stood still.
+/// A lease row and the time it was first observed.
 #[derive(Clone, Debug)]
 pub(crate) struct LeaseObservation {
     pub(crate) row: LeaseRow,
     pub(crate) since: Duration,
 }
 
-/// A look shows another row than before, and proves nothing: a linearizable read has to decide.
+/// A possibly stale read returned a different row. A linearizable read must confirm the change.
 #[derive(Debug)]
-pub(crate) struct OtherRow;
+pub(crate) struct UnconfirmedChange;
 
-/// What one store handle knows of one lease.
+/// One store handle's observations of one lease.
 #[derive(Debug, Default)]
-pub(crate) struct Watch(Mutex<Known>);
+pub(crate) struct Watch(Mutex<State>);
 
 #[derive(Debug, Default)]
-struct Known {
+struct State {
     seen: Option<LeaseObservation>,
     cooldown_end: Duration,
 }
 
 impl Watch {
-    fn lock(&self) -> MutexGuard<'_, Known> {
+    fn lock(&self) -> MutexGuard<'_, State> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Notes what a look has shown that was answered at `answered`, and returns the row as it is known then.
+    /// Records the result of a read and returns the current observation.
     ///
-    /// A replica that lags must not restart the watch, or nobody ever takes over. Only a linearizable read (`is_certain`)
-    /// does.
+    /// Only a linearizable read replaces an observation. Otherwise a lagging replica could keep restarting the wait and prevent a takeover.
     pub(crate) fn observe(
         &self,
         found: Option<LeaseRow>,
-        answered: Duration,
-        is_certain: bool,
-    ) -> Result<Option<LeaseObservation>, OtherRow> {
-        let mut known = self.lock();
-        if let Some(seen) = &known.seen {
+        received_at: Duration,
+        is_linearizable: bool,
+    ) -> Result<Option<LeaseObservation>, UnconfirmedChange> {
+        let mut state = self.lock();
+        if let Some(seen) = &state.seen {
             if found.as_ref().is_some_and(|found| found.renewal == seen.row.renewal) {
                 return Ok(Some(seen.clone()));
             }
-            if !is_certain {
-                return Err(OtherRow);
+            if !is_linearizable {
+                return Err(UnconfirmedChange);
             }
         }
-        // L4: from when the look was answered. The renewal may have been written after it was sent.
-        known.seen = found.map(|row| LeaseObservation { row, since: answered });
-        Ok(known.seen.clone())
+        // L4: count from the response, since the renewal may have been written after the request was sent.
+        state.seen = found.map(|row| LeaseObservation { row, since: received_at });
+        Ok(state.seen.clone())
     }
 
-    /// Keeps callers of this handle from the lease until `until`, so that others get their turn.
+    /// Keeps this handle from reacquiring the lease before `until`, so other clients get a turn.
     pub(crate) fn start_cooldown(&self, until: Duration) {
         self.lock().cooldown_end = until;
     }
@@ -67,9 +66,8 @@ impl Watch {
         self.lock().cooldown_end
     }
 
-    /// Whether a holder is being watched.
-    pub(super) fn is_on(&self, now: Duration) -> bool {
-        let is_held = |seen: &LeaseObservation| !seen.row.is_free() && seen.since + OLD > now;
+    pub(super) fn is_tracking_holder(&self, now: Duration) -> bool {
+        let is_held = |seen: &LeaseObservation| !seen.row.is_free() && seen.since + EVICT_AFTER > now;
         self.lock().seen.as_ref().is_some_and(is_held)
     }
 }
@@ -89,12 +87,12 @@ mod tests {
         Duration::from_secs(seconds)
     }
 
-    fn since(noted: Result<Option<LeaseObservation>, OtherRow>) -> Duration {
-        noted.unwrap().unwrap().since
+    fn since(observed: Result<Option<LeaseObservation>, UnconfirmedChange>) -> Duration {
+        observed.unwrap().unwrap().since
     }
 
     #[test]
-    fn l4_a_row_is_watched_from_its_first_answer_and_a_renewal_begins_anew() {
+    fn l4_wait_starts_at_the_first_response_and_restarts_on_renewal() {
         let watch = Watch::default();
         assert_eq!(since(watch.observe(Some(row(1, 1)), at(5), false)), at(5));
         assert_eq!(since(watch.observe(Some(row(1, 1)), at(7), false)), at(5));
@@ -102,7 +100,7 @@ mod tests {
     }
 
     #[test]
-    fn a_replica_that_lags_does_not_restart_the_watch() {
+    fn lagging_replica_does_not_restart_the_wait() {
         let watch = Watch::default();
         assert_eq!(since(watch.observe(Some(row(1, 2)), at(5), false)), at(5));
         for shown in [Some(row(1, 1)), Some(row(2, 3)), None] {

@@ -1,10 +1,9 @@
-//! Where the rows are: the contract of a [`Store`], with one linearizable register per sequence. What to
-//! send, and what an answer means, is decided by those who call it.
+//! The [`Store`] trait and its implementations.
 //!
-//! A new store gets a folder here, and its URL scheme in `connect.rs`.
+//! A store provides one linearizable register per sequence. Its callers decide what to send and how to handle each outcome.
 
 mod address;
-mod by_name;
+mod name_map;
 mod connect;
 #[cfg(feature = "cassandra")]
 pub mod cql;
@@ -39,39 +38,34 @@ pub(crate) use self::watermark::Watermark;
 pub use crate::error::{StoreError, StoreErrorKind};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
-/// What every method of a [`Store`] returns: a boxed future, so that a store can be a trait object.
+/// The future returned by [`Store`] methods. It is boxed so that a store can be a trait object.
 pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>> + Send + 'a>>;
 
-/// Where sequences live: a linearizable read and a compare-and-set of one row per name.
+/// Storage for sequences: a linearizable read and a compare-and-set on one row per name.
 ///
-/// A store knows nothing of ranges, retries or conflicts: it carries out one operation and says truthfully what
-/// became of it. Write your own to keep sequences elsewhere, and run
+/// A store does not handle ranges, retries or conflicts. It performs one operation and reports the outcome accurately. To use another database, implement this trait and run
 #[cfg_attr(feature = "testing", doc = "[`conformance_tests!`](crate::conformance_tests) on it.")]
 #[cfg_attr(not(feature = "testing"), doc = "`conformance_tests!` (feature `testing`) on it.")]
 ///
-/// # To ensure correctness
+/// # Requirements
 ///
-/// - Reads, swaps and insertions of one name are linearizable over all clients (S8).
-/// - [`Swapped::Applied`] is answered only if this very call changed the row, durably.
-/// - [`StoreErrorKind::NotApplied`] is returned only if the write was not applied and never will be. Everything that is
-///   not certain is [`StoreErrorKind::Unknown`] (S3): a late write is harmless, a wrong verdict is a duplicate.
-/// - A call is sent at most once. No layer below repeats a write (S8).
-/// - Every call ends by its deadline, or soon after (S13).
-/// - A row, once inserted, is never taken away (S6), and nothing but these methods writes it (S9).
+/// - Reads, swaps and inserts of one name are linearizable across all clients (S8).
+/// - [`Swapped::Applied`] is returned only if this call durably changed the row.
+/// - [`StoreErrorKind::NotApplied`] is returned only if the write was not applied and never will be. Any uncertain outcome is [`StoreErrorKind::Unknown`] (S3): a late write is harmless, but a misreported outcome causes duplicate IDs.
+/// - Each call is sent at most once. No lower layer retries a write (S8).
+/// - Each call completes by its deadline or shortly after (S13).
+/// - Rows are never deleted (S6), and only these methods write them (S9).
 ///
 /// # The creation record
 ///
-/// Beside its row, each sequence has a creation record, which holds the identity that the sequence was created
-/// with. It is written before the row and outlives it. So a row that was lost is noticed, and the sequence
-/// does not start again with ids that were given before (S6). Two methods call it the sequence's birth.
+/// Each sequence also has a creation record, which holds the UUID that identifies the sequence. The record is written before the row and outlives it, so a lost row is detected instead of restarting the sequence and reissuing IDs (S6). The method names `read_birth` and `write_birth` refer to this record.
 ///
-/// Methods that later versions add have default implementations, so that a store written today goes on compiling.
+/// Methods added in later versions will have default implementations.
 pub trait Store: Any + Send + Sync {
-    /// Where this is, for people: a URL without user or password.
+    /// Returns a URL without credentials, for use in messages.
     fn location(&self) -> String;
 
-    /// Checks once, before anything else is sent, that the store is there, has the expected shape and can keep
-    /// the promises above (S9, S16).
+    /// Checks that the store is reachable, has the expected schema and can meet the requirements of this trait (S9, S16). Called before any other request.
     fn check(&self, deadline: Instant) -> StoreFuture<'_, ()>;
 
     /// Reads a sequence's row, linearizably.
@@ -88,14 +82,14 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Uuid>>;
 
-    /// Whether no replica holds a row of this name (S6). An error if a replica can't be asked.
+    /// Returns whether every replica lacks both a row and a creation record for `name` (S6). Fails if any replica is unreachable.
     fn confirm_absent<'a>(
         &'a self,
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, bool>;
 
-    /// Writes a creation record: if there is none (`replaces` is `None`), or in place of the one that holds `replaces`.
+    /// Writes a creation record if the current record holds `replaces`. `None` requires that no record exists.
     fn write_birth<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -104,7 +98,7 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped>;
 
-    /// Inserts a row if there is none. Neither `row.created` nor `row.definition` is ever `None` here.
+    /// Inserts a row if none exists. `row.created` and `row.definition` are always `Some`.
     fn insert<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -112,8 +106,7 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped>;
 
-    /// Writes creation record and row in one step, if there is neither. `None` if the store can't; then the two are
-    /// written one after the other.
+    /// Atomically writes the creation record and the row if neither exists. Returns `None` if unsupported, in which case the caller writes them separately.
     fn create_at_once<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -137,8 +130,7 @@ pub trait Store: Any + Send + Sync {
         None
     }
 
-    /// Reads a row's timestamp without a consensus, and so perhaps an old one; `None` where the store has no
-    /// cheaper read than [`read`](Self::read). A hint: where to try next, never a proof (S4).
+    /// Reads a row's timestamp without consensus. Returns `None` if the store has no read cheaper than [`read`](Self::read). The result may be stale and is only a hint for the next attempt (S4).
     fn peek<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -148,8 +140,7 @@ pub trait Store: Any + Send + Sync {
         None
     }
 
-    /// Applies `change` if the row still holds what `expected` holds: its timestamp and its `created`, and for
-    /// [`Change::Widen`] its definition instead of its timestamp. On a missing row it is not applied.
+    /// Applies `change` if the row's `timestamp` and `created` still match `expected`. [`Change::Widen`] compares the definition instead of the timestamp. A missing row never matches.
     fn swap<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -158,8 +149,7 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped>;
 
-    /// Up to `limit` sequences in the store's own order, from the one after `after` on. Need not be linearizable:
-    /// nothing is decided by it.
+    /// Lists up to `limit` sequences that follow `after` in the store's own order. The listing is informational and need not be linearizable.
     fn list<'a>(
         &'a self,
         after: Option<&'a SequenceName>,
@@ -180,22 +170,22 @@ pub trait Store: Any + Send + Sync {
         Box::pin(std::future::ready(Ok(Vec::new())))
     }
 
-    /// Where this store keeps records of reservations, for people who look for an id. `None`: it keeps none.
+    /// Returns the storage for reservation records, or `None` if this store keeps none.
     fn records(&self) -> Option<&dyn Records> {
         None
     }
 
-    /// Reads the row of a lease, linearizably. `None`: nobody has held it, or not for a long time.
+    /// Reads a lease row linearizably. Returns `None` if the lease was never held or its row has expired.
     fn read_lease<'a>(
         &'a self,
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Option<LeaseRow>> {
         let _ = (name, deadline);
-        no_leases()
+        leases_unsupported()
     }
 
-    /// Reads the row of a lease without a consensus, and so perhaps an old one. A hint: every write names what was seen.
+    /// Reads a lease row without consensus. A stale result is safe, because every write is conditional on the observed row.
     fn peek_lease<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -204,8 +194,7 @@ pub trait Store: Any + Send + Sync {
         self.read_lease(name, deadline)
     }
 
-    /// Applies `change` if the row of the lease still is what it expects, as [`LeaseChange::of`] says. Linearizable with
-    /// the reads of the same name. [`Swapped::NotApplied`] has no hint.
+    /// Applies `change` if its condition holds, as defined by [`LeaseChange::of`]. Must be linearizable with reads of the same name. [`Swapped::NotApplied`] carries no hint.
     fn swap_lease<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -213,10 +202,10 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
         let _ = (name, change, deadline);
-        no_leases()
+        leases_unsupported()
     }
 
-    /// Up to `limit` leases in the store's own order, from the one after `after` on. Need not be linearizable.
+    /// Lists up to `limit` leases that follow `after` in the store's own order. Need not be linearizable.
     fn list_leases<'a>(
         &'a self,
         after: Option<&'a SequenceName>,
@@ -224,14 +213,13 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<ListedLease>> {
         let _ = (after, limit, deadline);
-        no_leases()
+        leases_unsupported()
     }
 }
 
-/// The answer of a store that was written before there were leases.
-fn no_leases<'a, T: Send + 'a>() -> StoreFuture<'a, T> {
-    let refused = StoreError::new(StoreErrorKind::Refused, "this store keeps no leases")
-        .with_hint("its author has to implement `read_lease`, `swap_lease` and `list_leases`");
+fn leases_unsupported<'a, T: Send + 'a>() -> StoreFuture<'a, T> {
+    let refused = StoreError::new(StoreErrorKind::Refused, "this store does not support leases")
+        .with_hint("implement `read_lease`, `swap_lease` and `list_leases` for the store");
     Box::pin(std::future::ready(Err(refused)))
 }
 
@@ -241,23 +229,25 @@ impl fmt::Debug for dyn Store {
     }
 }
 
-/// What a sequence's row holds.
+/// The stored state of a sequence.
+///
+/// Stores construct this type directly, so compatible releases will not add fields.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Row {
-    /// How far the sequence has come, and which attempt took it there.
+    /// The last reserved ID and the attempt that reserved it.
     pub timestamp: LamportTimestamp,
-    /// The identity that the sequence was created with; `None` in a table that was made by hand and adopted.
+    /// The UUID assigned at creation. `None` for a row adopted from an existing table.
     pub created: Option<Uuid>,
-    /// What the sequence is; `None` in a table that was made by hand and adopted (S10).
+    /// The start, increment and bounds. `None` for a row adopted from an existing table (S10).
     pub definition: Option<Definition>,
-    /// Whether the sequence was dropped: it refuses everything, for ever.
+    /// Whether the sequence was dropped. A dropped sequence rejects all reservations.
     pub retired: bool,
-    /// When the store says that the two halves of the timestamp were written, where it can say so (S7).
+    /// The write times of the timestamp's two columns, if the store reports them (S7).
     pub written: Option<WriteTimes>,
 }
 
 impl Row {
-    /// The row of a sequence that nothing has been reserved from.
+    /// Returns the row of a new sequence with no reservations.
     pub fn unused(definition: Definition, created: Uuid) -> Self {
         Self {
             timestamp: LamportTimestamp::new(definition.initial_value(), Uuid::nil()),
@@ -268,15 +258,15 @@ impl Row {
         }
     }
 
-    /// The row, or what is wrong with it though each of its columns can be read (S9).
+    /// Checks that the value is consistent with the definition (S9).
     ///
     /// # Errors
     ///
-    /// A value that no client writes: the ids after it would lie before the first one, perhaps out of bounds.
+    /// Returns [`InvalidRow::BeforeStart`] if the next ID would precede the sequence's first ID.
     pub fn validate(self) -> Result<Self, InvalidRow> {
         let value = self.timestamp.value;
         match self.definition {
-            // A row without definition has no start of its own, and a dropped one gives no ids.
+            // An adopted row has no start value, and a dropped sequence issues no IDs.
             Some(definition)
                 if !self.retired && definition.is_beyond(definition.initial_value(), value) =>
             {
@@ -292,21 +282,21 @@ impl Row {
         self.validate().map_err(|error| error.to_string())
     }
 
-    /// The definition, or what its absence means: one by one over all bigints (S10).
+    /// Returns the definition. An adopted row increments by one over the whole `i64` range (S10).
     pub fn definition(&self) -> Definition {
         self.definition.unwrap_or_else(Definition::undefined)
     }
 
-    /// Whether this row is as a caller expects that expects `definition` (S10).
+    /// Returns whether this row matches the definition that a caller expects (S10).
     pub(crate) fn satisfies(&self, definition: &Definition) -> bool {
-        // A row without definition keeps no bounds and goes one by one, and its clients buffer (S15).
+        // An adopted row is unbounded, increments by one and is not strict (S15).
         let plain = definition.increment_by() == 1
             && definition.max_value() == i64::MAX
             && !definition.is_strict();
         self.definition.map_or(plain, |found| found == *definition)
     }
 
-    /// The row after `change`. A store that holds whole rows needs no other arithmetic.
+    /// Returns the result of applying `change`, for stores that write whole rows.
     #[must_use]
     pub fn changed(self, change: Change) -> Self {
         match change {
@@ -323,7 +313,7 @@ impl Row {
         }
     }
 
-    /// Whether `change` applies to this row for a caller that expects it to hold `expected`.
+    /// Returns whether this row matches `expected` in the fields that `change` is conditional on.
     pub fn admits(&self, change: Change, expected: &Self) -> bool {
         let unchanged = match change {
             Change::Widen { .. } => self.definition == expected.definition,
@@ -333,7 +323,7 @@ impl Row {
     }
 }
 
-/// Microseconds since the Unix epoch at which the cells of a timestamp were written, by the store's own account.
+/// The write times of a timestamp's columns, in Unix microseconds, as reported by the store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct WriteTimes {
     /// `WRITETIME(value)`.
@@ -346,45 +336,47 @@ pub struct WriteTimes {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum Change {
-    /// Moves the timestamp on: a reservation, or an advance.
+    /// Moves the timestamp forward, for a reservation or an advance.
     Move {
-        /// The timestamp after it.
+        /// The new timestamp.
         to: LamportTimestamp,
     },
     /// Widens the bounds. Touches neither value nor node (S4).
     Widen {
-        /// The definition after it.
+        /// The new definition.
         definition: Definition,
     },
     /// Marks the sequence as dropped. Touches neither value nor node (S4).
     Retire,
-    /// Brings a retired sequence back under a new identity, beyond its old value (S6).
+    /// Recreates a dropped sequence with a new identity, continuing past its old value (S6).
     Revive {
-        /// The timestamp after it.
+        /// The new timestamp.
         to: LamportTimestamp,
-        /// The identity after it.
+        /// The new identity.
         created: Uuid,
     },
 }
 
-/// What became of a conditional write whose outcome is known.
+/// The known outcome of a conditional write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Swapped {
     /// This call changed the row.
     Applied,
     /// This call did not change the row and never will.
     NotApplied {
-        /// What stood in the way, where the store says so. A hint: where to try next, never a proof (S4).
+        /// The conflicting timestamp, if the store reports it. Only a hint for the next attempt (S4).
         found: Option<LamportTimestamp>,
     },
 }
 
-/// One line of a listing.
+/// An entry returned by [`Store::list`].
+///
+/// Stores construct this type directly, so compatible releases will not add fields.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Listed {
-    /// The sequence.
+    /// The name of the sequence.
     pub name: SequenceName,
-    /// Its row, or what is wrong with it.
+    /// The row, or the reason it could not be decoded. See also [`validate`](Self::validate).
     pub row: Result<Row, String>,
 }
 

@@ -1,6 +1,6 @@
-//! Records: what clients write down about the ids that they reserve, for people who look for one.
+//! Reservation records: the audit trail that `lseq explain` reads.
 //!
-//! Nothing is ever decided by them. One may be lost, and no reservation waits for one.
+//! Records are informational. They may be lost, and no reservation waits for one.
 
 use std::time::Duration;
 
@@ -10,49 +10,48 @@ use uuid::Uuid;
 use super::{Row, StoreFuture, Swapped};
 use crate::values::{LamportTimestamp, SequenceName};
 
-/// What became of some ids, as one generator has written it down.
+/// A generator's report of what happened to a range of IDs.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Record {
-    /// What became of them.
+    /// What happened to the IDs.
     pub kind: RecordKind,
-    /// The first of the ids.
+    /// The first ID of the range.
     pub first: i64,
-    /// The last of the ids.
+    /// The last ID of the range.
     pub last: i64,
-    /// The attempt that reserved them. It begins with the generator's tag (S2).
+    /// The attempt that reserved the range. The UUID starts with the generator's tag (S2).
     pub attempt: Uuid,
-    /// The row that it was written over; of a record that moves no row, how far the generator had given ids.
+    /// The timestamp that the write replaced. For a record without a write, holds the last issued ID.
     pub before: LamportTimestamp,
-    /// The generator had given its ids up to this one by then.
+    /// The last ID that the generator had issued at the time.
     pub given: i64,
-    /// Host, process and program, for people.
+    /// A human-readable description of the host, process and program.
     pub client: String,
-    /// When: the time since the beginning of 1970, by the client's clock.
+    /// The Unix time of the event, according to the client's clock.
     pub at: Duration,
 }
 
-/// What became of the ids of a [`Record`].
+/// What happened to the IDs of a [`Record`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 #[non_exhaustive]
 pub enum RecordKind {
-    /// They are this generator's own.
+    /// The generator reserved the whole range.
     Reserved,
-    /// Some of them are this generator's own: it writes one record for all that it reserves within a second, because the
-    /// sequence is strict.
+    /// The generator reserved some IDs in the range. A strict generator merges each second's reservations into one record.
     Among,
-    /// An operator has moved the sequence beyond them.
+    /// An operator advanced the sequence past the range.
     Advanced,
-    /// The write that was to reserve them got no clear answer. The generator never gives them (S3).
+    /// The reservation's outcome is unknown, so the generator burned the range (S3).
     Doubt,
     /// Unused when the generator was closed.
     Closed,
-    /// The generator was closed, and had given all ids of its last block, which this is.
+    /// The generator was closed after issuing all of this range, its last block.
     Done,
     /// Unused when the sequence stopped (S5).
     Stopped,
-    /// Unused because the generator went on beyond them: it was told of a later id, or was asked for a range.
+    /// Unused because the generator observed a later ID or reserved a contiguous range.
     Skipped,
-    /// A later version has written it.
+    /// A kind introduced by a later version.
     Unknown,
 }
 
@@ -69,43 +68,43 @@ impl RecordKind {
         (Self::Unknown, "unknown"),
     ];
 
-    /// The word that stands for it in a table.
+    /// Returns the value stored in the `kind` column.
     pub fn as_str(self) -> &'static str {
         Self::ALL.iter().find(|(kind, _)| *kind == self).map_or("", |(_, word)| word)
     }
 
-    /// What a word stands for.
+    /// Parses a value of the `kind` column. Unrecognized values become [`Unknown`](Self::Unknown).
     pub fn of(word: &str) -> Self {
         Self::ALL.iter().find(|(_, known)| *known == word).map_or(Self::Unknown, |(kind, _)| *kind)
     }
 
-    /// Whether the ids were reserved and never given.
+    /// Returns whether the IDs were reserved but never issued.
     pub(crate) fn is_unused(self) -> bool {
         matches!(self, Self::Closed | Self::Stopped | Self::Skipped)
     }
 
-    /// Whether such a record tells of a write over the row.
+    /// Returns whether this kind describes a write to the sequence's row.
     pub(crate) fn is_write(self) -> bool {
         matches!(self, Self::Reserved | Self::Among | Self::Advanced | Self::Doubt)
     }
 }
 
-/// Which records to read.
+/// Selects a page of records.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct RecordPage {
-    /// The day on which they were written, counted from 1970-01-01, in UTC.
+    /// The UTC day the records were written, counted from 1970-01-01.
     pub day: u32,
-    /// Their last id is this one, or lies beyond it.
+    /// Selects records whose last ID is at or past this one.
     pub from: i64,
-    /// Whether the sequence rises. The records come in the sequence's direction.
+    /// Whether the sequence ascends. Records are returned in the sequence's direction.
     pub is_rising: bool,
-    /// At most so many.
+    /// The maximum number of records.
     pub limit: u32,
 }
 
-/// Where a [`Store`](super::Store) keeps records.
+/// The reservation record storage of a [`Store`](super::Store).
 pub trait Records: Send + Sync {
-    /// Writes a record. Writing one twice leaves one.
+    /// Writes a record. Must be idempotent.
     fn write_record<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -113,9 +112,7 @@ pub trait Records: Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, ()>;
 
-    /// Moves the row from `expected` to the record's last id and attempt, as [`Store::swap`](super::Store::swap)
-    /// does, and writes the record in the same transaction. `None` if the store can't; then the two are written one after
-    /// the other.
+    /// Moves the row from `expected` to the record's last ID and attempt, like [`Store::swap`](super::Store::swap), and writes the record in the same transaction. Returns `None` if unsupported, in which case the caller writes them separately.
     fn swap_and_record<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -127,7 +124,7 @@ pub trait Records: Send + Sync {
         None
     }
 
-    /// The first day of which there may be records of a sequence.
+    /// Returns the earliest day that may have records for the sequence.
     fn first_day<'a>(&'a self, name: &'a SequenceName, deadline: Instant) -> StoreFuture<'a, u32>;
 
     /// Reads the records of one day.
@@ -141,22 +138,22 @@ pub trait Records: Send + Sync {
 
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
-/// For how long records are kept, if nobody has said otherwise.
+/// How long records are kept by default.
 #[cfg(any(feature = "cassandra", feature = "sqlite"))]
-pub(super) const KEPT: Duration = Duration::from_secs(90 * DAY.as_secs());
+pub(super) const RECORD_RETENTION: Duration = Duration::from_secs(90 * DAY.as_secs());
 
-/// The day of a time since the beginning of 1970.
+/// Converts a Unix time to days since 1970-01-01.
 pub(crate) fn day(at: Duration) -> u32 {
     u32::try_from(at.as_secs() / DAY.as_secs()).unwrap_or(u32::MAX)
 }
 
-/// Milliseconds, as tables hold them.
+/// Converts a Unix time to the milliseconds stored in tables.
 #[cfg(any(feature = "cassandra", feature = "sqlite"))]
 pub(super) fn millis(at: Duration) -> i64 {
     i64::try_from(at.as_millis()).unwrap_or(i64::MAX)
 }
 
-/// The time that a table holds in milliseconds.
+/// Converts stored milliseconds to a Unix time.
 #[cfg(any(feature = "cassandra", feature = "sqlite"))]
 pub(super) fn time(millis: i64) -> Duration {
     Duration::from_millis(u64::try_from(millis).unwrap_or(0))
@@ -167,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_is_read_back() {
+    fn kinds_round_trip() {
         for (kind, word) in RecordKind::ALL {
             assert_eq!((kind.as_str(), RecordKind::of(word)), (word, kind));
         }

@@ -1,5 +1,4 @@
-//! The records of one store handle on their way to the store. A task writes them, one after the other, and nobody waits
-//! for it: what it can't write is dropped and counted.
+//! Writes a store handle's reservation records in the background, one at a time. Records that cannot be written are dropped and counted.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -14,47 +13,41 @@ use super::{Record, RecordKind, Store, StoreError, StoreErrorKind};
 use crate::runtime::{Clock, Tag};
 use crate::values::SequenceName;
 
-/// How many records may wait.
-const MOST: usize = 256;
-/// What a generator reserves within this time is one record, where one can say it all.
-const PACE: Duration = Duration::from_secs(1);
-/// How long writing one may take.
-const PATIENCE: Duration = Duration::from_secs(5);
-/// How long nothing is written after the store has refused a record: it has no table for them, or this user no right.
-const REFUSED: Duration = Duration::from_secs(60);
+const MAX_QUEUED: usize = 256;
+/// A generator's reservations within this interval are merged into one record where possible.
+const MERGE_WINDOW: Duration = Duration::from_secs(1);
+const WRITE_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long to stop writing after a permanent error, such as a missing table or privilege.
+const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(60);
 
-/// The records that wait to be written.
 pub(crate) struct RecordQueue {
     store: Arc<dyn Store>,
     clock: Arc<dyn Clock>,
     state: Mutex<State>,
-    /// Wakes the task that writes.
-    hurry: Notify,
-    /// Tells that it has ended.
-    ended: Notify,
+    flush_requested: Notify,
+    writer_exited: Notify,
 }
 
 #[derive(Default)]
 struct State {
-    waiting: VecDeque<Waiting>,
+    waiting: VecDeque<QueuedRecord>,
     /// The generators whose records were written within the last second, and when.
     written: VecDeque<(Tag, Instant)>,
     is_writing: bool,
     refused_until: Option<Instant>,
-    /// Records that were dropped, and how many of them were told.
+    /// The number of dropped records.
     lost: u64,
-    told: u64,
+    lost_reported: u64,
     has_logged: bool,
 }
 
-struct Waiting {
+struct QueuedRecord {
     name: SequenceName,
     record: Record,
-    /// When it is written. Until then the next one may continue it.
+    /// When to write the record. Until then, later records can be merged into it.
     due: Instant,
 }
 
-/// What the task does next.
 enum Step {
     Write(SequenceName, Record),
     WaitUntil(Instant),
@@ -62,37 +55,37 @@ enum Step {
 }
 
 impl State {
-    /// Adds a record, or continues the one before it.
+    /// Queues a record, or merges it into the generator's previous one.
     fn add(&mut self, name: &SequenceName, record: Record, increment: i64) {
         let (now, tag) = (Instant::now(), Tag::of(record.attempt));
         let last = self.waiting.iter_mut().rfind(|last| Tag::of(last.record.attempt) == tag);
         if let Some(last) = last {
-            if continues(&last.record, &record, increment) {
+            if can_merge(&last.record, &record, increment) {
                 let Record { last: end, attempt, given, .. } = record;
                 last.record = Record { last: end, attempt, given, ..last.record.clone() };
                 return;
             }
             last.due = now;
         }
-        if self.waiting.len() >= MOST || self.refused_until > Some(now) {
+        if self.waiting.len() >= MAX_QUEUED || self.refused_until > Some(now) {
             self.lost += 1;
             return;
         }
-        while self.written.front().is_some_and(|(_, at)| at.elapsed() >= PACE) {
+        while self.written.front().is_some_and(|(_, at)| at.elapsed() >= MERGE_WINDOW) {
             self.written.pop_front();
         }
         let before = self.written.iter().rfind(|(written, _)| *written == tag);
         let due = match before {
-            Some((_, at)) if can_grow(record.kind) => *at + PACE,
+            Some((_, at)) if is_mergeable(record.kind) => *at + MERGE_WINDOW,
             _ => now,
         };
-        self.waiting.push_back(Waiting { name: name.clone(), record, due });
+        self.waiting.push_back(QueuedRecord { name: name.clone(), record, due });
     }
 
     fn step(&mut self) -> Step {
         let now = Instant::now();
         if let Some(index) = self.waiting.iter().position(|waiting| waiting.due <= now)
-            && let Some(Waiting { name, record, .. }) = self.waiting.remove(index)
+            && let Some(QueuedRecord { name, record, .. }) = self.waiting.remove(index)
         {
             self.written.push_back((Tag::of(record.attempt), now));
             return Step::Write(name, record);
@@ -103,12 +96,11 @@ impl State {
     }
 }
 
-fn can_grow(kind: RecordKind) -> bool {
+fn is_mergeable(kind: RecordKind) -> bool {
     matches!(kind, RecordKind::Reserved | RecordKind::Among)
 }
 
-/// Whether one record can say what these two do.
-fn continues(last: &Record, next: &Record, increment: i64) -> bool {
+fn can_merge(last: &Record, next: &Record, increment: i64) -> bool {
     let is_adjacent = (next.before.value, next.before.node) == (last.last, last.attempt)
         && next.first.checked_sub(last.last) == Some(increment);
     last.kind == next.kind
@@ -117,20 +109,19 @@ fn continues(last: &Record, next: &Record, increment: i64) -> bool {
 
 impl RecordQueue {
     pub(crate) fn new(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> Self {
-        let (state, hurry, ended) = (Mutex::default(), Notify::new(), Notify::new());
-        Self { store, clock, state, hurry, ended }
+        let (state, flush_requested, writer_exited) = (Mutex::default(), Notify::new(), Notify::new());
+        Self { store, clock, state, flush_requested, writer_exited }
     }
 
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Whether the store keeps records at all.
-    pub(crate) fn is_on(&self) -> bool {
+    pub(crate) fn is_enabled(&self) -> bool {
         self.store.records().is_some()
     }
 
-    /// The time of day, for a record.
+    /// Returns the current Unix time.
     pub(crate) fn now(&self) -> Duration {
         self.clock.time_of_day()
     }
@@ -141,46 +132,46 @@ impl RecordQueue {
         self.start();
     }
 
-    /// Starts the task that writes, on the caller's runtime. Where there is none, the records wait for the next caller.
+    /// Starts the writer task on the current runtime. Without a runtime, records stay queued until the next call.
     fn start(self: &Arc<Self>) {
         let Ok(runtime) = Handle::try_current() else { return };
         if !std::mem::replace(&mut self.lock().is_writing, true) {
-            let task = Task { queue: self.clone(), has_ended: false };
+            let task = WriterTask { queue: self.clone(), has_ended: false };
             runtime.spawn(task.run());
         }
     }
 
-    /// Writes all that waits, without a pause, for at most `patience`. Whether no record was ever lost.
-    pub(crate) async fn flush(self: &Arc<Self>, patience: Duration) -> bool {
+    /// Writes all queued records now. Returns whether that finished in time and no record was ever dropped.
+    pub(crate) async fn flush(self: &Arc<Self>, max_wait: Duration) -> bool {
         let now = Instant::now();
         self.lock().waiting.iter_mut().for_each(|waiting| waiting.due = now);
-        self.hurry.notify_one();
+        self.flush_requested.notify_one();
         self.start();
         let all = async {
             loop {
-                let ended = self.ended.notified();
+                let writer_exited = self.writer_exited.notified();
                 if !self.lock().is_writing {
                     return;
                 }
-                ended.await;
+                writer_exited.await;
             }
         };
-        timeout(patience, all).await.is_ok() && self.lock().lost == 0
+        timeout(max_wait, all).await.is_ok() && self.lock().lost == 0
     }
 
     async fn write(&self, name: &SequenceName, record: &Record) {
         let Some(records) = self.store.records() else { return };
-        let deadline = Instant::now() + PATIENCE;
+        let deadline = Instant::now() + WRITE_TIMEOUT;
         let written = timeout_at(deadline, records.write_record(name, record, deadline)).await;
-        let late = || StoreError::new(StoreErrorKind::Unknown, "no answer in time");
+        let late = || StoreError::new(StoreErrorKind::Unknown, "the request timed out");
         let Err(error) = written.unwrap_or_else(|_| Err(late())) else { return };
-        // An outage is told by those who wait for the store.
+        // Transient failures are not logged here, since reservations already report outages.
         let is_refused = !error.is_transient();
         let is_first = {
             let mut state = self.lock();
             state.lost += 1;
             if is_refused {
-                state.refused_until = Some(Instant::now() + REFUSED);
+                state.refused_until = Some(Instant::now() + PAUSE_AFTER_REJECTION);
                 state.lost += state.waiting.len() as u64;
                 state.waiting.clear();
             }
@@ -191,18 +182,16 @@ impl RecordQueue {
             let hint = error.hint().unwrap_or_default();
             tracing::warn!(
                 %location, hint,
-                "a record of reserved ids can't be written, so `lseq explain` will not know them; ids are given all the \
-                 same: {error}"
+                "cannot write reservation records; IDs are still issued, but `lseq explain` cannot trace them: {error}"
             );
         }
     }
 
-    /// Counts what was dropped.
-    fn tell_losses(&self) {
+    fn report_losses(&self) {
         let lost = {
             let mut state = self.lock();
-            let lost = state.lost - state.told;
-            state.told = state.lost;
+            let lost = state.lost - state.lost_reported;
+            state.lost_reported = state.lost;
             lost
         };
         if lost > 0 {
@@ -219,21 +208,20 @@ fn count(lost: u64) {
 #[cfg(not(feature = "metrics"))]
 fn count(_lost: u64) {}
 
-/// The task that writes.
-struct Task {
+struct WriterTask {
     queue: Arc<RecordQueue>,
     has_ended: bool,
 }
 
-impl Task {
+impl WriterTask {
     async fn run(mut self) {
         let queue = self.queue.clone();
         loop {
             let step = queue.lock().step();
-            queue.tell_losses();
+            queue.report_losses();
             match step {
                 Step::Write(name, record) => queue.write(&name, &record).await,
-                Step::WaitUntil(due) => drop(timeout_at(due, queue.hurry.notified()).await),
+                Step::WaitUntil(due) => drop(timeout_at(due, queue.flush_requested.notified()).await),
                 Step::End => break,
             }
         }
@@ -241,13 +229,13 @@ impl Task {
     }
 }
 
-impl Drop for Task {
+impl Drop for WriterTask {
     fn drop(&mut self) {
-        // Its runtime has ended before it: another task can start.
+        // The runtime shut down first. Allow another writer task to start.
         if !self.has_ended {
             self.queue.lock().is_writing = false;
         }
-        self.queue.ended.notify_waiters();
+        self.queue.writer_exited.notify_waiters();
     }
 }
 

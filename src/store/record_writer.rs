@@ -1,4 +1,4 @@
-//! What one generator writes down about its ids.
+//! Builds and queues the reservation records of one generator.
 
 use std::sync::Arc;
 
@@ -14,13 +14,13 @@ pub(crate) struct RecordWriter {
     watermark: Arc<Watermark>,
 }
 
-/// What the record of a write says beside the row before and after it.
+/// The fields of a record that cannot be derived from the old and new rows.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct RecordFields {
     pub(crate) kind: RecordKind,
-    /// The first id that the write takes.
+    /// The first ID that the write reserves.
     pub(crate) first: i64,
-    /// How far the generator has given ids, or does with this write.
+    /// The last ID that the generator has issued, including any issued by this write.
     pub(crate) given: i64,
 }
 
@@ -29,15 +29,15 @@ impl RecordWriter {
         Self { queue, watermark }
     }
 
-    /// The record of a write that moves the row from `before` to `after`. `None`: the store keeps no records.
+    /// Builds the record for a write from `before` to `after`, or `None` if the store keeps no records.
     pub(crate) fn draft(
         &self,
-        note: RecordFields,
+        fields: RecordFields,
         before: LamportTimestamp,
         after: LamportTimestamp,
     ) -> Option<Record> {
-        let RecordFields { kind, first, given } = note;
-        self.queue.is_on().then(|| Record {
+        let RecordFields { kind, first, given } = fields;
+        self.queue.is_enabled().then(|| Record {
             kind,
             first,
             last: after.value,
@@ -49,16 +49,16 @@ impl RecordWriter {
         })
     }
 
-    /// Writes a record, soon. The next one may continue it if it goes on by `increment`.
+    /// Queues a record. `increment` determines whether it is adjacent to a queued record and can be merged.
     pub(crate) fn write(&self, record: Record, increment: i64) {
         self.queue.push(&self.watermark.sequence, record, increment);
     }
 
-    /// Writes that reserved ids were not given.
+    /// Records that reserved IDs were never issued.
     pub(crate) fn write_unused(&self, kind: RecordKind, ids: Reservation, given: i64) {
         let Reservation { range, node } = ids;
-        let note = RecordFields { kind, first: range.first(), given };
-        let record = self.draft(note, given.into(), LamportTimestamp::new(range.last(), node));
+        let fields = RecordFields { kind, first: range.first(), given };
+        let record = self.draft(fields, given.into(), LamportTimestamp::new(range.last(), node));
         if let Some(record) = record {
             self.write(record, range.increment());
         }

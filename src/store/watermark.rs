@@ -1,4 +1,4 @@
-//! What one store handle knows of one sequence: the furthest row seen (S4), a stop (S5) and the shared floor (S14).
+//! A store handle's state for one sequence: the watermark (S4), the stop (S5) and the shared floor (S14).
 //!
 //! `protocol/mod.rs` lists the rules S1 to S16.
 
@@ -15,25 +15,24 @@ use crate::values::{Definition, LamportTimestamp, SequenceName};
 pub(crate) struct Watermark {
     pub(crate) sequence: SequenceName,
     pub(crate) location: Arc<str>,
-    knowledge: Mutex<Knowledge>,
+    state: Mutex<State>,
     stop: OnceLock<Arc<Stop>>,
-    /// Changes with a stop, a new floor, and everything else after which published ids must not be given. A caller that
-    /// takes an id without a lock looks here first.
+    /// Incremented by a stop, a new floor or anything else that invalidates published IDs. The lock-free path checks it before issuing an ID.
     generation: CachePadded<AtomicU64>,
     pub(crate) recording: SharedRecording,
 }
 
 #[derive(Debug, Default)]
-struct Knowledge {
-    /// The furthest row that a single-row SERIAL read or an applied write has shown (S4).
+struct State {
+    /// The most advanced row seen by a single-row SERIAL read or an applied write (S4).
     mark: Option<Row>,
-    /// Ids up to this one are not given any more, because of an advance through this handle.
+    /// IDs up to this one are no longer issued, because of an advance through this handle.
     floor: Option<i64>,
 }
 
-impl Knowledge {
+impl State {
     fn raise(&mut self, row: Row) {
-        self.mark = Some(self.mark.map_or(row, |mark| further(mark, row)));
+        self.mark = Some(self.mark.map_or(row, |mark| most_advanced(mark, row)));
     }
 }
 
@@ -42,65 +41,63 @@ impl Watermark {
         Self {
             sequence,
             location,
-            knowledge: Mutex::default(),
+            state: Mutex::default(),
             stop: OnceLock::new(),
             generation: CachePadded(AtomicU64::new(1)),
             recording: SharedRecording::default(),
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, Knowledge> {
-        // No panic leaves it half changed, so a poisoned lock holds good data.
-        self.knowledge.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, State> {
+        // A panic cannot leave the state partly updated, so poisoning is ignored.
+        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The generation in which ids are published now.
+    /// Returns the current generation.
     #[inline]
     pub(crate) fn generation(&self) -> u64 {
         self.generation.0.load(Ordering::Acquire)
     }
 
-    /// Ends the generation: calls that begin after this get none of the ids that were published in it.
+    /// Starts a new generation. Later calls receive no IDs published in earlier generations.
     pub(crate) fn begin_generation(&self) {
         self.generation.0.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// The mark as it stands. Keep it when a read is sent, for [`check_read`](Self::check_read).
+    /// Returns the most advanced row seen. Capture it before sending a read, for [`check_read`](Self::check_read).
     pub(crate) fn row(&self) -> Option<Row> {
         self.lock().mark
     }
 
-    /// Whether it holds what later callers of this handle have to know: a mark (S4), a stop (S5) or a floor (S14).
-    pub(super) fn remembers(&self) -> bool {
-        let Knowledge { mark, floor } = &*self.lock();
+    /// Returns whether eviction would lose a watermark (S4), a stop (S5) or a floor (S14).
+    pub(super) fn has_state(&self) -> bool {
+        let State { mark, floor } = &*self.lock();
         mark.is_some() || floor.is_some() || self.stop.get().is_some()
     }
 
-    /// The floor that an advance through this handle has set.
+    /// Returns the floor set by an advance through this handle.
     pub(crate) fn floor(&self) -> Option<i64> {
         self.lock().floor
     }
 
-    /// Sets the floor for every generator on this handle; it only ever moves on.
+    /// Raises the floor for every generator on this handle. The floor never moves backward.
     pub(crate) fn raise_floor(&self, floor: i64, row: &Row) {
-        let mut known = self.lock();
+        let mut state = self.lock();
         let definition = row.definition();
-        known.floor = Some(known.floor.map_or(floor, |old| definition.furthest(old, floor)));
-        drop(known);
+        state.floor = Some(state.floor.map_or(floor, |old| definition.furthest(old, floor)));
+        drop(state);
         self.begin_generation();
     }
 
-    /// S5: the stop, if the sequence has stopped.
+    /// Fails if the sequence has stopped (S5).
     pub(crate) fn check(&self) -> Result<(), Arc<Stop>> {
         let Some(stop) = self.stop.get() else { return Ok(()) };
-        // The thread that set the stop may not have ended the generation yet. End it here, so that no id is given after
-        // any caller has seen the stop.
+        // The thread that set the stop may not have started a new generation yet. Start one here, so that no ID is issued after any caller has seen the stop.
         self.begin_generation();
         Err(stop.clone())
     }
 
-    /// S12: fails if `ids` ids after `value` are more than can be used up at once without consent, and more than
-    /// `max_jump`.
+    /// Fails if consuming `ids` IDs after `value` exceeds both the default jump limit and `max_jump` (S12).
     pub(crate) fn check_jump(
         &self,
         definition: &Definition,
@@ -115,18 +112,18 @@ impl Watermark {
         Err(Error::JumpTooFar { sequence, ids, left })
     }
 
-    /// The error for `cause`. It stops nothing.
+    /// Builds the error for `cause` without stopping the sequence.
     pub(crate) fn describe(&self, cause: StopCause) -> Arc<Stop> {
-        self.advise(cause, None)
+        self.describe_with_hint(cause, None)
     }
 
-    fn advise(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
+    fn describe_with_hint(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
         let (sequence, location) = (self.sequence.clone(), self.location.clone());
         let definition = self.row().map(|row| row.definition.unwrap_or_default());
         Arc::new(Stop { sequence, location, cause, advice, definition })
     }
 
-    /// S5: stops the sequence for good on this store handle. The first cause stays.
+    /// Permanently stops the sequence on this handle (S5). The first cause is kept.
     pub(crate) fn stop(&self, cause: StopCause) -> Arc<Stop> {
         self.stop_with(cause, None)
     }
@@ -135,18 +132,18 @@ impl Watermark {
         let mut is_first = false;
         let stop = self.stop.get_or_init(|| {
             is_first = true;
-            self.advise(cause, advice)
+            self.describe_with_hint(cause, advice)
         });
         if is_first {
             self.begin_generation();
             self.recording.stopped(&stop.cause);
-            // Last, so that the stop is in force when people read of it.
+            // Log last, so that the stop is already in effect when it is reported.
             tracing::error!(sequence = %self.sequence, location = %self.location, "{stop}");
         }
         stop.clone()
     }
 
-    /// The error for a refusal of the store. Some refusals are stops.
+    /// Converts a permanent store error. A corrupt row or a lost store also stops the sequence.
     pub(crate) fn refusal(&self, error: StoreError) -> Error {
         let cause = match error.kind() {
             StoreErrorKind::Corrupt => StopCause::Corrupt(error.to_string()),
@@ -158,7 +155,7 @@ impl Watermark {
         Error::Stopped(self.stop_with(cause, error.hint().map(str::to_owned)))
     }
 
-    /// S4: compares what a SERIAL read found with the mark as it stood when the read was sent, and raises the mark.
+    /// Checks a SERIAL read against the watermark captured when it was `sent`, then raises the watermark (S4).
     pub(crate) fn check_read(
         &self,
         sent: Option<&Row>,
@@ -178,7 +175,7 @@ impl Watermark {
         Ok(found)
     }
 
-    /// S7: judges what is read after `written` was applied; a row that is behind it was shadowed.
+    /// Checks the read that follows an applied write. An older row means that the write was shadowed (S7).
     pub(crate) fn check_confirmation(
         &self,
         written: LamportTimestamp,
@@ -194,26 +191,26 @@ impl Watermark {
         self.check_read(sent, found)
     }
 
-    /// The mark if it lies beyond `row`, otherwise `row`. If another generator has seen the row further on, a write over
-    /// the old row could only be applied if the row went back (S4).
+    /// Returns the more advanced of `row` and the watermark. A write conditional on an older row could succeed only if the row had regressed (S4).
     pub(crate) fn latest(&self, row: Row) -> Row {
-        self.row().map_or(row, |mark| further(row, mark))
+        self.row().map_or(row, |mark| most_advanced(row, mark))
     }
 
-    /// S4: judges a write over `old` that was applied. `false`: another generator has already seen the row beyond `new`.
-    /// Either the row has moved on since, or it was there before and went back. Nobody can tell which: read it again.
+    /// Checks an applied write from `old` to `new` (S4).
+    ///
+    /// Returns `false` if another generator has already seen the row past `new`. The row either advanced after the write or regressed before it, so the caller must read it again.
     pub(crate) fn check_write(&self, old: &Row, new: Row) -> Result<bool, Arc<Stop>> {
         let is_beyond =
             |a: &Row, b: &Row| old.definition().is_beyond(a.timestamp.value, b.timestamp.value);
         let seen = {
-            let mut known = self.lock();
-            let before = known.mark;
-            known.raise(new);
+            let mut state = self.lock();
+            let before = state.mark;
+            state.raise(new);
             before.filter(|mark| is_beyond(mark, old) && mark.timestamp != new.timestamp)
         };
         match seen {
             Some(mark) if is_beyond(&mark, &new) => Ok(false),
-            // Another generator has seen the row between `old` and `new`, and yet a write over `old` was applied: the row went back.
+            // Another generator saw the row between `old` and `new`, yet a write conditional on `old` succeeded, so the row regressed.
             Some(mark) => {
                 let (seen, found) = (mark.timestamp, new.timestamp);
                 Err(self.stop(StopCause::Regressed { seen, found }))
@@ -222,13 +219,13 @@ impl Watermark {
         }
     }
 
-    /// S4: raises the mark to `row`, which a SERIAL read or an applied write has shown. It never goes back.
+    /// Raises the watermark to `row`, which must come from a SERIAL read or an applied write (S4).
     pub(crate) fn raise(&self, row: Row) {
         self.lock().raise(row);
     }
 }
 
-/// Why `found` can't come after `seen`, which was in the row before the read was sent.
+/// Returns the reason that `found` cannot be a successor of `seen`, if any.
 fn contradiction(seen: &Row, found: &Row) -> Option<StopCause> {
     if found.created != seen.created {
         return Some(StopCause::Recreated { seen: seen.created, found: found.created });
@@ -239,20 +236,20 @@ fn contradiction(seen: &Row, found: &Row) -> Option<StopCause> {
         return Some(StopCause::Redefined { seen, found });
     }
     let (was, is) = (seen.timestamp, found.timestamp);
-    let went_back = definition.is_beyond(was.value, is.value);
-    let changed_hands = was.value == is.value && was.node != is.node;
-    (went_back || changed_hands).then_some(StopCause::Regressed { seen: was, found: is })
+    let regressed = definition.is_beyond(was.value, is.value);
+    let node_changed = was.value == is.value && was.node != is.node;
+    (regressed || node_changed).then_some(StopCause::Regressed { seen: was, found: is })
 }
 
-/// The further of two rows of one sequence, with the wider bounds of the two.
-fn further(mark: Row, row: Row) -> Row {
+/// Returns the more advanced of two rows, with the wider of their bounds.
+fn most_advanced(mark: Row, row: Row) -> Row {
     let definition = mark.definition();
-    let mut further =
+    let mut most_advanced =
         if definition.is_beyond(row.timestamp.value, mark.timestamp.value) { row } else { mark };
     if let (Some(a), Some(b)) = (mark.definition, row.definition) {
-        further.definition = Some(a.widest(&b));
+        most_advanced.definition = Some(a.widest(&b));
     }
-    further
+    most_advanced
 }
 
 #[cfg(test)]
@@ -269,12 +266,12 @@ mod tests {
         Row { timestamp: LamportTimestamp::new(value, Uuid::from_u128(node)), ..unused }
     }
 
-    fn cause(judged: Result<Row, Arc<Stop>>) -> StopCause {
-        judged.unwrap_err().cause.clone()
+    fn cause(checked: Result<Row, Arc<Stop>>) -> StopCause {
+        checked.unwrap_err().cause.clone()
     }
 
     #[test]
-    fn s4_a_read_is_compared_with_the_mark_of_when_it_was_sent() {
+    fn s4_read_is_checked_against_the_watermark_at_send_time() {
         let watermark = watermark();
         watermark.raise(row(100, 1));
         let sent = watermark.row();
@@ -283,21 +280,21 @@ mod tests {
             watermark.check_read(sent.as_ref(), Some(row(150, 3))).unwrap().timestamp.value,
             150
         );
-        assert_eq!(watermark.row().unwrap().timestamp.value, 200, "the mark never goes back");
+        assert_eq!(watermark.row().unwrap().timestamp.value, 200, "the watermark must not regress");
     }
 
     #[test]
-    fn a_sequence_that_was_never_found_is_not_worth_remembering() {
-        assert!(!watermark().remembers());
-        let notes: [fn(&Watermark); 3] = [
-            |known| known.raise(row(1, 1)),
-            |known| known.raise_floor(1, &row(1, 1)),
-            |known| drop(known.stop(StopCause::Missing)),
+    fn only_an_untouched_watermark_has_no_state() {
+        assert!(!watermark().has_state());
+        let updates: [fn(&Watermark); 3] = [
+            |state| state.raise(row(1, 1)),
+            |state| state.raise_floor(1, &row(1, 1)),
+            |state| drop(state.stop(StopCause::Missing)),
         ];
-        for note in notes {
-            let known = watermark();
-            note(&known);
-            assert!(known.remembers(), "{known:?}");
+        for update in updates {
+            let state = watermark();
+            update(&state);
+            assert!(state.has_state(), "{state:?}");
         }
     }
 

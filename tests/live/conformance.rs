@@ -1,4 +1,4 @@
-//! The suite that every store must pass, on real tables.
+//! Runs the store conformance suite against Cassandra.
 
 use std::panic::AssertUnwindSafe;
 
@@ -10,15 +10,15 @@ use crate::support::Keyspace;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_cassandra_keeps_every_clause_of_the_contract() {
+async fn live_cassandra_passes_the_conformance_suite() {
     let keyspace = Keyspace::create(3).await;
     let store = CqlStore::from_session(keyspace.session.clone(), &keyspace.name).unwrap();
-    let mut broken = Vec::new();
-    for clause in CLAUSES.iter().chain(LEASE_CLAUSES) {
-        // All of them are tried, so that one failure does not hide the next.
-        if AssertUnwindSafe(clause.check(&store)).catch_unwind().await.is_err() {
-            broken.push(clause.name);
+    let mut failed = Vec::new();
+    for case in CLAUSES.iter().chain(LEASE_CLAUSES) {
+        // Run every case, so that one failure does not hide another.
+        if AssertUnwindSafe(case.check(&store)).catch_unwind().await.is_err() {
+            failed.push(case.name);
         }
     }
-    assert!(broken.is_empty(), "these clauses are broken: {broken:?}");
+    assert!(failed.is_empty(), "failed conformance cases: {failed:?}");
 }

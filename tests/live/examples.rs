@@ -1,11 +1,11 @@
-//! The examples that need a cluster, run as they are.
+//! Runs the examples that need a cluster.
 
 use crate::support::{Keyspace, contact_points};
 use test_support::run_example;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_an_existing_session_lends_itself() {
+async fn live_existing_session_example() {
     let keyspace = Keyspace::create(3).await;
     let node = &contact_points()[0];
     let name = keyspace.name.clone();
@@ -20,7 +20,7 @@ async fn live_an_existing_session_lends_itself() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_a_rule_over_several_rows_is_kept_in_one_partition() {
+async fn live_on_duty_example() {
     let keyspace = Keyspace::create(3).await;
     let node = &contact_points()[0];
     let environment = [("CASSANDRA", node.as_str()), ("KEYSPACE", keyspace.name.as_str())];

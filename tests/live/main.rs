@@ -1,15 +1,19 @@
-//! On a real cluster. `cargo xtask test` starts one and runs these; by hand:
-//! `LSEQ_TEST_CASSANDRA=127.0.0.1,127.0.0.2,127.0.0.3 cargo test --test live -- --ignored live`.
+//! Tests against a real cluster. `cargo xtask test` starts one. To use your own:
+//!
+//! ```sh
+//! export LSEQ_TEST_CASSANDRA=127.0.0.1,127.0.0.2,127.0.0.3
+//! cargo test --test live -- --ignored live
+//! ```
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
+#![expect(clippy::unwrap_used, reason = "tests report failure by panicking")]
 
 mod conformance;
 mod cql;
 mod examples;
 mod faults;
 mod lease;
-mod literal;
+mod naive_client;
 mod outages;
 mod stops;
 mod support;
-mod wire;
+mod proxy;

@@ -1,4 +1,4 @@
-//! The cluster that the live tests run on, and what they do to it.
+//! Keyspace setup and helpers for the live tests.
 
 use std::sync::Arc;
 use std::thread;
@@ -12,50 +12,48 @@ use test_support::should_drop_keyspaces;
 use tokio::runtime::Runtime;
 use tokio::sync::{Mutex, MutexGuard};
 
-/// Long enough for a busy machine, short enough for a test: the servers' own limit is 2 s.
+/// Exceeds the server's 2 s timeout, with a margin for a busy machine.
 pub(crate) const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
-/// What takes longer hangs.
+/// An operation that takes longer is considered hung.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(120);
 
 static SCHEMA: Mutex<()> = Mutex::const_new(());
 
-/// Held by who changes the schema. Cassandra wants one change at a time: of two, a node may learn late.
-pub(crate) async fn changing_the_schema() -> MutexGuard<'static, ()> {
+/// Serializes schema changes, since Cassandra may propagate concurrent changes late.
+pub(crate) async fn lock_schema() -> MutexGuard<'static, ()> {
     SCHEMA.lock().await
 }
 
-/// What `lseq init` does. Returns how many creation records were written.
+/// Creates the schema like `lseq init`. Returns the number of creation records written.
 pub(crate) async fn init(store: &CqlStore, replicas: Option<u32>, adopt: bool) -> u64 {
-    let _alone = changing_the_schema().await;
+    let _guard = lock_schema().await;
     let schema = Schema::inspect(store, TIMEOUT).await.unwrap();
     let replication = replicas.map(Replication::Everywhere);
     let plan = schema.plan(replication.as_ref(), adopt).unwrap();
     schema.apply(&plan, TIMEOUT, |_| ()).await.unwrap()
 }
 
-/// A plain statement, which no client of this library ever sends. It may change the schema.
+/// Runs raw CQL, which may be DDL.
 pub(crate) async fn run(store: &CqlStore, cql: &str) {
-    let _alone = changing_the_schema().await;
+    let _guard = lock_schema().await;
     store.session().query_unpaged(cql, ()).await.unwrap();
 }
 
-/// The nodes' addresses.
 pub(crate) fn contact_points() -> Vec<String> {
     test_support::contact_points().split(',').map(str::to_owned).collect()
 }
 
-/// How many tests use the keyspace that they share.
-static SHARING: Mutex<usize> = Mutex::const_new(0);
+static SHARED_KEYSPACE_USERS: Mutex<usize> = Mutex::const_new(0);
 
-/// A keyspace with the tables in it. When the test ends, it is taken away where it would stay.
+/// An initialized keyspace. It is dropped after the test unless the cluster is temporary.
 pub(crate) struct Keyspace {
     pub(crate) name: String,
-    /// As an application has it, with the driver's own defaults. Only of other keyspaces it knows nothing.
+    /// A session with the driver's defaults, except that it fetches metadata for this keyspace only.
     pub(crate) session: Arc<Session>,
 }
 
 impl Keyspace {
-    /// One of the test's own.
+    /// Creates a keyspace for one test.
     pub(crate) async fn create(replicas: u32) -> Self {
         let name = format!("live_{}", &uuid::Uuid::new_v4().simple().to_string()[..12]);
         let keyspace = Self::named(name).await;
@@ -63,13 +61,12 @@ impl Keyspace {
         keyspace
     }
 
-    /// The one of all tests that look at nothing but rows and tables of their own: making one keeps the cluster busy for a
-    /// second.
+    /// Returns the keyspace shared by tests that use only their own rows and tables. Creating a keyspace takes about a second.
     pub(crate) async fn shared() -> Self {
-        let mut sharing = SHARING.lock().await;
+        let mut users = SHARED_KEYSPACE_USERS.lock().await;
         let keyspace = Self::named(shared_name()).await;
-        *sharing += 1;
-        if *sharing == 1 {
+        *users += 1;
+        if *users == 1 {
             keyspace.init(3).await;
         }
         keyspace
@@ -80,25 +77,25 @@ impl Keyspace {
         Self { name, session: Arc::new(session) }
     }
 
-    /// What `lseq init` does.
+    /// Creates the schema like `lseq init`.
     pub(crate) async fn init(&self, replicas: u32) {
         init(&self.store(), Some(replicas), false).await;
     }
 
-    /// A store with connections of its own, as another process has them.
+    /// Opens a store with its own connections, like a separate process.
     pub(crate) async fn connect(&self) -> StoreHandle {
         let options = CqlOptions::new(&contact_points().join(","), &self.name).unwrap();
         let options = options.request_timeout(REQUEST_TIMEOUT);
         StoreHandle::new(CqlStore::connect(options).await.unwrap())
     }
 
-    /// A store on the session of the application.
+    /// Returns a store on the existing session.
     pub(crate) fn store(&self) -> CqlStore {
         CqlStore::from_session(self.session.clone(), &self.name).unwrap()
     }
 
-    /// A plain statement. `{t}` stands for the table of counters.
-    pub(crate) async fn plain(&self, cql: &str) {
+    /// Runs raw CQL, replacing `{t}` with the `counters` table.
+    pub(crate) async fn execute(&self, cql: &str) {
         run(&self.store(), &cql.replace("{t}", &format!("{}.counters", self.name))).await;
     }
 }
@@ -107,46 +104,46 @@ impl Drop for Keyspace {
     fn drop(&mut self) {
         if should_drop_keyspaces() {
             let name = std::mem::take(&mut self.name);
-            // The test's own runtime stands still meanwhile, and its session with it.
-            let gone = thread::spawn(|| Runtime::new().unwrap().block_on(take_away(name))).join();
-            assert!(gone.is_ok() || thread::panicking(), "the keyspace stays");
+            // Use a new runtime, since joining blocks the test's runtime and its session.
+            let dropped = thread::spawn(|| Runtime::new().unwrap().block_on(drop_keyspace(name))).join();
+            assert!(dropped.is_ok() || thread::panicking(), "failed to drop the keyspace");
         }
     }
 }
 
-/// The last one takes away what is shared.
-async fn take_away(keyspace: String) {
-    let mut sharing = SHARING.lock().await;
+/// Drops a keyspace. The shared keyspace is dropped only by its last user.
+async fn drop_keyspace(keyspace: String) {
+    let mut users = SHARED_KEYSPACE_USERS.lock().await;
     if keyspace == shared_name() {
-        *sharing -= 1;
-        if *sharing > 0 {
+        *users -= 1;
+        if *users > 0 {
             return;
         }
     }
-    let _alone = changing_the_schema().await;
+    let _guard = lock_schema().await;
     let session = session(&keyspace).await;
     let cql = format!("DROP KEYSPACE IF EXISTS {keyspace}");
-    // A node that still carries out a late write answers `Unknown CF`, with the keyspace gone or not.
+    // A node still applying a delayed write returns `Unknown CF`, whether or not the drop succeeded.
     for _ in 0..5 {
         match session.query_unpaged(&*cql, ()).await {
             Ok(_) => return,
             Err(error) => assert!(error.to_string().contains("Unknown CF"), "{error}"),
         }
     }
-    panic!("{keyspace} can't be dropped");
+    panic!("{keyspace} cannot be dropped");
 }
 
 async fn session(keyspace: &str) -> Session {
     let session = SessionBuilder::new().known_nodes(contact_points());
-    session.keyspaces_to_fetch([keyspace]).build().await.expect("the cluster answers")
+    session.keyspaces_to_fetch([keyspace]).build().await.expect("cannot connect to the test cluster")
 }
 
 fn shared_name() -> String {
     format!("live_shared_{}", std::process::id())
 }
 
-/// A generator of blocks of ten, created on demand.
-pub(crate) fn tens(store: &StoreHandle, name: &str) -> SequenceBuilder {
+/// Opens or creates a sequence with a block size of ten.
+pub(crate) fn blocks_of_ten(store: &StoreHandle, name: &str) -> SequenceBuilder {
     Sequence::open(store, SequenceName::new(name).unwrap())
         .block_size(10)
         .prefetch(false)
@@ -154,7 +151,7 @@ pub(crate) fn tens(store: &StoreHandle, name: &str) -> SequenceBuilder {
         .create_if_missing(Definition::default())
 }
 
-/// The number, as the launcher counts, of the node that is asked first for this sequence.
+/// Returns the one-based number of the sequence's preferred coordinator.
 pub(crate) fn first_replica(keyspace: &Keyspace, name: &str) -> usize {
     let state = keyspace.session.get_cluster_state();
     let endpoints = state.get_endpoints(&keyspace.name, "counters", &(name,)).unwrap();

@@ -1,4 +1,4 @@
-//! Proof that the suite can fail: for each of its clauses there is a store here that breaks it and is caught.
+//! Checks that each conformance case detects a deliberately broken store.
 
 use std::collections::{BTreeSet, HashMap};
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -13,13 +13,12 @@ use lamport_seq::{Definition, LamportTimestamp, SequenceName};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-/// What is wrong with a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Bug {
     None,
     AlwaysSaysApplied,
     AppliesLateAndDeniesIt,
-    BirthsHideRegisters,
+    AbsenceIgnoresRows,
     BlindlyRetires,
     BlindlyWidens,
     ChangesOrder,
@@ -28,47 +27,47 @@ enum Bug {
     DeniesAbsence,
     FailsCheck,
     FoldsCase,
-    ForgetsBirths,
+    AbsenceIgnoresCreations,
     ForgetsCreated,
     ForgetsNode,
     ForgetsStrict,
     HangsWhenLate,
     HintsAtExpected,
     IgnoresLimit,
-    InsertsBirth,
+    InsertWritesCreation,
     KeepsFloats,
     KeepsIdentity,
     LosesName,
     NeverApplies,
-    NeverReplacesBirths,
-    OverwritesBirth,
-    OverwritesRegister,
+    NeverReplacesCreation,
+    OverwritesCreation,
+    OverwritesRow,
     PagesInclusively,
     ReadsStale,
-    ReplacesAnyBirth,
-    ReplacesMissingBirth,
+    ReplacesAnyCreation,
+    ReplacesMissingCreation,
     RetiresNode,
-    Tears,
+    NonAtomic,
     WidensWholeRow,
     WritesInHalves,
-    MakesUpPeeks,
-    MakesUpRegisters,
+    FabricatesPeeks,
+    FabricatesRows,
 }
 
-/// A bug and a clause that must catch it.
+/// Each bug, with the conformance case that must detect it.
 const CAUGHT: &[(Bug, &str)] = &[
     (Bug::FailsCheck, "a_sound_store_passes_its_check"),
-    (Bug::MakesUpRegisters, "an_absent_name_has_nothing"),
+    (Bug::FabricatesRows, "an_absent_name_has_nothing"),
     (Bug::DeniesAbsence, "absence_is_confirmed"),
-    (Bug::ForgetsBirths, "a_birth_denies_absence"),
-    (Bug::BirthsHideRegisters, "a_register_denies_absence"),
-    (Bug::OverwritesBirth, "the_first_birth_stays"),
-    (Bug::NeverReplacesBirths, "a_birth_is_replaced_by_who_knows_it"),
-    (Bug::ReplacesAnyBirth, "a_birth_is_not_replaced_by_who_knows_another"),
-    (Bug::ReplacesMissingBirth, "a_missing_birth_is_not_replaced"),
-    (Bug::InsertsBirth, "births_and_registers_are_written_apart"),
+    (Bug::AbsenceIgnoresCreations, "a_birth_denies_absence"),
+    (Bug::AbsenceIgnoresRows, "a_register_denies_absence"),
+    (Bug::OverwritesCreation, "the_first_birth_stays"),
+    (Bug::NeverReplacesCreation, "a_birth_is_replaced_by_who_knows_it"),
+    (Bug::ReplacesAnyCreation, "a_birth_is_not_replaced_by_who_knows_another"),
+    (Bug::ReplacesMissingCreation, "a_missing_birth_is_not_replaced"),
+    (Bug::InsertWritesCreation, "births_and_registers_are_written_apart"),
     (Bug::ForgetsStrict, "an_inserted_register_is_read_back"),
-    (Bug::OverwritesRegister, "the_first_register_stays"),
+    (Bug::OverwritesRow, "the_first_register_stays"),
     (Bug::NeverApplies, "a_move_is_applied"),
     (Bug::KeepsFloats, "a_move_reaches_both_ends"),
     (Bug::AlwaysSaysApplied, "a_move_from_another_value_is_not_applied"),
@@ -77,7 +76,7 @@ const CAUGHT: &[(Bug, &str)] = &[
     (Bug::ComparesDefinitions, "a_move_does_not_compare_the_definition"),
     (Bug::CreatesMissing, "a_swap_of_a_missing_register_creates_nothing"),
     (Bug::HintsAtExpected, "a_hint_is_the_current_timestamp"),
-    (Bug::MakesUpPeeks, "a_peek_shows_what_was_there"),
+    (Bug::FabricatesPeeks, "a_peek_shows_what_was_there"),
     (Bug::WidensWholeRow, "a_widening_changes_the_definition_only"),
     (Bug::BlindlyWidens, "a_widening_of_another_definition_is_not_applied"),
     (Bug::ForgetsCreated, "a_widening_under_another_identity_is_not_applied"),
@@ -86,10 +85,10 @@ const CAUGHT: &[(Bug, &str)] = &[
     (Bug::KeepsIdentity, "a_revival_changes_the_identity"),
     (Bug::ForgetsCreated, "a_revival_under_another_identity_is_not_applied"),
     (Bug::FoldsCase, "names_are_registers_of_their_own"),
-    (Bug::Tears, "of_racing_swaps_one_is_applied"),
-    (Bug::Tears, "of_racing_births_one_is_applied"),
-    (Bug::Tears, "of_racing_insertions_one_is_applied"),
-    (Bug::Tears, "no_applied_swap_is_lost"),
+    (Bug::NonAtomic, "of_racing_swaps_one_is_applied"),
+    (Bug::NonAtomic, "of_racing_births_one_is_applied"),
+    (Bug::NonAtomic, "of_racing_insertions_one_is_applied"),
+    (Bug::NonAtomic, "no_applied_swap_is_lost"),
     (Bug::ReadsStale, "an_applied_swap_is_seen_at_once"),
     (Bug::LosesName, "a_listing_shows_every_register"),
     (Bug::ChangesOrder, "a_listing_keeps_its_order"),
@@ -100,31 +99,31 @@ const CAUGHT: &[(Bug, &str)] = &[
     (Bug::WritesInHalves, "a_dropped_swap_happens_or_does_not"),
 ];
 
-fn run(bug: Bug, clause: conformance::Clause) {
+fn run(bug: Bug, case: conformance::Clause) {
     let make = async || ((), Broken::new(bug));
-    conformance::run(make, async move |store: &dyn Store| clause.check(store).await);
+    conformance::run(make, async move |store: &dyn Store| case.check(store).await);
 }
 
 #[test]
-fn each_clause_catches_a_bug() {
-    let all: BTreeSet<_> = conformance::CLAUSES.iter().map(|clause| clause.name).collect();
+fn each_conformance_case_detects_a_bug() {
+    let all: BTreeSet<_> = conformance::CLAUSES.iter().map(|case| case.name).collect();
     assert_eq!(CAUGHT.iter().map(|(_, name)| *name).collect::<BTreeSet<_>>(), all);
-    for clause in conformance::CLAUSES {
-        run(Bug::None, *clause);
-        for (bug, _) in CAUGHT.iter().filter(|(_, name)| *name == clause.name) {
-            let caught = catch_unwind(AssertUnwindSafe(|| run(*bug, *clause))).is_err();
-            assert!(caught, "a store that {bug:?} passes {}", clause.name);
+    for case in conformance::CLAUSES {
+        run(Bug::None, *case);
+        for (bug, _) in CAUGHT.iter().filter(|(_, name)| *name == case.name) {
+            let caught = catch_unwind(AssertUnwindSafe(|| run(*bug, *case))).is_err();
+            assert!(caught, "{bug:?} was not detected by {}", case.name);
         }
     }
 }
 
-/// A sound store, spoilt.
+/// A memory store with one injected bug.
 struct Broken {
     bug: Bug,
     store: MemoryStore,
-    /// What [`Bug::ReadsStale`] shows: the register as it was before the last swap.
+    /// Each row before its last swap, returned by [`Bug::ReadsStale`].
     before: Mutex<HashMap<SequenceName, Row>>,
-    turn: tokio::sync::Mutex<()>,
+    write_lock: tokio::sync::Mutex<()>,
 }
 
 impl Broken {
@@ -133,7 +132,7 @@ impl Broken {
             bug,
             store: MemoryStore::new(),
             before: Mutex::default(),
-            turn: tokio::sync::Mutex::default(),
+            write_lock: tokio::sync::Mutex::default(),
         }
     }
 
@@ -155,7 +154,7 @@ impl Broken {
             #[expect(
                 clippy::cast_precision_loss,
                 clippy::cast_possible_truncation,
-                reason = "that is the bug"
+                reason = "losing precision is the injected bug"
             )]
             let rounded = row.timestamp.value as f64 as i64;
             row.timestamp.value = rounded;
@@ -205,18 +204,18 @@ impl Broken {
         blind || !differs && row.admits(change, &expected)
     }
 
-    /// One writer at a time, but for the bug that lets them in between each other's looking and writing.
-    async fn turn(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
-        if self.has(Bug::Tears) { None } else { Some(self.turn.lock().await) }
+    /// Serializes writers, except with [`Bug::NonAtomic`].
+    async fn write_lock(&self) -> Option<tokio::sync::MutexGuard<'_, ()>> {
+        if self.has(Bug::NonAtomic) { None } else { Some(self.write_lock.lock().await) }
     }
 
     async fn pause(&self) {
-        if self.has(Bug::Tears) {
+        if self.has(Bug::NonAtomic) {
             tokio::time::sleep(Duration::from_millis(2)).await;
         }
     }
 
-    /// Whether nothing is to be done, because it is too late.
+    /// Returns an error result if the deadline has passed.
     async fn late<T>(&self, deadline: Instant) -> Option<Result<T, StoreError>> {
         if Instant::now() < deadline {
             return None;
@@ -234,7 +233,7 @@ impl Broken {
     ) -> Result<Swapped, StoreError> {
         let late = self.late(deadline).await;
         if late.is_none() || self.has(Bug::AppliesLateAndDeniesIt) {
-            let _turn = self.turn().await;
+            let _guard = self.write_lock().await;
             let written = write.await;
             return late.unwrap_or(written);
         }
@@ -281,17 +280,17 @@ impl Broken {
     ) -> Result<Swapped, StoreError> {
         let found = self.store.read(name, deadline).await?;
         self.pause().await;
-        if let Some(found) = found.filter(|_| !self.has(Bug::OverwritesRegister)) {
+        if let Some(found) = found.filter(|_| !self.has(Bug::OverwritesRow)) {
             return Ok(Swapped::NotApplied { found: Some(found.timestamp) });
         }
-        if self.has(Bug::InsertsBirth) {
+        if self.has(Bug::InsertWritesCreation) {
             self.store.write_birth(name, row.created.unwrap(), None, deadline).await?;
         }
         self.store.tamper(name, Some(self.stored(*row)));
         Ok(Swapped::Applied)
     }
 
-    async fn write_birth_now(
+    async fn write_creation_now(
         &self,
         name: &SequenceName,
         created: Uuid,
@@ -302,17 +301,17 @@ impl Broken {
         self.pause().await;
         let applies = match (found, replaces) {
             (None, None) => true,
-            (Some(_), None) => self.has(Bug::OverwritesBirth),
-            (None, Some(_)) => self.has(Bug::ReplacesMissingBirth),
+            (Some(_), None) => self.has(Bug::OverwritesCreation),
+            (None, Some(_)) => self.has(Bug::ReplacesMissingCreation),
             (Some(found), Some(replaces)) => {
-                self.has(Bug::ReplacesAnyBirth)
-                    || found == replaces && !self.has(Bug::NeverReplacesBirths)
+                self.has(Bug::ReplacesAnyCreation)
+                    || found == replaces && !self.has(Bug::NeverReplacesCreation)
             }
         };
         if !applies {
             return Ok(Swapped::NotApplied { found: None });
         }
-        // Over whatever has come in between.
+        // Overwrite any concurrent write.
         let now = self.store.read_birth(name, deadline).await?;
         self.store.write_birth(name, created, now, deadline).await
     }
@@ -343,7 +342,7 @@ impl Store for Broken {
             let before = self.before.lock().unwrap().get(name).copied();
             Ok(match self.bug {
                 Bug::ReadsStale => before.or(row),
-                Bug::MakesUpRegisters => {
+                Bug::FabricatesRows => {
                     row.or(Some(Row::unused(Definition::default(), Uuid::nil())))
                 }
                 _ => row,
@@ -357,7 +356,7 @@ impl Store for Broken {
         _: Instant,
     ) -> Option<StoreFuture<'a, Option<LamportTimestamp>>> {
         let made_up = Some(LamportTimestamp::new(42, Uuid::max()));
-        self.has(Bug::MakesUpPeeks)
+        self.has(Bug::FabricatesPeeks)
             .then(|| Box::pin(async move { Ok(made_up) }) as StoreFuture<'a, _>)
     }
 
@@ -375,13 +374,13 @@ impl Store for Broken {
         deadline: Instant,
     ) -> StoreFuture<'a, bool> {
         Box::pin(async move {
-            let no_register = self.store.read(name, deadline).await?.is_none();
-            let no_birth = self.store.read_birth(name, deadline).await?.is_none();
+            let no_row = self.store.read(name, deadline).await?.is_none();
+            let no_creation = self.store.read_birth(name, deadline).await?.is_none();
             Ok(match self.bug {
                 Bug::DeniesAbsence => false,
-                Bug::ForgetsBirths => no_register,
-                Bug::BirthsHideRegisters => no_birth,
-                _ => no_register && no_birth,
+                Bug::AbsenceIgnoresCreations => no_row,
+                Bug::AbsenceIgnoresRows => no_creation,
+                _ => no_row && no_creation,
             })
         })
     }
@@ -395,7 +394,7 @@ impl Store for Broken {
     ) -> StoreFuture<'a, Swapped> {
         Box::pin(async move {
             let name = self.key(name);
-            self.write(self.write_birth_now(&name, created, replaces, deadline), deadline).await
+            self.write(self.write_creation_now(&name, created, replaces, deadline), deadline).await
         })
     }
 

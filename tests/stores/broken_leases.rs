@@ -1,4 +1,4 @@
-//! Proof that the clauses on leases can fail: for each there is a store here that breaks it and is caught.
+//! Checks that each lease conformance case detects a deliberately broken store.
 
 use std::collections::BTreeSet;
 use std::panic::{AssertUnwindSafe, catch_unwind};
@@ -10,7 +10,6 @@ use lamport_seq::testing::{MemoryStore, conformance};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-/// What is wrong with a store.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Bug {
     None,
@@ -19,63 +18,62 @@ enum Bug {
     RaisesTokenAtRenewal,
     RenewsBlindly,
     FreesBlindly,
-    MakesUpPeeks,
-    Tears,
+    FabricatesPeeks,
+    NonAtomic,
     ListsNoLastLease,
 }
 
-/// A bug and the clause that must catch it.
+/// Each bug, with the conformance case that must detect it.
 const CAUGHT: [(Bug, &str); 8] = [
     (Bug::GrantsOverAnyRow, "a_lease_without_a_row_is_granted_once"),
     (Bug::ForgetsTheRenewal, "a_lease_is_taken_over_only_as_it_was_seen"),
     (Bug::RaisesTokenAtRenewal, "a_renewal_changes_the_renewal_alone"),
     (Bug::RenewsBlindly, "a_renewal_of_another_grant_is_not_applied"),
     (Bug::FreesBlindly, "a_release_frees_its_own_grant_alone"),
-    (Bug::MakesUpPeeks, "a_peek_at_a_lease_shows_what_was_there"),
-    (Bug::Tears, "of_racing_grants_one_is_applied"),
+    (Bug::FabricatesPeeks, "a_peek_at_a_lease_shows_what_was_there"),
+    (Bug::NonAtomic, "of_racing_grants_one_is_applied"),
     (Bug::ListsNoLastLease, "a_listing_shows_every_lease"),
 ];
 
-fn run(bug: Bug, clause: conformance::Clause) {
+fn run(bug: Bug, case: conformance::Clause) {
     let make = async || ((), Broken { bug, memory: MemoryStore::new() });
-    conformance::run(make, async move |store: &dyn Store| clause.check(store).await);
+    conformance::run(make, async move |store: &dyn Store| case.check(store).await);
 }
 
 #[test]
-fn each_clause_on_leases_catches_a_bug() {
-    let all: BTreeSet<_> = conformance::LEASE_CLAUSES.iter().map(|clause| clause.name).collect();
+fn each_lease_conformance_case_detects_a_bug() {
+    let all: BTreeSet<_> = conformance::LEASE_CLAUSES.iter().map(|case| case.name).collect();
     assert_eq!(CAUGHT.iter().map(|(_, name)| *name).collect::<BTreeSet<_>>(), all);
-    for clause in conformance::LEASE_CLAUSES {
-        run(Bug::None, *clause);
-        let (bug, _) = CAUGHT.iter().find(|(_, name)| *name == clause.name).unwrap();
-        let caught = catch_unwind(AssertUnwindSafe(|| run(*bug, *clause))).is_err();
-        assert!(caught, "a store that {bug:?} passes {}", clause.name);
+    for case in conformance::LEASE_CLAUSES {
+        run(Bug::None, *case);
+        let (bug, _) = CAUGHT.iter().find(|(_, name)| *name == case.name).unwrap();
+        let caught = catch_unwind(AssertUnwindSafe(|| run(*bug, *case))).is_err();
+        assert!(caught, "{bug:?} was not detected by {}", case.name);
     }
 }
 
-/// A sound store, spoilt.
+/// A memory store with one injected bug.
 struct Broken {
     bug: Bug,
     memory: MemoryStore,
 }
 
 impl Broken {
-    /// The change as this store understands it.
-    fn understood(&self, change: &LeaseChange, row: Option<LeaseRow>) -> LeaseChange {
+    fn weaken_condition(&self, change: &LeaseChange, row: Option<LeaseRow>) -> LeaseChange {
         match (self.bug, change.clone(), row) {
-            (Bug::GrantsOverAnyRow, LeaseChange::Grant { seen: None, row }, there) => {
-                LeaseChange::Grant { seen: there, row }
+            (Bug::GrantsOverAnyRow, LeaseChange::Grant { seen: None, row }, current) => {
+                LeaseChange::Grant { seen: current, row }
             }
-            (Bug::ForgetsTheRenewal, LeaseChange::Grant { seen: Some(seen), row }, Some(there)) => {
-                let seen = Some(LeaseRow { renewal: there.renewal, ..seen });
+            (Bug::ForgetsTheRenewal, LeaseChange::Grant { seen: Some(seen), row }, Some(current)) => {
+                let seen = Some(LeaseRow { renewal: current.renewal, ..seen });
                 LeaseChange::Grant { seen, row }
             }
-            (Bug::RenewsBlindly, LeaseChange::Renew { renewal, .. }, Some(there)) => {
-                let LeaseRow { fencing_token, node, .. } = there;
+            (Bug::RenewsBlindly, LeaseChange::Renew { renewal, .. }, Some(current)) => {
+                let LeaseRow { fencing_token, node, .. } = current;
                 LeaseChange::Renew { fencing_token, node, renewal }
             }
-            (Bug::FreesBlindly, LeaseChange::Free { row, .. }, Some(there)) => {
-                let LeaseRow { fencing_token, node, .. } = there;
+            (Bug::FreesBlindly, LeaseChange::Free { row, .. }, Some(current)) => {
+                let LeaseRow { fencing_token, node, .. } = current;
                 LeaseChange::Free { fencing_token, node, row }
             }
             (_, change, _) => change,
@@ -103,7 +101,7 @@ impl Store for Broken {
     ) -> StoreFuture<'a, Option<LeaseRow>> {
         Box::pin(async move {
             let found = self.memory.read_lease(name, deadline).await?;
-            let is_made_up = self.bug == Bug::MakesUpPeeks;
+            let is_made_up = self.bug == Bug::FabricatesPeeks;
             let node = |row: &LeaseRow| if is_made_up { Uuid::nil() } else { row.node };
             Ok(found.map(|row| LeaseRow { node: node(&row), ..row }))
         })
@@ -116,16 +114,16 @@ impl Store for Broken {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
         Box::pin(async move {
-            let there = self.memory.read_lease(name, deadline).await?;
-            if self.bug == Bug::Tears
-                && let Some(row) = change.of(there.as_ref())
+            let current = self.memory.read_lease(name, deadline).await?;
+            if self.bug == Bug::NonAtomic
+                && let Some(row) = change.of(current.as_ref())
             {
-                // Others come in between looking and writing.
+                // Let other writers run between the read and the write.
                 tokio::time::sleep(Duration::from_millis(2)).await;
                 self.memory.tamper_lease(name, Some(row));
                 return Ok(Swapped::Applied);
             }
-            let change = self.understood(change, there);
+            let change = self.weaken_condition(change, current);
             let swapped = self.memory.swap_lease(name, &change, deadline).await?;
             if self.bug == Bug::RaisesTokenAtRenewal && matches!(change, LeaseChange::Renew { .. })
             {

@@ -1,5 +1,5 @@
-//! Every embedded store against the conformance suite, the suite against broken stores, and what is SQLite's own.
-#![expect(clippy::unwrap_used, reason = "a test that panics has failed")]
+//! Store tests that need no server: conformance, SQLite behavior and a mock CQL cluster.
+#![expect(clippy::unwrap_used, reason = "tests report failure by panicking")]
 
 mod broken;
 mod broken_leases;
@@ -13,11 +13,11 @@ use tempfile::TempDir;
 
 use self::handles::Handles;
 
-/// A new file in a folder of its own.
+/// Creates a store in a new temporary directory.
 async fn new_file() -> (TempDir, SqliteStore) {
-    let folder = tempfile::tempdir().unwrap();
-    let store = SqliteStore::open(folder.path().join("ids.db")).await.unwrap();
-    (folder, store)
+    let directory = tempfile::tempdir().unwrap();
+    let store = SqliteStore::open(directory.path().join("ids.db")).await.unwrap();
+    (directory, store)
 }
 
 mod memory {
@@ -32,17 +32,17 @@ mod sqlite_file {
     lamport_seq::lease_conformance_tests!(super::new_file);
 }
 
-/// The same with three connections to one file, which take the calls in turn.
+/// Distributes the calls over three connections to one file.
 mod sqlite_connections {
     use super::{Handles, SqliteStore, new_file};
 
-    async fn several() -> (tempfile::TempDir, Handles<SqliteStore>) {
-        let (folder, first) = new_file().await;
+    async fn three_connections() -> (tempfile::TempDir, Handles<SqliteStore>) {
+        let (directory, first) = new_file().await;
         let second = SqliteStore::open(first.path()).await.unwrap();
         let third = SqliteStore::open(first.path()).await.unwrap();
-        (folder, Handles::new([first, second, third]))
+        (directory, Handles::new([first, second, third]))
     }
 
-    lamport_seq::conformance_tests!(several);
-    lamport_seq::lease_conformance_tests!(several);
+    lamport_seq::conformance_tests!(three_connections);
+    lamport_seq::lease_conformance_tests!(three_connections);
 }

@@ -1,10 +1,10 @@
-//! What the driver or a server said, in one line.
+//! Single-line descriptions of driver and server errors.
 
 use std::fmt;
 
 use scylla::errors::DbError;
 
-/// What was said. Driver types stay out of the public API.
+/// An error source reduced to text, which keeps driver types out of the public API.
 #[derive(Debug, thiserror::Error)]
 #[error("{0}")]
 pub(super) struct Cause(String);
@@ -15,10 +15,10 @@ impl Cause {
         Self(text.split_whitespace().collect::<Vec<_>>().join(" "))
     }
 
-    /// The server's own words, and the numbers that the protocol has for it.
-    pub(super) fn of_server(error: &DbError, reason: &str) -> Self {
+    /// Combines the server's message with the details of its error code.
+    pub(super) fn from_server(error: &DbError, reason: &str) -> Self {
         match error {
-            // The words say it all.
+            // These codes add nothing to the message.
             DbError::Invalid
             | DbError::SyntaxError
             | DbError::Unauthorized
@@ -34,12 +34,11 @@ impl Cause {
     }
 }
 
-/// Whether a server can't read the rights of users, because their replicas don't answer.
+/// Returns whether the server could not check credentials or privileges because the `system_auth` replicas are unavailable.
 ///
-/// The protocol has no code for it, so the words decide. Cassandra begins with the first of these in every version
-/// since 3.0; ScyllaDB, and older ones after the name of an exception, with the words for the failed read itself.
-pub(super) fn cannot_read_rights(error: &DbError, reason: &str) -> bool {
-    const BEGINNINGS: [&str; 4] = [
+/// The protocol has no code for this, so the message is matched. Cassandra 3.0 and later use the first prefix. ScyllaDB reports the failed read itself, as does older Cassandra after an exception name.
+pub(super) fn is_auth_unavailable(error: &DbError, reason: &str) -> bool {
+    const PREFIXES: [&str; 4] = [
         "unable to perform auth",
         "cannot achieve consistency level",
         "operation timed out",
@@ -47,9 +46,7 @@ pub(super) fn cannot_read_rights(error: &DbError, reason: &str) -> bool {
     ];
     let reason = reason.rsplit("Exception: ").next().unwrap_or(reason).to_ascii_lowercase();
     matches!(error, DbError::Unauthorized | DbError::AuthenticationError)
-        && BEGINNINGS.iter().any(|beginning| reason.starts_with(beginning))
+        && PREFIXES.iter().any(|prefix| reason.starts_with(prefix))
 }
 
-/// What to do about it.
-pub(super) const RIGHTS_UNREADABLE: &str = "users and rights lie in the cluster's keyspace `system_auth`: are enough of its replicas up? It needs 3 of them, \
-     as the sequences do";
+pub(super) const AUTH_UNAVAILABLE_HINT: &str = "check that enough replicas of `system_auth`, which stores roles and privileges, are up; it needs 3 replicas, like the sequences";

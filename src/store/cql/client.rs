@@ -1,4 +1,4 @@
-//! One statement at a time: prepared once, sent at most once, and what became of it.
+//! Prepares statements, sends each at most once and classifies the outcome.
 
 use std::collections::HashMap;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -18,35 +18,34 @@ use tokio::time::Instant;
 
 use super::failure;
 use super::routing::{Route, Suspects};
-use super::rows::Verdict;
+use super::rows::LwtResult;
 use super::schema::check::check_leases;
-use super::statements::{Action, by_the_rules};
+use super::statements::{Action, apply_safe_defaults};
 use super::tables::Tables;
 use crate::store::{StoreError, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::SequenceName;
 
-/// The values of one statement, of whatever types.
+/// Type-erased bind values.
 pub(super) type Values<'a> = &'a (dyn SerializeRow + Sync);
 
-/// A session and what is known through it.
+/// A driver session with its prepared statements and node health.
 pub(super) struct Client {
     pub(super) session: Arc<Session>,
     pub(super) tables: Tables,
     pub(super) request_timeout: Duration,
     pub(super) suspects: Arc<Suspects>,
     prepared: RwLock<Prepared>,
-    has_leases: AtomicBool,
+    leases_checked: AtomicBool,
 }
 
 #[derive(Default)]
 struct Prepared {
     statements: HashMap<Action, PreparedStatement>,
-    /// Until when statements are sent unprepared, because preparing one has failed.
-    held_up_until: Option<Instant>,
+    unprepared_until: Option<Instant>,
 }
 
-/// How long statements are sent unprepared after a node has held up preparing one.
-const HOLD_UP: Duration = Duration::from_secs(10);
+/// How long statements are sent unprepared after a node has stalled preparation.
+const UNPREPARED_PERIOD: Duration = Duration::from_secs(10);
 
 impl Client {
     pub(super) fn new(session: Arc<Session>, tables: Tables, request_timeout: Duration) -> Self {
@@ -56,7 +55,7 @@ impl Client {
             request_timeout,
             suspects: Arc::default(),
             prepared: RwLock::default(),
-            has_leases: AtomicBool::new(false),
+            leases_checked: AtomicBool::new(false),
         }
     }
 
@@ -65,19 +64,19 @@ impl Client {
         cluster.get_nodes_info().iter().any(|node| node.sharder().is_some())
     }
 
-    /// Checks the table of leases, once it is needed.
+    /// Validates the lease table on first use.
     pub(super) async fn check_leases(
         self: &Arc<Self>,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        if !self.has_leases.load(Ordering::Acquire) {
+        if !self.leases_checked.load(Ordering::Acquire) {
             check_leases(self, deadline).await?;
-            self.has_leases.store(true, Ordering::Release);
+            self.leases_checked.store(true, Ordering::Release);
         }
         Ok(())
     }
 
-    /// Sends a read about `key`, or about all rows.
+    /// Sends a read. `key` is the partition key used for routing, if there is one.
     pub(super) async fn read<T>(
         self: &Arc<Self>,
         action: Action,
@@ -88,13 +87,13 @@ impl Client {
     where
         T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
     {
-        let answer = self.send(action, key, &values, deadline).await?;
-        // S9: what is stored is not what is expected.
-        decoded(answer)
+        let response = self.send(action, key, &values, deadline).await?;
+        // S9: an undecodable row is corrupt.
+        decoded(response)
             .map_err(|error| failure::unreadable(action.label(), StoreErrorKind::Corrupt, error))
     }
 
-    /// Sends a conditional write, of `key`'s row if there is a key.
+    /// Sends a conditional write. `key` is the partition key used for routing, if there is one.
     pub(super) async fn write(
         self: &Arc<Self>,
         action: Action,
@@ -102,18 +101,18 @@ impl Client {
         values: impl SerializeRow + Sync,
         deadline: Instant,
     ) -> Result<Swapped, StoreError> {
-        let answer = self.send(action, key, &values, deadline).await?;
-        // S3: an answer that can't be understood proves nothing.
-        let unclear =
+        let response = self.send(action, key, &values, deadline).await?;
+        // S3: an undecodable response leaves the outcome unknown.
+        let unknown_outcome =
             |error: String| failure::unreadable(action.label(), StoreErrorKind::Unknown, error);
-        let verdicts = decoded::<Verdict>(answer).map_err(unclear)?;
-        let verdict = verdicts.into_iter().next().and_then(Verdict::outcome);
-        verdict.ok_or_else(|| unclear("it has no column `[applied]`".to_owned()))
+        let results = decoded::<LwtResult>(response).map_err(unknown_outcome)?;
+        let outcome = results.into_iter().next().and_then(LwtResult::outcome);
+        outcome.ok_or_else(|| unknown_outcome("the `[applied]` column is missing".to_owned()))
     }
 
     /// Sends a statement, at most once (S8).
     ///
-    /// It knows no type of values: the driver's requests are long to compile, and would be once for each.
+    /// Values are type-erased because the driver's request code is slow to compile for each type.
     pub(super) fn send<'a>(
         self: &'a Arc<Self>,
         action: Action,
@@ -134,43 +133,42 @@ impl Client {
         let prepared = self.prepared(action, deadline).await?;
         let left = deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
-            return Err(failure::too_late(action.label()));
+            return Err(failure::deadline_passed(action.label()));
         }
-        // S13: the caller's deadline wins. S8: set on the statement, over the session's own.
-        let patience = left.min(self.request_timeout);
-        let place = match prepared {
-            // The driver works it out.
+        // The caller's deadline caps the timeout (S13), which overrides the session's default (S8).
+        let timeout = left.min(self.request_timeout);
+        let partition = match prepared {
+            // The driver computes the token of a prepared statement.
             Some(_) => None,
-            None => key.and_then(|key| self.place(action, key)),
+            None => key.and_then(|key| self.partition(action, key)),
         };
-        let route = Route::new(self.suspects.clone(), place);
-        let answer = if let Some(mut statement) = prepared {
-            statement.set_request_timeout(Some(patience));
+        let route = Route::new(self.suspects.clone(), partition);
+        let response = if let Some(mut statement) = prepared {
+            statement.set_request_timeout(Some(timeout));
             statement.set_load_balancing_policy(Some(route.clone()));
             self.session.execute_unpaged(&statement, values).await
         } else {
             let mut statement = action.statement(&self.tables);
-            statement.set_request_timeout(Some(patience));
+            statement.set_request_timeout(Some(timeout));
             statement.set_load_balancing_policy(Some(route.clone()));
             self.session.query_unpaged(statement, values).await
         };
-        answer.map_err(|error| {
+        response.map_err(|error| {
             match &error {
-                ExecutionError::RequestTimeout(_) => route.was_silent(patience),
-                // The servers were upgraded: it has to be prepared anew.
+                ExecutionError::RequestTimeout(_) => route.record_timeout(timeout),
+                // A server upgrade changed the statement ID, so prepare it again next time.
                 ExecutionError::LastAttemptError(RequestAttemptError::RepreparedIdChanged {
                     ..
                 }) => self.forget(action),
                 _ => {}
             }
-            with_advice(action, failure::failed(action.label(), &error, patience))
+            add_hint(action, failure::failed(action.label(), &error, timeout))
         })
     }
 
-    /// Prepares a statement, if it is not prepared yet. `None`: a stuck node holds that up.
+    /// Returns the prepared statement, or `None` if the caller should send it unprepared.
     ///
-    /// The driver prepares on all nodes and waits for every one of them without a bound. S13: one that is stuck must
-    /// not hold up the others, so the statement then goes unprepared, which costs a round trip more.
+    /// The driver prepares on all nodes and waits for each without a timeout. A stalled node must not block requests to the others (S13), so the fallback is an unprepared statement, which costs one more round trip.
     pub(super) async fn prepared(
         self: &Arc<Self>,
         action: Action,
@@ -181,70 +179,68 @@ impl Client {
             if let Some(statement) = prepared.statements.get(&action) {
                 return Ok(Some(statement.clone()));
             }
-            if prepared.held_up_until > Some(Instant::now()) {
+            if prepared.unprepared_until > Some(Instant::now()) {
                 return Ok(None);
             }
         }
         let left = deadline.saturating_duration_since(Instant::now());
         if left.is_zero() {
-            return Err(failure::too_late(action.label()));
+            return Err(failure::deadline_passed(action.label()));
         }
-        let patience = left.min(self.request_timeout) / 3;
-        // A task of its own: a caller in a hurry must not make the next one begin again.
+        let timeout = left.min(self.request_timeout) / 3;
+        // Spawned, so that a caller's timeout does not cancel preparation for later callers.
         let preparing = tokio::spawn(self.clone().prepare(action));
-        match tokio::time::timeout(patience, preparing).await {
+        match tokio::time::timeout(timeout, preparing).await {
             Ok(Ok(Ok(statement))) => Ok(Some(statement)),
-            // No answer. Or a rolling upgrade: the nodes may know one statement by two names, if the session has a
-            // keyspace.
+            // During a rolling upgrade, nodes can assign different IDs to one statement if the session has a keyspace.
             Err(_) | Ok(Ok(Err(PrepareError::PreparedStatementIdsMismatch))) => {
-                Ok(self.go_unprepared())
+                Ok(self.suspend_preparation())
             }
             Ok(Ok(Err(error))) => Err(failure::prepare_failed(action.label(), &error)),
             Ok(Err(_)) => Ok(None),
         }
     }
 
-    /// Sends statements unprepared for a while.
-    fn go_unprepared(&self) -> Option<PreparedStatement> {
-        self.change_prepared().held_up_until = Some(Instant::now() + HOLD_UP);
+    fn suspend_preparation(&self) -> Option<PreparedStatement> {
+        self.prepared_mut().unprepared_until = Some(Instant::now() + UNPREPARED_PERIOD);
         None
     }
 
     async fn prepare(self: Arc<Self>, action: Action) -> Result<PreparedStatement, PrepareError> {
         let statement = action.statement(&self.tables);
         let statement = self.session.prepare(statement).await?;
-        let mut prepared = self.change_prepared();
+        let mut prepared = self.prepared_mut();
         prepared.statements.insert(action, statement.clone());
-        prepared.held_up_until = None;
+        prepared.unprepared_until = None;
         Ok(statement)
     }
 
     fn forget(&self, action: Action) {
-        self.change_prepared().statements.remove(&action);
+        self.prepared_mut().statements.remove(&action);
     }
 
-    fn change_prepared(&self) -> RwLockWriteGuard<'_, Prepared> {
+    fn prepared_mut(&self) -> RwLockWriteGuard<'_, Prepared> {
         self.prepared.write().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Changes the schema, and waits until the driver has seen the nodes agree.
-    pub(super) async fn define(&self, cql: &str, deadline: Instant) -> Result<(), StoreError> {
+    /// Runs a DDL statement and waits for schema agreement.
+    pub(super) async fn execute_ddl(&self, cql: &str, deadline: Instant) -> Result<(), StoreError> {
         let label = "changing the schema";
-        let patience = deadline.saturating_duration_since(Instant::now());
+        let timeout = deadline.saturating_duration_since(Instant::now());
         let mut statement = Statement::new(cql);
-        by_the_rules(&mut statement);
-        statement.set_request_timeout(Some(patience));
+        apply_safe_defaults(&mut statement);
+        statement.set_request_timeout(Some(timeout));
         statement.set_load_balancing_policy(Some(Route::new(self.suspects.clone(), None)));
         let sent = self.session.query_unpaged(statement, ());
-        // The driver's own wait for agreement comes after the statement's timeout.
-        let answer = tokio::time::timeout_at(deadline, sent).await;
-        let answer = answer.unwrap_or(Err(ExecutionError::RequestTimeout(patience)));
-        answer.map_err(|error| failure::failed(label, &error, patience))?;
+        // The statement timeout does not cover the driver's wait for schema agreement.
+        let response = tokio::time::timeout_at(deadline, sent).await;
+        let response = response.unwrap_or(Err(ExecutionError::RequestTimeout(timeout)));
+        response.map_err(|error| failure::failed(label, &error, timeout))?;
         Ok(())
     }
 
-    /// Where a row is on the ring, which the driver only works out for prepared statements.
-    fn place(&self, action: Action, key: &SequenceName) -> Option<(TableSpec<'static>, Token)> {
+    /// Computes the routing token, which the driver does only for prepared statements.
+    fn partition(&self, action: Action, key: &SequenceName) -> Option<(TableSpec<'static>, Token)> {
         let table = self.tables.spec(action.table());
         let cluster = self.session.get_cluster_state();
         let token = cluster.compute_token(table.ks_name(), table.table_name(), &(key.as_str(),));
@@ -252,23 +248,22 @@ impl Client {
     }
 }
 
-/// S6: says that creating needs every replica, which surprises people.
-fn with_advice(action: Action, error: StoreError) -> StoreError {
-    let asks_all = matches!(action, Action::ConfirmNoRow | Action::ConfirmNoCreation);
-    if asks_all && error.hint().is_none() {
+/// Adds a hint that creating a sequence requires every replica (S6).
+fn add_hint(action: Action, error: StoreError) -> StoreError {
+    let needs_all_replicas = matches!(action, Action::ConfirmNoRow | Action::ConfirmNoCreation);
+    if needs_all_replicas && error.hint().is_none() {
         return error.with_hint(
-            "before a sequence is created, every replica is asked once: wait until all nodes are up",
+            "creating a sequence requires a response from every replica; retry when all nodes are up",
         );
     }
     error
 }
 
-/// All rows of an answer.
-pub(super) fn decoded<T>(answer: QueryResult) -> Result<Vec<T>, String>
+pub(super) fn decoded<T>(response: QueryResult) -> Result<Vec<T>, String>
 where
     T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
 {
-    let rows: QueryRowsResult = answer.into_rows_result().map_err(|e| e.to_string())?;
+    let rows: QueryRowsResult = response.into_rows_result().map_err(|e| e.to_string())?;
     let rows = rows.rows::<T>().map_err(|e| e.to_string())?;
     rows.collect::<Result<_, _>>().map_err(|e| e.to_string())
 }

@@ -1,10 +1,8 @@
-//! What may be concluded from an error of the driver (S3).
+//! Classifies driver errors by whether a write may have been applied (S3).
 //!
-//! The list of errors after which a write was certainly not applied, and never will be, is short and explicit. Every
-//! other error, and every one that later versions of the driver add, is unknown. The list holds because no statement is
-//! ever repeated by the driver (S8): under its default policy the last error hides what an earlier try did.
+//! Only a short, explicit list of errors proves that a write was not applied and never will be. Every other error, including any added by later driver versions, has an unknown outcome. This relies on driver retries being disabled (S8): with retries, the last error would hide the effect of an earlier attempt.
 //!
-//! If the answer to a write can't be understood, the outcome is unknown too: `Client::write` says so.
+//! `Client::write` also treats an undecodable response as an unknown outcome.
 
 use std::fmt;
 use std::time::Duration;
@@ -13,12 +11,11 @@ use scylla::errors::{
     BadQuery, ConnectionPoolError, DbError, ExecutionError, PrepareError, RequestAttemptError,
 };
 
-use super::cause::{Cause, RIGHTS_UNREADABLE, cannot_read_rights};
+use super::cause::{Cause, AUTH_UNAVAILABLE_HINT, is_auth_unavailable};
 use super::connection::reason;
 use crate::error::rounded;
 use crate::store::{StoreError, StoreErrorKind};
 
-/// S3: what an error of a statement means.
 pub(super) fn kind(error: &ExecutionError) -> StoreErrorKind {
     match error {
         // Nothing was sent.
@@ -31,12 +28,11 @@ pub(super) fn kind(error: &ExecutionError) -> StoreErrorKind {
             | BadQuery::ValuesTooLongForKey(..),
         ) => StoreErrorKind::Refused,
         ExecutionError::LastAttemptError(error) => attempt_kind(error),
-        // Above all `RequestTimeout`: the server may still be working on it.
+        // Notably `RequestTimeout`: the server may still be executing the statement.
         _ => StoreErrorKind::Unknown,
     }
 }
 
-/// S3: what the error of a statement's one attempt means.
 fn attempt_kind(error: &RequestAttemptError) -> StoreErrorKind {
     match error {
         // Nothing was sent.
@@ -44,33 +40,32 @@ fn attempt_kind(error: &RequestAttemptError) -> StoreErrorKind {
         RequestAttemptError::SerializationError(_)
         | RequestAttemptError::CqlRequestSerialization(_) => StoreErrorKind::Refused,
         RequestAttemptError::DbError(error, reason) => db_kind(error, reason),
-        // A lost connection, an answer that can't be read: the write may have been applied.
+        // After a lost connection or an unreadable response, the write may have been applied.
         _ => StoreErrorKind::Unknown,
     }
 }
 
-/// S3: what an error from the server means.
 fn db_kind(error: &DbError, reason: &str) -> StoreErrorKind {
     match error {
-        // Rights come before everything else, so nothing was done.
-        _ if cannot_read_rights(error, reason) => StoreErrorKind::NotApplied,
+        // Authorization precedes execution, so nothing was changed.
+        _ if is_auth_unavailable(error, reason) => StoreErrorKind::NotApplied,
         // Refused before the first phase of Paxos. At any other level it may come after the decision.
         DbError::Unavailable { consistency, .. } if consistency.is_serial() => {
             StoreErrorKind::NotApplied
         }
         DbError::IsBootstrapping => StoreErrorKind::NotApplied,
-        // Refused before anything is done, and again if asked again.
+        // Rejected before execution, and a retry would be rejected too.
         DbError::SyntaxError
         | DbError::Invalid
         | DbError::Unauthorized
         | DbError::AuthenticationError
         | DbError::ConfigError => StoreErrorKind::Refused,
-        // Timeouts and failures of every write type, Overloaded, ServerError, code 0x1700, and all that is new.
+        // Timeouts and failures of every write type, Overloaded, ServerError, code 0x1700 and future codes.
         _ => StoreErrorKind::Unknown,
     }
 }
 
-/// A statement that could not be prepared was not carried out. Some refusals are final.
+/// A statement that failed to prepare was not executed. Some of these failures are permanent.
 fn prepare_kind(error: &PrepareError) -> StoreErrorKind {
     match error {
         PrepareError::ConnectionPoolError(error) => pool_kind(error),
@@ -81,17 +76,17 @@ fn prepare_kind(error: &PrepareError) -> StoreErrorKind {
     }
 }
 
-/// Without a connection nothing was sent; a wrong password stays wrong.
+/// Without a connection nothing was sent. Some causes, such as a wrong password, are permanent.
 fn pool_kind(error: &ConnectionPoolError) -> StoreErrorKind {
     reason::pool(error).kind
 }
 
-/// The error of a statement that was to be sent, and waited for as long as `patience`.
-pub(super) fn failed(label: &str, error: &ExecutionError, patience: Duration) -> StoreError {
+/// Converts the error of a statement that was sent with the given `timeout`.
+pub(super) fn failed(label: &str, error: &ExecutionError, timeout: Duration) -> StoreError {
     let kind = kind(error);
     match error {
         ExecutionError::RequestTimeout(_) => {
-            StoreError::new(kind, format!("{label}: no answer within {:?}", rounded(patience)))
+            StoreError::new(kind, format!("{label}: no response within {:?}", rounded(timeout)))
         }
         ExecutionError::EmptyPlan => StoreError::new(kind, format!("{label}: no node is known")),
         ExecutionError::ConnectionPoolError(error) => unreachable(label, error),
@@ -102,7 +97,6 @@ pub(super) fn failed(label: &str, error: &ExecutionError, patience: Duration) ->
     }
 }
 
-/// The error of a statement that could not be prepared.
 pub(super) fn prepare_failed(label: &str, error: &PrepareError) -> StoreError {
     let kind = prepare_kind(error);
     match error {
@@ -110,55 +104,53 @@ pub(super) fn prepare_failed(label: &str, error: &PrepareError) -> StoreError {
         PrepareError::AllAttemptsFailed { first_attempt } => {
             attempt_failed(label, kind, first_attempt)
         }
-        other => StoreError::new(kind, format!("{label}: the statement can't be prepared"))
+        other => StoreError::new(kind, format!("{label}: the statement cannot be prepared"))
             .with_source(Cause::of(other)),
     }
 }
 
-/// The error of a statement that was not sent, for lack of time.
-pub(super) fn too_late(label: &str) -> StoreError {
+pub(super) fn deadline_passed(label: &str) -> StoreError {
     let message = format!("{label}: not sent, the deadline had passed");
     StoreError::new(StoreErrorKind::NotApplied, message)
 }
 
-/// The error of an answer that can't be understood. S3: of a write it proves nothing.
+/// Builds the error for an undecodable response. For a write, `kind` must be `Unknown` (S3).
 pub(super) fn unreadable(
     label: &str,
     kind: StoreErrorKind,
     error: impl fmt::Display,
 ) -> StoreError {
-    let message = format!("{label}: the answer can't be understood");
+    let message = format!("{label}: cannot decode the response");
     StoreError::new(kind, message).with_source(Cause::of(error))
 }
 
 fn unreachable(label: &str, error: &ConnectionPoolError) -> StoreError {
-    let why = reason::pool(error);
+    let reason = reason::pool(error);
     let message = format!("{label}: no node can be reached");
-    why.into_error(&message)
+    reason.into_error(&message)
 }
 
 fn attempt_failed(label: &str, kind: StoreErrorKind, error: &RequestAttemptError) -> StoreError {
     let what = match (error, kind) {
-        (RequestAttemptError::DbError(..), StoreErrorKind::Refused) => "the server refuses",
-        (RequestAttemptError::DbError(..), _) => "the server reports a failure",
+        (RequestAttemptError::DbError(..), StoreErrorKind::Refused) => "the server rejected the statement",
+        (RequestAttemptError::DbError(..), _) => "the server reported a failure",
         (RequestAttemptError::BrokenConnectionError(_), _) => "the connection was lost",
         _ => "the driver failed",
     };
     let mut failure =
         StoreError::new(kind, format!("{label}: {what}")).with_source(Cause::of(error));
     if let RequestAttemptError::DbError(error, reason) = error {
-        failure = failure.with_source(Cause::of_server(error, reason));
-        if let Some(hint) = advice(error, reason) {
+        failure = failure.with_source(Cause::from_server(error, reason));
+        if let Some(hint) = hint_for(error, reason) {
             failure = failure.with_hint(hint);
         }
     }
     failure
 }
 
-/// What to do about a server's refusal.
-fn advice(error: &DbError, reason: &str) -> Option<&'static str> {
-    if cannot_read_rights(error, reason) {
-        return Some(RIGHTS_UNREADABLE);
+fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
+    if is_auth_unavailable(error, reason) {
+        return Some(AUTH_UNAVAILABLE_HINT);
     }
     let reason = reason.to_ascii_lowercase();
     if reason.contains("lwt") && reason.contains("tablets") {
@@ -169,16 +161,15 @@ fn advice(error: &DbError, reason: &str) -> Option<&'static str> {
     }
     if reason.contains("tablets are enforced") {
         return Some(
-            "this cluster takes only keyspaces with tablets, and its version has no lightweight transactions on them: \
-             upgrade every node to ScyllaDB 2025.4 or later, or set `tablets_mode_for_new_keyspaces: enabled`",
+            "this cluster enforces tablets but does not support lightweight transactions on them; upgrade every node to ScyllaDB 2025.4 or later, or set `tablets_mode_for_new_keyspaces: enabled`",
         );
     }
     match error {
         DbError::Unauthorized => {
-            Some("cql/grants.cql has the rights that a client needs; a superuser can grant them")
+            Some("ask a superuser to grant the privileges in cql/grants.cql")
         }
         DbError::Invalid if reason.contains("unconfigured table") => Some(
-            "`lseq init` makes empty tables; if sequences were in them, restore them first, or ids repeat",
+            "`lseq init` creates empty tables; if the tables held sequences, restore them first or IDs will be reissued",
         ),
         _ => None,
     }
@@ -195,10 +186,10 @@ mod tests {
     use scylla::statement::Consistency;
 
     fn db(error: DbError) -> ExecutionError {
-        said(error, "words of the server")
+        db_with_message(error, "server message")
     }
 
-    fn said(error: DbError, reason: &str) -> ExecutionError {
+    fn db_with_message(error: DbError, reason: &str) -> ExecutionError {
         ExecutionError::LastAttemptError(RequestAttemptError::DbError(error, reason.to_owned()))
     }
 
@@ -263,7 +254,7 @@ mod tests {
     }
 
     #[test]
-    fn s3_refused_for_good() {
+    fn s3_permanently_rejected() {
         for error in [
             db(DbError::SyntaxError),
             db(DbError::Invalid),
@@ -348,9 +339,9 @@ mod tests {
         }
     }
 
-    /// The words of Cassandra 5.0, of ScyllaDB, and of Cassandra 2.0 as somebody reported them.
+    /// Messages from Cassandra 5.0, ScyllaDB and a user report about Cassandra 2.0.
     #[test]
-    fn a_server_that_can_not_read_the_rights_refuses_only_for_now() {
+    fn unavailable_auth_replicas_are_a_transient_failure() {
         for reason in [
             "Unable to perform authorization of permissions: Unable to perform authorization of super-user permission: \
              Cannot achieve consistency level QUORUM",
@@ -358,7 +349,7 @@ mod tests {
             "org.apache.cassandra.exceptions.UnavailableException: Cannot achieve consistency level QUORUM",
         ] {
             for error in [DbError::Unauthorized, DbError::AuthenticationError] {
-                let error = said(error, reason);
+                let error = db_with_message(error, reason);
                 assert_eq!(kind(&error), NotApplied, "{error:?}");
                 let (_, _, hint) = described(&error);
                 assert!(hint.contains("system_auth"), "{hint}");
@@ -366,11 +357,11 @@ mod tests {
         }
         let reason =
             "User bob has no MODIFY permission on <table shop.counters> or any of its parents";
-        assert_eq!(kind(&said(DbError::Unauthorized, reason)), Refused);
+        assert_eq!(kind(&db_with_message(DbError::Unauthorized, reason)), Refused);
     }
 
     fn described(error: &ExecutionError) -> (String, String, String) {
-        let error = failed("moving the row on", error, Duration::from_nanos(3_000_000_001));
+        let error = failed("updating the row", error, Duration::from_nanos(3_000_000_001));
         let source = std::error::Error::source(&error);
         (
             error.to_string(),
@@ -380,33 +371,33 @@ mod tests {
     }
 
     #[test]
-    fn messages_name_the_statement_and_leave_the_words_to_the_source() {
+    fn message_names_the_operation_and_source_has_the_server_text() {
         let (message, source, _) =
             described(&ExecutionError::RequestTimeout(Duration::from_secs(1)));
-        assert_eq!(message, "moving the row on: no answer within 3s");
+        assert_eq!(message, "updating the row: no response within 3s");
         assert_eq!(source, "");
         let (message, source, hint) = described(&db(DbError::Unauthorized));
-        assert_eq!(message, "moving the row on: the server refuses");
-        assert_eq!(source, "words of the server");
+        assert_eq!(message, "updating the row: the server rejected the statement");
+        assert_eq!(source, "server message");
         assert!(hint.contains("grants.cql"), "{hint}");
         let (message, source, _) = described(&write_timeout(WriteType::Cas));
-        assert_eq!(message, "moving the row on: the server reports a failure");
-        assert!(source.contains("write_type: Cas") && source.contains("words of the server"));
+        assert_eq!(message, "updating the row: the server reported a failure");
+        assert!(source.contains("write_type: Cas") && source.contains("server message"));
         let pool = ExecutionError::ConnectionPoolError(refused_connection());
         let (message, source, _) = described(&pool);
-        assert_eq!(message, "moving the row on: no node can be reached");
+        assert_eq!(message, "updating the row: no node can be reached");
         assert_eq!(source, "connection refused");
     }
 
     #[test]
     fn scylladb_tablets_without_lwt_get_a_hint() {
-        let error = said(DbError::Invalid, "LWT is not yet supported with tablets");
+        let error = db_with_message(DbError::Invalid, "LWT is not yet supported with tablets");
         let (_, source, hint) = described(&error);
         assert_eq!(source, "LWT is not yet supported with tablets");
         assert!(hint.contains("'enabled': false") && hint.contains("2025.4"), "{hint}");
         let enforced = "Cannot disable tablets for keyspace since tablets are enforced using the \
                         `tablets_mode_for_new_keyspaces: enforced` config option.";
-        let (_, _, hint) = described(&said(DbError::ConfigError, enforced));
+        let (_, _, hint) = described(&db_with_message(DbError::ConfigError, enforced));
         assert!(hint.contains("mode_for_new_keyspaces: enabled"), "{hint}");
     }
 }

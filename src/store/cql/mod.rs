@@ -1,8 +1,6 @@
 //! Sequences in Apache Cassandra or ScyllaDB: one row per sequence, lightweight transactions only.
 //!
-//! docs/protocol.md has the tables, the statements and their consistency levels. Each statement sets its own
-//! consistency, timeout, retry policy and routing, so that a session that an application already has can be used as
-//! it is: see [`CqlStore::from_session`].
+//! See docs/protocol.md for the tables, statements and consistency levels. Each statement sets its own consistency, timeout, retry policy and routing, so an application's existing session works unchanged: see [`CqlStore::from_session`].
 
 mod cause;
 mod client;
@@ -11,7 +9,7 @@ mod failure;
 mod list;
 #[doc(hidden)]
 pub mod node_settings;
-mod operator;
+mod introspection;
 mod records;
 mod routing;
 mod rows;
@@ -33,7 +31,7 @@ use self::client::Client;
 use self::connection::options;
 pub use self::connection::options::CqlOptions;
 #[doc(hidden)]
-pub use self::operator::Login;
+pub use self::introspection::Login;
 use self::rows::{Counter, Creation, Lease};
 pub use self::schema::{Replication, Schema, SchemaPlan};
 use self::statements::Action;
@@ -46,9 +44,9 @@ use crate::error::Error;
 use crate::store::lease::corrupt;
 use crate::values::{LamportTimestamp, SequenceName};
 
-/// The store on Cassandra and ScyllaDB. Cheap to clone.
+/// A [`Store`] backed by Cassandra or ScyllaDB. Cheap to clone.
 ///
-/// The driver's connections live on the runtime on which they were made: keep that one alive as long as the store.
+/// Connections run on the runtime that created them, which must outlive the store.
 ///
 /// # Example
 ///
@@ -70,19 +68,17 @@ pub struct CqlStore {
 }
 
 impl CqlStore {
-    /// Connects to a cluster. Nothing is written, and the tables are not looked at yet.
-    ///
-    /// Ends within the options' connect timeout.
+    /// Connects to a cluster within the connect timeout. Does not write anything or validate the tables.
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidOption`]: an option is wrong, or a certificate can't be read.
-    /// [`Error::Refused`]: the login or the encryption failed.
-    /// [`Error::Unavailable`]: no node answers. Nothing was changed in any case.
+    /// - [`Error::InvalidOption`]: an option is invalid, or a certificate or password file cannot be read.
+    /// - [`Error::Refused`]: authentication or the TLS handshake failed.
+    /// - [`Error::Unavailable`]: no node responded.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future closes what was opened.
+    /// Dropping the future closes any open connections.
     pub fn connect(options: CqlOptions) -> impl Future<Output = Result<Self, Error>> + Send {
         Box::pin(Self::open(options))
     }
@@ -95,11 +91,9 @@ impl CqlStore {
         Ok(Self { client: Arc::new(client), location: options.location().into(), login })
     }
 
-    /// Uses a session that the application has already. Nothing is sent.
+    /// Creates a store on an existing session. Sends no request.
     ///
-    /// The session needs no change: consistency levels, retry policy, timeouts and routing are set on each statement
-    /// of this store and on no other. If it prefers a datacenter, so does the store. Sessions that fetch no schema
-    /// metadata work, and meet with more contention, because the driver then can't tell where a row lives.
+    /// The store sets consistency levels, retry policy, timeouts and routing on its own statements only, and follows the session's preferred datacenter. A session without schema metadata works, but causes more contention because requests cannot be routed to a replica.
     ///
     /// ```no_run
     /// # async fn example(
@@ -114,43 +108,42 @@ impl CqlStore {
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidOption`] if `keyspace` can't be the name of one.
+    /// Returns [`Error::InvalidOption`] if `keyspace` is not a valid name.
     pub fn from_session(session: Arc<Session>, keyspace: &str) -> Result<Self, Error> {
         let keyspace = options::identifier("keyspace", keyspace)?;
         let timeout = options::DEFAULT_REQUEST_TIMEOUT;
         let client = Client::new(session, Tables::new(keyspace, ""), timeout);
-        Ok(Self::of(client))
+        Ok(Self::from_client(client))
     }
 
-    /// The same store with other tables: their names begin with `prefix`. The default is nothing.
+    /// Sets a prefix for all table names. By default there is none.
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidOption`] if it is not 1 to 32 of `a-z A-Z 0-9 _`, a letter first.
+    /// Returns [`Error::InvalidOption`] if the prefix is [invalid](CqlOptions::prefix).
     pub fn with_prefix(self, prefix: &str) -> Result<Self, Error> {
         let prefix = options::table_prefix(prefix)?;
         let Client { session, tables, request_timeout, .. } = &*self.client;
         let tables = Tables::new(tables.keyspace.clone(), prefix);
-        Ok(Self::of(Client::new(session.clone(), tables, *request_timeout)))
+        Ok(Self::from_client(Client::new(session.clone(), tables, *request_timeout)))
     }
 
-    /// The same store with another [request timeout](CqlOptions::request_timeout), 100 ms to 5 min.
+    /// Sets the [request timeout](CqlOptions::request_timeout), from 100 ms to 5 min.
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidOption`] if it is out of bounds.
+    /// Returns [`Error::InvalidOption`] if `timeout` is out of range.
     pub fn with_request_timeout(self, timeout: Duration) -> Result<Self, Error> {
         options::check_timeout("request_timeout", timeout)?;
         let Client { session, tables, .. } = &*self.client;
-        Ok(Self::of(Client::new(session.clone(), tables.clone(), timeout)))
+        Ok(Self::from_client(Client::new(session.clone(), tables.clone(), timeout)))
     }
 
-    /// The driver's session underneath.
+    /// Returns the underlying driver session.
     pub fn session(&self) -> &Arc<Session> {
         &self.client.session
     }
 
-    /// The row that `action` finds under a name, if there is one.
     async fn row<T>(
         &self,
         action: Action,
@@ -164,7 +157,6 @@ impl CqlStore {
         Ok(rows.into_iter().next())
     }
 
-    /// The row of a lease, read by `action`.
     async fn lease(
         &self,
         action: Action,
@@ -176,8 +168,8 @@ impl CqlStore {
         lease.row().map_err(|problem| corrupt(name, &problem))
     }
 
-    /// A store on a session that was not made here: its location is where its nodes are.
-    fn of(client: Client) -> Self {
+    /// Builds a store without connection options, deriving its location from the session's nodes.
+    fn from_client(client: Client) -> Self {
         let cluster = client.session.get_cluster_state();
         let mut hosts: Vec<_> =
             cluster.get_nodes_info().iter().map(|node| Self::name_of(node)).collect();

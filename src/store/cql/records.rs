@@ -1,4 +1,4 @@
-//! The table of records: plain writes, in partitions of one day.
+//! Reservation records, written unconditionally and partitioned by day.
 
 use std::time::Duration;
 
@@ -11,22 +11,21 @@ use super::schema::query::Query;
 use super::statements::Action;
 use super::tables::Tables;
 use crate::runtime::{Clock as _, OsClock};
-use crate::store::record::{KEPT, day, millis, time};
+use crate::store::record::{RECORD_RETENTION, day, millis, time};
 use crate::store::{Record, RecordPage, Records, StoreError, StoreErrorKind, StoreFuture};
 use crate::values::SequenceName;
 
-/// A day as CQL counts it: 1970-01-01 is in the middle.
+/// Converts to a CQL date, which represents 1970-01-01 as 2^31.
 fn date(day: u32) -> CqlDate {
     CqlDate((1 << 31_u32) + day)
 }
 
-/// What to do if the store refuses.
-fn with_advice(error: StoreError) -> StoreError {
+fn add_hint(error: StoreError) -> StoreError {
     if error.kind() != StoreErrorKind::Refused {
         return error;
     }
     error.with_hint(
-        "`lseq init` makes the table of records, and cql/grants.cql has the rights for it",
+        "run `lseq init` to create the `reservations` table, and grant the privileges in cql/grants.cql",
     )
 }
 
@@ -38,21 +37,21 @@ impl CqlStore {
     ) -> Result<u32, StoreError> {
         let tables = &self.client.tables;
         let query = Query::new(&self.client, deadline);
-        let kept = "SELECT default_time_to_live FROM system_schema.tables \
+        let ttl = "SELECT default_time_to_live FROM system_schema.tables \
                     WHERE keyspace_name = ? AND table_name = ?";
         let names = (tables.keyspace.as_str(), tables.name(Tables::RESERVATIONS));
-        let kept: Vec<(Option<i32>,)> = query.rows_with(kept, names).await?;
-        let born = format!("SELECT created_at FROM {} WHERE name = ?", tables.cql("sequences"));
-        let born: Vec<(Option<CqlTimestamp>,)> = query.rows_with(&born, (name.as_str(),)).await?;
-        let born = born.first().and_then(|(at,)| *at).map_or(Duration::ZERO, |at| time(at.0));
+        let ttl: Vec<(Option<i32>,)> = query.rows_with(ttl, names).await?;
+        let created_at = format!("SELECT created_at FROM {} WHERE name = ?", tables.cql("sequences"));
+        let created_at: Vec<(Option<CqlTimestamp>,)> = query.rows_with(&created_at, (name.as_str(),)).await?;
+        let created_at = created_at.first().and_then(|(at,)| *at).map_or(Duration::ZERO, |at| time(at.0));
         let now = OsClock.time_of_day();
-        // 0: they are kept for ever.
-        let oldest = match kept.first().and_then(|(seconds,)| u64::try_from((*seconds)?).ok()) {
+        // A TTL of zero means that records never expire.
+        let oldest = match ttl.first().and_then(|(seconds,)| u64::try_from((*seconds)?).ok()) {
             Some(0) => Duration::ZERO,
-            seconds => now.saturating_sub(seconds.map_or(KEPT, Duration::from_secs).max(KEPT)),
+            seconds => now.saturating_sub(seconds.map_or(RECORD_RETENTION, Duration::from_secs).max(RECORD_RETENTION)),
         };
         // A client's clock may have been behind that of the nodes.
-        Ok(day(born.max(oldest)).saturating_sub(1))
+        Ok(day(created_at.max(oldest)).saturating_sub(1))
     }
 }
 
@@ -79,7 +78,7 @@ impl Records for CqlStore {
         );
         Box::pin(async move {
             let sent = self.client.send(Action::WriteRecord, None, &values, deadline).await;
-            sent.map(drop).map_err(with_advice)
+            sent.map(drop).map_err(add_hint)
         })
     }
 
@@ -94,13 +93,13 @@ impl Records for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Record>> {
         let RecordPage { day, from, is_rising, limit } = page;
-        let action = if is_rising { Action::RecordsUp } else { Action::RecordsDown };
+        let action = if is_rising { Action::RecordsAscending } else { Action::RecordsDescending };
         let limit = i32::try_from(limit).unwrap_or(i32::MAX);
         Box::pin(async move {
             let values = (name.as_str(), date(day), from, limit);
             let rows: Vec<Reservation> =
-                self.client.read(action, None, values, deadline).await.map_err(with_advice)?;
-            // One that a person has written may lack a column.
+                self.client.read(action, None, values, deadline).await.map_err(add_hint)?;
+            // Skip incomplete rows, such as manually written ones.
             Ok(rows.into_iter().filter_map(Reservation::record).collect())
         })
     }

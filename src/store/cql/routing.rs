@@ -1,8 +1,6 @@
-//! Which node is asked first (S13).
+//! Coordinator selection (S13).
 //!
-//! Every client asks the same replica of a sequence first: two coordinators of one row get in each other's way, which
-//! costs more than anything else (docs/design.md has the figures). The driver does this for statements that it knows
-//! to be lightweight transactions, which on Cassandra is none.
+//! All clients prefer the same replica for a sequence, because competing coordinators are the largest cost of a reservation (see docs/design.md). The driver routes this way only for statements marked as lightweight transactions, and Cassandra marks none.
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -18,25 +16,24 @@ use uuid::Uuid;
 
 type Target<'a> = (NodeRef<'a>, Option<Shard>);
 
-/// Nodes that have kept a caller waiting. Until the time beside them, they are asked last.
+/// Nodes that recently failed or timed out, each with the time until which it is tried last.
 #[derive(Debug, Default)]
 pub(super) struct Suspects(Mutex<HashMap<Uuid, Instant>>);
 
-/// A node that refuses or fails is avoided for this long: asking it again costs little.
-const AFTER_FAILURE: Duration = Duration::from_secs(5);
+/// How long a node is avoided after an error. This is short because a failed request costs little.
+const FAILURE_PENALTY: Duration = Duration::from_secs(5);
 
-/// A node that says nothing is avoided ten times as long as it was waited for, within these bounds.
-const AFTER_SILENCE: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+/// After a timeout, a node is avoided for ten times the time waited, within these bounds.
+const TIMEOUT_PENALTY_BOUNDS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
 
 impl Suspects {
     fn lock(&self) -> MutexGuard<'_, HashMap<Uuid, Instant>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// S13: the node gave no answer within `waited`.
-    pub(super) fn was_silent(&self, node: Uuid, waited: Duration) {
-        let (least, most) = AFTER_SILENCE;
-        self.avoid(node, waited.saturating_mul(10).clamp(least, most));
+    pub(super) fn record_timeout(&self, node: Uuid, waited: Duration) {
+        let (min, max) = TIMEOUT_PENALTY_BOUNDS;
+        self.avoid(node, waited.saturating_mul(10).clamp(min, max));
     }
 
     fn avoid(&self, node: Uuid, time: Duration) {
@@ -46,38 +43,38 @@ impl Suspects {
         *known = until.max(*known);
     }
 
-    fn acquit(&self, node: Uuid) {
+    fn clear(&self, node: Uuid) {
         self.lock().remove(&node);
     }
 
-    /// Until when a node is avoided, if it is.
+    /// Returns the end of the node's penalty, if one is active.
     fn until(&self, node: Uuid) -> Option<Instant> {
         self.lock().get(&node).copied().filter(|until| *until > Instant::now())
     }
 }
 
-/// The order of nodes for one statement, and which of them it was sent to.
+/// The load balancing policy for one statement. Remembers the node that was tried last.
 #[derive(Debug)]
 pub(super) struct Route {
     suspects: Arc<Suspects>,
-    /// Where the row is, for statements for which the driver does not know it.
-    place: Option<(TableSpec<'static>, Token)>,
+    /// The table and token, for statements where the driver does not compute them.
+    partition: Option<(TableSpec<'static>, Token)>,
     tried: Mutex<Option<Uuid>>,
 }
 
 impl Route {
     pub(super) fn new(
         suspects: Arc<Suspects>,
-        place: Option<(TableSpec<'static>, Token)>,
+        partition: Option<(TableSpec<'static>, Token)>,
     ) -> Arc<Self> {
         let tried = Mutex::default();
-        Arc::new(Self { suspects, place, tried })
+        Arc::new(Self { suspects, partition, tried })
     }
 
-    /// The statement got no answer within `waited`. The driver doesn't tell the policy, so the store does.
-    pub(super) fn was_silent(&self, waited: Duration) {
+    /// Penalizes the last node tried. The driver does not report timeouts to the policy.
+    pub(super) fn record_timeout(&self, waited: Duration) {
         if let Some(node) = *self.tried() {
-            self.suspects.was_silent(node, waited);
+            self.suspects.record_timeout(node, waited);
         }
     }
 
@@ -85,7 +82,7 @@ impl Route {
         self.tried.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// The row's replicas as the ring has them, those of the preferred datacenter first; then all other nodes.
+    /// Returns the replicas in ring order, then all other nodes. The preferred datacenter comes first in each group.
     fn candidates<'a>(
         &'a self,
         request: &'a RoutingInfo<'_>,
@@ -100,8 +97,8 @@ impl Route {
                 }
             }
         };
-        let place = self.place.as_ref().map(|(table, token)| (table, *token));
-        if let Some((table, token)) = request.table.zip(request.token).or(place)
+        let partition = self.partition.as_ref().map(|(table, token)| (table, *token));
+        if let Some((table, token)) = request.table.zip(request.token).or(partition)
             && let Some(keyspace) = cluster.get_keyspace(table.ks_name())
         {
             let locator = cluster.replica_locator();
@@ -126,7 +123,7 @@ impl Route {
 }
 
 impl LoadBalancingPolicy for Route {
-    /// Always none: the driver then takes all of [`fallback`](Self::fallback).
+    /// Returns `None`, so that the driver uses the full [`fallback`](Self::fallback) plan.
     fn pick<'a>(&'a self, _: &'a RoutingInfo<'_>, _: &'a ClusterState) -> Option<Target<'a>> {
         None
     }
@@ -137,17 +134,16 @@ impl LoadBalancingPolicy for Route {
         cluster: &'a ClusterState,
     ) -> FallbackPlan<'a> {
         let mut order = self.candidates(request, cluster);
-        // S13: nodes that are known to be down last, suspects before them, the longest unseen of these first.
-        // The sort is stable, so that all clients keep the same order otherwise.
+        // S13: healthy nodes first, then suspects by earliest penalty end, then disconnected nodes. The sort is stable, so clients otherwise agree on the order.
         order.sort_by_cached_key(|(node, _)| {
             (!node.is_connected(), self.suspects.until(node.host_id))
         });
-        let note = |(node, _): &Target<'a>| *self.tried() = Some(node.host_id);
-        Box::new(order.into_iter().inspect(note))
+        let remember = |(node, _): &Target<'a>| *self.tried() = Some(node.host_id);
+        Box::new(order.into_iter().inspect(remember))
     }
 
     fn on_request_success(&self, _: &RoutingInfo<'_>, _: Duration, node: NodeRef<'_>) {
-        self.suspects.acquit(node.host_id);
+        self.suspects.clear(node.host_id);
     }
 
     fn on_request_failure(
@@ -157,8 +153,8 @@ impl LoadBalancingPolicy for Route {
         node: NodeRef<'_>,
         error: &RequestAttemptError,
     ) {
-        if blames_node(error) {
-            self.suspects.avoid(node.host_id, AFTER_FAILURE);
+        if is_node_fault(error) {
+            self.suspects.avoid(node.host_id, FAILURE_PENALTY);
         }
     }
 
@@ -167,8 +163,8 @@ impl LoadBalancingPolicy for Route {
     }
 }
 
-/// Whether another coordinator may do better: this one may be cut off from the other replicas, or drowning.
-fn blames_node(error: &RequestAttemptError) -> bool {
+/// Returns whether another coordinator might succeed, because this one may be partitioned or overloaded.
+fn is_node_fault(error: &RequestAttemptError) -> bool {
     match error {
         RequestAttemptError::BrokenConnectionError(_)
         | RequestAttemptError::UnableToAllocStreamId => true,
@@ -199,36 +195,36 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn s13_a_silent_node_is_avoided_for_a_bounded_time() {
+    async fn s13_unresponsive_node_is_avoided_for_a_bounded_time() {
         let suspects = Suspects::default();
-        suspects.was_silent(NODE, Duration::from_secs(3));
+        suspects.record_timeout(NODE, Duration::from_secs(3));
         assert!(is_suspect_after(&suspects, Duration::from_secs(29)).await);
         assert!(!is_suspect_after(&suspects, Duration::from_secs(1)).await);
-        suspects.was_silent(NODE, Duration::from_secs(3600));
+        suspects.record_timeout(NODE, Duration::from_secs(3600));
         assert!(!is_suspect_after(&suspects, Duration::from_secs(30)).await);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_caller_in_a_hurry_does_not_banish_a_node_for_long() {
+    async fn short_timeout_causes_a_short_penalty() {
         let suspects = Suspects::default();
-        suspects.was_silent(NODE, Duration::from_millis(5));
+        suspects.record_timeout(NODE, Duration::from_millis(5));
         assert!(is_suspect_after(&suspects, Duration::from_millis(999)).await);
         assert!(!is_suspect_after(&suspects, Duration::from_millis(1)).await);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_short_suspicion_does_not_shorten_a_long_one() {
+    async fn short_penalty_does_not_shorten_a_long_one() {
         let suspects = Suspects::default();
-        suspects.was_silent(NODE, Duration::from_secs(3));
-        suspects.avoid(NODE, AFTER_FAILURE);
+        suspects.record_timeout(NODE, Duration::from_secs(3));
+        suspects.avoid(NODE, FAILURE_PENALTY);
         assert!(is_suspect_after(&suspects, Duration::from_secs(29)).await);
     }
 
     #[tokio::test(start_paused = true)]
-    async fn an_answer_acquits() {
+    async fn response_clears_the_penalty() {
         let suspects = Suspects::default();
-        suspects.was_silent(NODE, Duration::from_secs(3));
-        suspects.acquit(NODE);
+        suspects.record_timeout(NODE, Duration::from_secs(3));
+        suspects.clear(NODE);
         assert!(suspects.until(NODE).is_none());
     }
 
@@ -236,9 +232,9 @@ mod tests {
     fn a_refused_statement_is_not_the_nodes_fault() {
         let db = |error| RequestAttemptError::DbError(error, String::new());
         for refusal in [DbError::Invalid, DbError::Unauthorized, DbError::SyntaxError] {
-            assert!(!blames_node(&db(refusal)));
+            assert!(!is_node_fault(&db(refusal)));
         }
-        assert!(blames_node(&db(DbError::Overloaded)));
-        assert!(blames_node(&RequestAttemptError::UnableToAllocStreamId));
+        assert!(is_node_fault(&db(DbError::Overloaded)));
+        assert!(is_node_fault(&RequestAttemptError::UnableToAllocStreamId));
     }
 }

@@ -1,7 +1,6 @@
-//! Rows as the servers send them, decoded by the names of their columns.
+//! Decodes result rows by column name.
 //!
-//! The answer to a conditional statement has other columns on Cassandra than on ScyllaDB, and others when it was
-//! applied than when it was not, so nothing may be decoded by position.
+//! The columns returned by a conditional statement depend on the server and on whether it was applied, so decoding by position would be wrong.
 
 use scylla::deserialize::row::{ColumnIterator, DeserializeRow};
 use scylla::deserialize::value::DeserializeValue;
@@ -14,8 +13,7 @@ use crate::store::record::time;
 use crate::store::{LeaseRow, Record, RecordKind, Row, Swapped, WriteTimes};
 use crate::values::{Definition, LamportTimestamp};
 
-/// A row whose fields are named like the columns. Unknown columns are skipped and missing ones stay empty; a known column
-/// of another type is an error.
+/// Defines a row type with one optional field per column. Unknown columns are skipped, missing ones are `None`, and a type mismatch is an error.
 macro_rules! row {
     ($(#[$about:meta])* $row:ident { $($visibility:vis $column:ident: $type:ty,)* }) => {
         $(#[$about])*
@@ -48,25 +46,24 @@ macro_rules! row {
     };
 }
 
-/// The answer to a conditional statement: whether it was applied and, if not, sometimes the timestamp in its way.
+/// The response to a lightweight transaction, with the conflicting timestamp if the server sent it.
 #[derive(Debug, Default, PartialEq, Eq)]
-pub(super) struct Verdict {
+pub(super) struct LwtResult {
     applied: Option<bool>,
     value: Option<i64>,
     node: Option<Uuid>,
 }
 
-impl Verdict {
-    /// `None` if the answer doesn't say whether it was applied.
+impl LwtResult {
+    /// Returns `None` if the `[applied]` column is missing or null.
     pub(super) fn outcome(self) -> Option<Swapped> {
-        // ScyllaDB sends the OLD row along with `applied = true`: it is dropped here.
+        // ScyllaDB also sends the old row with `applied = true`. That row must be ignored.
         let found = timestamp(self.value, self.node);
-        let unless = Swapped::NotApplied { found };
-        self.applied.map(|applied| if applied { Swapped::Applied } else { unless })
+        let not_applied = Swapped::NotApplied { found };
+        self.applied.map(|applied| if applied { Swapped::Applied } else { not_applied })
     }
 }
 
-/// A timestamp, where both of its halves are there.
 fn timestamp(value: Option<i64>, node: Option<Uuid>) -> Option<LamportTimestamp> {
     value.zip(node).map(|(value, node)| LamportTimestamp::new(value, node))
 }
@@ -90,7 +87,7 @@ row! {
 }
 
 impl Counter {
-    /// The row, or what is wrong with it (S9).
+    /// Converts to a [`Row`], or describes why the row is corrupt (S9).
     pub(super) fn row(&self) -> Result<Row, String> {
         let Some(value) = self.value else {
             return Err("its value is null".to_owned());
@@ -109,15 +106,15 @@ impl Counter {
         })
     }
 
-    /// The timestamp alone, where the row has both of its halves.
+    /// Returns the timestamp if both of its columns are set.
     pub(super) fn timestamp(&self) -> Option<LamportTimestamp> {
         timestamp(self.value, self.node)
     }
 
-    /// S9: all columns of the definition, or none of them in a table that was made by hand.
+    /// S9: the definition columns must be all set, or all null in an adopted row.
     fn definition(&self) -> Result<Option<Definition>, String> {
         let Self { created, start_value, increment_by, min_value, max_value, strict, .. } = self;
-        let here = [
+        let present = [
             ("created", created.is_some()),
             ("start_value", start_value.is_some()),
             ("increment_by", increment_by.is_some()),
@@ -125,11 +122,11 @@ impl Counter {
             ("max_value", max_value.is_some()),
             ("strict", strict.is_some()),
         ];
-        if here.iter().all(|(_, here)| !here) {
+        if present.iter().all(|(_, present)| !present) {
             return Ok(None);
         }
-        if let Some((missing, _)) = here.iter().find(|(_, here)| !here) {
-            return Err(format!("a part of its definition is missing: {missing} is null"));
+        if let Some((missing, _)) = present.iter().find(|(_, present)| !present) {
+            return Err(format!("its definition is incomplete: {missing} is null"));
         }
         let builder = Definition::builder()
             .start_value(start_value.unwrap_or_default())
@@ -138,13 +135,13 @@ impl Counter {
             .max_value(max_value.unwrap_or_default())
             .strict(strict.unwrap_or_default());
         let definition =
-            builder.build().map_err(|error| format!("its definition can't be: {error}"))?;
+            builder.build().map_err(|error| format!("its definition is invalid: {error}"))?;
         Ok(Some(definition))
     }
 }
 
 row! {
-    /// The one column `created` of `sequences`.
+    /// One row of `sequences`.
     Creation {
         pub(super) name: String,
         pub(super) created: Uuid,
@@ -164,7 +161,7 @@ row! {
 }
 
 impl Lease {
-    /// The row; `None` if there is none, as the conditional writes see it. An error says what is wrong with it.
+    /// Converts to a [`LeaseRow`]. A null token means no row, as in the conditions of lease writes.
     pub(super) fn row(&self) -> Result<Option<LeaseRow>, String> {
         let Some(fencing_token) = self.fencing_token else { return Ok(None) };
         let null = |column: &str| format!("its {column} is null");
@@ -195,7 +192,7 @@ row! {
 }
 
 impl Reservation {
-    /// The record; `None` if a column is missing.
+    /// Converts to a [`Record`], or returns `None` if a column is missing.
     pub(super) fn record(self) -> Option<Record> {
         Some(Record {
             kind: RecordKind::of(&self.kind?),
@@ -220,7 +217,7 @@ where
     <Option<T>>::deserialize(column_type, cell)
 }
 
-impl<'frame, 'metadata> DeserializeRow<'frame, 'metadata> for Verdict {
+impl<'frame, 'metadata> DeserializeRow<'frame, 'metadata> for LwtResult {
     fn type_check(specs: &[ColumnSpec<'_>]) -> Result<(), TypeCheckError> {
         let mut applied = specs.iter().filter(|spec| spec.name() == "[applied]");
         applied.try_for_each(|spec| <Option<bool>>::type_check(spec.typ()))
@@ -229,23 +226,23 @@ impl<'frame, 'metadata> DeserializeRow<'frame, 'metadata> for Verdict {
     fn deserialize(
         columns: ColumnIterator<'frame, 'metadata>,
     ) -> Result<Self, DeserializationError> {
-        let mut verdict = Self::default();
+        let mut result = Self::default();
         for column in columns {
             let column = column?;
             let (spec, cell) = (column.spec, column.slice);
             match (spec.name(), spec.typ()) {
-                ("[applied]", column_type) => verdict.applied = decode(column_type, cell)?,
-                // Only a hint. In a table of another kind it has another type.
+                ("[applied]", column_type) => result.applied = decode(column_type, cell)?,
+                // The type is matched because `lseq_meta` has a text column of the same name.
                 ("value", bigint @ ColumnType::Native(NativeType::BigInt)) => {
-                    verdict.value = decode(bigint, cell)?;
+                    result.value = decode(bigint, cell)?;
                 }
                 ("node", uuid @ ColumnType::Native(NativeType::Uuid)) => {
-                    verdict.node = decode(uuid, cell)?;
+                    result.node = decode(uuid, cell)?;
                 }
                 _ => {}
             }
         }
-        Ok(verdict)
+        Ok(result)
     }
 }
 
@@ -254,7 +251,7 @@ mod tests {
     use super::*;
     use scylla::frame::response::result::TableSpec;
 
-    /// A cell as it goes over the wire: a type, and its bytes or null.
+    /// A column type and its serialized value, or null.
     type Cell = (NativeType, Option<Vec<u8>>);
 
     fn bigint(value: i64) -> Cell {
@@ -299,46 +296,46 @@ mod tests {
         T::deserialize(row).map_err(|error| error.to_string())
     }
 
-    fn verdict(columns: &[(&str, Cell)]) -> Option<Swapped> {
-        decoded::<Verdict>(columns).unwrap().outcome()
+    fn result(columns: &[(&str, Cell)]) -> Option<Swapped> {
+        decoded::<LwtResult>(columns).unwrap().outcome()
     }
 
     #[test]
-    fn every_shape_of_a_verdict_is_understood() {
+    fn decodes_every_lwt_result_shape() {
         let yes = || ("[applied]", boolean(true));
         let no = || ("[applied]", boolean(false));
-        let stands = |value: Option<i64>| {
+        let conflict = |value: Option<i64>| {
             let found = value.map(|value| LamportTimestamp::new(value, Uuid::from_u128(1)));
             Some(Swapped::NotApplied { found })
         };
-        assert_eq!(verdict(&[yes()]), Some(Swapped::Applied));
-        // A row that was made by hand is compared without its node, which is then not told.
-        assert_eq!(verdict(&[no(), ("value", bigint(7))]), stands(None));
+        assert_eq!(result(&[yes()]), Some(Swapped::Applied));
+        // The condition on a newly adopted row omits the node, so the response does too.
+        assert_eq!(result(&[no(), ("value", bigint(7))]), conflict(None));
         assert_eq!(
-            verdict(&[no(), ("name", text("s")), ("node", uuid(1)), ("value", bigint(7))]),
-            stands(Some(7))
+            result(&[no(), ("name", text("s")), ("node", uuid(1)), ("value", bigint(7))]),
+            conflict(Some(7))
         );
-        assert_eq!(verdict(&[no(), ("node", uuid(1)), ("value", bigint(7))]), stands(Some(7)));
-        // The row is missing: the condition's columns are not there, or null.
-        assert_eq!(verdict(&[no()]), stands(None));
-        assert_eq!(verdict(&[no(), ("value", null(bigint(0)))]), stands(None));
-        // The table of formats has values too.
-        assert_eq!(verdict(&[no(), ("value", text("1"))]), stands(None));
+        assert_eq!(result(&[no(), ("node", uuid(1)), ("value", bigint(7))]), conflict(Some(7)));
+        // For a missing row, the condition's columns are absent or null.
+        assert_eq!(result(&[no()]), conflict(None));
+        assert_eq!(result(&[no(), ("value", null(bigint(0)))]), conflict(None));
+        // `lseq_meta` also has a `value` column.
+        assert_eq!(result(&[no(), ("value", text("1"))]), conflict(None));
         // A widening is conditional on other columns.
-        assert_eq!(verdict(&[no(), ("created", uuid(1)), ("min_value", bigint(7))]), stands(None));
+        assert_eq!(result(&[no(), ("created", uuid(1)), ("min_value", bigint(7))]), conflict(None));
     }
 
     #[test]
-    fn the_old_row_that_scylladb_sends_with_an_applied_write_is_not_used() {
+    fn ignores_the_old_row_that_scylladb_returns_when_applied() {
         let columns = [("[applied]", boolean(true)), ("value", bigint(7))];
-        assert_eq!(verdict(&columns), Some(Swapped::Applied));
+        assert_eq!(result(&columns), Some(Swapped::Applied));
     }
 
     #[test]
-    fn an_answer_without_a_verdict_is_none() {
-        assert_eq!(verdict(&[("value", bigint(7))]), None);
-        assert_eq!(verdict(&[("[applied]", null(boolean(true)))]), None);
-        assert!(decoded::<Verdict>(&[("[applied]", bigint(1))]).is_err());
+    fn response_without_applied_column_has_no_outcome() {
+        assert_eq!(result(&[("value", bigint(7))]), None);
+        assert_eq!(result(&[("[applied]", null(boolean(true)))]), None);
+        assert!(decoded::<LwtResult>(&[("[applied]", bigint(1))]).is_err());
     }
 
     fn defined() -> Vec<(&'static str, Cell)> {
@@ -363,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn a_whole_row_is_read() {
+    fn decodes_a_complete_row() {
         let row = row(&defined()).unwrap();
         let expected = Definition::builder().start_value(-1).increment_by(-2).strict(true);
         assert_eq!(row.definition, Some(expected.build().unwrap()));
@@ -375,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn a_row_of_a_table_made_by_hand_is_read() {
+    fn decodes_an_adopted_row() {
         let columns = [("node", null(uuid(0))), ("value", bigint(5))];
         let row = row(&columns).unwrap();
         assert_eq!(row.timestamp, LamportTimestamp::new(5, Uuid::nil()));
@@ -384,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn s9_a_row_in_pieces_is_corrupt() {
+    fn s9_incomplete_row_is_corrupt() {
         for broken in
             ["value", "node", "created", "start_value", "increment_by", "max_value", "strict"]
         {
@@ -400,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn s9_a_definition_that_cannot_be_is_corrupt() {
+    fn s9_invalid_definition_is_corrupt() {
         let mut columns = defined();
         columns[5] = ("increment_by", bigint(0));
         assert!(row(&columns).unwrap_err().contains("must not be 0"));
@@ -411,7 +408,7 @@ mod tests {
     }
 
     #[test]
-    fn a_lease_is_read_whole_or_is_corrupt() {
+    fn lease_row_is_complete_or_corrupt() {
         let ttl = |ms: i32| (NativeType::Int, Some(ms.to_be_bytes().to_vec()));
         let mut columns = vec![
             ("fencing_token", bigint(7)),
@@ -428,7 +425,7 @@ mod tests {
         columns[3] = ("ttl_ms", ttl(0));
         assert!(lease(&columns).unwrap_err().contains("node"));
         columns[0].1.1 = None;
-        assert_eq!(lease(&columns), Ok(None), "a grant finds no row here");
+        assert_eq!(lease(&columns), Ok(None), "a null token means no row");
     }
 
     #[test]

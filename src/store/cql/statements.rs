@@ -1,5 +1,4 @@
-//! Every CQL statement of the store: its text, the values that are bound to it, and its consistency levels (S8). `client.rs`
-//! sends it.
+//! The text, bind values and consistency levels of the store's CQL statements (S8).
 
 use std::sync::Arc;
 
@@ -9,31 +8,31 @@ use scylla::value::CqlValue;
 use uuid::Uuid;
 
 use super::tables::{FORMAT, FORMAT_KEY, Tables};
-use crate::store::lease::FREE_KEPT;
+use crate::store::lease::FREE_LEASE_RETENTION;
 use crate::store::{Change, LeaseChange, LeaseRow, Row, StoreError, StoreErrorKind};
 use crate::values::{Definition, SequenceName};
 
-/// How much of a row there is to compare with. S9: a null is written out, never bound.
+/// Determines which columns a condition compares. Nulls are literals, never bind values (S9).
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Known {
-    /// A value, a node and an identity.
+pub(super) enum RowOrigin {
+    /// A row created by this library, with `value`, `node` and `created`.
     Created,
     /// An adopted row: it has no `created`.
     Adopted,
-    /// An adopted row that no client has moved yet: it has no `node` either.
-    ByHand,
+    /// An adopted row with no reservations yet, whose `node` is null too.
+    AdoptedWithoutNode,
 }
 
-/// What a statement does, for its text and for errors.
+/// Identifies a statement.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Action {
     Read,
     Peek,
     ConfirmNoRow,
-    Move(Known),
+    Move(RowOrigin),
     Widen,
-    Retire(Known),
-    Revive(Known),
+    Retire(RowOrigin),
+    Revive(RowOrigin),
     Insert,
     ReadCreation,
     ConfirmNoCreation,
@@ -47,7 +46,7 @@ pub(super) enum Action {
     WriteFormat,
     ReadLease,
     PeekLease,
-    /// With no row there.
+    /// Grants a lease that has no row.
     GrantFirst,
     GrantNext,
     Renew,
@@ -55,9 +54,8 @@ pub(super) enum Action {
     ListFirstLeases,
     ListLeasesAfter,
     WriteRecord,
-    /// For a rising sequence.
-    RecordsUp,
-    RecordsDown,
+    RecordsAscending,
+    RecordsDescending,
 }
 
 const COLUMNS: &str = "node, value, created, start_value, increment_by, min_value, max_value, strict, \
@@ -68,29 +66,29 @@ const SET_LEASE: &str = "fencing_token = ?, node = ?, renewal = ?, ttl_ms = ?, h
 const RECORD: &str = "last, attempt, kind, first, before_value, before_attempt, given, client, at";
 
 impl Action {
-    /// The verb of errors: "moving the row on: no answer within 3s".
+    /// Returns the operation name that prefixes error messages.
     pub(super) fn label(self) -> &'static str {
         match self {
             Self::Read | Self::Peek => "reading the row",
-            Self::ConfirmNoRow | Self::ConfirmNoCreation => "asking every replica for the name",
-            Self::Move(_) => "moving the row on",
+            Self::ConfirmNoRow | Self::ConfirmNoCreation => "checking every replica for the name",
+            Self::Move(_) => "updating the row",
             Self::Widen => "widening the bounds",
             Self::Retire(_) => "marking the row as dropped",
-            Self::Revive(_) => "reviving the row",
+            Self::Revive(_) => "recreating the row",
             Self::Insert => "inserting the row",
             Self::ReadCreation => "reading the creation record",
             Self::WriteCreation | Self::ReplaceCreation => "writing the creation record",
             Self::ListFirst | Self::ListAfter => "listing the rows",
             Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation records",
-            Self::ReadFormat => "reading the format of the tables",
-            Self::WriteFormat => "writing the format of the tables",
+            Self::ReadFormat => "reading the format version",
+            Self::WriteFormat => "writing the format version",
             Self::ReadLease | Self::PeekLease => "reading the lease",
             Self::GrantFirst | Self::GrantNext => "acquiring the lease",
             Self::Renew => "renewing the lease",
             Self::Free => "freeing the lease",
             Self::ListFirstLeases | Self::ListLeasesAfter => "listing the leases",
             Self::WriteRecord => "writing a record",
-            Self::RecordsUp | Self::RecordsDown => "reading the records",
+            Self::RecordsAscending | Self::RecordsDescending => "reading the records",
         }
     }
 
@@ -111,20 +109,19 @@ impl Action {
             | Self::Free
             | Self::ListFirstLeases
             | Self::ListLeasesAfter => Tables::LEASES,
-            Self::WriteRecord | Self::RecordsUp | Self::RecordsDown => Tables::RESERVATIONS,
+            Self::WriteRecord | Self::RecordsAscending | Self::RecordsDescending => Tables::RESERVATIONS,
             _ => Tables::COUNTERS,
         }
     }
 
-    /// The text, exactly as it is sent.
+    /// Returns the CQL text.
     pub(super) fn text(self, tables: &Tables) -> String {
         let table = tables.cql(self.table());
-        // S4: the node as well as the value, since the same value by another hand is another row. S9: the value is
-        // bound and not null, so a missing row never matches.
-        let if_unmoved = |known| match known {
-            Known::Created => "value = ? AND node = ? AND created = ?",
-            Known::Adopted => "value = ? AND node = ? AND created = null",
-            Known::ByHand => "value = ? AND created = null",
+        // S4: compare the node too, since another attempt may have written the same value. S9: the bound value is never null, so a missing row never matches.
+        let if_unchanged = |origin| match origin {
+            RowOrigin::Created => "value = ? AND node = ? AND created = ?",
+            RowOrigin::Adopted => "value = ? AND node = ? AND created = null",
+            RowOrigin::AdoptedWithoutNode => "value = ? AND created = null",
         };
         match self {
             Self::Read => format!("SELECT {COLUMNS} FROM {table} WHERE name = ?"),
@@ -132,23 +129,23 @@ impl Action {
             Self::ConfirmNoRow | Self::ConfirmNoCreation => {
                 format!("SELECT name FROM {table} WHERE name = ?")
             }
-            Self::Move(known) => format!(
+            Self::Move(origin) => format!(
                 "UPDATE {table} SET node = ?, value = ? WHERE name = ? IF {}",
-                if_unmoved(known)
+                if_unchanged(origin)
             ),
             // S4: touches neither value nor node.
             Self::Widen => format!(
                 "UPDATE {table} SET min_value = ?, max_value = ? WHERE name = ? \
                  IF created = ? AND min_value = ? AND max_value = ?"
             ),
-            Self::Retire(known) => {
-                format!("UPDATE {table} SET retired = true WHERE name = ? IF {}", if_unmoved(known))
+            Self::Retire(origin) => {
+                format!("UPDATE {table} SET retired = true WHERE name = ? IF {}", if_unchanged(origin))
             }
-            Self::Revive(known) => format!(
+            Self::Revive(origin) => format!(
                 "UPDATE {table} SET node = ?, value = ?, created = ?, start_value = ?, \
                  increment_by = ?, min_value = ?, max_value = ?, strict = ?, retired = false \
                  WHERE name = ? IF {}",
-                if_unmoved(known)
+                if_unchanged(origin)
             ),
             Self::Insert => format!(
                 "INSERT INTO {table} (name, node, value, created, start_value, increment_by, \
@@ -178,44 +175,45 @@ impl Action {
             Self::ReadLease | Self::PeekLease => {
                 format!("SELECT {LEASE} FROM {table} WHERE name = ?")
             }
-            // Never an INSERT: it leaves a marker without a time to live, and so a row of nulls when a free lease vanishes.
+            // An INSERT would write a row marker without a TTL, leaving a row of nulls when a free lease expires.
             Self::GrantFirst => {
                 format!("UPDATE {table} SET {SET_LEASE} WHERE name = ? IF fencing_token = null")
             }
-            // L5: the very renewal that was watched.
+            // L5: the condition includes the observed renewal.
             Self::GrantNext => format!(
                 "UPDATE {table} SET {SET_LEASE} WHERE name = ? \
                  IF fencing_token = ? AND node = ? AND renewal = ?"
             ),
-            // L7: touches nothing else.
+            // L7: writes only the renewal.
             Self::Renew => format!(
                 "UPDATE {table} SET renewal = ? WHERE name = ? IF fencing_token = ? AND node = ?"
             ),
             Self::Free => format!(
                 "UPDATE {table} USING TTL {} SET {SET_LEASE} WHERE name = ? \
                  IF fencing_token = ? AND node = ?",
-                FREE_KEPT.as_secs()
+                FREE_LEASE_RETENTION.as_secs()
             ),
             Self::ListFirstLeases => format!("SELECT name, {LEASE} FROM {table} LIMIT ?"),
             Self::ListLeasesAfter => {
                 format!("SELECT name, {LEASE} FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
-            // S9 is about the other tables: nothing is decided by this one.
+            // Records are informational, so S9 does not require a condition.
             Self::WriteRecord => format!(
                 "INSERT INTO {table} (name, day, {RECORD}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"
             ),
-            Self::RecordsUp => format!(
+            Self::RecordsAscending => format!(
                 "SELECT {RECORD} FROM {table} WHERE name = ? AND day = ? AND last >= ? LIMIT ?"
             ),
-            Self::RecordsDown => format!(
+            Self::RecordsDescending => format!(
                 "SELECT {RECORD} FROM {table} WHERE name = ? AND day = ? AND last <= ? \
                  ORDER BY last DESC LIMIT ?"
             ),
         }
     }
 
-    /// S8: reads of one row that decide anything are serial. Writes are committed at QUORUM of all datacenters: if they
-    /// were at that of one, its loss could take committed values along. SERIAL is no level to commit at.
+    /// Returns the consistency level (S8).
+    ///
+    /// Reads that the protocol depends on are serial. Writes commit at QUORUM across all datacenters, since with a local quorum, losing one datacenter could lose committed values. SERIAL is not a valid commit level.
     pub(super) fn consistency(self) -> Consistency {
         match self {
             Self::Read | Self::ReadCreation | Self::ReadFormat | Self::ReadLease => {
@@ -223,64 +221,64 @@ impl Action {
             }
             // S4: a hint, from one replica.
             Self::Peek | Self::PeekLease => Consistency::One,
-            // S6: a replica outside of every majority may be the only one that remembers.
+            // S6: the only replica that has the row may be outside the majority.
             Self::ConfirmNoRow | Self::ConfirmNoCreation => Consistency::All,
-            // Lists too: nothing is decided by them.
+            // Includes listings, which are informational.
             _ => Consistency::Quorum,
         }
     }
 
-    /// The statement, complete but for what differs from call to call: the time it may take and its route.
+    /// Builds the statement. The caller sets the timeout and routing.
     pub(super) fn statement(self, tables: &Tables) -> Statement {
         let mut statement = Statement::new(self.text(tables));
         statement.set_consistency(self.consistency());
-        by_the_rules(&mut statement);
+        apply_safe_defaults(&mut statement);
         statement
     }
 }
 
-/// S8: what every statement has in common, over the session's own defaults.
-pub(super) fn by_the_rules(statement: &mut Statement) {
-    // S8: not LOCAL_SERIAL, the driver's default: two datacenters would not meet.
+/// Overrides the session defaults that would be unsafe (S8).
+pub(super) fn apply_safe_defaults(statement: &mut Statement) {
+    // S8: with LOCAL_SERIAL, the driver's default, datacenters would decide independently.
     statement.set_serial_consistency(Some(SerialConsistency::Serial));
-    // S8: the driver repeats nothing. Not idempotent, so there is no speculative execution either.
+    // S8: disable driver retries. Non-idempotent statements are never executed speculatively.
     statement.set_is_idempotent(false);
     statement.set_retry_policy(Some(Arc::new(FallthroughRetryPolicy::new())));
 }
 
-/// A statement and its values. A null is never one of them (S9).
-type Bound = (Action, Vec<CqlValue>);
+/// A statement and its bind values, which are never null (S9).
+type BoundStatement = (Action, Vec<CqlValue>);
 
-/// The conditional update for a change of the row that is expected to be there.
+/// Binds the update that applies `change` if the row matches `expected`.
 pub(super) fn swap(
     name: &SequenceName,
     expected: &Row,
     change: Change,
-) -> Result<Bound, StoreError> {
+) -> Result<BoundStatement, StoreError> {
     let node = Some(expected.timestamp.node).filter(|node| !node.is_nil());
-    let known = match (expected.created, node) {
-        (Some(_), _) => Known::Created,
-        (None, Some(_)) => Known::Adopted,
-        (None, None) => Known::ByHand,
+    let origin = match (expected.created, node) {
+        (Some(_), _) => RowOrigin::Created,
+        (None, Some(_)) => RowOrigin::Adopted,
+        (None, None) => RowOrigin::AdoptedWithoutNode,
     };
     let key = CqlValue::Text(name.as_str().to_owned());
     let condition = || {
         let value = CqlValue::BigInt(expected.timestamp.value);
-        // S9: of an adopted row the nulls are in the text of the statement.
-        let node = Some(expected.timestamp.node).filter(|_| known != Known::ByHand);
+        // S9: the nulls of an adopted row are literals in the statement text.
+        let node = Some(expected.timestamp.node).filter(|_| origin != RowOrigin::AdoptedWithoutNode);
         [Some(value), node.map(CqlValue::Uuid), expected.created.map(CqlValue::Uuid)]
     };
     let (action, mut values) = match change {
         Change::Move { to } => {
             let target = vec![CqlValue::Uuid(to.node), CqlValue::BigInt(to.value)];
-            (Action::Move(known), target)
+            (Action::Move(origin), target)
         }
         Change::Widen { definition } => return widen(key, expected, &definition),
-        Change::Retire => (Action::Retire(known), Vec::new()),
+        Change::Retire => (Action::Retire(origin), Vec::new()),
         Change::Revive { to, created } => {
             let mut target = vec![CqlValue::Uuid(to.node), CqlValue::BigInt(to.value)];
-            target.extend(defined(created, &expected.definition()));
-            (Action::Revive(known), target)
+            target.extend(definition_values(created, &expected.definition()));
+            (Action::Revive(origin), target)
         }
     };
     values.push(key);
@@ -288,9 +286,9 @@ pub(super) fn swap(
     Ok((action, values))
 }
 
-fn widen(key: CqlValue, expected: &Row, wider: &Definition) -> Result<Bound, StoreError> {
+fn widen(key: CqlValue, expected: &Row, wider: &Definition) -> Result<BoundStatement, StoreError> {
     let (Some(created), Some(narrow)) = (expected.created, expected.definition) else {
-        let message = "a row without a definition has all bigints already and can't be widened";
+        let message = "cannot widen an adopted sequence: it already spans the whole bigint range";
         return Err(StoreError::new(StoreErrorKind::Refused, message));
     };
     let values = vec![
@@ -304,11 +302,11 @@ fn widen(key: CqlValue, expected: &Row, wider: &Definition) -> Result<Bound, Sto
     Ok((Action::Widen, values))
 }
 
-/// The insertion of a whole row.
-pub(super) fn insert(name: &SequenceName, row: &Row) -> Result<Bound, StoreError> {
+/// Binds the insert of a complete row.
+pub(super) fn insert(name: &SequenceName, row: &Row) -> Result<BoundStatement, StoreError> {
     let Some(created) = row.created else {
         let message =
-            "a row is inserted with the identity of its creation record, and this one has none";
+            "cannot insert a row without a `created` UUID";
         return Err(StoreError::new(StoreErrorKind::Refused, message));
     };
     let mut values = vec![
@@ -316,13 +314,13 @@ pub(super) fn insert(name: &SequenceName, row: &Row) -> Result<Bound, StoreError
         CqlValue::Uuid(row.timestamp.node),
         CqlValue::BigInt(row.timestamp.value),
     ];
-    values.extend(defined(created, &row.definition()));
+    values.extend(definition_values(created, &row.definition()));
     values.push(CqlValue::Boolean(row.retired));
     Ok((Action::Insert, values))
 }
 
-/// The columns of the definition, in the order of the statements.
-fn defined(created: Uuid, definition: &Definition) -> [CqlValue; 6] {
+/// Returns the definition columns in statement order.
+fn definition_values(created: Uuid, definition: &Definition) -> [CqlValue; 6] {
     [
         CqlValue::Uuid(created),
         CqlValue::BigInt(definition.start_value()),
@@ -333,18 +331,18 @@ fn defined(created: Uuid, definition: &Definition) -> [CqlValue; 6] {
     ]
 }
 
-/// The conditional update of a lease.
-pub(super) fn swap_lease(name: &SequenceName, change: &LeaseChange) -> Result<Bound, StoreError> {
+/// Binds the conditional update of a lease.
+pub(super) fn swap_lease(name: &SequenceName, change: &LeaseChange) -> Result<BoundStatement, StoreError> {
     let key = CqlValue::Text(name.as_str().to_owned());
     let granted = |token, node| [CqlValue::BigInt(token), CqlValue::Uuid(node)];
     Ok(match change {
         LeaseChange::Grant { seen: None, row } => {
-            let mut values = lease(row)?;
+            let mut values = lease_values(row)?;
             values.push(key);
             (Action::GrantFirst, values)
         }
         LeaseChange::Grant { seen: Some(seen), row } => {
-            let mut values = lease(row)?;
+            let mut values = lease_values(row)?;
             values.push(key);
             values.extend(granted(seen.fencing_token, seen.node));
             values.push(CqlValue::Uuid(seen.renewal));
@@ -356,7 +354,7 @@ pub(super) fn swap_lease(name: &SequenceName, change: &LeaseChange) -> Result<Bo
             (Action::Renew, values)
         }
         LeaseChange::Free { fencing_token, node, row } => {
-            let mut values = lease(row)?;
+            let mut values = lease_values(row)?;
             values.push(key);
             values.extend(granted(*fencing_token, *node));
             (Action::Free, values)
@@ -364,9 +362,9 @@ pub(super) fn swap_lease(name: &SequenceName, change: &LeaseChange) -> Result<Bo
     })
 }
 
-/// The columns of a lease, in the order of the statements.
-fn lease(row: &LeaseRow) -> Result<Vec<CqlValue>, StoreError> {
-    let too_long = |_| StoreError::new(StoreErrorKind::Refused, "a ttl has up to 24 days");
+/// Returns the lease columns in statement order.
+fn lease_values(row: &LeaseRow) -> Result<Vec<CqlValue>, StoreError> {
+    let too_long = |_| StoreError::new(StoreErrorKind::Refused, "the lease TTL exceeds 24 days");
     Ok(vec![
         CqlValue::BigInt(row.fencing_token),
         CqlValue::Uuid(row.node),

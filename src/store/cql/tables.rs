@@ -1,12 +1,12 @@
-//! The tables: their format, and their names in CQL.
+//! Table names, identifier quoting and the format version.
 
 use scylla::frame::response::result::TableSpec;
 
-/// The key of the row in `lseq_meta` that says how the tables are to be understood, and what this version writes.
+/// The key of the `lseq_meta` row that holds the format version.
 pub(super) const FORMAT_KEY: &str = "format";
 pub(super) const FORMAT: &str = "1";
 
-/// The tables, and their names as they stand in CQL.
+/// The keyspace and table prefix of a store.
 #[derive(Clone, Debug)]
 pub(super) struct Tables {
     pub(super) keyspace: String,
@@ -29,12 +29,12 @@ impl Tables {
         &self.prefix
     }
 
-    /// The name of a table in its keyspace.
+    /// Returns the unquoted table name, including the prefix.
     pub(super) fn name(&self, table: &str) -> String {
         format!("{}{table}", self.prefix)
     }
 
-    /// A table as it stands in CQL. Quoted, since `order` is a word of CQL and `Shop` is not `shop`.
+    /// Returns the keyspace-qualified table name, quoted if necessary.
     pub(super) fn cql(&self, table: &str) -> String {
         format!("{}.{}", quoted(&self.keyspace), quoted(&self.name(table)))
     }
@@ -44,7 +44,7 @@ impl Tables {
     }
 }
 
-/// Quotes a name only where it must be: CQL folds capitals, and a few words are its own.
+/// Quotes `name` if it is a reserved word or CQL would not preserve it, as with uppercase letters.
 pub(super) fn quoted(name: &str) -> String {
     let plain = name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
     if plain && !RESERVED.split(' ').any(|word| word == name) {
@@ -53,7 +53,7 @@ pub(super) fn quoted(name: &str) -> String {
     format!("\"{}\"", name.replace('"', "\"\""))
 }
 
-/// The reserved words of CQL, of all versions. One too many does no harm.
+/// The reserved words of all CQL versions. Extra entries are harmless.
 const RESERVED: &str = "add allow alter and any apply asc authorize batch begin by columnfamily create \
      default delete desc describe drop each_quorum entries execute from full grant if in index infinity \
      inet insert into is keyspace keyspaces limit local_one local_quorum materialized mbean mbeans modify \

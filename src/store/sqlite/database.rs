@@ -1,106 +1,103 @@
-//! One open connection, and transactions on it.
+//! A SQLite connection and its transactions.
 
 use rusqlite::config::DbConfig;
 use rusqlite::{Connection, FileControl, OpenFlags, Transaction, TransactionBehavior};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::failure::{Failure, corrected};
-use super::patience::Patience;
-use super::place::{Files, Place};
+use super::failure::{Failure, refused_with_hint};
+use super::busy_timeout::BusyTimeout;
+use super::path::{OpenFiles, DatabasePath};
 use super::tables::{self, Content};
 use crate::store::{StoreError, StoreErrorKind};
 
-/// How long a write waits for programs that read an earlier state of the file.
-const READERS: Duration = Duration::from_millis(100);
-/// The pause between two looks whether they have ended.
-const PAUSE: Duration = Duration::from_micros(100);
+/// How long a write waits for readers of an older snapshot to finish.
+const CHECKPOINT_TIMEOUT: Duration = Duration::from_millis(100);
+const CHECKPOINT_RETRY_DELAY: Duration = Duration::from_micros(100);
 
-/// A connection to a file of this library, in WAL mode, and the files that it has open.
+/// A WAL-mode connection and the identities of the files it has open.
 #[derive(Debug)]
 pub(super) struct Database {
     connection: Connection,
-    place: Place,
-    files: Files,
+    location: DatabasePath,
+    files: OpenFiles,
 }
 
 impl Database {
-    /// Opens the file, and makes it and its tables if `create` says so.
+    /// Opens the database, creating the file and its tables if `create` is set.
     ///
-    /// At every step another process may hold a lock because it is opening the file too. Then all steps are repeated.
+    /// Another process opening the same file may hold a lock at any step, in which case all steps are retried.
     pub(super) fn open(
-        place: &Place,
+        location: &DatabasePath,
         create: bool,
-        patience: Patience,
+        busy_timeout: BusyTimeout,
     ) -> Result<Self, StoreError> {
-        if !place.exists && !create {
-            let message = format!("{} does not exist", place.path.display());
-            return Err(corrected(
+        if !location.exists && !create {
+            let message = format!("{} does not exist", location.path.display());
+            return Err(refused_with_hint(
                 message,
-                "is the path right? `lseq init` makes the file, and so does creating a sequence",
+                "check the path; `lseq init` or creating a sequence creates the file",
             ));
         }
-        place.check_log()?;
-        if !place.exists {
-            place.check_new()?;
+        location.check_orphaned_wal()?;
+        if !location.exists {
+            location.check_new()?;
         }
-        let opened = patience.retry(|| {
-            let connection = connect(place, create)?;
-            let files = Files::note(place)?;
-            // S16: these must be the files that SQLite has open, otherwise every later check fails.
+        let opened = busy_timeout.retry(|| {
+            let connection = connect(location, create)?;
+            let files = OpenFiles::capture(location)?;
+            // S16: later checks rely on the recorded files being the ones that SQLite opened.
             let mut moved = 0;
             connection.file_control(None::<&str>, FileControl::HasMoved(&mut moved))?;
             if moved != 0 {
                 let message =
-                    format!("{} was replaced while it was being opened", place.path.display());
+                    format!("{} was replaced while it was being opened", location.path.display());
                 return Err(StoreError::new(StoreErrorKind::Gone, message).into());
             }
-            Ok(Self { connection, place: place.clone(), files })
+            Ok(Self { connection, location: location.clone(), files })
         });
-        opened.map_err(|failure| failure.explain(&place.path))
+        opened.map_err(|failure| failure.into_store_error(&location.path))
     }
 
-    /// Carries out `work` on one state of the file, without writing.
+    /// Runs `work` in a read transaction.
     pub(super) fn read<T>(
         &mut self,
-        patience: Patience,
+        busy_timeout: BusyTimeout,
         work: impl Fn(&Connection) -> Result<T, Failure>,
     ) -> Result<T, StoreError> {
-        self.transact(TransactionBehavior::Deferred, patience, work)
+        self.transact(TransactionBehavior::Deferred, busy_timeout, work)
     }
 
-    /// Carries out `work` in one transaction. No other process writes meanwhile.
+    /// Runs `work` in a write transaction, which excludes other writers.
     pub(super) fn write<T>(
         &mut self,
-        patience: Patience,
+        busy_timeout: BusyTimeout,
         work: impl Fn(&Connection) -> Result<T, Failure>,
     ) -> Result<T, StoreError> {
-        // S16: immediate, so that what is read is still there when it is written over.
-        let answer = self.transact(TransactionBehavior::Immediate, patience, work)?;
-        self.carry_over();
-        Ok(answer)
+        // S16: an immediate transaction keeps the row from changing between the read and the write.
+        let result = self.transact(TransactionBehavior::Immediate, busy_timeout, work)?;
+        self.checkpoint_with_retry();
+        Ok(result)
     }
 
-    /// S16: what was committed goes on from the log into the file itself, before it is announced. Somebody who moves or
-    /// copies the file after a crash may leave the log behind, and its ids would come again.
+    /// Copies a commit from the WAL into the main file before it is acknowledged (S16). Otherwise, moving or copying the file without its WAL after a crash would reissue IDs.
     ///
-    /// A program that reads an earlier state holds that up. If it takes long, the log alone has the commit until the next one.
-    fn carry_over(&self) {
-        let until = Instant::now() + READERS;
+    /// A reader of an older snapshot blocks the checkpoint. After the timeout, the commit remains only in the WAL until the next write.
+    fn checkpoint_with_retry(&self) {
+        let until = Instant::now() + CHECKPOINT_TIMEOUT;
         while !self.checkpoint().unwrap_or(true) && Instant::now() < until {
-            thread::sleep(PAUSE);
+            thread::sleep(CHECKPOINT_RETRY_DELAY);
         }
     }
 
-    /// Copies as much of the log into the file as can be copied now. Whether that was all.
+    /// Runs a checkpoint and returns whether it copied the whole WAL.
     ///
-    /// Then the log is emptied, unless others use it: what it holds would be carried over into any file that is put in the
-    /// place of this one.
+    /// The WAL is then truncated unless it is in use, because its content would be replayed into any file that replaced the database.
     fn checkpoint(&self) -> rusqlite::Result<bool> {
         let mut statement = self.connection.prepare_cached("PRAGMA wal_checkpoint(TRUNCATE)")?;
         statement.query_row([], |row| {
             let (logged, copied): (i64, i64) = (row.get("log")?, row.get("checkpointed")?);
-            // While another connection copies, both are -1.
+            // Both are -1 while another connection runs a checkpoint.
             Ok(logged >= 0 && copied >= logged)
         })
     }
@@ -108,17 +105,17 @@ impl Database {
     fn transact<T>(
         &mut self,
         behavior: TransactionBehavior,
-        patience: Patience,
+        busy_timeout: BusyTimeout,
         work: impl Fn(&Connection) -> Result<T, Failure>,
     ) -> Result<T, StoreError> {
-        let done = patience.retry(|| self.attempt(behavior, &work));
+        let done = busy_timeout.retry(|| self.attempt(behavior, &work));
         done.map_err(|failure| {
-            // If the file was removed or cut off, SQLite fails in many ways that all mean this.
+            // A removed or replaced file causes assorted SQLite errors. Report the root cause.
             let gone = match &failure {
-                Failure::Before(_) if !failure.is_busy() => self.files.check().err(),
+                Failure::BeforeCommit(_) if !failure.is_busy() => self.files.check().err(),
                 _ => None,
             };
-            gone.unwrap_or_else(|| failure.explain(&self.place.path))
+            gone.unwrap_or_else(|| failure.into_store_error(&self.location.path))
         })
     }
 
@@ -133,9 +130,9 @@ impl Database {
         }
         let transaction = self.connection.transaction_with_behavior(behavior)?;
         self.files.check()?;
-        let answer = work(&transaction)?;
+        let result = work(&transaction)?;
         commit(transaction)?;
-        Ok(answer)
+        Ok(result)
     }
 }
 
@@ -143,21 +140,21 @@ fn commit(transaction: Transaction<'_>) -> Result<(), Failure> {
     transaction.commit().map_err(Failure::Commit)
 }
 
-/// A connection to a file of ours with the settings of S16.
-fn connect(place: &Place, create: bool) -> Result<Connection, Failure> {
+/// Opens and validates the database, and applies the settings required by S16.
+fn connect(location: &DatabasePath, create: bool) -> Result<Connection, Failure> {
     let mut flags = OpenFlags::SQLITE_OPEN_READ_WRITE | OpenFlags::SQLITE_OPEN_NO_MUTEX;
-    // The path was free of links. If there is one now, the file is being replaced.
+    // The path was canonical, so a symbolic link now means that the file is being replaced.
     flags |= OpenFlags::SQLITE_OPEN_NOFOLLOW;
     flags.set(OpenFlags::SQLITE_OPEN_CREATE, create);
-    let mut connection = Connection::open_with_flags(&place.path, flags)?;
+    let mut connection = Connection::open_with_flags(&location.path, flags)?;
     connection.busy_timeout(Duration::ZERO)?;
-    // Closing a connection may write the log back into the file. That must not happen to another application's file.
+    // Closing may run a checkpoint, which must not modify another application's database.
     connection.set_db_config(DbConfig::SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, true)?;
     if connection.is_readonly("main")? {
-        let message = format!("{} can't be written", place.path.display());
-        return Err(corrected(
+        let message = format!("{} cannot be written", location.path.display());
+        return Err(refused_with_hint(
             message,
-            "this user needs the right to write the file and its folder",
+            "this user needs write permission on the file and its directory",
         )
         .into());
     }
@@ -165,23 +162,22 @@ fn connect(place: &Place, create: bool) -> Result<Connection, Failure> {
         let transaction = connection.transaction()?;
         tables::inspect(&transaction)?
     };
-    if content == Content::Nothing && !create {
-        let message = format!("{} is empty", place.path.display());
-        return Err(corrected(
+    if content == Content::Empty && !create {
+        let message = format!("{} is empty", location.path.display());
+        return Err(refused_with_hint(
             message,
-            "is the path right? `lseq init` makes the tables, and so does creating a sequence",
+            "check the path; `lseq init` or creating a sequence creates the tables",
         )
         .into());
     }
-    keep_durably(&connection, place)?;
-    // Many processes may be here at once: the first one makes the tables, the others find them. If there is nothing to
-    // make, reading opens the log, which a switch of the journal has not done yet.
+    configure_durability(&connection, location)?;
+    // Inspect again, since another process may have created the tables meanwhile. The read also opens the WAL, which changing the journal mode does not.
     let behavior = match content {
-        Content::Nothing => TransactionBehavior::Immediate,
+        Content::Empty => TransactionBehavior::Immediate,
         Content::Sequences => TransactionBehavior::Deferred,
     };
     let transaction = connection.transaction_with_behavior(behavior)?;
-    if tables::inspect(&transaction)? == Content::Nothing {
+    if tables::inspect(&transaction)? == Content::Empty {
         tables::create(&transaction)?;
     }
     commit(transaction)?;
@@ -189,20 +185,20 @@ fn connect(place: &Place, create: bool) -> Result<Connection, Failure> {
     Ok(connection)
 }
 
-/// S16: the log is synchronised at every commit, before the commit is announced.
-fn keep_durably(connection: &Connection, place: &Place) -> Result<(), Failure> {
+/// Syncs the WAL before each commit is acknowledged (S16).
+fn configure_durability(connection: &Connection, location: &DatabasePath) -> Result<(), Failure> {
     connection.pragma_update(None, "synchronous", "FULL")?;
-    // Where fsync leaves data in the disk's own cache (macOS), it is not enough.
+    // On macOS, a plain fsync leaves data in the disk's cache.
     connection.pragma_update(None, "fullfsync", true)?;
     connection.pragma_update(None, "checkpoint_fullfsync", true)?;
     let mode: String =
         connection.pragma_update_and_check(None, "journal_mode", "WAL", |row| row.get(0))?;
     if mode != "wal" {
         let message = format!(
-            "{} can't have a write-ahead log: its journal stays `{mode}`",
-            place.path.display()
+            "{} cannot use a write-ahead log: its journal mode is still `{mode}`",
+            location.path.display()
         );
-        return Err(corrected(message, "put the file on a local disk with shared memory").into());
+        return Err(refused_with_hint(message, "put the file on a local disk with shared memory").into());
     }
     Ok(())
 }
@@ -216,19 +212,19 @@ mod tests {
     use uuid::Uuid;
 
     fn open() -> (tempfile::TempDir, Database) {
-        let folder = tempfile::tempdir().unwrap();
-        let place = Place::resolve(&folder.path().join("ids.db")).unwrap();
-        let database = Database::open(&place, true, patience()).unwrap();
-        (folder, database)
+        let directory = tempfile::tempdir().unwrap();
+        let location = DatabasePath::resolve(&directory.path().join("ids.db")).unwrap();
+        let database = Database::open(&location, true, busy_timeout()).unwrap();
+        (directory, database)
     }
 
-    fn patience() -> Patience {
-        Patience::until(tokio::time::Instant::now() + Duration::from_secs(10))
+    fn busy_timeout() -> BusyTimeout {
+        BusyTimeout::until(tokio::time::Instant::now() + Duration::from_secs(10))
     }
 
     #[test]
-    fn s16_every_commit_is_synchronised() {
-        let (_folder, database) = open();
+    fn s16_every_commit_is_synced() {
+        let (_directory, database) = open();
         let number = |pragma| {
             database
                 .connection
@@ -239,22 +235,22 @@ mod tests {
         assert_eq!((number("fullfsync"), number("checkpoint_fullfsync")), (1, 1));
     }
 
-    /// What a log holds takes effect on whatever file comes to lie beside it, as a copy that somebody puts back.
+    /// A non-empty WAL would be replayed into a restored copy of the database.
     #[test]
-    fn s16_the_log_holds_nothing_between_two_writes() {
-        let (folder, mut database) = open();
+    fn s16_wal_is_empty_between_writes() {
+        let (directory, mut database) = open();
         let row = Row::unused(crate::values::Definition::default(), Uuid::nil());
         database
-            .write(patience(), |tables| tables::write(tables, &"orders".parse().unwrap(), &row))
+            .write(busy_timeout(), |db| tables::write(db, &"orders".parse().unwrap(), &row))
             .unwrap();
-        assert_eq!(folder.path().join("ids.db-wal").metadata().unwrap().len(), 0);
+        assert_eq!(directory.path().join("ids.db-wal").metadata().unwrap().len(), 0);
     }
 
     /// A backup, a status page or another client may read at any moment.
     #[test]
-    fn s16_every_commit_is_in_the_file_itself_while_others_read() {
-        let (folder, mut database) = open();
-        let file = folder.path().join("ids.db");
+    fn s16_commits_reach_the_main_file_despite_concurrent_readers() {
+        let (directory, mut database) = open();
+        let file = directory.path().join("ids.db");
         let name = "orders".parse().unwrap();
         let mut row = Row::unused(crate::values::Definition::default(), Uuid::nil());
         let (stop, stopped) = channel::<()>();
@@ -269,31 +265,31 @@ mod tests {
         });
         for value in 1..=200 {
             row.timestamp.value = value;
-            database.write(patience(), |tables| tables::write(tables, &name, &row)).unwrap();
-            let alone = folder.path().join("alone.db");
-            // By another process: closing the file in this one would drop its locks.
-            assert!(Command::new("cp").args([&file, &alone]).status().unwrap().success());
-            let found = tables::read(&Connection::open(&alone).unwrap(), &name).unwrap().unwrap();
+            database.write(busy_timeout(), |db| tables::write(db, &name, &row)).unwrap();
+            let copy = directory.path().join("alone.db");
+            // Copy in a subprocess, since closing the file here would release this process's locks.
+            assert!(Command::new("cp").args([&file, &copy]).status().unwrap().success());
+            let found = tables::read(&Connection::open(&copy).unwrap(), &name).unwrap().unwrap();
             assert_eq!(found.timestamp.value, value);
         }
         drop(stop);
         reader.join().unwrap();
     }
 
-    /// It has begun before the commit, and may leave it out.
+    /// The other checkpoint may have started before the commit and so omit it.
     #[test]
-    fn s16_a_commit_is_not_taken_for_copied_while_another_client_copies() {
-        let (folder, mut database) = open();
-        let connect = || Connection::open(folder.path().join("ids.db")).unwrap();
+    fn s16_concurrent_checkpoint_does_not_count_as_complete() {
+        let (directory, mut database) = open();
+        let connect = || Connection::open(directory.path().join("ids.db")).unwrap();
         let reader = connect();
         reader.execute_batch("BEGIN; SELECT * FROM counters").unwrap();
         let row = Row::unused(crate::values::Definition::default(), Uuid::nil());
         database
-            .write(patience(), |tables| tables::write(tables, &"orders".parse().unwrap(), &row))
+            .write(busy_timeout(), |db| tables::write(db, &"orders".parse().unwrap(), &row))
             .unwrap();
         let client = connect();
         let copies = thread::spawn(move || {
-            // Until the reader has ended.
+            // Blocks until the reader finishes.
             client.busy_timeout(Duration::from_mins(1)).unwrap();
             client.query_row("PRAGMA wal_checkpoint(FULL)", [], |row| row.get::<_, i64>(0)).unwrap()
         });
@@ -303,7 +299,7 @@ mod tests {
         };
         let until = Instant::now() + Duration::from_mins(1);
         while logged(&database) >= 0 && Instant::now() < until {
-            thread::sleep(PAUSE);
+            thread::sleep(CHECKPOINT_RETRY_DELAY);
         }
         assert!(!database.checkpoint().unwrap());
         reader.execute_batch("COMMIT").unwrap();
@@ -313,35 +309,35 @@ mod tests {
 
     #[test]
     fn a_transaction_that_fails_before_its_commit_changes_nothing() {
-        let (_folder, mut database) = open();
+        let (_directory, mut database) = open();
         let limit = |database: &Database, pages: i64| {
             database.connection.pragma_update(None, "max_page_count", pages).unwrap();
         };
         let name = |number: i32| format!("sequence {number}").parse().unwrap();
         let row = Row::unused(crate::values::Definition::default(), Uuid::nil());
         limit(&database, 5);
-        let failed = database.write(patience(), |tables| {
-            (0..500).try_for_each(|number| tables::write(tables, &name(number), &row))
+        let failed = database.write(busy_timeout(), |db| {
+            (0..500).try_for_each(|number| tables::write(db, &name(number), &row))
         });
         let error = failed.unwrap_err();
         assert_eq!(error.kind(), StoreErrorKind::Refused, "{error}");
-        assert!(error.to_string().contains("can't grow"), "{error}");
+        assert!(error.to_string().contains("cannot grow"), "{error}");
         limit(&database, 5000);
-        let listed = database.read(patience(), |tables| tables::list(tables, None, 10));
+        let listed = database.read(busy_timeout(), |db| tables::list(db, None, 10));
         assert_eq!(listed.unwrap(), []);
-        database.write(patience(), |tables| tables::write(tables, &name(1), &row)).unwrap();
+        database.write(busy_timeout(), |db| tables::write(db, &name(1), &row)).unwrap();
     }
 
     #[test]
     fn a_panic_in_a_transaction_leaves_none_open() {
-        let (_folder, mut database) = open();
+        let (_directory, mut database) = open();
         let panic = std::panic::catch_unwind(std::panic::AssertUnwindSafe(|| {
-            database.write(patience(), |_| -> Result<(), Failure> { panic!("half way") })
+            database.write(busy_timeout(), |_| -> Result<(), Failure> { panic!("half way") })
         }));
         assert!(panic.is_err());
         let row = Row::unused(crate::values::Definition::default(), Uuid::nil());
         database
-            .write(patience(), |tables| tables::write(tables, &"a".parse().unwrap(), &row))
+            .write(busy_timeout(), |db| tables::write(db, &"a".parse().unwrap(), &row))
             .unwrap();
     }
 }

@@ -1,4 +1,4 @@
-//! What an error of SQLite means: above all, whether anything may have been written (S3).
+//! Classifies SQLite errors by whether a write may have been applied (S3).
 
 use std::path::Path;
 
@@ -8,54 +8,53 @@ use rustix::io::Errno;
 
 use crate::store::{StoreError, StoreErrorKind};
 
-/// Why a transaction was not applied, or perhaps not.
+/// A failed transaction.
 #[derive(Debug)]
 pub(super) enum Failure {
-    /// An error of SQLite before COMMIT: the transaction is rolled back, now or when the file is next opened.
-    Before(Error),
-    /// An error of SQLite at COMMIT.
+    /// The transaction is rolled back, either now or when the file is next opened.
+    BeforeCommit(Error),
+    /// COMMIT failed, so the transaction may have been applied.
     Commit(Error),
-    /// An error that is explained already. Nothing was changed.
-    Explained(StoreError),
+    /// An already classified error. Nothing was changed.
+    Store(StoreError),
 }
 
 impl From<Error> for Failure {
     fn from(error: Error) -> Self {
-        Self::Before(error)
+        Self::BeforeCommit(error)
     }
 }
 
 impl From<StoreError> for Failure {
     fn from(error: StoreError) -> Self {
-        Self::Explained(error)
+        Self::Store(error)
     }
 }
 
 impl Failure {
-    /// Whether another connection's lock is in the way, so that nothing was done and trying again helps.
+    /// Returns whether another connection holds a lock. Nothing was changed, and a retry may succeed.
     pub(super) fn is_busy(&self) -> bool {
         match self {
-            Self::Before(error) | Self::Commit(error) => {
+            Self::BeforeCommit(error) | Self::Commit(error) => {
                 matches!(code(error), Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked))
             }
-            Self::Explained(_) => false,
+            Self::Store(_) => false,
         }
     }
 
-    /// The error of the store at `path`.
-    pub(super) fn explain(self, path: &Path) -> StoreError {
+    pub(super) fn into_store_error(self, path: &Path) -> StoreError {
         let busy = self.is_busy();
         match self {
-            Self::Explained(error) => error,
+            Self::Store(error) => error,
             Self::Commit(error) if !busy => {
-                // S3: the log may hold the whole transaction, and the next process that opens the file may find it there.
-                let (_, what, hint) = meaning(&error, path);
+                // S3: the WAL may contain the whole transaction, which the next process would recover.
+                let (_, what, hint) = classify(&error, path);
                 let message =
                     format!("{} {what} while a transaction was being committed", path.display());
                 StoreError::new(StoreErrorKind::Unknown, message).with_hint(hint).with_source(error)
             }
-            Self::Before(error) | Self::Commit(error) => {
-                let (kind, what, hint) = meaning(&error, path);
+            Self::BeforeCommit(error) | Self::Commit(error) => {
+                let (kind, what, hint) = classify(&error, path);
                 StoreError::new(kind, format!("{} {what}", path.display()))
                     .with_hint(hint)
                     .with_source(error)
@@ -71,78 +70,73 @@ fn code(error: &Error) -> Option<ErrorCode> {
     }
 }
 
-/// What an error means where nothing has been committed, in words that follow the file's `path`.
-fn meaning(error: &Error, path: &Path) -> (StoreErrorKind, &'static str, &'static str) {
+/// Returns the kind, message and hint for an error before COMMIT. The message follows the file's path.
+fn classify(error: &Error, path: &Path) -> (StoreErrorKind, &'static str, &'static str) {
     use StoreErrorKind::{Corrupt, Gone, NotApplied, Refused};
     if error.sqlite_extended_error_code() == Some(ffi::SQLITE_READONLY_DBMOVED) {
         return (
             Gone,
-            "is not the file any more that was opened",
+            "was moved or replaced after it was opened",
             "never move the file while clients run",
         );
     }
     match code(error) {
         Some(ErrorCode::DatabaseBusy | ErrorCode::DatabaseLocked) => {
-            (NotApplied, "is locked by another process", "who has it open? `fuser -v FILE` tells")
+            (NotApplied, "is locked by another process", "find the process with `fuser -v FILE`")
         }
         Some(ErrorCode::DiskFull) => {
-            (Refused, "can't grow", "the disk is full, or a quota is used up: make room")
+            (Refused, "cannot grow", "the disk is full or a quota is exhausted; free some space")
         }
         Some(ErrorCode::ReadOnly | ErrorCode::PermissionDenied) => {
-            (Refused, "can't be written", RIGHTS)
+            (Refused, "cannot be written", PERMISSION_HINT)
         }
-        // SQLite says the same when the process has no file handle left, and that passes.
+        // SQLite returns the same code when file descriptors run out, which is transient.
         Some(ErrorCode::CannotOpen)
             if error.sqlite_extended_error_code() == Some(ffi::SQLITE_CANTOPEN)
-                && has_rights(path) =>
+                && has_permissions(path) =>
         {
-            (NotApplied, "can't be opened now", HANDLES)
+            (NotApplied, "cannot be opened now", FILE_LIMIT_HINT)
         }
-        Some(ErrorCode::CannotOpen) => (Refused, "can't be opened", RIGHTS),
-        Some(ErrorCode::NotADatabase) => (Corrupt, "is not a SQLite database", STRANGE),
-        Some(ErrorCode::DatabaseCorrupt) => (Corrupt, "is damaged", DAMAGED),
-        // A statement that SQLite does not understand any more: its table has gone, or is another one.
-        Some(ErrorCode::Unknown) => (Corrupt, "does not hold the tables that it held", DAMAGED),
+        Some(ErrorCode::CannotOpen) => (Refused, "cannot be opened", PERMISSION_HINT),
+        Some(ErrorCode::NotADatabase) => (Corrupt, "is not a SQLite database", NOT_A_DATABASE_HINT),
+        Some(ErrorCode::DatabaseCorrupt) => (Corrupt, "is damaged", RESTORE_HINT),
+        // A known-good statement failed to compile, so its table was dropped or altered.
+        Some(ErrorCode::Unknown) => (Corrupt, "no longer has the expected tables", RESTORE_HINT),
         _ => (
             NotApplied,
-            "can't be read or written",
-            "is the disk full? does the system's log tell of errors of the disk?",
+            "cannot be read or written",
+            "check the free disk space, and the system log for disk errors",
         ),
     }
 }
 
-/// Whether this user has the rights that SQLite needs for the file, its log and their folder. Checked without opening
-/// them: closing any descriptor of the file would drop SQLite's own locks.
-fn has_rights(path: &Path) -> bool {
-    let may_write = |ending: &str| {
+/// Returns whether this user may write the database, its WAL files and their directory. Does not open them, since closing any descriptor would release SQLite's locks.
+fn has_permissions(path: &Path) -> bool {
+    let may_write = |suffix: &str| {
         let mut file = path.as_os_str().to_owned();
-        file.push(ending);
+        file.push(suffix);
         let allowed = access(Path::new(&file), Access::READ_OK | Access::WRITE_OK);
         matches!(allowed, Ok(()) | Err(Errno::NOENT))
     };
-    let folder = path.parent().unwrap_or(path);
+    let directory = path.parent().unwrap_or(path);
     ["", "-wal", "-shm"].into_iter().all(may_write)
-        && access(folder, Access::WRITE_OK | Access::EXEC_OK).is_ok()
+        && access(directory, Access::WRITE_OK | Access::EXEC_OK).is_ok()
 }
 
-const HANDLES: &str =
-    "does this process, or the machine, have too many files open? `ulimit -n` shows the limit";
-const RIGHTS: &str =
-    "this user needs the right to write the file, the -wal and -shm beside it, and their folder";
-const DAMAGED: &str = "stop all clients and restore it from a backup, then move every sequence beyond each id ever given: \
-    `lseq advance NAME --above N`, for one that the backup lacks with `--recreate` and the flags that `lseq create` had";
+const FILE_LIMIT_HINT: &str =
+    "the process or system may have too many open files; check `ulimit -n`";
+const PERMISSION_HINT: &str =
+    "this user needs write permission on the file, its -wal and -shm files, and their directory";
+const RESTORE_HINT: &str = "stop all clients, restore the file from a backup, then advance every sequence past all IDs ever issued with `lseq advance NAME --above N`; for a sequence missing from the backup, add `--recreate` and its original `lseq create` flags";
 
-const STRANGE: &str = "is the path right? if sequences were in this file, stop all clients and restore it from a backup, then \
-    move every sequence beyond each id ever given: `lseq advance NAME --above N`, for one that the backup lacks with \
-    `--recreate` and the flags that `lseq create` had";
+const NOT_A_DATABASE_HINT: &str = "check the path; if this file held sequences, stop all clients, restore it from a backup, then advance every sequence past all IDs ever issued with `lseq advance NAME --above N`; for a sequence missing from the backup, add `--recreate` and its original `lseq create` flags";
 
-/// A refusal for good. Nothing was changed.
+/// Builds a permanent error for an operation that changed nothing.
 pub(super) fn refused(message: impl Into<String>) -> StoreError {
     StoreError::new(StoreErrorKind::Refused, message)
 }
 
-/// A refusal for good that says what to do instead. Nothing was changed.
-pub(super) fn corrected(message: impl Into<String>, hint: impl Into<String>) -> StoreError {
+pub(super) fn refused_with_hint(message: impl Into<String>, hint: impl Into<String>) -> StoreError {
     refused(message).with_hint(hint)
 }
 
@@ -153,17 +147,17 @@ mod tests {
 
     fn kinds(code: i32) -> (StoreErrorKind, StoreErrorKind) {
         let error = || Error::SqliteFailure(ffi::Error::new(code), None);
-        let explained = |failure: Failure| {
-            let error = failure.explain(Path::new("/ids.db"));
+        let kind_of = |failure: Failure| {
+            let error = failure.into_store_error(Path::new("/ids.db"));
             assert!(error.to_string().starts_with("/ids.db ") && error.hint().is_some(), "{error}");
             error.kind()
         };
-        (explained(Failure::Before(error())), explained(Failure::Commit(error())))
+        (kind_of(Failure::BeforeCommit(error())), kind_of(Failure::Commit(error())))
     }
 
-    /// S3: before COMMIT nothing was applied; at COMMIT only a lock says for certain that nothing was.
+    /// At COMMIT, only a lock conflict proves that nothing was applied.
     #[test]
-    fn s3_each_error_has_its_kind_before_and_at_commit() {
+    fn s3_classifies_errors_before_and_at_commit() {
         for (code, before) in [
             (ffi::SQLITE_FULL, Refused),
             (ffi::SQLITE_READONLY, Refused),

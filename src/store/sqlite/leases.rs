@@ -1,12 +1,11 @@
-//! The table of leases. The first lease makes it: files that have none stay as they are, and `user_version` stays 1, so
-//! that earlier versions still open the file.
+//! The `leases` table. It is created on first use and leaves `user_version` at 1, so earlier versions can still open the file.
 
 use rusqlite::{Connection, OptionalExtension, params};
 
 use super::failure::Failure;
 use super::tables::{column, has_table, list_table, uuid};
 use crate::runtime::{Clock as _, OsClock};
-use crate::store::lease::{FREE_KEPT, corrupt};
+use crate::store::lease::{FREE_LEASE_RETENTION, corrupt};
 use crate::store::record::millis;
 use crate::store::{LeaseChange, LeaseRow, ListedLease, Swapped};
 use crate::values::SequenceName;
@@ -27,7 +26,6 @@ const TABLE: &str = "
 
 const COLUMNS: &str = "fencing_token, node, renewal, ttl_ms, holder";
 
-/// The row of a lease, if there is one.
 pub(super) fn read(
     connection: &Connection,
     name: &SequenceName,
@@ -43,7 +41,7 @@ pub(super) fn read(
     found.transpose().map_err(|problem| corrupt(name, &problem).into())
 }
 
-/// Carries out `change` in a transaction that writes.
+/// Applies `change`. Must be called in a write transaction.
 pub(super) fn swap(
     connection: &Connection,
     name: &SequenceName,
@@ -68,12 +66,12 @@ pub(super) fn swap(
     ])?;
     if row.is_free() {
         let sql = "DELETE FROM leases WHERE freed_at < ?1";
-        connection.prepare_cached(sql)?.execute([millis(now.saturating_sub(FREE_KEPT))])?;
+        connection.prepare_cached(sql)?.execute([millis(now.saturating_sub(FREE_LEASE_RETENTION))])?;
     }
     Ok(Swapped::Applied)
 }
 
-/// Up to `limit` leases in the order of their names' bytes, from the one after `after` on.
+/// Lists up to `limit` leases that follow `after` in byte order.
 pub(super) fn list(
     connection: &Connection,
     after: Option<&SequenceName>,
@@ -88,7 +86,7 @@ pub(super) fn list(
     })
 }
 
-/// A row from the columns [`COLUMNS`], or what is wrong with it.
+/// Decodes a row selected with [`COLUMNS`].
 fn decode(row: &rusqlite::Row<'_>) -> Result<LeaseRow, String> {
     Ok(LeaseRow {
         fencing_token: column(row, 0)?,
@@ -116,7 +114,7 @@ mod tests {
         let name = |name: &str| SequenceName::new(name).unwrap();
         let names = |connection| {
             let listed = list(connection, None, 10).unwrap();
-            listed.into_iter().map(|line| line.name.as_str().to_owned()).collect::<Vec<_>>()
+            listed.into_iter().map(|entry| entry.name.as_str().to_owned()).collect::<Vec<_>>()
         };
         assert_eq!(names(&connection), [""; 0], "there is no table yet");
         for (lease, ttl_ms) in [("held", 30_000), ("old", 0), ("new", 0)] {
@@ -127,7 +125,7 @@ mod tests {
         let days_ago = "UPDATE leases SET freed_at = freed_at - ?1 * 86400000 WHERE name = ?2";
         connection.execute(days_ago, params![31, "old"]).unwrap();
         connection.execute(days_ago, params![29, "new"]).unwrap();
-        // Whatever is freed next takes it along.
+        // Freeing any lease deletes the expired rows.
         let change = LeaseChange::Free { fencing_token: 1, node: row(0).node, row: row(0) };
         assert_eq!(swap(&connection, &name("held"), &change).unwrap(), Swapped::Applied);
         assert_eq!(names(&connection), ["held", "new"]);

@@ -4,9 +4,9 @@ mod database;
 mod failure;
 mod leases;
 mod mounts;
-mod operator;
-mod patience;
-mod place;
+mod introspection;
+mod busy_timeout;
+mod path;
 mod records;
 mod tables;
 
@@ -21,9 +21,9 @@ use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
 use self::database::Database;
-use self::failure::{Failure, corrected};
-use self::patience::Patience;
-use self::place::Place;
+use self::failure::{Failure, refused_with_hint};
+use self::busy_timeout::BusyTimeout;
+use self::path::DatabasePath;
 use self::tables::Content;
 use super::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Records, Row, Store, StoreError,
@@ -33,30 +33,25 @@ use crate::values::SequenceName;
 
 #[cfg(not(unix))]
 compile_error!(
-    "the feature `sqlite` of lamport-seq needs Unix: only there can a file be told from its replacement"
+    "the `sqlite` feature of lamport-seq requires Unix, which is needed to detect a replaced file"
 );
 
 /// How long [`SqliteStore::open`] waits for other processes.
 const TIMEOUT: Duration = Duration::from_secs(10);
-/// How long a call goes on waiting for the disk after its deadline, before its outcome is unknown.
+/// How long a call waits for the disk past its deadline before reporting an unknown outcome.
 const GRACE: Duration = Duration::from_millis(500);
 
-/// Sequences in one SQLite file on a local disk, for any number of processes of one machine.
+/// A [`Store`] in a local SQLite file, shared by any number of processes on one machine.
 ///
-/// Every change is one immediate transaction, synchronised to disk before it is announced. While clients run,
-/// a write-ahead log lies beside the file (`-wal`, `-shm`); when the last one closes, all is in the one file.
-/// The file may be copied then, or at any time with SQLite's own backup tools.
+/// Every change is one immediate transaction, synced to disk before it is acknowledged. The write-ahead log files (`-wal`, `-shm`) exist until the last client closes. Copy the database only after that, or use SQLite's backup tools.
 ///
-/// Clones share one connection and take turns on it; they are cheap. The blocking work is done on the runtime's
-/// threads for blocking work. Dropping the last clone closes the file, which takes a few milliseconds when it is
-/// the last client's.
+/// Clones are cheap and share one connection. File I/O runs on the runtime's blocking threads. Dropping the last clone closes the file, which takes a few milliseconds if no other client has it open.
 ///
-/// # What stops it
+/// # File checks
 ///
-/// If the path comes to lead to another file, or to none, or the file gets a second name, or its log is taken
-/// away, every call is [`StoreErrorKind::Gone`]: other clients may be working on another file by then.
-/// Refused from the start are network file systems and files that are mounted by themselves (as far as Linux tells;
-/// FUSE counts as a network), another application's database, and tables of a later version.
+/// If the file is removed, replaced or hard-linked, or its log is removed, every call fails with [`StoreErrorKind::Gone`], because other clients may be using a different file.
+///
+/// Opening rejects another application's database and newer formats. On Linux it also rejects network and FUSE file systems, and files that are bind-mounted individually.
 ///
 /// # Example
 ///
@@ -64,8 +59,8 @@ const GRACE: Duration = Duration::from_millis(500);
 /// use lamport_seq::store::{Store, sqlite::SqliteStore};
 ///
 /// # tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap().block_on(async {
-/// # let folder = tempfile::tempdir().unwrap();
-/// # let path = folder.path().join("ids.db");
+/// # let directory = tempfile::tempdir().unwrap();
+/// # let path = directory.path().join("ids.db");
 /// let store = SqliteStore::open(&path).await?;
 /// assert!(store.location().starts_with("sqlite:/"));
 /// # Ok::<(), lamport_seq::store::StoreError>(())
@@ -74,7 +69,7 @@ const GRACE: Duration = Duration::from_millis(500);
 #[derive(Clone)]
 pub struct SqliteStore {
     path: Arc<Path>,
-    /// A call waits for its turn here, where waiting can end, and not on a thread.
+    /// An async mutex, so that waiting for the connection can time out and occupies no thread.
     database: Arc<Mutex<Database>>,
 }
 
@@ -84,7 +79,7 @@ impl fmt::Debug for SqliteStore {
     }
 }
 
-/// Options of a [`SqliteStore`] that is to be opened.
+/// Options for opening a [`SqliteStore`].
 #[derive(Clone, Debug)]
 #[must_use]
 pub struct SqliteStoreBuilder {
@@ -94,90 +89,86 @@ pub struct SqliteStoreBuilder {
 }
 
 impl SqliteStore {
-    /// Opens the file at `path`, and makes it with its tables if there is none. Its folder must be there.
+    /// Opens the database at `path`, creating it if necessary. Its directory must exist.
     ///
     /// Waits up to 10 seconds for other processes that are opening or writing it.
     ///
     /// # Errors
     ///
-    /// [`StoreErrorKind::Refused`], [`StoreErrorKind::Corrupt`]: the file can't be used; the error's hint says
-    /// what to do. Nothing was changed.
-    /// [`StoreErrorKind::NotApplied`]: other processes had it locked for all the time, or this one has no file handle
-    /// left. Nothing was changed.
-    /// [`StoreErrorKind::Unknown`]: the disk failed while the tables were being made. Opening again is safe.
+    /// - [`StoreErrorKind::Refused`], [`StoreErrorKind::Corrupt`]: the file is unusable; see the error's hint. Nothing was changed.
+    /// - [`StoreErrorKind::NotApplied`]: the file stayed locked, or this process is out of file descriptors. Nothing was changed.
+    /// - [`StoreErrorKind::Unknown`]: the disk failed while the tables were being created. Opening again is safe.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future may leave an empty file with tables.
+    /// Dropping the future may leave a new database with empty tables.
     ///
     /// # Panics
     ///
-    /// Outside of a tokio runtime with its clock enabled; so do all calls of the store.
+    /// Like all store operations, panics outside a Tokio runtime with the time driver enabled.
     pub async fn open(path: impl Into<PathBuf>) -> Result<Self, StoreError> {
         Self::builder(path).open().await
     }
 
-    /// Opens the file at `path` with options.
+    /// Returns a builder for opening the database at `path`.
     pub fn builder(path: impl Into<PathBuf>) -> SqliteStoreBuilder {
         SqliteStoreBuilder { path: path.into(), timeout: TIMEOUT, create: true }
     }
 
-    /// The file, without symbolic links on the way to it.
+    /// Returns the canonical path of the database file.
     pub fn path(&self) -> &Path {
         &self.path
     }
 
-    /// Carries out `work` on a thread where it may block.
+    /// Runs `work` on a blocking thread.
     ///
-    /// A caller that goes away leaves it running: a transaction ends by itself, one way or the other (S11).
+    /// If the caller is canceled, the transaction still commits or rolls back (S11).
     fn call<T: Send + 'static>(
         &self,
         deadline: Instant,
-        work: impl FnOnce(&mut Database, Patience) -> Result<T, StoreError> + Send + 'static,
+        work: impl FnOnce(&mut Database, BusyTimeout) -> Result<T, StoreError> + Send + 'static,
     ) -> StoreFuture<'_, T> {
         Box::pin(async move {
             let late = |what: &str| {
                 let message = format!("{} {what}", self.path.display());
-                let hint = "give it more time, or ask for larger blocks";
+                let hint = "increase the timeout or the block size";
                 StoreError::new(StoreErrorKind::NotApplied, message).with_hint(hint)
             };
             if Instant::now() >= deadline {
-                return Err(late("was not asked: the deadline has passed"));
+                return Err(late("was not accessed: the deadline has passed"));
             }
-            let turn = timeout_at(deadline, self.database.clone().lock_owned()).await;
-            let mut database = turn.map_err(|_| late("is busy with this process' other calls"))?;
-            let patience = Patience::until(deadline);
-            blocking(deadline, &self.path, move || work(&mut database, patience)).await
+            let guard = timeout_at(deadline, self.database.clone().lock_owned()).await;
+            let mut database = guard.map_err(|_| late("is busy with other calls from this process"))?;
+            let busy_timeout = BusyTimeout::until(deadline);
+            blocking(deadline, &self.path, move || work(&mut database, busy_timeout)).await
         })
     }
 
-    /// Carries out `work` on one state of the file, without writing.
-    fn look<T: Send + 'static>(
+    fn read_transaction<T: Send + 'static>(
         &self,
         deadline: Instant,
         work: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<'_, T> {
-        self.call(deadline, move |database, patience| database.read(patience, work))
+        self.call(deadline, move |database, busy_timeout| database.read(busy_timeout, work))
     }
 
-    /// Carries out `work` in one transaction. No other process writes meanwhile.
-    fn change<T: Send + 'static>(
+    fn write_transaction<T: Send + 'static>(
         &self,
         deadline: Instant,
         work: impl Fn(&Connection) -> Result<T, Failure> + Send + 'static,
     ) -> StoreFuture<'_, T> {
-        self.call(deadline, move |database, patience| database.write(patience, work))
+        self.call(deadline, move |database, busy_timeout| database.write(busy_timeout, work))
     }
 }
 
 impl SqliteStoreBuilder {
-    /// How long to wait for other processes that are opening or writing the file. The default is 10 seconds.
+    /// Sets how long to wait for locks held by other processes. The default is 10 seconds.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Whether to make the file if there is none. The default is `true`.
+    /// Sets whether a missing file is created. The default is `true`.
     pub fn create(mut self, create: bool) -> Self {
         self.create = create;
         self
@@ -188,20 +179,20 @@ impl SqliteStoreBuilder {
         let Self { path, timeout, create } = self;
         let now = Instant::now();
         let Some(deadline) = now.checked_add(timeout) else {
-            return Err(corrected("the timeout is too long", "a minute is plenty"));
+            return Err(refused_with_hint("the timeout is too long", "use a shorter timeout, such as one minute"));
         };
-        let patience = Patience::until(deadline);
-        let given = path.clone();
-        blocking(deadline, &given, move || {
-            let place = Place::resolve(&path)?;
-            let database = Database::open(&place, create, patience)?;
-            Ok(SqliteStore { path: place.path.into(), database: Arc::new(Mutex::new(database)) })
+        let busy_timeout = BusyTimeout::until(deadline);
+        let requested = path.clone();
+        blocking(deadline, &requested, move || {
+            let location = DatabasePath::resolve(&path)?;
+            let database = Database::open(&location, create, busy_timeout)?;
+            Ok(SqliteStore { path: location.path.into(), database: Arc::new(Mutex::new(database)) })
         })
         .await
     }
 }
 
-/// Runs `work`, which keeps to its deadline as long as the disk does, where it may block.
+/// Runs `work` on a blocking thread, and stops waiting shortly after `deadline` if the disk hangs.
 async fn blocking<T: Send + 'static>(
     deadline: Instant,
     path: &Path,
@@ -209,20 +200,20 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, StoreError> {
     let unknown =
         |what: &str| StoreError::new(StoreErrorKind::Unknown, format!("{} {what}", path.display()));
-    let patience = deadline.checked_add(GRACE).unwrap_or(deadline);
-    let (sender, answer) = oneshot::channel();
-    // One type for all: the runtime's part takes long to compile for each.
+    let give_up_at = deadline.checked_add(GRACE).unwrap_or(deadline);
+    let (sender, result) = oneshot::channel();
+    // Boxed, because `spawn_blocking` is slow to compile for each closure type.
     let work: Box<dyn FnOnce() + Send> = Box::new(move || drop(sender.send(work())));
-    match timeout_at(patience, tokio::task::spawn_blocking(work)).await {
+    match timeout_at(give_up_at, tokio::task::spawn_blocking(work)).await {
         Ok(Ok(())) => {
-            answer.await.unwrap_or_else(|lost| Err(unknown("gave no answer").with_source(lost)))
+            result.await.unwrap_or_else(|error| Err(unknown("did not respond").with_source(error)))
         }
-        // S3: the transaction may be on its way to the disk.
-        Ok(Err(lost)) => {
-            Err(unknown("gave no answer: the thread that worked on it has ended").with_source(lost))
+        // S3: the transaction may still reach the disk.
+        Ok(Err(error)) => {
+            Err(unknown("did not respond: its worker thread exited").with_source(error))
         }
-        Err(_) => Err(unknown("gave no answer in time")
-            .with_hint("the disk does not answer, or is overloaded")),
+        Err(_) => Err(unknown("did not respond in time")
+            .with_hint("check whether the disk is failing or overloaded")),
     }
 }
 
@@ -233,9 +224,9 @@ impl Store for SqliteStore {
 
     fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
         let path = self.path.clone();
-        self.look(deadline, move |tables| match tables::inspect(tables)? {
+        self.read_transaction(deadline, move |db| match tables::inspect(db)? {
             Content::Sequences => Ok(()),
-            Content::Nothing => {
+            Content::Empty => {
                 let message = format!("{} has lost its tables", path.display());
                 Err(StoreError::new(StoreErrorKind::Corrupt, message).into())
             }
@@ -248,7 +239,7 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Row>> {
         let name = name.clone();
-        self.look(deadline, move |tables| tables::read(tables, &name))
+        self.read_transaction(deadline, move |db| tables::read(db, &name))
     }
 
     fn read_birth<'a>(
@@ -257,7 +248,7 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Uuid>> {
         let name = name.clone();
-        self.look(deadline, move |tables| tables::read_birth(tables, &name))
+        self.read_transaction(deadline, move |db| tables::read_creation(db, &name))
     }
 
     fn confirm_absent<'a>(
@@ -266,9 +257,9 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, bool> {
         let name = name.clone();
-        self.look(deadline, move |tables| {
-            Ok(tables::read(tables, &name)?.is_none()
-                && tables::read_birth(tables, &name)?.is_none())
+        self.read_transaction(deadline, move |db| {
+            Ok(tables::read(db, &name)?.is_none()
+                && tables::read_creation(db, &name)?.is_none())
         })
     }
 
@@ -280,11 +271,11 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
         let name = name.clone();
-        self.change(deadline, move |tables| {
-            if tables::read_birth(tables, &name)? != replaces {
+        self.write_transaction(deadline, move |db| {
+            if tables::read_creation(db, &name)? != replaces {
                 return Ok(Swapped::NotApplied { found: None });
             }
-            tables::write_birth(tables, &name, created)?;
+            tables::write_creation(db, &name, created)?;
             Ok(Swapped::Applied)
         })
     }
@@ -296,11 +287,11 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
         let (name, row) = (name.clone(), *row);
-        self.change(deadline, move |tables| {
-            if let Some(there) = tables::read(tables, &name)? {
-                return Ok(Swapped::NotApplied { found: Some(there.timestamp) });
+        self.write_transaction(deadline, move |db| {
+            if let Some(existing) = tables::read(db, &name)? {
+                return Ok(Swapped::NotApplied { found: Some(existing.timestamp) });
             }
-            tables::write(tables, &name, &row)?;
+            tables::write(db, &name, &row)?;
             Ok(Swapped::Applied)
         })
     }
@@ -313,19 +304,19 @@ impl Store for SqliteStore {
     ) -> Option<StoreFuture<'a, Swapped>> {
         let (name, row) = (name.clone(), *row);
         let created = row.created?;
-        Some(self.change(deadline, move |tables| {
-            let there = tables::read(tables, &name)?;
-            if there.is_some() || tables::read_birth(tables, &name)?.is_some() {
-                let found = there.map(|there| there.timestamp);
+        Some(self.write_transaction(deadline, move |db| {
+            let existing = tables::read(db, &name)?;
+            if existing.is_some() || tables::read_creation(db, &name)?.is_some() {
+                let found = existing.map(|existing| existing.timestamp);
                 return Ok(Swapped::NotApplied { found });
             }
-            tables::write_birth(tables, &name, created)?;
-            tables::write(tables, &name, &row)?;
+            tables::write_creation(db, &name, created)?;
+            tables::write(db, &name, &row)?;
             Ok(Swapped::Applied)
         }))
     }
 
-    // For stores that hand their calls on to this one, and know the old name.
+    // For wrapper stores that forward to the old method name.
     fn bear<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -343,7 +334,7 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
         let (name, expected) = (name.clone(), *expected);
-        self.change(deadline, move |tables| tables::swap(tables, &name, &expected, change))
+        self.write_transaction(deadline, move |db| tables::swap(db, &name, &expected, change))
     }
 
     fn list<'a>(
@@ -353,7 +344,7 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Listed>> {
         let after = after.cloned();
-        self.look(deadline, move |tables| tables::list(tables, after.as_ref(), limit))
+        self.read_transaction(deadline, move |db| tables::list(db, after.as_ref(), limit))
     }
 
     fn list_creations<'a>(
@@ -363,8 +354,8 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
         let after = after.cloned();
-        self.look(deadline, move |tables| {
-            tables::list_table(tables, "sequences", "created", after.as_ref(), limit, |name, _| {
+        self.read_transaction(deadline, move |db| {
+            tables::list_table(db, "sequences", "created", after.as_ref(), limit, |name, _| {
                 name
             })
         })
@@ -380,7 +371,7 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Option<LeaseRow>> {
         let name = name.clone();
-        self.look(deadline, move |tables| leases::read(tables, &name))
+        self.read_transaction(deadline, move |db| leases::read(db, &name))
     }
 
     fn swap_lease<'a>(
@@ -390,7 +381,7 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
         let (name, change) = (name.clone(), change.clone());
-        self.change(deadline, move |tables| leases::swap(tables, &name, &change))
+        self.write_transaction(deadline, move |db| leases::swap(db, &name, &change))
     }
 
     fn list_leases<'a>(
@@ -400,6 +391,6 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<ListedLease>> {
         let after = after.cloned();
-        self.look(deadline, move |tables| leases::list(tables, after.as_ref(), limit))
+        self.read_transaction(deadline, move |db| leases::list(db, after.as_ref(), limit))
     }
 }

@@ -1,23 +1,22 @@
-//! How a file system is mounted, because that decides which processes share a file (S16). Only Linux and Android tell.
+//! Rejects mounts on which SQLite's locking is unsafe (S16). Only Linux and Android can be checked.
 
 use std::path::Path;
 
-use super::failure::{corrected, refused};
+use super::failure::{refused_with_hint, refused};
 use crate::store::StoreError;
 
 /// Refuses a path on a file system that other machines may write to as well.
 ///
-/// SQLite's write-ahead log keeps its index in memory shared by the processes of one machine, and its locks are
-/// only as good as the file system's. Over a network, each of two machines would believe that it is alone.
+/// The WAL index lives in memory shared by the processes of one machine, and locks are only as reliable as the file system. Two machines could each assume exclusive access.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
     let found = rustix::fs::statfs(path).map_err(|error| {
-        refused(format!("the file system of {} can't be asked", path.display())).with_source(error)
+        refused(format!("cannot determine the file system of {}", path.display())).with_source(error)
     })?;
-    // The field's type differs between processors; file systems are told apart by 32 bits.
+    // The field's width depends on the architecture, but magic numbers have 32 bits.
     let [a, b, c, d, ..] = found.f_type.to_le_bytes();
-    match name(u32::from_le_bytes([a, b, c, d])) {
-        Some(kind) => Err(corrected(
+    match shared_file_system(u32::from_le_bytes([a, b, c, d])) {
+        Some(kind) => Err(refused_with_hint(
             format!("{} is on {kind}, which other machines may write to as well", path.display()),
             "put the file on a local disk; for several machines, use a cluster: `cassandra://HOST/KEYSPACE`",
         )),
@@ -25,25 +24,24 @@ pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
     }
 }
 
-/// Refuses a file that is mounted by itself, as containers do it (`-v ids.db:/ids.db`).
+/// Refuses a file that is bind-mounted individually, as with `docker run -v ids.db:/ids.db`.
 ///
-/// The log and its index lie beside the file. Beside the mount point they are others than beside the file itself,
-/// and the processes on both sides would write the same file by two logs.
+/// SQLite keeps the WAL in the file's directory, so processes on each side of the mount would write one database through separate logs.
 #[cfg(any(target_os = "linux", target_os = "android"))]
-pub(super) fn refuse_mounted_file(path: &Path, folder: &Path) -> Result<(), StoreError> {
+pub(super) fn refuse_mounted_file(path: &Path, directory: &Path) -> Result<(), StoreError> {
     use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
     let mount = |path| {
         let found = statx(CWD, path, AtFlags::empty(), StatxFlags::MNT_ID).ok()?;
-        // Kernels before 5.8 do not tell.
-        let told = found.stx_mask & StatxFlags::MNT_ID.bits() != 0;
-        told.then_some(found.stx_mnt_id)
+        // Kernels before 5.8 do not report the mount ID.
+        let is_supported = found.stx_mask & StatxFlags::MNT_ID.bits() != 0;
+        is_supported.then_some(found.stx_mnt_id)
     };
-    if mount(path) == mount(folder) {
+    if mount(path) == mount(directory) {
         return Ok(());
     }
-    Err(corrected(
-        format!("{} is mounted by itself: its log would not lie beside it", path.display()),
-        "mount the folder that it is in",
+    Err(refused_with_hint(
+        format!("{} is mounted as a single file, so its write-ahead log would not be shared", path.display()),
+        "mount the containing directory instead",
     ))
 }
 
@@ -57,9 +55,8 @@ pub(super) fn refuse_mounted_file(_: &Path, _: &Path) -> Result<(), StoreError> 
     Ok(())
 }
 
-/// What is shared between machines, by `f_type` of statfs(2): network and cluster file systems, and what a
-/// virtual machine's host shares with it. FUSE may be local, but nothing tells.
-fn name(f_type: u32) -> Option<&'static str> {
+/// Returns the name of a network, cluster or VM-shared file system from its statfs(2) `f_type`. FUSE is included because a local FUSE mount cannot be distinguished from a remote one.
+fn shared_file_system(f_type: u32) -> Option<&'static str> {
     Some(match f_type {
         0x0000_6969 => "NFS",
         0x0000_517b | 0xfe53_4d42 | 0xff53_4d42 => "SMB/CIFS",
@@ -88,11 +85,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn s16_network_file_systems_are_named_and_local_ones_are_not() {
+    fn s16_distinguishes_shared_from_local_file_systems() {
         for (magic, expected) in
             [(0x6969, "NFS"), (0xff53_4d42, "SMB/CIFS"), (0x6573_5546, "FUSE"), (0x0102_1997, "9p")]
         {
-            assert_eq!(name(magic), Some(expected));
+            assert_eq!(shared_file_system(magic), Some(expected));
         }
         // ext4, xfs, btrfs, tmpfs, overlayfs, zfs, f2fs, bcachefs
         for local in [
@@ -105,12 +102,12 @@ mod tests {
             0xf2f5_2010,
             0xca45_1a4e,
         ] {
-            assert_eq!(name(local), None, "{local:x}");
+            assert_eq!(shared_file_system(local), None, "{local:x}");
         }
     }
 
     #[test]
-    fn s16_a_local_folder_is_accepted() {
+    fn s16_local_directory_is_accepted() {
         refuse_network(&std::env::temp_dir()).unwrap();
     }
 }

@@ -1,5 +1,4 @@
-//! The table of records. The first reservation makes it: files that have none stay as they are, and `user_version` stays
-//! 1, so that earlier versions still open the file.
+//! The `reservations` table. It is created on first use and leaves `user_version` at 1, so earlier versions can still open the file.
 
 use rusqlite::{Connection, params};
 use tokio::time::Instant;
@@ -7,7 +6,7 @@ use tokio::time::Instant;
 use super::failure::Failure;
 use super::tables::{self, column, has_table, uuid};
 use super::{SqliteStore, StoreFuture};
-use crate::store::record::{KEPT, day, millis, time};
+use crate::store::record::{RECORD_RETENTION, day, millis, time};
 use crate::store::{Change, Record, RecordKind, RecordPage, Records, Row, Swapped};
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -31,7 +30,7 @@ const TABLE: &str = "
 
 const COLUMNS: &str = "last, attempt, kind, first, before_value, before_attempt, given, client, at";
 
-/// Writes a record, and deletes what is too old.
+/// Writes a record and deletes the sequence's expired records.
 fn write(connection: &Connection, name: &SequenceName, record: &Record) -> Result<(), Failure> {
     connection.prepare_cached(TABLE)?.execute([])?;
     let sql = format!(
@@ -55,20 +54,20 @@ fn write(connection: &Connection, name: &SequenceName, record: &Record) -> Resul
     let sql = "DELETE FROM reservations WHERE name = ?1 AND day < ?2";
     connection
         .prepare_cached(sql)?
-        .execute(params![name.as_str(), today.saturating_sub(day(KEPT))])?;
+        .execute(params![name.as_str(), today.saturating_sub(day(RECORD_RETENTION))])?;
     Ok(())
 }
 
-/// Writes a record in the transaction of its reservation, which is carried out without it if need be.
-fn write_along(
+/// Writes a record within its reservation's transaction, without failing the reservation if possible.
+fn write_best_effort(
     connection: &Connection,
     name: &SequenceName,
     record: &Record,
 ) -> Result<(), Failure> {
     match write(connection, name, record) {
-        // Only this statement was undone.
-        Err(Failure::Before(error)) if !connection.is_autocommit() => {
-            tracing::warn!(sequence = %name, "a record of reserved ids can't be written: {error}");
+        // Only this statement was rolled back; the transaction is still open.
+        Err(Failure::BeforeCommit(error)) if !connection.is_autocommit() => {
+            tracing::warn!(sequence = %name, "cannot write a reservation record: {error}");
             Ok(())
         }
         written => written,
@@ -103,13 +102,13 @@ fn read(
         })?;
     let mut records = Vec::new();
     for record in found {
-        // What a person has written may be no record.
+        // Skip undecodable rows, such as manually written ones.
         records.extend(record?.ok());
     }
     Ok(records)
 }
 
-/// A record from the columns [`COLUMNS`].
+/// Decodes a record selected with [`COLUMNS`].
 fn decode(row: &rusqlite::Row<'_>) -> Result<Record, String> {
     Ok(Record {
         last: column(row, 0)?,
@@ -131,7 +130,7 @@ impl Records for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
         let (name, record) = (name.clone(), record.clone());
-        self.change(deadline, move |tables| write(tables, &name, &record))
+        self.write_transaction(deadline, move |db| write(db, &name, &record))
     }
 
     fn swap_and_record<'a>(
@@ -143,10 +142,10 @@ impl Records for SqliteStore {
     ) -> Option<StoreFuture<'a, Swapped>> {
         let (name, expected, record) = (name.clone(), *expected, record.clone());
         let change = Change::Move { to: LamportTimestamp::new(record.last, record.attempt) };
-        Some(self.change(deadline, move |tables| {
-            let swapped = tables::swap(tables, &name, &expected, change)?;
+        Some(self.write_transaction(deadline, move |db| {
+            let swapped = tables::swap(db, &name, &expected, change)?;
             if swapped == Swapped::Applied {
-                write_along(tables, &name, &record)?;
+                write_best_effort(db, &name, &record)?;
             }
             Ok(swapped)
         }))
@@ -154,7 +153,7 @@ impl Records for SqliteStore {
 
     fn first_day<'a>(&'a self, name: &'a SequenceName, deadline: Instant) -> StoreFuture<'a, u32> {
         let name = name.clone();
-        self.look(deadline, move |tables| Ok(first_day(tables, &name)?.unwrap_or(u32::MAX)))
+        self.read_transaction(deadline, move |db| Ok(first_day(db, &name)?.unwrap_or(u32::MAX)))
     }
 
     fn read_records<'a>(
@@ -164,6 +163,6 @@ impl Records for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Record>> {
         let name = name.clone();
-        self.look(deadline, move |tables| read(tables, &name, page))
+        self.read_transaction(deadline, move |db| read(db, &name, page))
     }
 }

@@ -1,22 +1,21 @@
-//! What is in the file: its format, its tables, and how a row is written in them.
+//! The SQLite schema, and queries for sequence rows and creation records.
 
 use rusqlite::types::FromSql;
 use rusqlite::{Connection, OptionalExtension, params};
 use uuid::Uuid;
 
-use super::failure::{Failure, corrected};
+use super::failure::{Failure, refused_with_hint};
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::record::millis;
 use crate::store::{Change, Listed, Row, StoreError, StoreErrorKind, Swapped};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
-/// "lseq" in ASCII, in the header of every file of ours: another application's database is never written to.
+/// "lseq" in ASCII. Stored in the file header so that another application's database is never modified.
 const APPLICATION_ID: i64 = 0x6c73_6571;
-/// The version of the tables. A file with a larger one was made by a later version of this library.
+/// The schema version, stored as `user_version`.
 const FORMAT: i64 = 1;
 
-/// Uuids are text, so that a person at a SQLite prompt can read them. `lseq_meta` repeats the format in the place
-/// where the tables of a cluster hold it.
+/// UUIDs are stored as text to be readable in the SQLite shell. `lseq_meta` repeats the format version to match the CQL schema.
 const SCHEMA: &str = "
     CREATE TABLE counters (
         name TEXT PRIMARY KEY,
@@ -44,16 +43,14 @@ const SCHEMA: &str = "
     PRAGMA application_id = 1819501937;
 ";
 
-/// Which program a file belongs to.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Content {
-    /// Nothing is in it yet.
-    Nothing,
-    /// Sequences, in the format that this version reads and writes.
+    Empty,
+    /// The tables exist in the supported format.
     Sequences,
 }
 
-/// Tells which program a file belongs to, and fails if it is another's. Call it in a transaction.
+/// Identifies the database, and fails for another application or format. Must be called in a transaction.
 pub(super) fn inspect(connection: &Connection) -> Result<Content, Failure> {
     let number = |sql| connection.query_row(sql, [], |row| row.get::<_, i64>(0));
     let application = number("PRAGMA application_id")?;
@@ -62,21 +59,21 @@ pub(super) fn inspect(connection: &Connection) -> Result<Content, Failure> {
     let path = connection.path().unwrap_or_default();
     match (application, format, objects) {
         (APPLICATION_ID, FORMAT, _) => Ok(Content::Sequences),
-        (0, 0, 0) => Ok(Content::Nothing),
-        (APPLICATION_ID, ..) => Err(corrected(
-            format!("{path} has tables of format {format}, and this version of lamport-seq knows format {FORMAT}"),
-            "use the version of lamport-seq that made the file, or a later one",
+        (0, 0, 0) => Ok(Content::Empty),
+        (APPLICATION_ID, ..) => Err(refused_with_hint(
+            format!("{path} has tables of format {format}, but this version of lamport-seq supports only format {FORMAT}"),
+            "use the version of lamport-seq that created the file, or a later one",
         )
         .into()),
-        _ => Err(corrected(
+        _ => Err(refused_with_hint(
             format!("{path} is another application's SQLite database"),
-            "name a file of its own for the sequences; this one was left as it is",
+            "use a separate file for sequences; this file was not changed",
         )
         .into()),
     }
 }
 
-/// Makes the tables. Call it in a transaction.
+/// Creates the tables. Must be called in a transaction.
 pub(super) fn create(connection: &Connection) -> Result<(), Failure> {
     Ok(connection.execute_batch(SCHEMA)?)
 }
@@ -84,17 +81,17 @@ pub(super) fn create(connection: &Connection) -> Result<(), Failure> {
 const COLUMNS: &str =
     "node, value, created, start_value, increment_by, min_value, max_value, strict, retired";
 
-/// The row, if there is one. S9: half a row is Corrupt.
+/// Reads a sequence's row. An incomplete row is reported as corrupt (S9).
 pub(super) fn read(connection: &Connection, name: &SequenceName) -> Result<Option<Row>, Failure> {
     let sql = format!("SELECT {COLUMNS} FROM counters WHERE name = ?1");
     let found = connection
         .prepare_cached(&sql)?
         .query_row([name.as_str()], |row| Ok(decode(row)))
         .optional()?;
-    found.transpose().map_err(|why| corrupt(name, &why).into())
+    found.transpose().map_err(|reason| corrupt(name, &reason).into())
 }
 
-/// Writes the whole row, over the one that the same transaction has read.
+/// Replaces the row unconditionally. The caller must have checked it in the same transaction.
 pub(super) fn write(
     connection: &Connection,
     name: &SequenceName,
@@ -119,7 +116,7 @@ pub(super) fn write(
     Ok(())
 }
 
-/// Applies `change`, if the row still is what is expected.
+/// Applies `change` if the row matches `expected`.
 pub(super) fn swap(
     connection: &Connection,
     name: &SequenceName,
@@ -135,8 +132,8 @@ pub(super) fn swap(
     }
 }
 
-/// The identity in the creation record, if there is one.
-pub(super) fn read_birth(
+/// Reads the identity in the creation record.
+pub(super) fn read_creation(
     connection: &Connection,
     name: &SequenceName,
 ) -> Result<Option<Uuid>, Failure> {
@@ -145,11 +142,11 @@ pub(super) fn read_birth(
         .prepare_cached(sql)?
         .query_row([name.as_str()], |row| Ok(uuid(row, 0)))
         .optional()?;
-    found.transpose().map_err(|why| corrupt(name, &why).into())
+    found.transpose().map_err(|reason| corrupt(name, &reason).into())
 }
 
-/// Writes a creation record, over the one that the same transaction has read.
-pub(super) fn write_birth(
+/// Replaces the creation record unconditionally. The caller must have checked it in the same transaction.
+pub(super) fn write_creation(
     connection: &Connection,
     name: &SequenceName,
     created: Uuid,
@@ -160,7 +157,7 @@ pub(super) fn write_birth(
     Ok(())
 }
 
-/// Up to `limit` rows in the order of their names' bytes, from the one after `after` on.
+/// Lists up to `limit` rows that follow `after` in byte order.
 pub(super) fn list(
     connection: &Connection,
     after: Option<&SequenceName>,
@@ -172,7 +169,7 @@ pub(super) fn list(
     })
 }
 
-/// Up to `limit` rows of a table, each made into a line from its `columns`.
+/// Lists up to `limit` rows of `table`, converting the selected `columns` of each.
 pub(super) fn list_table<T>(
     connection: &Connection,
     table: &str,
@@ -192,40 +189,38 @@ pub(super) fn list_table<T>(
         let name: String = row.get("name")?;
         match SequenceName::new(name.as_str()) {
             Ok(name) => listed.push(line(name, row)),
-            // Nothing can have this name, so the row is not listed.
-            Err(why) => tracing::warn!(
-                "a row of `{table}` is left out, its name {name:?} can't be one: {why}"
+            Err(reason) => tracing::warn!(
+                "skipping a row of `{table}` with the invalid name {name:?}: {reason}"
             ),
         }
     }
     Ok(listed)
 }
 
-/// Whether a table is there that is made when it is first needed.
+/// Returns whether a lazily created table exists.
 pub(super) fn has_table(connection: &Connection, table: &str) -> Result<bool, Failure> {
     let sql = "SELECT count(*) FROM sqlite_schema WHERE type = 'table' AND name = ?1";
     Ok(connection.prepare_cached(sql)?.query_row([table], |row| row.get::<_, i64>(0))? > 0)
 }
 
-/// All creation records.
 pub(super) fn creations(connection: &Connection) -> Result<Vec<(String, Uuid, i64)>, Failure> {
     let mut statement = connection.prepare("SELECT created, name, created_at FROM sequences")?;
     let records = statement.query_map([], |row| {
-        // One that is no uuid is nobody's identity.
+        // A malformed UUID becomes nil, which matches no sequence.
         Ok((row.get(1)?, uuid(row, 0).unwrap_or_default(), row.get(2)?))
     })?;
     Ok(records.collect::<Result<_, _>>()?)
 }
 
-/// What SQLite finds wrong with the file.
+/// Returns the problems found by `quick_check`.
 pub(super) fn damage(connection: &Connection) -> Result<Vec<String>, Failure> {
     let mut statement = connection.prepare("PRAGMA quick_check")?;
-    let told = statement.query_map([], |row| row.get::<_, String>(0))?;
-    let told = told.collect::<Result<Vec<_>, _>>()?;
-    Ok(told.into_iter().filter(|line| line != "ok").collect())
+    let report = statement.query_map([], |row| row.get::<_, String>(0))?;
+    let report = report.collect::<Result<Vec<_>, _>>()?;
+    Ok(report.into_iter().filter(|line| line != "ok").collect())
 }
 
-/// A row from the columns [`COLUMNS`], or what is wrong with it.
+/// Decodes a row selected with [`COLUMNS`]. A partial definition is an error (S9).
 fn decode(row: &rusqlite::Row<'_>) -> Result<Row, String> {
     let timestamp = LamportTimestamp::new(column(row, 1)?, uuid(row, 0)?);
     let created = match column::<Option<String>>(row, 2)? {
@@ -239,9 +234,8 @@ fn decode(row: &rusqlite::Row<'_>) -> Result<Row, String> {
         ([Some(start), Some(increment), Some(min), Some(max)], Some(strict)) => {
             let definition = Definition::builder().start_value(start).increment_by(increment);
             let definition = definition.min_value(min).max_value(max).strict(strict).build();
-            Some(definition.map_err(|why| why.to_string())?)
+            Some(definition.map_err(|reason| reason.to_string())?)
         }
-        // S9: half a definition is none.
         _ => return Err("some columns of its definition are null, and some are not".to_owned()),
     };
     let retired = column(row, 8)?;
@@ -254,12 +248,12 @@ pub(super) fn column<T: FromSql>(row: &rusqlite::Row<'_>, index: usize) -> Resul
 
 pub(super) fn uuid(row: &rusqlite::Row<'_>, index: usize) -> Result<Uuid, String> {
     let text: String = column(row, index)?;
-    Uuid::try_parse(&text).map_err(|error| format!("`{text}` is no uuid: {error}"))
+    Uuid::try_parse(&text).map_err(|error| format!("`{text}` is not a UUID: {error}"))
 }
 
-fn corrupt(name: &SequenceName, why: &str) -> StoreError {
+fn corrupt(name: &SequenceName, reason: &str) -> StoreError {
     StoreError::new(
         StoreErrorKind::Corrupt,
-        format!("the row of sequence `{name}` can't be used: {why}"),
+        format!("the row of sequence `{name}` is invalid: {reason}"),
     )
 }

@@ -1,4 +1,4 @@
-//! Nodes that are reached elsewhere than they say, and datacenters.
+//! Address translation and datacenter selection.
 
 use lamport_seq::store::Store;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
@@ -10,7 +10,7 @@ use crate::support::contact_points;
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_forwarded_ports_are_reached_by_the_map() {
+async fn live_address_map_reaches_forwarded_ports() {
     let direct = store().await;
     let (keyspace, prefix) = (&direct.keyspace.name, &direct.prefix);
     let forwarders = Forwarder::for_each_node(&direct).await;
@@ -28,7 +28,7 @@ async fn live_forwarded_ports_are_reached_by_the_map() {
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_a_datacenter_that_is_not_there_is_refused() {
+async fn live_unknown_datacenter_is_rejected() {
     let direct = empty().await;
     let options = || CqlOptions::new(&contact_points().join(","), &direct.keyspace.name).unwrap();
     let error = CqlStore::connect(options().datacenter("atlantis")).await;
@@ -37,6 +37,6 @@ async fn live_a_datacenter_that_is_not_there_is_refused() {
     assert!(error.to_string().contains("no datacenter `atlantis`"), "{error}");
 
     let cluster = direct.session().get_cluster_state();
-    let there = cluster.get_nodes_info()[0].datacenter.clone().unwrap();
-    CqlStore::connect(options().datacenter(there)).await.unwrap();
+    let existing = cluster.get_nodes_info()[0].datacenter.clone().unwrap();
+    CqlStore::connect(options().datacenter(existing)).await.unwrap();
 }

@@ -1,14 +1,14 @@
-//! A table that was made by hand, in the published form of three columns.
+//! Adoption of a manually created three-column table.
 
 use lamport_seq::store::{Change, Row, Store, Swapped};
 use uuid::Uuid;
 
-use super::{at, deadline, empty, name, table, value_in_the_way};
+use super::{at, deadline, empty, name, table, conflicting_value};
 use crate::support::{init, run};
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_a_table_made_by_hand_is_adopted() {
+async fn live_three_column_table_is_adopted() {
     let store = empty().await;
     let counters = table(&store, "counters");
     run(
@@ -29,8 +29,8 @@ async fn live_a_table_made_by_hand_is_adopted() {
 
     let error = store.check(deadline()).await.unwrap_err();
     assert!(error.hint().unwrap().contains("--adopt"), "{error}");
-    assert_eq!(init(&store, None, true).await, 1, "one row can have a birth");
-    assert_eq!(init(&store, None, true).await, 0, "births are written once");
+    assert_eq!(init(&store, None, true).await, 1, "only the valid row gets a creation record");
+    assert_eq!(init(&store, None, true).await, 0, "creation records are written once");
     store.check(deadline()).await.unwrap();
 
     let orders = name("orders");
@@ -42,14 +42,14 @@ async fn live_a_table_made_by_hand_is_adopted() {
     let to = at(50, 1);
     let moved = store.swap(&orders, &row, Change::Move { to }, deadline()).await;
     assert_eq!(moved.unwrap(), Swapped::Applied);
-    // The row that was made by hand had no node to compare, and without it there is no hint.
+    // The adopted row has no node in its condition, so the response carries no hint.
     let late = store.swap(&orders, &row, Change::Move { to }, deadline()).await;
-    assert_eq!(value_in_the_way(late), None);
+    assert_eq!(conflicting_value(late), None);
 
     let row = row.changed(Change::Move { to });
-    let stranger = Row { timestamp: at(50, 9), ..row };
-    let late = store.swap(&orders, &stranger, Change::Move { to: at(60, 2) }, deadline()).await;
-    assert_eq!(value_in_the_way(late), Some(50), "the same value by another hand");
+    let other_attempt = Row { timestamp: at(50, 9), ..row };
+    let late = store.swap(&orders, &other_attempt, Change::Move { to: at(60, 2) }, deadline()).await;
+    assert_eq!(conflicting_value(late), Some(50), "same value, different attempt");
     let retired = store.swap(&orders, &row, Change::Retire, deadline()).await;
     assert_eq!(retired.unwrap(), Swapped::Applied);
     let (to, created) = (at(60, 2), Uuid::from_u128(3));

@@ -3,8 +3,8 @@
 mod addresses;
 mod adoption;
 mod forwarder;
-mod refusals;
-mod register;
+mod validation;
+mod rows;
 mod schema;
 mod secured;
 mod session;
@@ -24,7 +24,7 @@ fn deadline() -> Instant {
     Instant::now() + TIMEOUT
 }
 
-/// A store with tables of the test's own, in the keyspace that tests share.
+/// A store with a unique table prefix in the shared keyspace.
 struct Tables {
     store: CqlStore,
     prefix: String,
@@ -39,7 +39,7 @@ impl Deref for Tables {
     }
 }
 
-/// A store whose tables are not there yet, but whose keyspace is.
+/// Returns a store whose keyspace exists but whose tables do not.
 async fn empty() -> Tables {
     static NEXT: AtomicU32 = AtomicU32::new(0);
     let prefix = format!("t{}_", NEXT.fetch_add(1, Ordering::Relaxed));
@@ -48,7 +48,7 @@ async fn empty() -> Tables {
     Tables { store, prefix, keyspace }
 }
 
-/// A store with its tables.
+/// Returns an initialized store.
 async fn store() -> Tables {
     let store = empty().await;
     init(&store, None, false).await;
@@ -56,7 +56,7 @@ async fn store() -> Tables {
     store
 }
 
-/// A table of a store as it stands in CQL.
+/// Returns the keyspace-qualified table name.
 fn table(store: &Tables, name: &str) -> String {
     format!("{}.{}{name}", store.keyspace.name, store.prefix)
 }
@@ -73,9 +73,9 @@ fn at(value: i64, node: u128) -> LamportTimestamp {
     LamportTimestamp::new(value, Uuid::from_u128(node))
 }
 
-fn value_in_the_way(swapped: Result<Swapped, StoreError>) -> Option<i64> {
+fn conflicting_value(swapped: Result<Swapped, StoreError>) -> Option<i64> {
     match swapped.unwrap() {
         Swapped::NotApplied { found } => found.map(|found| found.value),
-        Swapped::Applied => panic!("it was applied"),
+        Swapped::Applied => panic!("the write was unexpectedly applied"),
     }
 }

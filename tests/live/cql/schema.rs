@@ -1,16 +1,16 @@
-//! Making the tables, and making them again.
+//! Repeated and concurrent schema creation.
 
 use lamport_seq::store::Store;
 use lamport_seq::store::cql::Schema;
 
 use super::{deadline, empty};
-use crate::support::{TIMEOUT, changing_the_schema};
+use crate::support::{TIMEOUT, lock_schema};
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_tables_are_made_once() {
+async fn live_schema_creation_is_idempotent() {
     let store = empty().await;
-    let alone = changing_the_schema().await;
+    let guard = lock_schema().await;
     let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
     let plan = schema.plan(None, false).unwrap();
     assert_eq!(plan.statements().count(), 6, "five tables and their format");
@@ -18,7 +18,7 @@ async fn live_tables_are_made_once() {
     schema.apply(&plan, TIMEOUT, |statement| sent.push(statement.to_owned())).await.unwrap();
     assert_eq!(sent, plan.statements().map(str::to_owned).collect::<Vec<_>>());
     schema.apply(&plan, TIMEOUT, |_| ()).await.unwrap();
-    drop(alone);
+    drop(guard);
 
     let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
     assert_eq!(schema.plan(None, false).unwrap().statements().count(), 0);
@@ -27,11 +27,11 @@ async fn live_tables_are_made_once() {
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_two_inits_at_once_make_one_set_of_tables() {
+async fn live_concurrent_inits_create_one_set_of_tables() {
     let store = empty().await;
     let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
     let plan = schema.plan(None, false).unwrap();
-    let _alone = changing_the_schema().await;
+    let _guard = lock_schema().await;
     let apply = || schema.apply(&plan, TIMEOUT, |_| ());
     let (first, second) = tokio::join!(apply(), apply());
     assert_eq!((first.unwrap(), second.unwrap()), (0, 0));

@@ -1,4 +1,4 @@
-//! A cluster that wants a password and TLS. `cargo xtask test` starts one for these tests.
+//! Password authentication and mutual TLS. `cargo xtask test` starts a suitable cluster.
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
@@ -13,11 +13,11 @@ use super::forwarder::Forwarder;
 use super::{at, deadline, fresh, name};
 use crate::support::{init, run};
 
-const PATIENCE: Duration = Duration::from_secs(10);
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn variable(name: &str) -> String {
     std::env::var(name).unwrap_or_else(|_| {
-        panic!("{name} must be set: `cargo xtask test` does it, with a cluster that wants a password and TLS")
+        panic!("{name} is not set; run this test with `cargo xtask test`")
     })
 }
 
@@ -31,10 +31,10 @@ fn keyspace() -> String {
 
 fn plain() -> CqlOptions {
     let options = CqlOptions::new(&variable("LSEQ_TEST_SECURED"), &keyspace()).unwrap();
-    options.connect_timeout(PATIENCE)
+    options.connect_timeout(CONNECT_TIMEOUT)
 }
 
-/// With a client's certificate, which the nodes want to see.
+/// Returns options with TLS and the client certificate that the nodes require.
 fn encrypted() -> CqlOptions {
     with_tls(plain())
 }
@@ -47,43 +47,43 @@ fn superuser() -> CqlOptions {
     encrypted().user("cassandra").password("cassandra")
 }
 
-/// The error, its causes and its hint; it came in time, and the password is not in it.
+/// Asserts that connecting fails in time without leaking the password. Returns the error and its full text.
 async fn failure(options: CqlOptions) -> (Error, String) {
-    let began = Instant::now();
+    let started = Instant::now();
     let error = CqlStore::connect(options.password("s3cret")).await;
     let error = error.map(|_| ()).unwrap_err();
-    assert!(began.elapsed() < PATIENCE + Duration::from_secs(1), "{error}");
-    let told = format!("{:#}; hint: {:?}", anyhow::Error::from(error.clone()), error.hint());
-    assert!(!format!("{told}{error:?}").contains("s3cret"), "{told}");
-    assert!(!told.contains('\n'), "{told}");
-    (error, told)
+    assert!(started.elapsed() < CONNECT_TIMEOUT + Duration::from_secs(1), "{error}");
+    let message = format!("{:#}; hint: {:?}", anyhow::Error::from(error.clone()), error.hint());
+    assert!(!format!("{message}{error:?}").contains("s3cret"), "{message}");
+    assert!(!message.contains('\n'), "{message}");
+    (error, message)
 }
 
 #[tokio::test]
 #[ignore = "secured: needs a Cassandra cluster with a password and TLS"]
 async fn secured_failures_are_distinct_clear_and_in_time() {
-    let (error, told) = failure(encrypted().user("cassandra")).await;
+    let (error, message) = failure(encrypted().user("cassandra")).await;
     assert!(matches!(error, Error::Refused { .. }));
-    assert!(told.contains("login refused") && told.contains("LSEQ_PASSWORD"), "{told}");
+    assert!(message.contains("login refused") && message.contains("LSEQ_PASSWORD"), "{message}");
 
-    let (error, told) = failure(encrypted()).await;
+    let (error, message) = failure(encrypted()).await;
     assert!(matches!(error, Error::Refused { .. }));
-    assert!(told.contains("login needed") && told.contains("USER@HOST"), "{told}");
+    assert!(message.contains("login needed") && message.contains("USER@HOST"), "{message}");
 
-    let (error, told) = failure(plain().tls(file("other-ca.pem")).user("cassandra")).await;
+    let (error, message) = failure(plain().tls(file("other-ca.pem")).user("cassandra")).await;
     assert!(matches!(error, Error::Refused { .. }));
-    assert!(told.contains("not signed by the authority that is trusted"), "{told}");
+    assert!(message.contains("not signed by a trusted authority"), "{message}");
 
-    let (_, told) = failure(plain().user("cassandra")).await;
-    assert!(told.contains("closed before a word was said"), "{told}");
-    assert!(told.contains("tls=true&ca=FILE"), "{told}");
+    let (_, message) = failure(plain().user("cassandra")).await;
+    assert!(message.contains("closed before any response"), "{message}");
+    assert!(message.contains("tls=true&ca=FILE"), "{message}");
 
-    let (error, told) = failure(plain().tls(file("ca.pem")).user("cassandra")).await;
+    let (error, message) = failure(plain().tls(file("ca.pem")).user("cassandra")).await;
     assert!(matches!(error, Error::Refused { .. }));
-    assert!(told.contains("cert=FILE&key=FILE"), "{told}");
+    assert!(message.contains("cert=FILE&key=FILE"), "{message}");
 }
 
-/// Runs `cql/grants.cql` for a role of this test, without the lines that contain `without`.
+/// Runs `cql/grants.cql` for `role`, skipping statements that contain `without`.
 async fn grant(store: &CqlStore, role: &str, without: &str) {
     let tables = format!("{}.", keyspace());
     let file = include_str!("../../../cql/grants.cql");
@@ -109,8 +109,8 @@ async fn secured_the_grants_suffice_for_a_client() {
     let orders = name("suffices");
     let row = fresh(lamport_seq::Definition::default());
     assert!(client.confirm_absent(&orders, deadline()).await.unwrap());
-    let birth = client.write_birth(&orders, row.created.unwrap(), None, deadline()).await;
-    assert_eq!(birth.unwrap(), Swapped::Applied);
+    let creation = client.write_birth(&orders, row.created.unwrap(), None, deadline()).await;
+    assert_eq!(creation.unwrap(), Swapped::Applied);
     let inserted = client.insert(&orders, &row, deadline()).await;
     assert_eq!(inserted.unwrap(), Swapped::Applied);
     let moved = client.swap(&orders, &row, Change::Move { to: at(9, 1) }, deadline()).await;
@@ -122,25 +122,25 @@ async fn secured_the_grants_suffice_for_a_client() {
 
 #[tokio::test]
 #[ignore = "secured: needs a Cassandra cluster with a password and TLS"]
-async fn secured_a_missing_right_is_named() {
+async fn secured_missing_privilege_is_reported() {
     let admin = CqlStore::connect(superuser()).await.unwrap();
     init(&admin, Some(1), false).await;
     grant(&admin, "reads_only", "MODIFY").await;
     let client = encrypted().user("reads_only").password("change me");
     let client = CqlStore::connect(client).await.unwrap();
     client.check(deadline()).await.unwrap();
-    let (nobody, row) = (name("none"), fresh(lamport_seq::Definition::default()));
-    let moved = client.swap(&nobody, &row, Change::Move { to: at(9, 1) }, deadline());
+    let (missing, row) = (name("none"), fresh(lamport_seq::Definition::default()));
+    let moved = client.swap(&missing, &row, Change::Move { to: at(9, 1) }, deadline());
     let error = moved.await.unwrap_err();
     assert_eq!(error.kind(), StoreErrorKind::Refused);
-    let told = format!("{:#}", anyhow::Error::from(error.clone()));
-    assert!(told.contains("MODIFY permission"), "{told}");
-    assert!(error.hint().unwrap().contains("grants.cql"), "{told}");
+    let message = format!("{:#}", anyhow::Error::from(error.clone()));
+    assert!(message.contains("MODIFY permission"), "{message}");
+    assert!(error.hint().unwrap().contains("grants.cql"), "{message}");
 }
 
 #[tokio::test]
 #[ignore = "secured: needs a Cassandra cluster with a password and TLS"]
-async fn secured_the_password_is_in_no_log() {
+async fn secured_password_is_never_logged() {
     let admin = CqlStore::connect(superuser()).await.unwrap();
     init(&admin, Some(1), false).await;
     let create = "CREATE ROLE IF NOT EXISTS careful WITH LOGIN = true AND PASSWORD = 's3cret'";
@@ -153,7 +153,7 @@ async fn secured_the_password_is_in_no_log() {
     CqlStore::connect(options).await.unwrap();
     failure(encrypted().user("nobody")).await;
     let log = log.text();
-    assert!(log.contains("control connection"), "there is no log to speak of: {log}");
+    assert!(log.contains("control connection"), "the driver's log was not captured: {log}");
     assert!(!log.contains("s3cret"), "{log}");
 }
 

@@ -1,4 +1,4 @@
-//! A session that the application already has is used as it is (S8).
+//! An application's existing session works without reconfiguration (S8).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,10 +15,10 @@ use lamport_seq::store::{Change, Store, Swapped};
 use super::{at, deadline, fresh, name, store};
 use crate::support::contact_points;
 
-/// A clock that went wrong long ago.
-struct LongAgo;
+/// A timestamp generator stuck in 1970.
+struct StuckClock;
 
-impl TimestampGenerator for LongAgo {
+impl TimestampGenerator for StuckClock {
     fn next_timestamp(&self) -> i64 {
         1000
     }
@@ -41,7 +41,7 @@ async fn live_a_session_with_other_defaults_needs_no_change() {
     let session = SessionBuilder::new()
         .known_nodes(contact_points())
         .default_execution_profile_handle(profile.into_handle())
-        .timestamp_generator(Arc::new(LongAgo))
+        .timestamp_generator(Arc::new(StuckClock))
         .use_keyspace("system", false)
         .build()
         .await
@@ -62,6 +62,6 @@ async fn live_a_session_with_other_defaults_needs_no_change() {
     let written = found.written.unwrap().value_us.unwrap();
     assert!(
         written > 1_000_000_000_000_000,
-        "the servers' time counts, not the session's: {written}"
+        "the write time must come from the server, not the session: {written}"
     );
 }

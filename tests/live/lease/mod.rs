@@ -1,13 +1,13 @@
-//! Leases on three real nodes: holders that die, and rows that are lost.
+//! Leases on a three-node cluster.
 
-mod accidents;
+mod failures;
 mod workers;
 
 use std::time::Duration;
 
 use lamport_seq::{Lease, StoreHandle};
 
-/// As many leases as there are names, so that every node is the first replica of some.
+/// Acquires `count` leases, named `shard 0`, `shard 1` and so on.
 async fn hold(store: &StoreHandle, count: usize, ttl: Duration) -> Vec<Lease> {
     let mut leases = Vec::new();
     for number in 0..count {

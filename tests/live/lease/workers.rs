@@ -1,4 +1,4 @@
-//! Numbers for processes that make ids by the time of day, are killed, and have clocks of their own.
+//! Leased worker numbers for Snowflake ID generators, under process kills and clock skew.
 
 use std::collections::HashMap;
 use std::io::{BufRead as _, BufReader};
@@ -11,20 +11,19 @@ use test_support::example;
 
 use crate::support::{Keyspace, contact_points};
 
-/// More than the pool has numbers for.
+/// Exceeds the number of worker numbers in the pool.
 const PROCESSES: usize = 24;
 
-/// An id, and the process that printed it.
+/// A process number and an ID that the process printed.
 type Printed = (usize, i64);
 
-/// Runs for 20 seconds, or for `LSEQ_TEST_SECONDS`, with `LSEQ_TEST_PROCESSES`. Where `LSEQ_TEST_FAKETIME` names the
-/// library of libfaketime, the processes' clocks are up to five seconds apart.
+/// `LSEQ_TEST_SECONDS` and `LSEQ_TEST_PROCESSES` override the defaults. If `LSEQ_TEST_FAKETIME` is the path of libfaketime, the processes' clocks differ by up to five seconds.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_no_worker_gives_an_id_of_another_however_they_end() {
+async fn live_killed_workers_never_cause_duplicate_ids() {
     let keyspace = Keyspace::create(3).await;
     let store = format!("cassandra://{}/{}", contact_points().join(","), keyspace.name);
-    let (seconds, processes) = (told("SECONDS", 20), told("PROCESSES", PROCESSES as u64));
+    let (seconds, processes) = (setting("SECONDS", 20), setting("PROCESSES", PROCESSES as u64));
     let (printed, ids) = mpsc::channel();
     let mut started = 0;
     let mut start = || {
@@ -36,7 +35,7 @@ async fn live_no_worker_gives_an_id_of_another_however_they_end() {
     let mut turn = 0;
     while Instant::now() < end {
         thread::sleep(Duration::from_millis(300));
-        // One after the other, whether it has a number or waits for one.
+        // Kill each process in turn, whether it holds a number or is waiting for one.
         turn = (turn + 7) % workers.len();
         workers[turn].kill().unwrap();
         workers[turn].wait().unwrap();
@@ -48,13 +47,13 @@ async fn live_no_worker_gives_an_id_of_another_however_they_end() {
     }
     drop(printed);
     let ids: Vec<Printed> = ids.iter().collect();
-    let (holders, twice) = judge(&ids);
+    let (holders, violations) = check_ids(&ids);
     println!("{} ids, {started} processes, {holders} of them had a number", ids.len());
-    assert_eq!(twice, Vec::<String>::new());
-    assert!(holders > 16, "no number came to a second process: {holders}");
+    assert_eq!(violations, Vec::<String>::new());
+    assert!(holders > 16, "no worker number was reassigned: {holders}");
 }
 
-/// A process that makes ids until it is killed, and hands on what it prints.
+/// Starts a process that generates IDs until it is killed, and forwards its output.
 fn worker(store: &str, number: usize, printed: &Sender<Printed>) -> Child {
     let mut command = Command::new(example("snowflake"));
     command.arg("1000000").env("LSEQ_STORE", store).stdout(Stdio::piped()).stderr(Stdio::null());
@@ -76,16 +75,16 @@ fn worker(store: &str, number: usize, printed: &Sender<Printed>) -> Child {
     child
 }
 
-/// How many processes had a number, and what must not be: an id that came twice, a number that two have used by turns.
-fn judge(ids: &[Printed]) -> (usize, Vec<String>) {
-    let mut wrong = Vec::new();
+/// Returns the number of lease holders, and any duplicate IDs or overlapping uses of a worker number.
+fn check_ids(ids: &[Printed]) -> (usize, Vec<String>) {
+    let mut violations = Vec::new();
     let mut first: HashMap<i64, usize> = HashMap::new();
-    // Which process has which worker's number, and which had it before.
+    // The current holder of each worker number, and the processes that have lost theirs.
     let mut holder: HashMap<i64, usize> = HashMap::new();
     let mut former: HashMap<usize, i64> = HashMap::new();
     for &(process, id) in ids {
         if let Some(other) = first.insert(id, process) {
-            wrong.push(format!("id {id} came from process {other} and from process {process}"));
+            violations.push(format!("id {id} came from process {other} and from process {process}"));
         }
         let worker = id >> 12 & 0x3ff;
         match holder.insert(worker, process) {
@@ -95,15 +94,15 @@ fn judge(ids: &[Printed]) -> (usize, Vec<String>) {
             _ => {}
         }
         if former.contains_key(&process) {
-            wrong.push(format!(
-                "process {process} went on as worker {worker} after another had begun"
+            violations.push(format!(
+                "process {process} continued as worker {worker} after another process took over"
             ));
         }
     }
-    (holder.len() + former.len(), wrong)
+    (holder.len() + former.len(), violations)
 }
 
-fn told(what: &str, otherwise: u64) -> u64 {
-    let told = std::env::var(format!("LSEQ_TEST_{what}"));
-    told.map_or(otherwise, |told| told.parse().unwrap())
+fn setting(name: &str, default: u64) -> u64 {
+    let setting = std::env::var(format!("LSEQ_TEST_{name}"));
+    setting.map_or(default, |setting| setting.parse().unwrap())
 }

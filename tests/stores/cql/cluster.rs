@@ -1,5 +1,4 @@
-//! A cluster that only talks. Its nodes give the answers that servers document, for what no test cluster can be:
-//! another version, ScyllaDB, an upgrade under way.
+//! A mock cluster that returns documented responses, for setups that the live tests lack: other versions, ScyllaDB and rolling upgrades.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, SocketAddr};
@@ -20,25 +19,25 @@ use super::frames::{self, Cell, Select};
 
 type Row = BTreeMap<&'static str, Cell>;
 
-/// Settings that let no id come twice.
+/// Settings that produce no warnings.
 pub(super) const SAFE: [(&str, &str); 2] = [("commitlog_sync", "batch"), ("paxos_variant", "v2")];
 
-/// What one node answers.
+/// The canned responses of one node.
 #[derive(Clone, Default)]
-pub(super) struct Says {
+pub(super) struct MockNode {
     rows: HashMap<String, Vec<Row>>,
-    /// Errors for whoever reads these tables.
+    /// The error returned for reads of each table.
     refusals: HashMap<String, (DbError, &'static str)>,
-    /// What it says of itself before anything else.
+    /// The response to an OPTIONS request.
     supported: HashMap<String, Vec<String>>,
-    /// If it asks for a password: why it refuses every one.
-    login: Option<&'static str>,
-    /// What the names of its prepared statements end in.
-    pub(super) dialect: &'static str,
+    /// If set, the node requires authentication and rejects every login with this message.
+    login_error: Option<&'static str>,
+    /// Appended to prepared statement IDs, to imitate another server version.
+    pub(super) id_suffix: &'static str,
 }
 
-impl Says {
-    /// One more row of a table.
+impl MockNode {
+    /// Appends a row to `table`.
     pub(super) fn row(
         &mut self,
         table: &str,
@@ -47,7 +46,7 @@ impl Says {
         self.rows.entry(table.to_owned()).or_default().push(columns.into_iter().collect());
     }
 
-    /// Another value in every row of a table.
+    /// Sets `column` in every row of `table`.
     pub(super) fn change(&mut self, table: &str, column: &'static str, cell: &[u8]) {
         for row in self.rows.get_mut(table).unwrap() {
             row.insert(column, cell.to_vec());
@@ -59,10 +58,10 @@ impl Says {
     }
 
     pub(super) fn refuse_login(&mut self, reason: &'static str) {
-        self.login = Some(reason);
+        self.login_error = Some(reason);
     }
 
-    /// What every Cassandra since 4.0 shows to those who may look.
+    /// Populates `system_views.settings`, which exists since Cassandra 4.0.
     pub(super) fn settings(&mut self, settings: &[(&str, &str)]) {
         self.rows.insert("system_views.settings".to_owned(), Vec::new());
         for (name, value) in settings {
@@ -71,7 +70,7 @@ impl Says {
         }
     }
 
-    /// Makes it a ScyllaDB of one shard, as drivers know it.
+    /// Makes the node identify itself as a single-shard ScyllaDB.
     pub(super) fn scylladb(&mut self, features: &str) {
         for (name, value) in
             [("SCYLLA_SHARD", "0"), ("SCYLLA_NR_SHARDS", "1"), ("SCYLLA_SHARDING_IGNORE_MSB", "12")]
@@ -84,36 +83,36 @@ impl Says {
         }
     }
 
-    fn answer(&self, frame: &RequestFrame) -> ResponseFrame {
+    fn response(&self, frame: &RequestFrame) -> ResponseFrame {
         let RequestFrame { params, opcode, body, .. } = frame;
-        let answer =
+        let response =
             |kind, body: Vec<u8>| ResponseFrame::new(params.for_response(), kind, body.into());
         let error = |error, reason| ResponseFrame::forged_error(*params, error, reason).unwrap();
         let cql = match opcode {
             RequestOpcode::Options => {
                 return ResponseFrame::forged_supported(*params, &self.supported).unwrap();
             }
-            RequestOpcode::Startup if self.login.is_some() => {
+            RequestOpcode::Startup if self.login_error.is_some() => {
                 let class = frames::string("org.apache.cassandra.auth.PasswordAuthenticator");
-                return answer(ResponseOpcode::Authenticate, class);
+                return response(ResponseOpcode::Authenticate, class);
             }
-            RequestOpcode::AuthResponse => return error(DbError::AuthenticationError, self.login),
+            RequestOpcode::AuthResponse => return error(DbError::AuthenticationError, self.login_error),
             RequestOpcode::Query | RequestOpcode::Prepare => text(body, 4),
             RequestOpcode::Execute => text(body, 2),
             _ => return ResponseFrame::forged_ready(*params),
         };
         match self.read(cql) {
             Ok(_) if *opcode == RequestOpcode::Prepare => {
-                answer(ResponseOpcode::Result, frames::prepared(cql, self.dialect))
+                response(ResponseOpcode::Result, frames::prepared(cql, self.id_suffix))
             }
-            Ok(rows) => answer(ResponseOpcode::Result, rows),
+            Ok(rows) => response(ResponseOpcode::Result, rows),
             Err((kind, reason)) => error(kind, Some(reason)),
         }
     }
 
     fn read(&self, cql: &str) -> Result<Vec<u8>, (DbError, &'static str)> {
         let Some(Select { table, columns }) = Select::parse(cql) else {
-            // What would write can be prepared, and does nothing.
+            // Writes are accepted and ignored.
             return Ok(frames::rows(&[], &[]));
         };
         if let Some(refusal) = self.refusals.get(table) {
@@ -127,21 +126,20 @@ impl Says {
     }
 }
 
-/// The statement at the beginning of a request, or what [`frames::prepared`] has made of it: its length, a number of
-/// `width` bytes, stands before it.
+/// Reads the statement text or ID at the start of a request, after a length prefix of `width` bytes.
 fn text(body: &[u8], width: usize) -> &str {
     let (length, rest) = body.split_at(width);
     let length = length.iter().fold(0, |length, byte| length << 8 | usize::from(*byte));
     std::str::from_utf8(&rest[..length]).unwrap()
 }
 
-/// Three nodes of one datacenter, each with an address of its own.
+/// Three nodes in one datacenter, each on its own loopback address.
 pub(super) struct Cluster {
-    pub(super) nodes: [Says; 3],
+    pub(super) nodes: [MockNode; 3],
     addresses: [IpAddr; 3],
 }
 
-/// The nodes answer as long as this is there.
+/// A started cluster, which stops when dropped.
 #[must_use]
 pub(super) struct Running {
     contact_point: IpAddr,
@@ -150,14 +148,14 @@ pub(super) struct Running {
 }
 
 impl Cluster {
-    /// Without any keyspace of an application.
+    /// Creates a cluster with only the system keyspaces.
     pub(super) fn new() -> Self {
         let addresses = [(); 3].map(|()| get_exclusive_local_address());
         let nodes = addresses.map(|own| {
-            let mut node = Says::default();
+            let mut node = MockNode::default();
             for address in addresses {
                 let table = if address == own { "system.local" } else { "system.peers" };
-                node.row(table, itself(address));
+                node.row(table, topology_row(address));
             }
             for table in ["keyspaces", "tables", "columns", "types", "views"] {
                 node.rows.insert(format!("system_schema.{table}"), Vec::new());
@@ -167,28 +165,28 @@ impl Cluster {
         Self { nodes, addresses }
     }
 
-    /// With the keyspace `shop` on all three nodes, and our tables in it.
+    /// Creates a cluster with an initialized `add_shop_keyspace` keyspace.
     pub(super) fn with_tables() -> Self {
         let mut cluster = Self::new();
         for node in &mut cluster.nodes {
-            shop(node);
+            add_shop_keyspace(node);
         }
         cluster
     }
 
     pub(super) async fn start(self) -> Running {
         let changes = Arc::<AtomicUsize>::default();
-        let nodes = self.nodes.into_iter().zip(self.addresses).map(|(says, address)| {
+        let nodes = self.nodes.into_iter().zip(self.addresses).map(|(node, address)| {
             let changes = changes.clone();
-            let answer = RequestReaction::forge_response(Arc::new(move |frame: RequestFrame| {
+            let response = RequestReaction::forge_response(Arc::new(move |frame: RequestFrame| {
                 let is_change = frame.opcode == RequestOpcode::Query
                     && ["CREATE", "ALTER"]
                         .iter()
                         .any(|verb| text(&frame.body, 4).starts_with(verb));
                 changes.fetch_add(is_change.into(), Ordering::Relaxed);
-                says.answer(&frame)
+                node.response(&frame)
             }));
-            let rules = vec![RequestRule(Condition::True, answer)];
+            let rules = vec![RequestRule(Condition::True, response)];
             let address = SocketAddr::new(address, 9042);
             Node::builder().proxy_address(address).request_rules(rules).build_dry_mode()
         });
@@ -198,7 +196,7 @@ impl Cluster {
 }
 
 impl Running {
-    /// How many changes of the schema the nodes were sent.
+    /// Returns the number of DDL statements received.
     pub(super) fn changes(&self) -> usize {
         self.changes.load(Ordering::Relaxed)
     }
@@ -211,8 +209,8 @@ impl Running {
     }
 }
 
-/// What a node's own table says of the node at `address`.
-fn itself(address: IpAddr) -> [(&'static str, Cell); 7] {
+/// Returns the `system.local` or `system.peers` row for `address`.
+fn topology_row(address: IpAddr) -> [(&'static str, Cell); 7] {
     let IpAddr::V4(ip) = address else { unreachable!("the proxy gives out loopback addresses") };
     let number = u128::from(ip.to_bits());
     [
@@ -226,8 +224,8 @@ fn itself(address: IpAddr) -> [(&'static str, Cell); 7] {
     ]
 }
 
-/// The tables of cql/tables.cql, as the system tables describe them.
-fn shop(node: &mut Says) {
+/// Adds the system table rows that describe cql/tables.cql.
+fn add_shop_keyspace(node: &mut MockNode) {
     let text = |text: &str| text.as_bytes().to_vec();
     let replication = ["class", "org.apache.cassandra.locator.NetworkTopologyStrategy", "dc1", "3"];
     node.row(

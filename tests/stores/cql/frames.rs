@@ -1,33 +1,33 @@
-//! Answers of the native protocol, version 4, as bytes.
+//! Response encoding for version 4 of the CQL native protocol.
 
-/// A value as it stands in a row.
+/// A serialized column value.
 pub(super) type Cell = Vec<u8>;
 
-/// The options of the protocol that stand for a column's type.
+/// Protocol type codes.
 const BOOLEAN: &[u16] = &[0x04];
 const INT: &[u16] = &[0x09];
 const UUID: &[u16] = &[0x0C];
 const TEXT: &[u16] = &[0x0D];
 const INET: &[u16] = &[0x10];
-const TEXTS: &[u16] = &[0x20, 0x0D];
-const TEXT_BY_TEXT: &[u16] = &[0x21, 0x0D, 0x0D];
+const LIST_OF_TEXT: &[u16] = &[0x20, 0x0D];
+const MAP_OF_TEXT: &[u16] = &[0x21, 0x0D, 0x0D];
 const SET_OF_TEXT: &[u16] = &[0x22, 0x0D];
 
-/// The type of a column of the system tables.
+/// Returns the type of a system table column.
 fn type_of(column: &str) -> &'static [u16] {
     match column {
         "durable_writes" => BOOLEAN,
         "default_time_to_live" | "initial_tablets" | "position" => INT,
         "host_id" | "id" | "schema_version" => UUID,
         "rpc_address" => INET,
-        "field_names" | "field_types" => TEXTS,
-        "replication" => TEXT_BY_TEXT,
+        "field_names" | "field_types" => LIST_OF_TEXT,
+        "replication" => MAP_OF_TEXT,
         "flags" | "tokens" => SET_OF_TEXT,
         _ => TEXT,
     }
 }
 
-/// A statement that reads, taken apart.
+/// A parsed SELECT statement.
 pub(super) struct Select<'a> {
     pub(super) table: &'a str,
     pub(super) columns: Vec<&'a str>,
@@ -45,7 +45,7 @@ fn int(number: usize) -> [u8; 4] {
     u32::try_from(number).unwrap().to_be_bytes()
 }
 
-/// A string or a name: its length in two bytes, and its bytes.
+/// Encodes a string with a two-byte length prefix.
 pub(super) fn string(text: &str) -> Vec<u8> {
     let length = u16::try_from(text.len()).unwrap().to_be_bytes();
     [&length, text.as_bytes()].concat()
@@ -55,7 +55,7 @@ fn with_length(bytes: &[u8]) -> Vec<u8> {
     [&int(bytes.len()), bytes].concat()
 }
 
-/// A list or a set of texts, or a map with keys and values in turn.
+/// Encodes a list or set of strings, or a map with alternating keys and values.
 pub(super) fn collection(length: usize, texts: &[&str]) -> Cell {
     let texts = texts.iter().flat_map(|text| with_length(text.as_bytes()));
     int(length).into_iter().chain(texts).collect()
@@ -65,34 +65,34 @@ fn options(of: &[u16]) -> impl Iterator<Item = u8> {
     of.iter().flat_map(|option| option.to_be_bytes())
 }
 
-/// The columns of an answer: one table for all of them, then names and types.
-fn described(columns: &[&str]) -> Vec<u8> {
+/// Encodes a global table spec followed by the column names and types.
+fn column_specs(columns: &[&str]) -> Vec<u8> {
     let columns =
         columns.iter().flat_map(|name| string(name).into_iter().chain(options(type_of(name))));
     [string("keyspace"), string("table")].concat().into_iter().chain(columns).collect()
 }
 
-/// RESULT: rows.
+/// Encodes a Rows result.
 pub(super) fn rows(columns: &[&str], rows: &[Vec<Option<Cell>>]) -> Vec<u8> {
     let cells = rows.iter().flatten().flat_map(|cell| match cell {
         Some(cell) => with_length(cell),
         None => (-1_i32).to_be_bytes().to_vec(),
     });
     let head = [int(2), int(1), int(columns.len())].concat();
-    let body = [head, described(columns), int(rows.len()).to_vec()].concat();
+    let body = [head, column_specs(columns), int(rows.len()).to_vec()].concat();
     body.into_iter().chain(cells).collect()
 }
 
-/// RESULT: a prepared statement, whose identity is its own text and what the node adds to it.
-pub(super) fn prepared(cql: &str, dialect: &str) -> Vec<u8> {
+/// Encodes a Prepared result whose ID is the statement text plus the node's suffix.
+pub(super) fn prepared(cql: &str, id_suffix: &str) -> Vec<u8> {
     let count = cql.matches('?').count();
-    let bound_type = if cql.to_lowercase().contains(" in ?") { TEXTS } else { TEXT };
+    let bound_type = if cql.to_lowercase().contains(" in ?") { LIST_OF_TEXT } else { TEXT };
     let bound = (0..count).flat_map(|_| string("bound").into_iter().chain(options(bound_type)));
     let tables = [string("keyspace"), string("table")].concat();
     let head =
-        [&int(4)[..], &string(&format!("{cql}{dialect}")), &int(1), &int(count), &int(0), &tables]
+        [&int(4)[..], &string(&format!("{cql}{id_suffix}")), &int(1), &int(count), &int(0), &tables]
             .concat();
     let columns = Select::parse(cql).map(|select| select.columns).unwrap_or_default();
-    let result = [&int(1)[..], &int(columns.len()), &described(&columns)].concat();
+    let result = [&int(1)[..], &int(columns.len()), &column_specs(&columns)].concat();
     head.into_iter().chain(bound).chain(result).collect()
 }

@@ -1,4 +1,4 @@
-//! The store on clusters that no test can start, by the answers that they document.
+//! Tests the CQL store against a mock cluster.
 
 mod cluster;
 mod frames;
@@ -12,13 +12,13 @@ use lamport_seq::store::{Store, StoreErrorKind};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use self::cluster::{Cluster, Running, SAFE, Says};
+use self::cluster::{Cluster, Running, SAFE, MockNode};
 
 fn within(millis: u64) -> Instant {
     Instant::now() + Duration::from_millis(millis)
 }
 
-/// What `lseq init --rf 3` would run, and what it warns of.
+/// Returns the statements and warnings of a plan with replication factor 3.
 async fn plan(running: &Running) -> (Vec<String>, Vec<String>) {
     let store = running.connect().await.unwrap();
     let schema = Schema::inspect(&store, Duration::from_secs(5)).await.unwrap();
@@ -26,10 +26,9 @@ async fn plan(running: &Running) -> (Vec<String>, Vec<String>) {
     (plan.statements().map(str::to_owned).collect(), plan.warnings().to_vec())
 }
 
-/// A cluster whose second node is upgraded already: it has another version of the schema, though our tables are the
-/// same, and other names for prepared statements.
+/// Upgrades the second node: it has the same tables, but a different schema version and statement IDs.
 fn upgrading(mut cluster: Cluster) -> Cluster {
-    cluster.nodes[1].dialect = " -- 5.0";
+    cluster.nodes[1].id_suffix = " -- 5.0";
     cluster.nodes[1].change("system.local", "schema_version", Uuid::from_u128(2).as_bytes());
     cluster
 }
@@ -55,7 +54,7 @@ async fn the_schema_is_not_changed_in_the_middle_of_a_rolling_upgrade() {
 }
 
 #[tokio::test]
-async fn s13_a_wait_without_end_is_refused_in_words() {
+async fn s13_unbounded_timeout_is_rejected() {
     let running = Cluster::with_tables().start().await;
     let store = running.connect().await.unwrap();
     let schema = Schema::inspect(&store, Duration::from_secs(5)).await.unwrap();
@@ -68,9 +67,9 @@ async fn s13_a_wait_without_end_is_refused_in_words() {
     }
 }
 
-/// S9: two tables of one name are two registers under each name in them.
+/// Two tables with the same name would hold independent copies of each sequence.
 #[tokio::test]
-async fn s9_a_table_that_is_another_one_on_one_node_is_not_used() {
+async fn s9_mismatched_table_ids_are_rejected() {
     let mut cluster = Cluster::with_tables();
     cluster.nodes[1].change("system_schema.tables", "id", Uuid::from_u128(99).as_bytes());
     let running = cluster.start().await;
@@ -80,14 +79,14 @@ async fn s9_a_table_that_is_another_one_on_one_node_is_not_used() {
     assert!(error.to_string().contains("not agreed on the tables"), "{error}");
 }
 
-async fn warnings(change: impl Fn(&mut Says)) -> Vec<String> {
+async fn warnings(change: impl Fn(&mut MockNode)) -> Vec<String> {
     let mut cluster = Cluster::new();
     cluster.nodes.iter_mut().for_each(change);
     plan(&cluster.start().await).await.1
 }
 
 #[tokio::test]
-async fn settings_that_can_not_be_seen_do_not_pass_for_safe() {
+async fn unreadable_settings_are_reported_as_unchecked() {
     let safe = warnings(|node| node.settings(&SAFE)).await;
     assert!(safe.is_empty(), "{safe:?}");
 
@@ -99,38 +98,38 @@ async fn settings_that_can_not_be_seen_do_not_pass_for_safe() {
     assert!(hidden[0].contains("not checked") && hidden[0].contains(reason), "{hidden:?}");
     assert!(hidden[0].contains("GRANT SELECT ON system_views.settings"), "{hidden:?}");
 
-    let untold = warnings(|node| node.settings(&[])).await;
-    assert!(untold[0].contains("not checked"), "{untold:?}");
+    let unreported = warnings(|node| node.settings(&[])).await;
+    assert!(unreported[0].contains("not checked"), "{unreported:?}");
 }
 
 async fn keyspace_on_scylladb(features: &str) -> String {
     let mut cluster = Cluster::new();
     cluster.nodes.iter_mut().for_each(|node| node.scylladb(features));
     let (statements, warnings) = plan(&cluster.start().await).await;
-    assert!(warnings.is_empty(), "its settings are not Cassandra's: {warnings:?}");
+    assert!(warnings.is_empty(), "Cassandra's checks do not apply to ScyllaDB: {warnings:?}");
     statements[0].clone()
 }
 
 /// With `tablets_mode_for_new_keyspaces: enforced`, a keyspace that declines tablets is refused.
 #[tokio::test]
-async fn scylladb_decides_on_tablets_where_it_has_transactions_on_them() {
+async fn tablets_are_disabled_only_without_lwt_support() {
     let old = keyspace_on_scylladb("LWT,TABLETS").await;
     assert!(old.ends_with("AND tablets = {'enabled': false}"), "{old}");
     let new = keyspace_on_scylladb("LWT,LWT_WITH_TABLETS,TABLETS").await;
     assert!(!new.contains("tablets"), "{new}");
 }
 
-/// Cassandra 5.0 with two of three nodes paused.
+/// Uses the message of Cassandra 5.0 with two of three nodes paused.
 #[tokio::test]
-async fn a_login_that_can_not_be_checked_is_an_outage_and_not_a_wrong_password() {
+async fn unavailable_auth_is_an_outage_not_a_wrong_password() {
     let refusal = async |reason| {
         let mut cluster = Cluster::new();
         cluster.nodes.iter_mut().for_each(|node| node.refuse_login(reason));
         let running = cluster.start().await;
         running.connect().await.unwrap_err()
     };
-    let away = "Unable to perform authentication: Cannot achieve consistency level QUORUM";
-    let error = refusal(away).await;
+    let unavailable = "Unable to perform authentication: Cannot achieve consistency level QUORUM";
+    let error = refusal(unavailable).await;
     assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
     assert!(error.hint().unwrap().contains("system_auth"), "{error:?}");
     let wrong = refusal("Provided username app and/or password are incorrect").await;

@@ -1,7 +1,7 @@
-//! What a store in a file must do beyond the suite: rule S16.
+//! SQLite behavior beyond the conformance suite (S16).
 
-mod damage;
-mod gone;
+mod corruption;
+mod replaced_files;
 mod locks;
 mod opening;
 mod processes;
@@ -22,7 +22,7 @@ fn within(millis: u64) -> Instant {
     Instant::now() + Duration::from_millis(millis)
 }
 
-fn soon() -> Instant {
+fn deadline() -> Instant {
     within(10_000)
 }
 
@@ -35,22 +35,22 @@ fn move_to(value: i64) -> Change {
     Change::Move { to: LamportTimestamp::new(value, node) }
 }
 
-/// Inserts the register of [`name`].
+/// Inserts and returns the row for [`name`].
 async fn insert(store: &SqliteStore) -> Row {
-    let answer = store.insert(&name(), &fresh(), soon()).await;
-    assert_eq!(answer.unwrap(), Swapped::Applied);
+    let response = store.insert(&name(), &fresh(), deadline()).await;
+    assert_eq!(response.unwrap(), Swapped::Applied);
     fresh()
 }
 
-/// A swap that is applied, and the register after it.
+/// Moves the row to `value`, asserts success and returns the new row.
 async fn swap(store: &SqliteStore, row: Row, value: i64) -> Row {
-    let answer = store.swap(&name(), &row, move_to(value), soon()).await;
-    assert_eq!(answer.unwrap(), Swapped::Applied);
+    let response = store.swap(&name(), &row, move_to(value), deadline()).await;
+    assert_eq!(response.unwrap(), Swapped::Applied);
     row.changed(move_to(value))
 }
 
 async fn read(store: &SqliteStore) -> Result<Option<Row>, StoreError> {
-    store.read(&name(), soon()).await
+    store.read(&name(), deadline()).await
 }
 
 #[track_caller]
@@ -60,6 +60,6 @@ fn assert_error<T>(result: Result<T, StoreError>, kind: StoreErrorKind, message:
     };
     assert_eq!(error.kind(), kind, "{error} ({error:?})");
     let text = error.to_string();
-    assert!(text.contains(message), "`{text}` does not say `{message}`");
+    assert!(text.contains(message), "`{text}` does not contain `{message}`");
     assert!(error.hint().is_some(), "`{text}` has no hint");
 }

@@ -1,4 +1,4 @@
-//! What can be opened, and what is refused in words and left as it was.
+//! Opening accepts valid files, and rejects others without modifying them.
 
 use std::fs;
 use std::os::unix::fs::symlink;
@@ -9,25 +9,25 @@ use lamport_seq::store::StoreErrorKind::{Corrupt, Refused};
 use super::*;
 
 #[tokio::test]
-async fn a_new_file_holds_what_was_written_when_it_is_opened_again() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("ids.db");
+async fn writes_survive_reopening() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("ids.db");
     let store = SqliteStore::open(&path).await.unwrap();
     let row = insert(&store).await;
     let row = swap(&store, row, 100).await;
     drop(store);
     let files: Vec<_> =
-        fs::read_dir(folder.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
-    assert_eq!(files, ["ids.db"], "at rest there is one file");
+        fs::read_dir(directory.path()).unwrap().map(|entry| entry.unwrap().file_name()).collect();
+    assert_eq!(files, ["ids.db"], "closing must remove the WAL files");
     let store = SqliteStore::open(&path).await.unwrap();
-    store.check(soon()).await.unwrap();
+    store.check(deadline()).await.unwrap();
     assert_eq!(read(&store).await.unwrap(), Some(row));
 }
 
-/// S16, and what design.md says of the tables.
+/// Checks the format documented in docs/design.md (S16).
 #[tokio::test]
-async fn the_file_is_what_other_tools_expect() {
-    let (_folder, store) = crate::new_file().await;
+async fn file_has_the_documented_format() {
+    let (_directory, store) = crate::new_file().await;
     insert(&store).await;
     let other = rusqlite::Connection::open(store.path()).unwrap();
     let text = |sql| other.query_row(sql, [], |row| row.get::<_, String>(0)).unwrap();
@@ -45,10 +45,10 @@ async fn the_file_is_what_other_tools_expect() {
 }
 
 #[tokio::test]
-async fn links_are_followed_once_and_the_place_is_absolute() {
-    let folder = tempfile::tempdir().unwrap();
-    let real = folder.path().canonicalize().unwrap().join("real.db");
-    let link = folder.path().join("link.db");
+async fn path_is_canonicalized() {
+    let directory = tempfile::tempdir().unwrap();
+    let real = directory.path().canonicalize().unwrap().join("real.db");
+    let link = directory.path().join("link.db");
     let by_name = SqliteStore::open(&real).await.unwrap();
     symlink(&real, &link).unwrap();
     let by_link = SqliteStore::open(&link).await.unwrap();
@@ -58,56 +58,56 @@ async fn links_are_followed_once_and_the_place_is_absolute() {
     assert_eq!(read(&by_link).await.unwrap(), Some(row));
 }
 
-/// Some names mean something else to SQLite itself: a database in memory, or a URI with options.
+/// SQLite would otherwise interpret these names as an in-memory database or a URI.
 #[tokio::test]
-async fn every_name_is_a_files_name() {
-    let folder = tempfile::tempdir().unwrap();
+async fn special_sqlite_names_are_plain_files() {
+    let directory = tempfile::tempdir().unwrap();
     for file in [":memory:", "file:ids.db?mode=memory", "a b%20c?d#e", "naïve.db"] {
-        let path = folder.path().join(file);
+        let path = directory.path().join(file);
         drop(SqliteStore::open(&path).await.unwrap());
         assert!(path.is_file(), "{file}");
     }
 }
 
-/// A program may have its path from a file of variables, with the end of a Windows line in it.
+/// For example, a path from an environment file may end in a carriage return.
 #[tokio::test]
-async fn no_new_file_gets_a_name_that_looks_like_another() {
-    let folder = tempfile::tempdir().unwrap();
+async fn lookalike_names_are_rejected_for_new_files() {
+    let directory = tempfile::tempdir().unwrap();
     for file in ["ids.db\r", "ids.db ", " ids.db", "ids.db\u{a0}", "ids\u{200b}.db"] {
-        let path = folder.path().join(file);
-        refused(&path, Refused, "no file is made under the name").await;
+        let path = directory.path().join(file);
+        assert_rejected(&path, Refused, "whitespace or an invisible character").await;
         assert!(!path.exists());
-        // An earlier version made such files, and their ids were given.
+        // Earlier versions created such files, so existing ones must still open.
         fs::write(&path, "").unwrap();
         insert(&SqliteStore::open(&path).await.unwrap()).await;
     }
 }
 
-async fn refused(path: &Path, kind: StoreErrorKind, message: &str) {
+async fn assert_rejected(path: &Path, kind: StoreErrorKind, message: &str) {
     assert_error(SqliteStore::open(path).await, kind, message);
 }
 
 #[tokio::test]
-async fn what_is_no_file_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = |name: &str| folder.path().join(name);
-    refused(Path::new(""), Refused, "empty").await;
-    refused(folder.path(), Refused, "is a folder").await;
-    refused(Path::new("/"), Refused, "is a folder").await;
-    refused(&path("missing/ids.db"), Refused, "missing does not exist").await;
-    refused(Path::new("/dev/null"), Refused, "is not a file").await;
+async fn paths_that_are_not_regular_files_are_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = |name: &str| directory.path().join(name);
+    assert_rejected(Path::new(""), Refused, "empty").await;
+    assert_rejected(directory.path(), Refused, "is a directory").await;
+    assert_rejected(Path::new("/"), Refused, "is a directory").await;
+    assert_rejected(&path("missing/ids.db"), Refused, "missing does not exist").await;
+    assert_rejected(Path::new("/dev/null"), Refused, "is not a file").await;
     symlink("nowhere", path("dangling.db")).unwrap();
-    refused(&path("dangling.db"), Refused, "leads nowhere").await;
+    assert_rejected(&path("dangling.db"), Refused, "dangling symbolic link").await;
     fs::write(path("file"), "").unwrap();
-    refused(&path("file/ids.db"), Refused, "can't be reached").await;
-    let left: Vec<_> = fs::read_dir(folder.path()).unwrap().collect();
-    assert_eq!(left.len(), 2, "nothing was made: {left:?}");
+    assert_rejected(&path("file/ids.db"), Refused, "cannot be accessed").await;
+    let left: Vec<_> = fs::read_dir(directory.path()).unwrap().collect();
+    assert_eq!(left.len(), 2, "no file may be created: {left:?}");
 }
 
 #[tokio::test]
-async fn a_file_is_made_only_if_the_caller_says_so() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("ids.db");
+async fn file_is_created_only_on_request() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("ids.db");
     let existing = || SqliteStore::builder(&path).create(false).open();
     assert_error(existing().await, Refused, "does not exist");
     assert!(!path.exists());
@@ -118,41 +118,39 @@ async fn a_file_is_made_only_if_the_caller_says_so() {
     existing().await.unwrap();
 }
 
-/// S16: with two names there would be two logs.
+/// S16: each hard link would have its own WAL.
 #[tokio::test]
-async fn a_file_with_two_names_is_refused() {
-    let (folder, store) = crate::new_file().await;
+async fn hard_linked_file_is_rejected() {
+    let (directory, store) = crate::new_file().await;
     let path = store.path().to_owned();
     drop(store);
-    let second = folder.path().join("second.db");
+    let second = directory.path().join("second.db");
     fs::hard_link(&path, &second).unwrap();
-    refused(&path, Refused, "2 names").await;
+    assert_rejected(&path, Refused, "2 hard links").await;
     fs::remove_file(second).unwrap();
     SqliteStore::open(path).await.unwrap();
 }
 
-/// S16: beside the mount point the log would be another one than beside the file itself.
+/// S16: each side of the mount would have its own WAL.
 #[cfg(target_os = "linux")]
 #[tokio::test]
-async fn a_file_that_is_mounted_by_itself_is_refused() {
-    let (folder, store) = crate::new_file().await;
-    let alone = folder.path().join("mounted.db");
-    fs::write(&alone, "").unwrap();
+#[ignore = "needs the privilege to mount"]
+async fn privileged_bind_mounted_file_is_rejected() {
+    let (directory, store) = crate::new_file().await;
+    let mounted = directory.path().join("mounted.db");
+    fs::write(&mounted, "").unwrap();
     let mount =
-        std::process::Command::new("mount").arg("--bind").args([store.path(), &alone]).output();
-    if !mount.is_ok_and(|mount| mount.status.success()) {
-        eprintln!("SKIPPED: only root can mount a file");
-        return;
-    }
-    let opened = SqliteStore::open(&alone).await;
-    std::process::Command::new("umount").arg(&alone).status().unwrap();
-    assert_error(opened, Refused, "is mounted by itself");
-    store.check(soon()).await.unwrap();
+        std::process::Command::new("mount").arg("--bind").args([store.path(), &mounted]).output();
+    assert!(mount.as_ref().unwrap().status.success(), "{mount:?}");
+    let opened = SqliteStore::open(&mounted).await;
+    std::process::Command::new("umount").arg(&mounted).status().unwrap();
+    assert_error(opened, Refused, "is mounted as a single file");
+    store.check(deadline()).await.unwrap();
 }
 
 #[tokio::test]
-async fn a_file_whose_journal_was_switched_is_switched_back() {
-    let (_folder, store) = crate::new_file().await;
+async fn opening_restores_wal_mode() {
+    let (_directory, store) = crate::new_file().await;
     let row = insert(&store).await;
     let path = store.path().to_owned();
     drop(store);
@@ -167,72 +165,72 @@ async fn a_file_whose_journal_was_switched_is_switched_back() {
 }
 
 #[tokio::test]
-async fn what_is_no_database_is_refused_and_left_alone() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("notes.txt");
+async fn non_database_file_is_rejected_and_unchanged() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("notes.txt");
     for content in ["xy", "not a database", &"0123456789".repeat(1000)] {
         fs::write(&path, content).unwrap();
-        refused(&path, Corrupt, "is not a SQLite database").await;
+        assert_rejected(&path, Corrupt, "is not a SQLite database").await;
         assert_eq!(fs::read_to_string(&path).unwrap(), content);
     }
-    // SQLite itself takes a file of one byte for an empty one.
+    // SQLite itself treats a one-byte file as empty.
     fs::write(&path, "x").unwrap();
-    refused(&path, Refused, "is not a SQLite database").await;
+    assert_rejected(&path, Refused, "is not a SQLite database").await;
     assert_eq!(fs::read_to_string(&path).unwrap(), "x");
-    let left: Vec<_> = fs::read_dir(folder.path()).unwrap().collect();
-    assert_eq!(left.len(), 1, "nothing was made beside it: {left:?}");
+    let left: Vec<_> = fs::read_dir(directory.path()).unwrap().collect();
+    assert_eq!(left.len(), 1, "no file may be created: {left:?}");
 }
 
 #[tokio::test]
-async fn another_applications_database_is_refused_and_left_alone() {
+async fn foreign_database_is_rejected_and_unchanged() {
     for (journal, setup) in [
         ("DELETE", "CREATE TABLE counters (name TEXT PRIMARY KEY, node TEXT, value INTEGER)"),
         ("WAL", "CREATE TABLE cookies (id INTEGER)"),
         ("DELETE", "PRAGMA application_id = 1"),
         ("WAL", "PRAGMA user_version = 3"),
     ] {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("other.db");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("other.db");
         let other = rusqlite::Connection::open(&path).unwrap();
         other.pragma_update(None, "journal_mode", journal).unwrap();
         other.execute_batch(setup).unwrap();
         let before = fs::read(&path).unwrap();
-        refused(&path, Refused, "is another application's SQLite database").await;
+        assert_rejected(&path, Refused, "is another application's SQLite database").await;
         assert!(fs::read(&path).unwrap() == before, "the file was changed: {setup}");
         let mode: String = other.query_row("PRAGMA journal_mode", [], |row| row.get(0)).unwrap();
         assert_eq!(mode, journal.to_lowercase());
     }
 }
 
-/// The log that an application left behind when it was killed is its own to write back.
+/// Only the owning application may recover the WAL that its crash left behind.
 #[tokio::test]
-async fn another_applications_log_is_left_alone() {
-    let (origin, folder) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+async fn foreign_wal_is_not_checkpointed() {
+    let (origin, directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
     let other = rusqlite::Connection::open(origin.path().join("other.db")).unwrap();
     other.pragma_update(None, "journal_mode", "WAL").unwrap();
     other
         .execute_batch("CREATE TABLE cookies (id INTEGER); INSERT INTO cookies VALUES (1)")
         .unwrap();
     for file in ["other.db", "other.db-wal"] {
-        fs::copy(origin.path().join(file), folder.path().join(file)).unwrap();
+        fs::copy(origin.path().join(file), directory.path().join(file)).unwrap();
     }
     let files =
-        || ["other.db", "other.db-wal"].map(|file| fs::read(folder.path().join(file)).unwrap());
+        || ["other.db", "other.db-wal"].map(|file| fs::read(directory.path().join(file)).unwrap());
     let before = files();
-    refused(&folder.path().join("other.db"), Refused, "another application").await;
-    assert!(files() == before, "the log was written back");
+    assert_rejected(&directory.path().join("other.db"), Refused, "another application").await;
+    assert!(files() == before, "the WAL was checkpointed");
 }
 
 #[tokio::test]
-async fn a_later_format_is_refused_by_both_versions_names() {
-    let (_folder, store) = crate::new_file().await;
+async fn newer_format_is_rejected_with_both_versions() {
+    let (_directory, store) = crate::new_file().await;
     let path = store.path().to_owned();
     drop(store);
     let later = rusqlite::Connection::open(&path).unwrap();
     later.pragma_update(None, "user_version", 2).unwrap();
     drop(later);
     let before = fs::read(&path).unwrap();
-    refused(&path, Refused, "tables of format 2, and this version of lamport-seq knows format 1")
+    assert_rejected(&path, Refused, "tables of format 2, but this version of lamport-seq supports only format 1")
         .await;
     assert!(fs::read(&path).unwrap() == before);
 }

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::fs::{self, File};
 use std::io::Write;
-use std::os::unix::fs::{MetadataExt, PermissionsExt};
+use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
@@ -16,69 +16,70 @@ use super::*;
 const ROLE: &str = "LAMPORT_SEQ_TEST_ROLE";
 const FILE: &str = "LAMPORT_SEQ_TEST_FILE";
 
-/// This test program again, as another process that runs [`child`] in a role.
+/// Returns a command that runs [`child`] with `role` in a new process.
 fn process(role: &str, file: &Path) -> Command {
-    let mut command = Command::new(env::current_exe().unwrap());
-    command.args(["--exact", "sqlite::processes::child", "--nocapture"]);
+    process_from(&env::current_exe().unwrap(), role, file)
+}
+
+fn process_from(executable: &Path, role: &str, file: &Path) -> Command {
+    let mut command = Command::new(executable);
+    command.args(["--exact", "sqlite::processes::child", "--ignored", "--nocapture"]);
     command.env(ROLE, role).env(FILE, file).stdout(Stdio::null());
     command
 }
 
-/// Does nothing, but in a process that [`process`] has started.
 #[tokio::test]
+#[ignore = "subprocess entry point"]
 async fn child() {
-    let (Ok(role), Ok(file)) = (env::var(ROLE), env::var(FILE)) else {
-        return;
-    };
-    let file = PathBuf::from(file);
+    let role = env::var(ROLE).expect("only other tests may run this entry point");
+    let file = PathBuf::from(env::var(FILE).unwrap());
     match role.split_once(' ') {
         Some(("reserve", count)) => reserve(&file, count.parse().unwrap()).await,
         None if role == "full" => writes_fail(&file).await,
         None if role == "forbidden" => forbidden(&file).await,
-        None if role == "crowded" => crowded(&file).await,
+        None if role == "crowded" => exhaust_descriptors(&file).await,
         _ => panic!("no such role: {role}"),
     }
 }
 
-/// A client: opens the file, makes its one register if it is the first, and reserves ranges of 10 ids. It notes each
-/// beside the file, one a line, when it has been told that it was applied.
+/// Reserves `count` ranges of 10 IDs, and logs the end of each applied range to a per-process file.
 async fn reserve(path: &Path, count: u32) {
     let store = SqliteStore::open(path).await.unwrap();
-    let mut notes =
+    let mut log =
         File::create(path.with_extension(format!("{}.ids", std::process::id()))).unwrap();
-    store.insert(&name(), &fresh(), soon()).await.unwrap();
+    store.insert(&name(), &fresh(), deadline()).await.unwrap();
     for attempt in 0..count {
         loop {
             let row = read(&store).await.unwrap().unwrap();
             let node = Uuid::from_u64_pair(std::process::id().into(), attempt.into());
             let to = LamportTimestamp::new(row.timestamp.value + 10, node);
-            let answer = store.swap(&name(), &row, Change::Move { to }, soon()).await;
-            if answer.unwrap() == Swapped::Applied {
-                // In one write: a line that lost its end to a kill would be read as one with the next.
-                notes.write_all(format!("{}\n", to.value).as_bytes()).unwrap();
+            let response = store.swap(&name(), &row, Change::Move { to }, deadline()).await;
+            if response.unwrap() == Swapped::Applied {
+                // Use a single write, so that a kill cannot leave a partial line.
+                log.write_all(format!("{}\n", to.value).as_bytes()).unwrap();
                 break;
             }
         }
     }
 }
 
-/// The last ids of all ranges that clients of `path` have noted.
-fn noted(path: &Path) -> Vec<i64> {
+/// Returns the last ID of every range that the clients logged.
+fn logged(path: &Path) -> Vec<i64> {
     let entries = fs::read_dir(path.parent().unwrap()).unwrap().map(|entry| entry.unwrap().path());
-    let notes = entries.filter(|path| path.extension().is_some_and(|ending| ending == "ids"));
-    let text: String = notes.map(|notes| fs::read_to_string(notes).unwrap()).collect();
+    let log = entries.filter(|path| path.extension().is_some_and(|extension| extension == "ids"));
+    let text: String = log.map(|log| fs::read_to_string(log).unwrap()).collect();
     text.lines().map(|line| line.parse().unwrap()).collect()
 }
 
-/// No range was noted twice, and the register has come as far as they say.
+/// Asserts that no range was duplicated, that the row covers all ranges and that the file is intact.
 async fn check_ranges(path: &Path, at_least: usize) {
-    let noted = noted(path);
-    let distinct: BTreeSet<_> = noted.iter().copied().collect();
-    assert_eq!(distinct.len(), noted.len(), "a range was given twice");
-    assert!(noted.len() >= at_least, "only {} ranges were given", noted.len());
+    let logged = logged(path);
+    let distinct: BTreeSet<_> = logged.iter().copied().collect();
+    assert_eq!(distinct.len(), logged.len(), "a range was issued twice");
+    assert!(logged.len() >= at_least, "only {} ranges were issued", logged.len());
     let row = read(&SqliteStore::open(path).await.unwrap()).await.unwrap().unwrap();
     let (value, last) = (row.timestamp.value, *distinct.last().unwrap());
-    assert!(value >= last, "the register is at {value}, and {last} was given");
+    assert!(value >= last, "the row is at {value}, but {last} was issued");
     let other = rusqlite::Connection::open(path).unwrap();
     let integrity: String =
         other.query_row("PRAGMA integrity_check", [], |row| row.get(0)).unwrap();
@@ -88,8 +89,8 @@ async fn check_ranges(path: &Path, at_least: usize) {
 #[tokio::test]
 async fn eight_processes_open_one_new_file_and_share_it() {
     for _ in 0..5 {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("ids.db");
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("ids.db");
         let children: Vec<_> =
             (0..8).map(|_| process("reserve 25", &path).spawn().unwrap()).collect();
         for mut child in children {
@@ -102,9 +103,9 @@ async fn eight_processes_open_one_new_file_and_share_it() {
 }
 
 #[tokio::test]
-async fn clients_that_are_killed_leave_a_sound_file_to_the_others() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("ids.db");
+async fn killed_clients_leave_the_file_consistent() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("ids.db");
     let start = |count: u32| process(&format!("reserve {count}"), &path).spawn().unwrap();
     let survivors: Vec<Child> = (0..3).map(|_| start(150)).collect();
     for round in 0..8 {
@@ -121,21 +122,21 @@ async fn clients_that_are_killed_leave_a_sound_file_to_the_others() {
     check_ranges(&path, 450).await;
 }
 
-/// S3: when the disk takes no more, nobody knows what it has taken.
+/// If the disk fills up during COMMIT, the transaction may or may not be durable.
 #[tokio::test]
 async fn s3_a_failed_commit_is_unknown() {
-    let (_folder, store) = crate::new_file().await;
+    let (_directory, store) = crate::new_file().await;
     insert(&store).await;
     let path = store.path().to_owned();
     drop(store);
-    // No file of the child may grow beyond 64 KiB (128 blocks): the log is the first to try.
-    limited(r#"trap "" XFSZ; ulimit -f 128"#, "full", &path);
+    // Limit files to 64 KiB (128 blocks). The WAL reaches the limit first.
+    run_with_limits(r#"trap "" XFSZ; ulimit -f 128"#, "full", &path);
     let row = read(&SqliteStore::open(&path).await.unwrap()).await.unwrap().unwrap();
     assert!(row.timestamp.value > 0, "some swaps were applied before the limit");
 }
 
-/// Runs [`child`] in a role, after a shell has set limits to it.
-fn limited(limits: &str, role: &str, file: &Path) {
+/// Runs [`child`] under the given shell resource limits.
+fn run_with_limits(limits: &str, role: &str, file: &Path) {
     let mut shell = Command::new("sh");
     shell.args(["-c", &format!(r#"{limits}; exec "$@""#), "sh"]);
     let child = process(role, file);
@@ -147,15 +148,15 @@ fn limited(limits: &str, role: &str, file: &Path) {
 async fn writes_fail(path: &Path) {
     let store = SqliteStore::open(path).await.unwrap();
     let mut row = read(&store).await.unwrap().unwrap();
-    // While somebody reads an old state, the log can't begin again: it grows until it meets the limit.
+    // An open reader prevents WAL truncation, so the WAL grows until it reaches the limit.
     let reader = rusqlite::Connection::open(path).unwrap();
     reader.execute_batch("BEGIN; SELECT * FROM counters").unwrap();
     let mut failures = 0;
     for value in 1..=40 {
-        match store.swap(&name(), &row, move_to(value), soon()).await {
-            Ok(answer) => {
-                assert_eq!(answer, Swapped::Applied);
-                assert_eq!(failures, 0, "a file that can't grow has grown");
+        match store.swap(&name(), &row, move_to(value), deadline()).await {
+            Ok(response) => {
+                assert_eq!(response, Swapped::Applied);
+                assert_eq!(failures, 0, "a write succeeded after the limit was reached");
                 row = row.changed(move_to(value));
             }
             Err(error) => {
@@ -167,54 +168,57 @@ async fn writes_fail(path: &Path) {
                 );
             }
         }
-        // The transaction that failed is not in the way of the next call.
+        // The failed transaction does not block the next call.
         assert_eq!(read(&store).await.unwrap(), Some(row));
     }
     assert!(failures > 0, "the limit was never met");
 }
 
-/// Rights are checked as somebody who has none; whoever runs the tests as root has all.
+/// Root bypasses file permissions, so in that case the child runs as an unprivileged user.
 #[tokio::test]
-async fn a_file_or_folder_that_may_not_be_written_is_refused() {
-    let folder = tempfile::tempdir().unwrap();
-    let path = folder.path().join("ids.db");
+async fn read_only_file_or_directory_is_rejected() {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join("ids.db");
     drop(SqliteStore::open(&path).await.unwrap());
     let allow =
         |path: &Path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
-    allow(&path, 0o444);
-    allow(folder.path(), 0o555);
     let mut command = process("forbidden", &path);
-    if fs::metadata("/proc/self").unwrap().uid() == 0 {
+    if rustix::process::geteuid().is_root() {
+        // The build directory may be private to root. Copy in a subprocess, so that concurrently
+        // forked children cannot inherit a writable descriptor and cause ETXTBSY.
+        let copy = directory.path().join("child");
+        assert!(Command::new("cp").arg(command.get_program()).arg(&copy).status().unwrap().success());
+        allow(&copy, 0o555);
+        command = process_from(&copy, "forbidden", &path);
         command.uid(65534).gid(65534);
     }
+    allow(&path, 0o444);
+    allow(directory.path(), 0o555);
     let status = command.status();
-    allow(folder.path(), 0o755);
-    match status {
-        Ok(status) => assert!(status.success()),
-        Err(error) => eprintln!("SKIPPED: nobody else can run this program: {error}"),
-    }
+    allow(directory.path(), 0o755);
+    assert!(status.unwrap().success());
 }
 
 async fn forbidden(path: &Path) {
-    assert_error(SqliteStore::open(path).await, Refused, "can't be written");
+    assert_error(SqliteStore::open(path).await, Refused, "cannot be written");
     let new = path.with_extension("new");
-    assert_error(SqliteStore::open(&new).await, Refused, "can't be opened");
+    assert_error(SqliteStore::open(&new).await, Refused, "cannot be opened");
     assert!(!new.exists());
 }
 
 #[tokio::test]
-async fn a_process_without_file_handles_goes_on_as_soon_as_it_has_some() {
-    let (_folder, store) = crate::new_file().await;
+async fn opening_recovers_from_file_descriptor_exhaustion() {
+    let (_directory, store) = crate::new_file().await;
     insert(&store).await;
-    limited("ulimit -n 64", "crowded", store.path());
+    run_with_limits("ulimit -n 64", "crowded", store.path());
 }
 
-async fn crowded(path: &Path) {
+async fn exhaust_descriptors(path: &Path) {
     let open = SqliteStore::open(path).await.unwrap();
     let taken: Vec<File> = std::iter::from_fn(|| File::open("/dev/null").ok()).collect();
     assert!((1..64).contains(&taken.len()), "the limit was never met");
-    assert_error(SqliteStore::open(path).await, NotApplied, "can't be opened now");
-    assert_eq!(read(&open).await.unwrap(), Some(fresh()), "what is open needs no more");
+    assert_error(SqliteStore::open(path).await, NotApplied, "cannot be opened now");
+    assert_eq!(read(&open).await.unwrap(), Some(fresh()), "an open store needs no new descriptors");
     drop(taken);
     assert_eq!(read(&SqliteStore::open(path).await.unwrap()).await.unwrap(), Some(fresh()));
 }

@@ -29,16 +29,16 @@ impl fmt::Display for Host {
     }
 }
 
-/// Reads `host[:port][,host...]`.
+/// Parses `host[:port][,host...]`.
 pub(super) fn parse(text: &str) -> Result<Vec<Host>, Error> {
     text.split(',').enumerate().map(|(index, text)| host(index + 1, text.trim_ascii())).collect()
 }
 
-/// An error names a host by its place, because its text may be a password that lacks an `@`.
-fn host(place: usize, text: &str) -> Result<Host, Error> {
+/// Errors identify the host by position, because its text may contain a misplaced password.
+fn host(position: usize, text: &str) -> Result<Host, Error> {
     if text.contains('@') {
         return Err(invalid(format!(
-            "host {place} has an `@` in it: write host[:port], and give the user and the password apart"
+            "host {position} contains `@`; expected host[:port], with the user and password set separately"
         )));
     }
     let (name, port) = match text.strip_prefix('[') {
@@ -46,7 +46,7 @@ fn host(place: usize, text: &str) -> Result<Host, Error> {
             let (name, port) = bracketed.split_once(']').unwrap_or(("", ""));
             if name.parse::<Ipv6Addr>().is_err() {
                 return Err(invalid(format!(
-                    "host {place} of the store URL is not an IPv6 address in brackets"
+                    "host {position} of the store URL is not an IPv6 address in brackets"
                 )));
             }
             (name, port)
@@ -61,19 +61,18 @@ fn host(place: usize, text: &str) -> Result<Host, Error> {
             .filter(|port| *port > 0)
             .ok_or_else(|| {
                 invalid(format!(
-                    "host {place} of the store URL: the port is not a number from 1 to 65535 (an IPv6 address is written in \
-                     brackets, a user before an `@`)"
+                    "host {position} of the store URL: the port is not a number from 1 to 65535 (an IPv6 address must be written in brackets, and a user must be followed by `@`)"
                 ))
             })?,
         None => {
-            let message = format!("host {place} of the store URL has text behind its bracket");
+            let message = format!("host {position} of the store URL has text after the closing bracket");
             return Err(invalid(message));
         }
     };
-    let fits = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | ':');
-    if name.is_empty() || !name.chars().all(fits) {
+    let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | ':');
+    if name.is_empty() || !name.chars().all(is_allowed) {
         return Err(invalid(format!(
-            "host {place} of the store URL is neither a name nor an address: write host[:port][,host...]"
+            "host {position} of the store URL is neither a name nor an address; expected host[:port][,host...]"
         )));
     }
     let name = name.to_owned();

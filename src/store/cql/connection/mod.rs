@@ -1,4 +1,4 @@
-//! Connecting: from options to a session of the driver.
+//! Builds a driver session from [`CqlOptions`].
 
 mod auth;
 pub(super) mod host;
@@ -25,49 +25,48 @@ use tokio::time::Instant;
 use self::host::{DEFAULT_PORT, Host};
 use self::options::CqlOptions;
 use crate::error::{Error, invalid};
-use crate::store::cql::schema::POLL;
+use crate::store::cql::schema::AGREEMENT_INTERVAL;
 use crate::store::{StoreError, StoreErrorKind};
 
-/// How long a silent node may hold up a session that is being built, less the answer's own time: the driver has no
-/// other bound for a node that accepts connections and says nothing.
-const KEEPALIVE: Duration = Duration::from_millis(1500);
+/// Keepalives are the driver's only way to detect a node that accepts connections but never responds. This interval plus the keepalive timeout bounds how long such a node delays connecting.
+const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(1500);
 
-/// How long a node may take to say that it is alive: the request timeout, within these bounds.
-const PATIENCE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(10));
+/// The keepalive timeout is the request timeout, clamped to these bounds.
+const KEEPALIVE_TIMEOUT_BOUNDS: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(10));
 
-/// Connects, within the options' time.
+/// Connects within the configured connect timeout.
 pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
     options.check()?;
-    let began = Instant::now();
+    let started = Instant::now();
     let builder = auth::configure(builder(options)?, options).await?;
-    let built = tokio::time::timeout_at(began + options.connect_timeout, builder.build()).await;
+    let built = tokio::time::timeout_at(started + options.connect_timeout, builder.build()).await;
     let failure = match built {
         Ok(Ok(session)) => {
-            datacenter_is_there(options, &session)?;
+            check_datacenter(options, &session)?;
             return Ok(session);
         }
-        Ok(Err(error)) => reason::session(&error).into_error("can't connect"),
+        Ok(Err(error)) => reason::session(&error).into_error("cannot connect"),
         Err(_) => {
-            let message = format!("no answer within {:?}", options.connect_timeout);
+            let message = format!("no response within {:?}", options.connect_timeout);
             StoreError::new(StoreErrorKind::NotApplied, message)
         }
     };
     let failure = match failure.hint() {
         Some(_) => failure,
-        None => failure.with_hint("is the cluster up, and are host and port right?"),
+        None => failure.with_hint("check that the cluster is running and that the host and port are correct"),
     };
-    Err(Error::from_read_error(options.location().into(), began.elapsed(), failure))
+    Err(Error::from_read_error(options.location().into(), started.elapsed(), failure))
 }
 
-/// Fails if the preferred datacenter does not exist: the driver would say nothing.
-fn datacenter_is_there(options: &CqlOptions, session: &Session) -> Result<(), Error> {
+/// Fails if the preferred datacenter does not exist, which the driver would silently ignore.
+fn check_datacenter(options: &CqlOptions, session: &Session) -> Result<(), Error> {
     let Some(wanted) = &options.datacenter else {
         return Ok(());
     };
     let cluster = session.get_cluster_state();
     let nodes = cluster.get_nodes_info().iter();
     let known: BTreeSet<_> = nodes.filter_map(|node| node.datacenter.as_deref()).collect();
-    // The driver starts without metadata if it can't read it.
+    // The driver starts without metadata if it cannot read it.
     if known.is_empty() || known.contains(wanted.as_str()) {
         return Ok(());
     }
@@ -90,15 +89,15 @@ fn builder(options: &CqlOptions) -> Result<SessionBuilder, Error> {
         .known_nodes(hosts)
         .connection_timeout(step)
         .hostname_resolution_timeout(Some(step))
-        .keepalive_interval(KEEPALIVE)
-        .keepalive_timeout(options.request_timeout.clamp(PATIENCE.0, PATIENCE.1))
+        .keepalive_interval(KEEPALIVE_INTERVAL)
+        .keepalive_timeout(options.request_timeout.clamp(KEEPALIVE_TIMEOUT_BOUNDS.0, KEEPALIVE_TIMEOUT_BOUNDS.1))
         .metadata_request_clientside_timeout(options.connect_timeout)
         .metadata_request_serverside_timeout(options.connect_timeout)
-        // Replica lists come from the keyspace's metadata; other keyspaces are of no use.
+        // Routing needs the metadata of this keyspace only.
         .keyspaces_to_fetch([options.keyspace.clone()])
         .fetch_schema_metadata(true)
-        // After each change of the schema, of which `lseq init` makes six.
-        .schema_agreement_interval(POLL)
+        // Poll often, since `lseq init` waits for agreement after each of six schema changes.
+        .schema_agreement_interval(AGREEMENT_INTERVAL)
         .compression(None)
         .custom_identity(identity)
         .driver_config_reporting(false);
@@ -106,12 +105,12 @@ fn builder(options: &CqlOptions) -> Result<SessionBuilder, Error> {
         builder = builder.prefer_datacenter(datacenter.clone());
     }
     if !options.addresses.is_empty() {
-        builder = builder.address_translator(Arc::new(Map(options.addresses.clone())));
+        builder = builder.address_translator(Arc::new(AddressMap(options.addresses.clone())));
     }
-    encrypted(builder, options)
+    with_tls(builder, options)
 }
 
-/// `[::1]:9042` or `db1:9042`, as the resolver wants it.
+/// Formats a host with an explicit port, as the resolver requires.
 fn contact_point(host: &Host) -> String {
     match host.port {
         DEFAULT_PORT => format!("{host}:{DEFAULT_PORT}"),
@@ -120,7 +119,7 @@ fn contact_point(host: &Host) -> String {
 }
 
 #[cfg(feature = "tls")]
-fn encrypted(builder: SessionBuilder, options: &CqlOptions) -> Result<SessionBuilder, Error> {
+fn with_tls(builder: SessionBuilder, options: &CqlOptions) -> Result<SessionBuilder, Error> {
     Ok(match &options.tls {
         Some(files) => builder.tls_context(Some(tls::config(files)?)),
         None => builder,
@@ -128,7 +127,7 @@ fn encrypted(builder: SessionBuilder, options: &CqlOptions) -> Result<SessionBui
 }
 
 #[cfg(not(feature = "tls"))]
-fn encrypted(builder: SessionBuilder, options: &CqlOptions) -> Result<SessionBuilder, Error> {
+fn with_tls(builder: SessionBuilder, options: &CqlOptions) -> Result<SessionBuilder, Error> {
     match &options.tls {
         Some(_) => Err(invalid("this build has no TLS: build it with the feature `tls`")),
         None => Ok(builder),
@@ -136,10 +135,10 @@ fn encrypted(builder: SessionBuilder, options: &CqlOptions) -> Result<SessionBui
 }
 
 /// Addresses of nodes behind forwarded ports. Other nodes are reached at their own address.
-struct Map(HashMap<SocketAddr, SocketAddr>);
+struct AddressMap(HashMap<SocketAddr, SocketAddr>);
 
 #[async_trait]
-impl AddressTranslator for Map {
+impl AddressTranslator for AddressMap {
     async fn translate_address(
         &self,
         peer: &UntranslatedPeer,
@@ -148,16 +147,15 @@ impl AddressTranslator for Map {
     }
 }
 
-impl Map {
-    /// The driver takes the port of the contact point for that of every node, which it is not behind forwarded ports:
-    /// a node whose address is in the map once is known by that alone.
+impl AddressMap {
+    /// The driver assumes that every node uses the contact point's port, which is wrong with port forwarding. A node whose IP address has exactly one entry is therefore matched regardless of port.
     fn public(&self, private: SocketAddr) -> SocketAddr {
-        let of_host = || {
+        let by_ip = || {
             let mut same = self.0.iter().filter(|(key, _)| key.ip() == private.ip());
             same.next().filter(|_| same.next().is_none())
         };
         let exact = self.0.get_key_value(&private);
-        exact.or_else(of_host).map_or(private, |(_, public)| *public)
+        exact.or_else(by_ip).map_or(private, |(_, public)| *public)
     }
 }
 
@@ -167,12 +165,12 @@ mod tests {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     use tokio::net::{TcpListener, TcpStream};
 
-    const SOON: Duration = Duration::from_secs(2);
+    const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
     #[test]
-    fn a_node_is_mapped_by_its_address_whatever_port_the_driver_takes_for_its_own() {
+    fn unique_ip_is_mapped_regardless_of_port() {
         let at = |text: &str| text.parse::<SocketAddr>().unwrap();
-        let map = Map(HashMap::from([
+        let map = AddressMap(HashMap::from([
             (at("10.0.0.1:9042"), at("127.0.0.1:9141")),
             (at("10.0.0.2:9042"), at("127.0.0.1:9142")),
             (at("10.0.0.2:9043"), at("127.0.0.1:9143")),
@@ -180,26 +178,26 @@ mod tests {
         assert_eq!(map.public(at("10.0.0.1:9042")), at("127.0.0.1:9141"));
         assert_eq!(map.public(at("10.0.0.1:9141")), at("127.0.0.1:9141"));
         assert_eq!(map.public(at("10.0.0.2:9043")), at("127.0.0.1:9143"));
-        assert_eq!(map.public(at("10.0.0.2:1")), at("10.0.0.2:1"), "either could be meant");
+        assert_eq!(map.public(at("10.0.0.2:1")), at("10.0.0.2:1"), "the IP address is ambiguous");
         assert_eq!(map.public(at("10.0.0.3:9042")), at("10.0.0.3:9042"));
     }
 
-    /// The error of connecting to `hosts`, with its causes. Fails if it comes too late.
+    /// Asserts that connecting fails in time, and returns the error with its causes and hint.
     async fn failure(hosts: &str) -> String {
         let options = CqlOptions::new(hosts, "shop").unwrap().user("app");
-        let options = options.password("s3cret").connect_timeout(SOON);
-        let began = Instant::now();
+        let options = options.password("s3cret").connect_timeout(CONNECT_TIMEOUT);
+        let started = Instant::now();
         let error = session(&options).await.unwrap_err();
-        assert!(began.elapsed() < SOON + Duration::from_millis(500));
+        assert!(started.elapsed() < CONNECT_TIMEOUT + Duration::from_millis(500));
         assert!(error.is_retryable() || matches!(error, Error::Refused { .. }));
-        let told = format!("{:#} ({:?})", anyhow::Error::from(error.clone()), error.hint());
-        assert!(!format!("{told}{error:?}").contains("s3cret"), "{told}");
-        assert!(!told.contains('\n'), "{told}");
-        told
+        let message = format!("{:#} ({:?})", anyhow::Error::from(error.clone()), error.hint());
+        assert!(!format!("{message}{error:?}").contains("s3cret"), "{message}");
+        assert!(!message.contains('\n'), "{message}");
+        message
     }
 
-    /// A server that does this with every connection.
-    async fn peer<F, D>(behave: F) -> String
+    /// Starts a server that passes each connection to `handle`, and returns its address.
+    async fn peer<F, D>(handle: F) -> String
     where
         F: Fn(TcpStream) -> D + Send + 'static,
         D: Future<Output = ()> + Send + 'static,
@@ -208,61 +206,61 @@ mod tests {
         let address = listener.local_addr().unwrap().to_string();
         tokio::spawn(async move {
             while let Ok((stream, _)) = listener.accept().await {
-                tokio::spawn(behave(stream));
+                tokio::spawn(handle(stream));
             }
         });
         address
     }
 
     #[tokio::test]
-    async fn nobody_there() {
+    async fn reports_a_refused_connection() {
         let free = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr();
-        let told = failure(&free.unwrap().to_string()).await;
-        assert!(told.contains("can't connect: connection refused"), "{told}");
+        let message = failure(&free.unwrap().to_string()).await;
+        assert!(message.contains("cannot connect: connection refused"), "{message}");
     }
 
     #[tokio::test]
-    async fn no_such_host() {
-        let told = failure("no-such-host.invalid:9142").await;
-        assert!(told.contains("unknown host: no-such-host.invalid"), "{told}");
+    async fn reports_an_unknown_host() {
+        let message = failure("no-such-host.invalid:9142").await;
+        assert!(message.contains("unknown host: no-such-host.invalid"), "{message}");
     }
 
     #[tokio::test]
-    async fn a_node_that_says_nothing() {
+    async fn reports_an_unresponsive_node() {
         let address = peer(async |stream| {
             tokio::time::sleep(Duration::from_secs(60)).await;
             drop(stream);
         });
-        let told = failure(&address.await).await;
-        assert!(told.contains("no answer within 2s"), "{told}");
+        let message = failure(&address.await).await;
+        assert!(message.contains("no response within 2s"), "{message}");
     }
 
     #[tokio::test]
-    async fn a_port_that_hangs_up() {
+    async fn reports_a_closed_connection() {
         let address = peer(async |mut stream: TcpStream| {
-            let mut word = [0; 9];
-            let _ = stream.read_exact(&mut word).await;
+            let mut header = [0; 9];
+            let _ = stream.read_exact(&mut header).await;
         });
-        let told = failure(&address.await).await;
-        assert!(told.contains("closed before a word was said"), "{told}");
-        assert!(told.contains("tls=true"), "{told}");
+        let message = failure(&address.await).await;
+        assert!(message.contains("closed before any response"), "{message}");
+        assert!(message.contains("tls=true"), "{message}");
     }
 
     #[tokio::test]
-    async fn a_port_that_speaks_something_else() {
+    async fn reports_a_non_cql_server() {
         let address = peer(async |mut stream: TcpStream| {
             let _ = stream.write_all(b"HTTP/1.1 400 Bad Request\r\n\r\n").await;
             tokio::time::sleep(Duration::from_secs(60)).await;
         });
-        let told = failure(&address.await).await;
-        assert!(told.contains("no CQL is spoken there"), "{told}");
+        let message = failure(&address.await).await;
+        assert!(message.contains("did not respond with CQL"), "{message}");
     }
 
     #[tokio::test]
-    async fn one_bad_contact_point_is_not_the_end() {
+    async fn tries_the_next_contact_point_after_an_unknown_host() {
         let free = TcpListener::bind("127.0.0.1:0").await.unwrap().local_addr();
         let hosts = format!("no-such-host.invalid,{}", free.unwrap());
-        let told = failure(&hosts).await;
-        assert!(told.contains("connection refused"), "{told}");
+        let message = failure(&hosts).await;
+        assert!(message.contains("connection refused"), "{message}");
     }
 }

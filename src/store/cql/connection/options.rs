@@ -1,4 +1,4 @@
-//! Where a cluster is and how to talk to it.
+//! Connection options for a cluster.
 
 use std::collections::HashMap;
 use std::fmt;
@@ -9,17 +9,15 @@ use std::time::Duration;
 use super::host::{self, Host};
 use crate::error::{Error, invalid};
 
-/// Longer than the server's own timeouts for a lightweight transaction (1.8 s of contention, 2 s for a write), so
-/// that its verdict usually comes first (S8).
+/// Exceeds the server's lightweight transaction timeouts (1.8 s for contention, 2 s for a write), so that the server usually responds first (S8).
 pub(crate) const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What bounds a timeout of these options.
-const TIMEOUTS: std::ops::RangeInclusive<Duration> =
+const TIMEOUT_RANGE: std::ops::RangeInclusive<Duration> =
     Duration::from_millis(100)..=Duration::from_secs(300);
 
-/// How to reach the tables in a Cassandra or ScyllaDB cluster.
+/// Connection options for a Cassandra or ScyllaDB cluster.
 ///
 /// # Example
 ///
@@ -27,7 +25,7 @@ const TIMEOUTS: std::ops::RangeInclusive<Duration> =
 /// use lamport_seq::store::cql::CqlOptions;
 ///
 /// let options = CqlOptions::from_url("cassandra://app@db1,db2:9142/shop?dc=berlin")?
-///     .password("not in the URL, where it would end in logs");
+///     .password("s3cret");
 /// assert_eq!(options.location(), "cassandra://db1,db2:9142/shop");
 /// # Ok::<(), lamport_seq::Error>(())
 /// ```
@@ -48,7 +46,7 @@ pub struct CqlOptions {
     pub(crate) connect_timeout: Duration,
 }
 
-/// The files of an encrypted connection, all PEM.
+/// Paths of the PEM files used for TLS.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) struct TlsFiles {
     pub(crate) ca: PathBuf,
@@ -56,14 +54,13 @@ pub(crate) struct TlsFiles {
 }
 
 impl CqlOptions {
-    /// The cluster at `hosts`, written `host[:port][,host...]`, and a keyspace in it.
+    /// Creates options for `keyspace` in the cluster at `hosts`, written as `host[:port][,host...]`.
     ///
-    /// The port is 9042 unless given; an IPv6 address is written in brackets. The name of the keyspace is compared
-    /// letter by letter, unlike in CQL without quotes: 1 to 48 of `a-z A-Z 0-9 _`, a letter first.
+    /// The default port is 9042, and IPv6 addresses need brackets. The keyspace name is case-sensitive, unlike an unquoted CQL name. It must start with a letter and have at most 48 ASCII letters, digits or underscores.
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidOption`] says what is wrong. Nothing is sent.
+    /// Returns [`Error::InvalidOption`] if a host or the keyspace name is invalid.
     pub fn new(hosts: &str, keyspace: &str) -> Result<Self, Error> {
         Ok(Self {
             scheme: "cassandra",
@@ -81,13 +78,13 @@ impl CqlOptions {
         })
     }
 
-    /// The user to log in as. The default is none, for a cluster that asks for none.
+    /// Sets the user to log in as. By default, the client does not authenticate.
     pub fn user(mut self, user: impl Into<String>) -> Self {
         self.user = Some(user.into());
         self
     }
 
-    /// The user's password. It appears in no error, log or [`Debug`] output. Without a user it is not used.
+    /// Sets the password. It never appears in errors, logs or [`Debug`] output, and is ignored without a user.
     pub fn password(mut self, password: impl Into<String>) -> Self {
         self.password = Some(password.into());
         self
@@ -104,35 +101,35 @@ impl CqlOptions {
         self
     }
 
-    /// The datacenter whose nodes are asked first. The default is none.
+    /// Sets the preferred datacenter. By default there is none.
     ///
-    /// It changes which node coordinates, not what is asked of the others: reads and writes are serial over all
-    /// datacenters that the keyspace is replicated to (S8).
+    /// This affects only the choice of coordinator. Reads and writes remain serial across all datacenters that replicate the keyspace (S8).
     pub fn datacenter(mut self, datacenter: impl Into<String>) -> Self {
         self.datacenter = Some(datacenter.into());
         self
     }
 
-    /// What the names of the tables begin with. The default is nothing: `counters`, `sequences`, `lseq_meta`.
+    /// Sets a prefix for all table names. By default there is none.
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidOption`] if it is not 1 to 32 of `a-z A-Z 0-9 _`, a letter first.
+    /// Returns [`Error::InvalidOption`] unless `prefix` starts with a letter and has at most 32 ASCII letters, digits or underscores.
     pub fn prefix(mut self, prefix: &str) -> Result<Self, Error> {
         self.prefix = table_prefix(prefix)?;
         Ok(self)
     }
 
-    /// Encrypts the connections, and trusts the authorities in the PEM file `ca` alone. The default is plain text.
+    /// Enables TLS, trusting only the certificate authorities in the PEM file `ca`. The default is plaintext.
     ///
-    /// The certificates of the nodes must name their addresses. Needs the feature `tls`.
+    /// Each node's certificate must list its IP address as a subject alternative name. Requires the `tls` feature.
     pub fn tls(mut self, ca: impl Into<PathBuf>) -> Self {
         self.tls.get_or_insert_default().ca = ca.into();
         self
     }
 
-    /// Shows the nodes a certificate, for clusters with `require_client_auth`. Use it together with
-    /// [`tls`](Self::tls). Both files are PEM.
+    /// Sets the PEM certificate and key for clusters with `require_client_auth`. Requires [`tls`](Self::tls).
+    ///
+    /// Both files are read again for every full handshake. If they are invalid or do not match, the last good pair is used and the reason is logged once.
     pub fn client_certificate(
         mut self,
         certificate: impl Into<PathBuf>,
@@ -142,43 +139,41 @@ impl CqlOptions {
         self
     }
 
-    /// Reaches the node that calls itself `private` at `public`, for clusters behind forwarded ports.
+    /// Connects to `public` for the node that advertises `private`, for clusters behind port forwarding.
     ///
-    /// Nodes that are not mapped are reached as they call themselves. Contact points are never mapped.
+    /// Unmapped nodes are reached at their advertised address. Contact points are never mapped.
     pub fn map_address(mut self, private: SocketAddr, public: SocketAddr) -> Self {
         self.addresses.insert(private, public);
         self
     }
 
-    /// How long to wait for the answer to one statement, 100 ms to 5 min. The default is 3 s.
+    /// Sets the timeout for one statement, from 100 ms to 5 min. The default is 3 s.
     ///
-    /// It should be longer than the server's own timeouts (`cas_contention_timeout`, 1.8 s, and
-    /// `write_request_timeout`, 2 s): an answer that comes too late leaves an unknown outcome, and a gap. A caller's
-    /// deadline that comes first always wins.
+    /// It should exceed the server's `cas_contention_timeout` (1.8 s) and `write_request_timeout` (2 s), since a late response leaves an unknown outcome and a gap. An earlier caller deadline takes precedence.
     pub fn request_timeout(mut self, timeout: Duration) -> Self {
         self.request_timeout = timeout;
         self
     }
 
-    /// How long connecting may take in all, 100 ms to 5 min. The default is 10 s.
+    /// Sets the total timeout for connecting, from 100 ms to 5 min. The default is 10 s.
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.connect_timeout = timeout;
         self
     }
 
-    /// Where this is: the URL without user, password and parameters, but for a prefix.
+    /// Returns the URL without credentials, and without parameters other than `prefix`.
     pub fn location(&self) -> String {
         let hosts: Vec<_> = self.hosts.iter().map(ToString::to_string).collect();
         location(self.scheme, &hosts.join(","), &self.keyspace, &self.prefix)
     }
 
-    /// What no setter can refuse.
+    /// Validates the options whose setters are infallible.
     pub(crate) fn check(&self) -> Result<(), Error> {
         check_timeout("request_timeout", self.request_timeout)?;
         check_timeout("connect_timeout", self.connect_timeout)?;
         if self.tls.as_ref().is_some_and(|tls| tls.ca.as_os_str().is_empty()) {
             return Err(invalid(
-                "a client certificate needs TLS: say `tls=true` and `ca=FILE`, the authority of the cluster",
+                "a client certificate needs TLS; set `tls=true` and `ca=FILE`, the cluster's CA certificate",
             ));
         }
         Ok(())
@@ -186,7 +181,7 @@ impl CqlOptions {
 }
 
 pub(crate) fn check_timeout(name: &str, timeout: Duration) -> Result<(), Error> {
-    if TIMEOUTS.contains(&timeout) {
+    if TIMEOUT_RANGE.contains(&timeout) {
         return Ok(());
     }
     Err(invalid(format!("{name} is {timeout:?}; it must be between 100 ms and 5 min")))
@@ -197,23 +192,23 @@ pub(crate) fn location(scheme: &str, hosts: &str, keyspace: &str, prefix: &str) 
     format!("{scheme}://{hosts}/{keyspace}{query}{prefix}")
 }
 
-/// A name that can stand in CQL. It is quoted there all the same: `order` is a word of CQL.
+/// Validates a CQL identifier. Reserved words are allowed, since statements quote them.
 pub(crate) fn identifier(what: &str, name: &str) -> Result<String, Error> {
-    name_of_length(what, name, 48)
+    checked_identifier(what, name, 48)
 }
 
-/// As [`identifier`], shorter: Cassandra's limit is 48 characters for the whole name of a table.
+/// Validates a table prefix, leaving room within Cassandra's 48-character limit for table names.
 pub(crate) fn table_prefix(prefix: &str) -> Result<String, Error> {
-    name_of_length("prefix", prefix, 32)
+    checked_identifier("prefix", prefix, 32)
 }
 
-fn name_of_length(what: &str, name: &str, max: usize) -> Result<String, Error> {
-    let fits = name.len() <= max
+fn checked_identifier(what: &str, name: &str, max: usize) -> Result<String, Error> {
+    let is_valid = name.len() <= max
         && name.starts_with(|c: char| c.is_ascii_alphabetic())
         && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
-    if !fits {
+    if !is_valid {
         return Err(invalid(format!(
-            "the name of the {what} is not 1 to {max} of a-z A-Z 0-9 _, a letter first"
+            "invalid {what} name: it must start with a letter and have at most {max} ASCII letters, digits or underscores"
         )));
     }
     Ok(name.to_owned())

@@ -1,4 +1,4 @@
-//! Why there is no connection: the innermost of the driver's nested errors, in one line.
+//! Extracts the root cause of a connection failure from the driver's nested errors.
 
 use std::io::{self, ErrorKind};
 
@@ -8,10 +8,10 @@ use scylla::errors::{
     NewSessionError,
 };
 
-use crate::store::cql::cause::{Cause, RIGHTS_UNREADABLE, cannot_read_rights};
+use crate::store::cql::cause::{Cause, AUTH_UNAVAILABLE_HINT, is_auth_unavailable};
 use crate::store::{StoreError, StoreErrorKind};
 
-/// A reason, what it allows to conclude, and what to do.
+/// A classified connection failure with an optional hint.
 #[derive(Debug)]
 pub(crate) struct Reason {
     pub(crate) kind: StoreErrorKind,
@@ -19,18 +19,18 @@ pub(crate) struct Reason {
     hint: Option<&'static str>,
 }
 
-/// S3: there is no connection, so nothing was sent.
-fn passing(text: impl Into<String>) -> Reason {
+/// Builds a retryable failure. Without a connection, nothing was sent (S3).
+fn transient(text: impl Into<String>) -> Reason {
     Reason { kind: StoreErrorKind::NotApplied, text: text.into(), hint: None }
 }
 
-/// The same answer again, until something is changed.
-fn lasting(text: impl Into<String>, hint: &'static str) -> Reason {
+/// Builds a failure that persists until the configuration changes.
+fn permanent(text: impl Into<String>, hint: &'static str) -> Reason {
     Reason { kind: StoreErrorKind::Refused, text: text.into(), hint: Some(hint) }
 }
 
 impl Reason {
-    /// The error that says `message`, and this as its cause.
+    /// Returns an error with `message` and this reason as its source.
     pub(crate) fn into_error(self, message: &str) -> StoreError {
         let error = StoreError::new(self.kind, message).with_source(Cause::of(self.text));
         match self.hint {
@@ -40,15 +40,15 @@ impl Reason {
     }
 }
 
-/// Why no session could be built.
+/// Classifies a failure to build a session.
 pub(crate) fn session(error: &NewSessionError) -> Reason {
     match error {
         NewSessionError::FailedToResolveAnyHostname(names) => {
             let names: Vec<_> = names.iter().map(|name| without_port(name)).collect();
-            passing(format!("unknown host: {}", names.join(", ")))
+            transient(format!("unknown host: {}", names.join(", ")))
         }
         NewSessionError::MetadataError(MetadataError::ConnectionPoolError(error)) => pool(error),
-        other => passing(other.to_string()),
+        other => transient(other.to_string()),
     }
 }
 
@@ -56,57 +56,55 @@ fn without_port(name: &str) -> &str {
     name.rsplit_once(':').map_or(name, |(host, _)| host)
 }
 
-/// Why a node's pool has no connection.
+/// Classifies a failure of a node's connection pool.
 pub(crate) fn pool(error: &ConnectionPoolError) -> Reason {
     match error {
         ConnectionPoolError::Broken { last_connection_error } => connection(last_connection_error),
-        ConnectionPoolError::Initializing => passing("the first connection is not there yet"),
-        other => passing(other.to_string()),
+        ConnectionPoolError::Initializing => transient("the connection is still being established"),
+        other => transient(other.to_string()),
     }
 }
 
 fn connection(error: &ConnectionError) -> Reason {
     match error {
-        ConnectionError::ConnectTimeout => passing("no answer (no TCP connection in time)"),
+        ConnectionError::ConnectTimeout => transient("the TCP connection timed out"),
         ConnectionError::IoError(error) => network(error),
         ConnectionError::BrokenConnection(error) => broken(error),
         ConnectionError::ConnectionSetupRequestError(error) => setup(error.get_error()),
-        other => passing(other.to_string()),
+        other => transient(other.to_string()),
     }
 }
 
 fn setup(error: &ConnectionSetupRequestErrorKind) -> Reason {
     match error {
         ConnectionSetupRequestErrorKind::DbError(error, reason)
-            if cannot_read_rights(error, reason) =>
+            if is_auth_unavailable(error, reason) =>
         {
             Reason {
-                hint: Some(RIGHTS_UNREADABLE),
-                ..passing(format!("the cluster can't check the login: {reason}"))
+                hint: Some(AUTH_UNAVAILABLE_HINT),
+                ..transient(format!("the cluster cannot check the login: {reason}"))
             }
         }
-        ConnectionSetupRequestErrorKind::DbError(DbError::AuthenticationError, reason) => lasting(
+        ConnectionSetupRequestErrorKind::DbError(DbError::AuthenticationError, reason) => permanent(
             format!("login refused: {reason}"),
-            "check the user in the store URL, and LSEQ_PASSWORD or LSEQ_PASSWORD_FILE: blanks and quotation marks in them are \
-             a part of the password",
+            "check the user in the store URL and LSEQ_PASSWORD or LSEQ_PASSWORD_FILE; whitespace and quotes count as part of the password",
         ),
-        ConnectionSetupRequestErrorKind::MissingAuthentication => lasting(
-            "login needed: the cluster asks for a user and a password",
+        ConnectionSetupRequestErrorKind::MissingAuthentication => permanent(
+            "login needed: the cluster requires a user and a password",
             "put the user in the store URL (cassandra://USER@HOST/...) and the password in LSEQ_PASSWORD",
         ),
         ConnectionSetupRequestErrorKind::DbError(error, reason) => {
-            passing(Cause::of_server(error, reason).to_string())
+            transient(Cause::from_server(error, reason).to_string())
         }
         ConnectionSetupRequestErrorKind::BrokenConnection(error) => broken(error),
-        other => passing(other.to_string()),
+        other => transient(other.to_string()),
     }
 }
 
-/// Why a connection broke, as far as it has been established.
 fn broken(error: &BrokenConnectionError) -> Reason {
     match error.downcast_ref() {
         Some(BrokenConnectionErrorKind::KeepaliveTimeout(_)) => {
-            passing("the node accepts connections and says nothing")
+            transient("the node accepts connections but does not respond")
         }
         Some(BrokenConnectionErrorKind::WriteError(error)) => network(error),
         Some(BrokenConnectionErrorKind::FrameHeaderParseError(error)) => match error {
@@ -114,13 +112,13 @@ fn broken(error: &BrokenConnectionError) -> Reason {
             | FrameHeaderParseError::BodyChunkIoError(_, error) => network(error),
             FrameHeaderParseError::FrameFromClient
             | FrameHeaderParseError::VersionNotSupported(_)
-            | FrameHeaderParseError::UnknownResponseOpcode(_) => lasting(
-                "no CQL is spoken there (is it an encrypted port?)",
-                "say `tls=true&ca=FILE` in the store URL if the cluster's CQL port is encrypted",
+            | FrameHeaderParseError::UnknownResponseOpcode(_) => permanent(
+                "the server did not respond with CQL",
+                "add `tls=true&ca=FILE` to the store URL if the CQL port uses TLS",
             ),
-            _ => passing("the connection was closed"),
+            _ => transient("the connection was closed"),
         },
-        _ => passing("the connection was closed"),
+        _ => transient("the connection was closed"),
     }
 }
 
@@ -129,18 +127,18 @@ fn network(error: &io::Error) -> Reason {
         return reason;
     }
     match error.kind() {
-        ErrorKind::ConnectionRefused => passing("connection refused"),
+        ErrorKind::ConnectionRefused => transient("connection refused"),
         ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe => Reason {
-            hint: Some("is the cluster's CQL port encrypted? then say `tls=true&ca=FILE`"),
-            ..passing("the connection was closed before a word was said")
+            hint: Some("add `tls=true&ca=FILE` to the store URL if the CQL port uses TLS"),
+            ..transient("the connection was closed before any response")
         },
-        _ => passing(error.to_string()),
+        _ => transient(error.to_string()),
     }
 }
 
 #[cfg(feature = "tls")]
 fn tls(error: &io::Error) -> Option<Reason> {
-    super::tls::reason(error).map(|(text, hint)| lasting(text, hint))
+    super::tls::reason(error).map(|(text, hint)| permanent(text, hint))
 }
 
 #[cfg(not(feature = "tls"))]

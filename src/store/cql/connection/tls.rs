@@ -1,4 +1,4 @@
-//! Encrypted connections, with rustls and the aws-lc-rs provider named here so that no other crate decides it.
+//! TLS configuration. The aws-lc-rs provider is selected explicitly, so other crates cannot change it.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -14,7 +14,7 @@ use super::options::TlsFiles;
 use super::reload::Reloading;
 use crate::error::{Error, invalid};
 
-/// What the driver needs to encrypt: the authorities of the cluster, and perhaps a certificate to show.
+/// Loads the trusted certificate authorities and the optional client certificate.
 pub(super) fn config(files: &TlsFiles) -> Result<Arc<ClientConfig>, Error> {
     let mut roots = RootCertStore::empty();
     for certificate in certificates("ca", &files.ca)? {
@@ -23,7 +23,7 @@ pub(super) fn config(files: &TlsFiles) -> Result<Arc<ClientConfig>, Error> {
     let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
     let builder = ClientConfig::builder_with_provider(provider)
         .with_safe_default_protocol_versions()
-        .map_err(|error| invalid(format!("no TLS: {error}")))?
+        .map_err(|error| invalid(format!("cannot initialize TLS: {error}")))?
         .with_root_certificates(roots);
     let config = match &files.identity {
         None => builder.with_no_client_auth(),
@@ -73,16 +73,16 @@ impl fmt::Debug for ClientCertificate {
     }
 }
 
-fn certificates(what: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
+fn certificates(parameter: &str, path: &Path) -> Result<Vec<CertificateDer<'static>>, Error> {
     let read = CertificateDer::pem_file_iter(path)
         .and_then(Iterator::collect::<Result<Vec<_>, pem::Error>>);
     match read {
         Ok(found) if !found.is_empty() => Ok(found),
         Ok(_) | Err(pem::Error::NoItemsFound) => Err(invalid(format!(
-            "{what}: there is no certificate in `{}`: it must be PEM, with BEGIN CERTIFICATE in it",
+            "{parameter}: no certificate in `{}`; expected PEM with a BEGIN CERTIFICATE line",
             path.display()
         ))),
-        Err(error) => Err(unreadable(what, path, &error)),
+        Err(error) => Err(unreadable(parameter, path, &error)),
     }
 }
 
@@ -90,57 +90,57 @@ fn private_key(path: &Path) -> Result<PrivateKeyDer<'static>, Error> {
     match PrivateKeyDer::from_pem_file(path) {
         Ok(key) => Ok(key),
         Err(pem::Error::NoItemsFound) => Err(invalid(format!(
-            "key: there is no private key in `{}`: it must be PEM, and not encrypted",
+            "key: no private key in `{}`; expected an unencrypted PEM key",
             path.display()
         ))),
         Err(error) => Err(unreadable("key", path, &error)),
     }
 }
 
-fn unreadable(what: &str, path: &Path, error: &pem::Error) -> Error {
+fn unreadable(parameter: &str, path: &Path, error: &pem::Error) -> Error {
     let path = path.display();
     match error {
-        pem::Error::Io(error) => invalid(format!("{what}: can't read `{path}`: {error}")),
-        error => invalid(format!("{what}: `{path}` is no PEM file: {error}")),
+        pem::Error::Io(error) => invalid(format!("{parameter}: cannot read `{path}`: {error}")),
+        error => invalid(format!("{parameter}: `{path}` is not valid PEM: {error}")),
     }
 }
 
-fn unusable(what: &str, path: &Path, error: &rustls::Error) -> Error {
+fn unusable(parameter: &str, path: &Path, error: &rustls::Error) -> Error {
     let path = path.display();
-    invalid(format!("{what}: `{path}` can't be used: {error}"))
+    invalid(format!("{parameter}: `{path}` cannot be used: {error}"))
 }
 
-/// Why encryption failed, if that is what happened.
+/// Returns a description and a hint if `error` is a TLS failure.
 pub(super) fn reason(error: &io::Error) -> Option<(String, &'static str)> {
     let error = error.get_ref()?.downcast_ref::<rustls::Error>()?;
     Some(match error {
         rustls::Error::InvalidCertificate(
             CertificateError::UnknownIssuer | CertificateError::BadSignature,
         ) => (
-            "the node's certificate is not signed by the authority that is trusted".to_owned(),
-            "give the cluster's own certificate authority as `ca=FILE`",
+            "the node's certificate is not signed by a trusted authority".to_owned(),
+            "set `ca=FILE` to the cluster's CA certificate",
         ),
         rustls::Error::InvalidCertificate(
             error @ (CertificateError::NotValidForName
             | CertificateError::NotValidForNameContext { .. }),
         ) => (
             format!("the node's certificate is for another host: {error}"),
-            "the certificate must name the node's address (subjectAltName)",
+            "the certificate must list the node's IP address in subjectAltName",
         ),
         rustls::Error::InvalidCertificate(error) => (
             format!("the node's certificate is not valid: {error}"),
             "check the dates and names of the node's certificate",
         ),
         rustls::Error::InvalidMessage(_) => (
-            "no TLS is spoken there".to_owned(),
-            "leave `tls=true` out if the cluster's CQL port is not encrypted",
+            "the server did not respond with TLS".to_owned(),
+            "remove `tls=true` if the CQL port does not use TLS",
         ),
         rustls::Error::AlertReceived(alert) => (
-            format!("the node refuses the encrypted connection: {alert:?}"),
-            "does the cluster ask for a client certificate? give `cert=FILE&key=FILE`",
+            format!("the node rejected the TLS handshake: {alert:?}"),
+            "add `cert=FILE&key=FILE` if the cluster requires a client certificate",
         ),
         error => (
-            format!("encryption failed: {error}"),
+            format!("TLS failed: {error}"),
             "check `ca`, `cert` and `key`, and the node's own certificate",
         ),
     })
@@ -176,35 +176,35 @@ mod tests {
         assert_eq!(presented(), new);
     }
 
-    fn refusal(ca: &Path) -> String {
+    fn error_for(ca: &Path) -> String {
         let files = TlsFiles { ca: ca.to_owned(), identity: None };
         config(&files).unwrap_err().to_string()
     }
 
     #[test]
-    fn every_bad_file_is_told_apart() {
-        let folder = tempfile::tempdir().unwrap();
-        let missing = folder.path().join("missing.pem");
-        let error = refusal(&missing);
-        assert!(error.contains("can't read") && error.contains("missing.pem"), "{error}");
-        let empty = folder.path().join("empty.pem");
+    fn invalid_files_have_distinct_errors() {
+        let directory = tempfile::tempdir().unwrap();
+        let missing = directory.path().join("missing.pem");
+        let error = error_for(&missing);
+        assert!(error.contains("cannot read") && error.contains("missing.pem"), "{error}");
+        let empty = directory.path().join("empty.pem");
         std::fs::write(&empty, "nothing here").unwrap();
-        let error = refusal(&empty);
+        let error = error_for(&empty);
         assert!(error.contains("no certificate in"), "{error}");
-        let torn = folder.path().join("torn.pem");
-        std::fs::write(&torn, "-----BEGIN CERTIFICATE-----\n!!\n-----END CERTIFICATE-----\n")
+        let malformed = directory.path().join("torn.pem");
+        std::fs::write(&malformed, "-----BEGIN CERTIFICATE-----\n!!\n-----END CERTIFICATE-----\n")
             .unwrap();
-        let error = refusal(&torn);
-        assert!(error.contains("no PEM file"), "{error}");
+        let error = error_for(&malformed);
+        assert!(error.contains("not valid PEM"), "{error}");
     }
 
     #[test]
-    fn what_is_wrong_with_a_handshake_is_told_apart() {
-        let told = |error: rustls::Error| reason(&io::Error::other(error)).unwrap().0;
+    fn handshake_failures_have_distinct_errors() {
+        let message = |error: rustls::Error| reason(&io::Error::other(error)).unwrap().0;
         let unknown = rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer);
-        assert!(told(unknown).contains("authority"));
+        assert!(message(unknown).contains("authority"));
         let plain = rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType);
-        assert!(told(plain).contains("no TLS is spoken"));
+        assert!(message(plain).contains("did not respond with TLS"));
         assert!(reason(&io::Error::from(io::ErrorKind::ConnectionRefused)).is_none());
     }
 }

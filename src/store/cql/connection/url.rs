@@ -1,4 +1,4 @@
-//! Store URLs. Nothing that might be a password is ever repeated in an error.
+//! Cluster URL parsing. Errors never quote text that could be a password.
 
 use std::net::SocketAddr;
 use std::time::Duration;
@@ -9,13 +9,13 @@ use super::options::CqlOptions;
 use crate::error::{Error, invalid};
 use crate::text;
 
-const FORM: &str = "cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]";
+const SYNTAX: &str = "cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]";
 const SCHEMES: [&str; 2] = ["cassandra", "scylla"];
 const PARAMETERS: [&str; 8] =
     ["dc", "tls", "ca", "cert", "key", "prefix", "request_timeout", "map"];
 
 impl CqlOptions {
-    /// Reads `cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]`, or `scylla://` alike.
+    /// Parses `cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]`. The `scylla://` scheme is equivalent.
     ///
     /// | parameter | default | meaning |
     /// |---|---|---|
@@ -26,23 +26,22 @@ impl CqlOptions {
     /// | `request_timeout` | `3s` | [`request_timeout`](Self::request_timeout), such as `500ms`, `2.5s` or `1m` |
     /// | `map` | none | [`map_address`](Self::map_address), `PRIVATE:PORT=PUBLIC:PORT,...` |
     ///
-    /// User, keyspace and values may be percent-encoded. There is no place for a password: a URL ends in logs, in
-    /// process lists and in shell histories. Give it with [`password`](Self::password).
+    /// The user, keyspace and values may be percent-encoded. Passwords are rejected, because URLs end up in logs, process lists and shell history; use [`password`](Self::password).
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidOption`] says what is wrong, without repeating what might be a password. Nothing is sent.
+    /// Returns [`Error::InvalidOption`], without quoting text that could be a password.
     pub fn from_url(url: &str) -> Result<Self, Error> {
         let url = text::value(url)
-            .map_err(|why| invalid(format!("the store URL {why}; write {FORM}")))?;
+            .map_err(|why| invalid(format!("the store URL {why}; expected {SYNTAX}")))?;
         let (scheme, rest) = scheme(url)?;
         let (user, rest) = user(rest)?;
         let (rest, query) = rest.split_once('?').unwrap_or((rest, ""));
         let Some((hosts, keyspace)) = rest.split_once('/').filter(|(_, path)| !path.is_empty())
         else {
-            return Err(invalid(format!("the store URL names no keyspace: write {FORM}")));
+            return Err(invalid(format!("the store URL names no keyspace; expected {SYNTAX}")));
         };
-        // As many tools end a URL that has a path.
+        // Many tools append a trailing slash.
         let keyspace = keyspace.strip_suffix('/').unwrap_or(keyspace);
         let mut options = CqlOptions::new(hosts, &decode(keyspace, "the keyspace")?)?;
         options.scheme = scheme;
@@ -59,20 +58,19 @@ fn scheme(url: &str) -> Result<(&'static str, &str), Error> {
     });
     found.ok_or_else(|| {
         invalid(format!(
-            "the store URL does not begin with cassandra:// or scylla://: write {FORM}"
+            "the store URL does not begin with cassandra:// or scylla://; expected {SYNTAX}"
         ))
     })
 }
 
-/// The user, and what comes after it. All that precedes the last `@` is the user's: a password may hold any sign.
+/// Splits off the user at the last `@`, since a misplaced password may itself contain `@`.
 fn user(rest: &str) -> Result<(Option<String>, &str), Error> {
     let Some((user, rest)) = rest.rsplit_once('@') else {
         return Ok((None, rest));
     };
     if user.contains(':') {
         return Err(invalid(
-            "the store URL has a password in it: take it out, and set LSEQ_PASSWORD or LSEQ_PASSWORD_FILE \
-             (in a program, `CqlOptions::password`); an `@` in a parameter is written %40",
+            "the store URL contains a password; use LSEQ_PASSWORD or LSEQ_PASSWORD_FILE instead (in Rust, `CqlOptions::password`), and write `@` in a parameter as %40",
         ));
     }
     if user.is_empty() || user.contains(['/', '?', '#']) {
@@ -84,15 +82,15 @@ fn user(rest: &str) -> Result<(Option<String>, &str), Error> {
 }
 
 fn parameters(options: CqlOptions, query: &str) -> Result<CqlOptions, Error> {
-    let mut given: Vec<(&str, String)> = Vec::new();
+    let mut parsed: Vec<(&str, String)> = Vec::new();
     let pairs = query.split('&').filter(|pair| !pair.is_empty());
     for (index, pair) in pairs.enumerate() {
         let (name, value) = pair.split_once('=').unwrap_or((pair, ""));
         let Some(known) = PARAMETERS.into_iter().find(|known| known.eq_ignore_ascii_case(name))
         else {
-            return Err(unknown(index + 1, name));
+            return Err(unknown_parameter(index + 1, name));
         };
-        if given.iter().any(|(earlier, _)| *earlier == known) {
+        if parsed.iter().any(|(earlier, _)| *earlier == known) {
             return Err(invalid(format!(
                 "the store URL has the parameter `{known}` twice: keep one of them"
             )));
@@ -103,25 +101,24 @@ fn parameters(options: CqlOptions, query: &str) -> Result<CqlOptions, Error> {
                 "the parameter `{known}` of the store URL is empty: write {known}=VALUE or leave it out"
             )));
         }
-        given.push((known, value));
+        parsed.push((known, value));
     }
-    apply(options, given)
+    apply(options, parsed)
 }
 
-fn unknown(place: usize, name: &str) -> Error {
+fn unknown_parameter(position: usize, name: &str) -> Error {
     let known = PARAMETERS.join(", ");
     if ["password", "pass", "passwd", "pwd"].contains(&name) {
         return invalid(
-            "a password has no place in a store URL: set LSEQ_PASSWORD or LSEQ_PASSWORD_FILE \
-             (in a program, `CqlOptions::password`)",
+            "the store URL has a password parameter; use LSEQ_PASSWORD or LSEQ_PASSWORD_FILE instead (in Rust, `CqlOptions::password`)",
         );
     }
-    invalid(format!("parameter {place} of the store URL is not known: the known ones are {known}"))
+    invalid(format!("parameter {position} of the store URL is unknown; expected one of {known}"))
 }
 
-fn apply(mut options: CqlOptions, given: Vec<(&str, String)>) -> Result<CqlOptions, Error> {
+fn apply(mut options: CqlOptions, parsed: Vec<(&str, String)>) -> Result<CqlOptions, Error> {
     let (mut tls, mut ca, mut cert, mut key) = (None, None, None, None);
-    for (name, value) in given {
+    for (name, value) in parsed {
         match name {
             "dc" => options.datacenter = Some(value),
             "tls" => tls = Some(boolean(&value)?),
@@ -148,7 +145,7 @@ fn apply(mut options: CqlOptions, given: Vec<(&str, String)>) -> Result<CqlOptio
         (None, None) => options,
         _ => {
             return Err(invalid(
-                "`cert` and `key` belong together: a client certificate and its key (PEM)",
+                "only one of `cert` and `key` is set; a client certificate needs both PEM files",
             ));
         }
     };
@@ -160,7 +157,7 @@ fn boolean(value: &str) -> Result<bool, Error> {
     match value.to_ascii_lowercase().as_str() {
         "true" => Ok(true),
         "false" => Ok(false),
-        _ => Err(invalid("`tls` in the store URL: write tls=true or tls=false")),
+        _ => Err(invalid("invalid `tls` in the store URL; expected tls=true or tls=false")),
     }
 }
 
@@ -177,7 +174,7 @@ fn map(mut options: CqlOptions, value: &str) -> Result<CqlOptions, Error> {
         });
         let Some((private, public)) = ends else {
             return Err(invalid(
-                "`map` in the store URL: write PRIVATE:PORT=PUBLIC:PORT[,...] with addresses, not names",
+                "invalid `map` in the store URL; expected PRIVATE:PORT=PUBLIC:PORT[,...] with IP addresses, not host names",
             ));
         };
         options = options.map_address(private, public);
@@ -185,7 +182,7 @@ fn map(mut options: CqlOptions, value: &str) -> Result<CqlOptions, Error> {
     Ok(options)
 }
 
-/// Undoes percent-encoding. `+` stands for itself: this is no form.
+/// Decodes percent-encoding. Unlike in HTML forms, `+` is literal.
 fn decode(text: &str, what: &str) -> Result<String, Error> {
     // `percent_decode_str` passes malformed escapes through unchanged.
     let is_escape = |rest: &str| rest.bytes().take(2).filter(u8::is_ascii_hexdigit).count() == 2;
@@ -201,15 +198,15 @@ fn decode(text: &str, what: &str) -> Result<String, Error> {
 mod tests {
     use super::*;
 
-    fn refusal(url: &str) -> String {
+    fn error_for(url: &str) -> String {
         match CqlOptions::from_url(url) {
-            Ok(options) => panic!("{url} was taken for {options:?}"),
+            Ok(options) => panic!("{url} was accepted as {options:?}"),
             Err(error) => error.to_string(),
         }
     }
 
     #[test]
-    fn a_full_url_says_everything() {
+    fn parses_every_parameter() {
         let url = "scylla://o%27brien@db1,db2:9142,[fd00::1]:9043/shop?dc=eu%20west&tls=true&ca=/etc/ca.pem\
                    &cert=/c.pem&key=/k.pem&prefix=x_&request_timeout=1500ms\
                    &map=10.0.0.1:9042=127.0.0.1:9142,[fd00::1]:9042=[::1]:9242";
@@ -227,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn a_short_url_takes_defaults() {
+    fn minimal_url_uses_defaults() {
         let options = CqlOptions::from_url("cassandra://127.0.0.1/shop").unwrap();
         assert_eq!(options.location(), "cassandra://127.0.0.1/shop");
         assert_eq!(options.hosts[0].port, 9042);
@@ -236,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn a_url_is_taken_as_people_write_it() {
+    fn tolerates_quotes_whitespace_and_letter_case() {
         let plain =
             CqlOptions::from_url("scylla://shop@db1,db2/ids?dc=Dc1&request_timeout=5s").unwrap();
         for url in [
@@ -261,9 +258,8 @@ mod tests {
     }
 
     proptest::proptest! {
-        /// Whatever is changed in a URL, it is one, or one clear line that keeps the user's part to itself.
         #[test]
-        fn any_text_is_a_url_or_one_clear_line(at in 0..40usize, with in ".{0,3}") {
+        fn errors_are_one_line_and_omit_credentials(at in 0..40usize, with in ".{0,3}") {
             let url = "cassandra://s3cret@db1:9042,[::1]/ids?dc=a&map=10.0.0.1:1=[::1]:2";
             let changed = [&url[..at], &with, &url[at..]].concat();
             if let Err(error) = CqlOptions::from_url(&changed) {
@@ -274,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_password_is_refused_and_never_repeated() {
+    fn password_in_url_is_rejected_without_leaking() {
         for url in [
             "cassandra://app:s3cret@db1/shop",
             "cassandra://app:s3cret/x@db1/shop",
@@ -286,16 +282,16 @@ mod tests {
             "cassandra://s3cret/app@db1/shop",
             "cassandra://s3cret?x@db1/shop",
         ] {
-            let error = refusal(url);
+            let error = error_for(url);
             assert!(!error.contains("s3cret"), "{url}: {error}");
         }
-        assert!(refusal("cassandra://app:s3cret@db1/shop").contains("LSEQ_PASSWORD_FILE"));
+        assert!(error_for("cassandra://app:s3cret@db1/shop").contains("LSEQ_PASSWORD_FILE"));
     }
 
     #[test]
-    fn hosts_with_a_password_are_refused_without_repeating_it() {
+    fn password_in_hosts_is_rejected_without_leaking() {
         let error = CqlOptions::new("app:s3cret@db1", "shop").unwrap_err().to_string();
-        assert!(error.contains("apart") && !error.contains("s3cret"), "{error}");
+        assert!(error.contains("separately") && !error.contains("s3cret"), "{error}");
     }
 
     #[test]
@@ -306,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn every_mistake_is_one_clear_line() {
+    fn invalid_urls_have_specific_errors() {
         for (url, hint) in [
             ("", "cassandra://[user@]host"),
             ("db1/shop", "does not begin with cassandra://"),
@@ -321,29 +317,29 @@ mod tests {
             ("cassandra://db1:65536/shop", "1 to 65535"),
             ("cassandra://::1/shop", "written in brackets"),
             ("cassandra://[::1/shop", "not an IPv6 address in brackets"),
-            ("cassandra://[::1]9042/shop", "text behind its bracket"),
+            ("cassandra://[::1]9042/shop", "text after the closing bracket"),
             ("cassandra://@db1/shop", "the user in the store URL is empty"),
-            ("cassandra://db1/my-shop", "a letter first"),
-            ("cassandra://db1/shop/x", "a letter first"),
-            ("cassandra://db1/1shop", "a letter first"),
-            ("cassandra://db1/shop#x", "a letter first"),
+            ("cassandra://db1/my-shop", "start with a letter"),
+            ("cassandra://db1/shop/x", "start with a letter"),
+            ("cassandra://db1/1shop", "start with a letter"),
+            ("cassandra://db1/shop#x", "start with a letter"),
             ("cassandra://db1/sh%6", "percent-encoded"),
             ("cassandra://db1/sh%ff", "percent-encoded"),
-            ("cassandra://db1/shop?datacenter=x", "the known ones are dc, tls, ca"),
+            ("cassandra://db1/shop?datacenter=x", "expected one of dc, tls, ca"),
             ("cassandra://db1/shop?dc=a&dc=b", "twice"),
             ("cassandra://db1/shop?dc=", "is empty"),
             ("cassandra://db1/shop?dc", "is empty"),
             ("cassandra://db1/shop?tls=yes", "tls=true or tls=false"),
             ("cassandra://db1/shop?tls=true", "needs `ca=FILE`"),
             ("cassandra://db1/shop?ca=x", "add `tls=true`"),
-            ("cassandra://db1/shop?tls=true&ca=x&cert=y", "belong together"),
+            ("cassandra://db1/shop?tls=true&ca=x&cert=y", "needs both"),
             ("cassandra://db1/shop?cert=x&key=y", "needs TLS"),
-            ("cassandra://db1/shop?prefix=1", "a letter first"),
+            ("cassandra://db1/shop?prefix=1", "start with a letter"),
             ("cassandra://db1/shop?request_timeout=3", "a number and a unit"),
             ("cassandra://db1/shop?request_timeout=1ms", "between 100 ms and 5 min"),
             ("cassandra://db1/shop?map=a:1=b:2", "PRIVATE:PORT=PUBLIC:PORT"),
         ] {
-            let error = refusal(url);
+            let error = error_for(url);
             assert!(error.contains(hint), "{url}: {error}");
             assert!(!error.contains('\n'), "{url}: {error}");
         }

@@ -1,4 +1,4 @@
-//! The tables as each node describes them, and whether the nodes agree (S9).
+//! Reads the schema from each node and waits for agreement (S9).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,33 +8,32 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::layout::{EXPECTED, Expected, Keyspace, LEASES, Layout, Table, all};
-use super::query::{ASKING, Query};
+use super::layout::{SEQUENCE_TABLES, ExpectedTable, Keyspace, LEASES, Layout, Table, all};
+use super::query::{QUERY_LABEL, Query};
 use crate::store::cql::client::Client;
 use crate::store::cql::failure;
 use crate::store::cql::tables::Tables;
 use crate::store::{StoreError, StoreErrorKind};
 
-/// What the nodes must agree on.
+/// The part of the schema that the nodes must agree on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Scope {
-    /// The keyspace and the tables of sequences: enough to use them.
+    /// The keyspace and the tables that sequences require.
     ///
-    /// Not the whole schema: during a rolling upgrade its version differs between the nodes until the last of them is
-    /// upgraded, which may take hours (palantir/atlasdb#4683 was held up by it).
+    /// Schema versions are not compared, because they differ throughout a rolling upgrade, which can take hours (see palantir/atlasdb#4683).
     Sequences,
-    /// The keyspace and the table of leases.
+    /// The keyspace and the lease table.
     Leases,
     /// The keyspace and all tables of this store.
     Tables,
-    /// The whole schema, before and after each change of it.
+    /// The whole schema. Required before and after each DDL statement.
     Schema,
 }
 
 impl Scope {
     fn tables(self) -> Vec<&'static str> {
-        let expected: Vec<&Expected> = match self {
-            Self::Sequences => EXPECTED.iter().collect(),
+        let expected: Vec<&ExpectedTable> = match self {
+            Self::Sequences => SEQUENCE_TABLES.iter().collect(),
             Self::Leases => vec![&LEASES],
             Self::Tables | Self::Schema => all().collect(),
         };
@@ -42,85 +41,82 @@ impl Scope {
     }
 }
 
-/// What one node says.
+/// One node's view of the schema.
 struct View {
-    /// The version of its schema, if that matters.
+    /// The schema version, read only for [`Scope::Schema`].
     version: Option<Uuid>,
     layout: Layout,
 }
 
-/// How often the nodes are asked until they agree.
-pub(in crate::store::cql) const POLL: Duration = Duration::from_millis(50);
+/// The interval between schema agreement checks.
+pub(in crate::store::cql) const AGREEMENT_INTERVAL: Duration = Duration::from_millis(50);
 
-/// The layout, as soon as all nodes that answer agree on it.
+/// Returns the layout once all responding nodes agree on it.
 ///
-/// S9: the ids of the tables are the same on all nodes: two nodes that made the same table at once hold two tables
-/// under one name. A node that is down or silent is not waited for; it takes the schema from the others when it comes
-/// back.
-pub(super) async fn agreed(
+/// Table IDs must match too (S9), because concurrent creation on two nodes produces two tables with one name. Unresponsive nodes are ignored; they fetch the schema when they return.
+pub(super) async fn await_agreement(
     client: &Arc<Client>,
     scope: Scope,
     deadline: Instant,
 ) -> Result<Layout, StoreError> {
-    // A node that has answered once is waited for: it may be the one that disagrees.
-    let mut most = 0;
-    let mut trouble = None;
+    // Keep waiting for a node that responded earlier, since it may be the one that disagrees.
+    let mut max_responses = 0;
+    let mut last_disagreement = None;
     loop {
         let mut views = match views(client, scope, deadline).await {
             Ok(views) => views,
-            Err(error) => return Err(trouble.unwrap_or(error)),
+            Err(error) => return Err(last_disagreement.unwrap_or(error)),
         };
-        most = most.max(views.len());
-        let is_complete = views.len() == most;
+        max_responses = max_responses.max(views.len());
+        let is_complete = views.len() == max_responses;
         let Some(first) = views.pop() else {
-            return Err(failure::too_late(ASKING));
+            return Err(failure::deadline_passed(QUERY_LABEL));
         };
         let tables_agree = is_complete && views.iter().all(|view| view.layout == first.layout);
         if tables_agree && views.iter().all(|view| view.version == first.version) {
             return Ok(first.layout);
         }
-        let disagreement = trouble.insert(disagreement(tables_agree));
-        if Instant::now() + POLL >= deadline {
+        let disagreement = last_disagreement.insert(disagreement(tables_agree));
+        if Instant::now() + AGREEMENT_INTERVAL >= deadline {
             return Err(disagreement.clone());
         }
-        tokio::time::sleep(POLL).await;
+        tokio::time::sleep(AGREEMENT_INTERVAL).await;
     }
 }
 
 fn disagreement(tables_agree: bool) -> StoreError {
     let (message, hint) = if tables_agree {
         (
-            "the nodes have not agreed on the schema, so it was not changed any further",
-            "`nodetool describecluster` shows the versions, which must be one. In a rolling upgrade they are when the \
-             last node is upgraded: try again then",
+            "the nodes have not agreed on the schema; no further changes were made",
+            "retry when `nodetool describecluster` shows a single schema version; during a rolling upgrade, wait until the last node is upgraded",
         )
     } else {
         (
             "the nodes have not agreed on the tables yet",
-            "`nodetool describecluster` shows the versions of the schema; they should be one",
+            "retry when `nodetool describecluster` shows a single schema version",
         )
     };
     StoreError::new(StoreErrorKind::NotApplied, message).with_hint(hint)
 }
 
-/// What each node says that can be reached and answers.
+/// Collects the views of all responding nodes.
 async fn views(
     client: &Arc<Client>,
     scope: Scope,
     deadline: Instant,
 ) -> Result<Vec<View>, StoreError> {
     let cluster = client.session.get_cluster_state();
-    let mut asked = JoinSet::new();
+    let mut requests = JoinSet::new();
     for node in cluster.get_nodes_info().iter().filter(|node| node.is_connected()) {
-        let query = Query::new(client, deadline).of_node(node);
+        let query = Query::new(client, deadline).on_node(node);
         let tables = client.tables.clone();
-        asked.spawn(async move { view(&query, scope, &tables).await });
+        requests.spawn(async move { view(&query, scope, &tables).await });
     }
     let mut views = Vec::new();
     let mut failure =
-        StoreError::new(StoreErrorKind::NotApplied, format!("{ASKING}: none is there"));
-    while let Some(answer) = asked.join_next().await {
-        match answer {
+        StoreError::new(StoreErrorKind::NotApplied, format!("{QUERY_LABEL}: no node is connected"));
+    while let Some(response) = requests.join_next().await {
+        match response {
             Ok(Ok(view)) => views.push(view),
             Ok(Err(error)) => failure = error,
             Err(_) => {}
@@ -140,7 +136,7 @@ async fn view(query: &Query, scope: Scope, tables: &Tables) -> Result<View, Stor
     Ok(View { version, layout: layout(query, scope, tables).await? })
 }
 
-/// The keyspace and our tables in it, as the system tables describe them.
+/// Reads the keyspace and the tables in `scope` from the system tables.
 async fn layout(query: &Query, scope: Scope, tables: &Tables) -> Result<Layout, StoreError> {
     type Described = Vec<(String, Option<Uuid>, Option<i32>, Option<Vec<String>>)>;
     let keyspace = &tables.keyspace;

@@ -1,21 +1,21 @@
-//! What is checked once, before anything else is sent (S9).
+//! Validates the schema before a store is first used (S9).
 
 use std::sync::Arc;
 
 use tokio::time::Instant;
 
-use super::agreement::{Scope, agreed};
-use super::layout::{EXPECTED, Finding, LEASES, Layout};
+use super::agreement::{Scope, await_agreement};
+use super::layout::{SEQUENCE_TABLES, TableStatus, LEASES, Layout};
 use crate::store::cql::client::Client;
-use crate::store::cql::statements::{Action, Known};
+use crate::store::cql::statements::{Action, RowOrigin};
 use crate::store::cql::tables::{FORMAT, Tables, quoted};
 use crate::store::{StoreError, StoreErrorKind};
 
-/// What every client needs at once. The others are prepared when they are first needed.
-const HOT: [Action; 3] = [Action::Read, Action::ReadCreation, Action::Move(Known::Created)];
+/// Statements prepared at startup. The others are prepared on first use.
+const SEQUENCE_STATEMENTS: [Action; 3] = [Action::Read, Action::ReadCreation, Action::Move(RowOrigin::Created)];
 
-/// What every holder of a lease needs at once.
-const HOT_FOR_LEASES: [Action; 6] = [
+/// Statements prepared before the first lease operation.
+const LEASE_STATEMENTS: [Action; 6] = [
     Action::PeekLease,
     Action::ReadLease,
     Action::GrantFirst,
@@ -25,27 +25,27 @@ const HOT_FOR_LEASES: [Action; 6] = [
 ];
 
 pub(crate) async fn check(client: &Arc<Client>, deadline: Instant) -> Result<(), StoreError> {
-    let layout = agreed(client, Scope::Sequences, deadline).await?;
+    let layout = await_agreement(client, Scope::Sequences, deadline).await?;
     keyspace(client, &layout)?;
-    for expected in &EXPECTED {
-        usable(&client.tables, expected.table, expected.judge(&layout, &client.tables))?;
+    for expected in &SEQUENCE_TABLES {
+        require_valid(&client.tables, expected.table, expected.validate(&layout, &client.tables))?;
     }
     let format = format(client, deadline).await?;
-    understood(&client.tables, format.as_deref())?;
-    prepare(client, &HOT, deadline).await
+    require_supported(&client.tables, format.as_deref())?;
+    prepare(client, &SEQUENCE_STATEMENTS, deadline).await
 }
 
-/// Checks what only leases need, at the first one.
+/// Validates the lease table and prepares its statements.
 pub(crate) async fn check_leases(
     client: &Arc<Client>,
     deadline: Instant,
 ) -> Result<(), StoreError> {
-    let layout = agreed(client, Scope::Leases, deadline).await?;
-    usable(&client.tables, LEASES.table, LEASES.judge(&layout, &client.tables))?;
-    prepare(client, &HOT_FOR_LEASES, deadline).await
+    let layout = await_agreement(client, Scope::Leases, deadline).await?;
+    require_valid(&client.tables, LEASES.table, LEASES.validate(&layout, &client.tables))?;
+    prepare(client, &LEASE_STATEMENTS, deadline).await
 }
 
-/// S13: now, while no node is stuck, so that one that gets stuck later holds no caller up.
+/// Prepares statements early, so that a node that stalls later cannot delay callers (S13).
 async fn prepare(
     client: &Arc<Client>,
     actions: &[Action],
@@ -65,33 +65,33 @@ fn keyspace(client: &Arc<Client>, layout: &Layout) -> Result<(), StoreError> {
     let name = quoted(&client.tables.keyspace);
     match &layout.keyspace {
         None => Err(refused(format!("there is no keyspace {name}"))
-            .with_hint("`lseq init --rf 3` makes it, with three copies in each datacenter")),
+            .with_hint("create it with `lseq init --rf 3`, which uses three replicas per datacenter")),
         Some(keyspace) if !keyspace.durable_writes => Err(refused(format!(
-            "keyspace {name} has durable_writes = false: a crash would set its sequences back"
+            "keyspace {name} has durable_writes = false, so a crash would roll back its sequences"
         ))
         .with_hint(format!("`ALTER KEYSPACE {name} WITH durable_writes = true`"))),
         Some(_) => Ok(()),
     }
 }
 
-/// S9: refuses a table that is not as it must be.
-pub(super) fn usable(tables: &Tables, table: &str, finding: Finding) -> Result<(), StoreError> {
+/// Fails unless the table is valid (S9).
+pub(super) fn require_valid(tables: &Tables, table: &str, status: TableStatus) -> Result<(), StoreError> {
     let table = tables.cql(table);
-    let error = match finding {
-        Finding::Fine => return Ok(()),
-        Finding::Missing => refused(format!("there is no table {table}"))
-            .with_hint("create what is missing with `lseq init`"),
-        Finding::Lacks(columns) => {
+    let error = match status {
+        TableStatus::Valid => return Ok(()),
+        TableStatus::Missing => refused(format!("there is no table {table}"))
+            .with_hint("create the missing tables with `lseq init`"),
+        TableStatus::MissingColumns(columns) => {
             let columns = columns.join(", ");
-            refused(format!("table {table} was made by hand: it has no {columns}"))
+            refused(format!("table {table} was created manually and lacks the columns {columns}"))
                 .with_hint("adopt it with `lseq init --adopt`")
         }
-        Finding::Wrong { what, hint } => refused(what).with_hint(hint),
+        TableStatus::Invalid { message, hint } => refused(message).with_hint(hint),
     };
     Err(error)
 }
 
-/// The format that the tables say they have.
+/// Reads the format version from `lseq_meta`.
 pub(super) async fn format(
     client: &Arc<Client>,
     deadline: Instant,
@@ -100,21 +100,20 @@ pub(super) async fn format(
     Ok(rows.into_iter().next().and_then(|(value,)| value))
 }
 
-/// S9: tables of another format are left alone.
-pub(super) fn understood(tables: &Tables, format: Option<&str>) -> Result<(), StoreError> {
+/// Fails unless this version supports the stored format (S9).
+pub(super) fn require_supported(tables: &Tables, format: Option<&str>) -> Result<(), StoreError> {
     match format {
         Some(FORMAT) => Ok(()),
-        // A majority lacks the row: either nobody has written it, or replicas were added and know nothing yet.
-        None => Err(refused("the tables don't say which format they have").with_hint(format!(
-            "have replicas been added, replaced or restored? Then first run `nodetool repair --full {}` on every node. \
-             Otherwise `lseq init` was not finished: run it again",
+        // A majority lacks the row: it was never written, or new replicas have not been repaired.
+        None => Err(refused("the tables have no format version").with_hint(format!(
+            "if replicas were added, replaced or restored, first run `nodetool repair --full {}` on every node. Otherwise `lseq init` did not finish; run it again",
             tables.keyspace
         ))),
         Some(other) => Err(refused(format!(
-            "the tables have format `{}`, and this version understands `{FORMAT}`",
+            "the tables have format `{}`, but this version supports only `{FORMAT}`",
             other.escape_debug()
         ))
-        .with_hint("use a version of lamport-seq that understands it")),
+        .with_hint("use a version of lamport-seq that supports this format")),
     }
 }
 
@@ -123,13 +122,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn s9_an_unknown_format_is_named() {
-        let understood = |format| understood(&Tables::new("shop", ""), format);
-        assert!(understood(Some("1")).is_ok());
-        let error = understood(Some("7")).unwrap_err();
+    fn s9_unsupported_format_is_reported() {
+        let require_supported = |format| require_supported(&Tables::new("shop", ""), format);
+        assert!(require_supported(Some("1")).is_ok());
+        let error = require_supported(Some("7")).unwrap_err();
         assert_eq!(error.kind(), StoreErrorKind::Refused);
         assert!(error.to_string().contains("`7`") && error.to_string().contains("`1`"));
-        let error = understood(None).unwrap_err();
+        let error = require_supported(None).unwrap_err();
         assert!(error.hint().unwrap().contains("first run `nodetool repair --full shop`"));
     }
 }

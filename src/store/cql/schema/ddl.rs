@@ -1,18 +1,18 @@
-//! The statements that make the tables. They are the files in `cql/`, with the names of this store in them.
+//! DDL statements: the files in `cql/` with this store's keyspace and prefix substituted.
 
 use std::collections::BTreeMap;
 use std::fmt;
 use std::str::FromStr;
 
-use super::layout::EXPECTED;
+use super::layout::SEQUENCE_TABLES;
 use crate::error::{Error, invalid};
 use crate::store::cql::tables::{Tables, quoted};
 
 const TABLES: &str = include_str!("../../../../cql/tables.cql");
 
-/// How many replicas a keyspace that is created gets.
+/// The replication factor for a new keyspace.
 ///
-/// Written `3` for three in every datacenter, or `dc1=3,dc2=3`.
+/// Parsed from `3` for three replicas in every datacenter, or from `dc1=3,dc2=3`.
 ///
 /// ```
 /// use lamport_seq::store::cql::Replication;
@@ -23,9 +23,9 @@ const TABLES: &str = include_str!("../../../../cql/tables.cql");
 /// ```
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Replication {
-    /// As many in every datacenter of the cluster.
+    /// The same number of replicas in every datacenter.
     Everywhere(u32),
-    /// As many in each of these datacenters, and none elsewhere.
+    /// The number of replicas in each listed datacenter. Other datacenters have none.
     PerDatacenter(BTreeMap<String, u32>),
 }
 
@@ -55,7 +55,7 @@ fn factor(number: &str, whole: &str) -> Result<u32, Error> {
 
 fn malformed(text: &str) -> Error {
     invalid(format!(
-        "replication `{}`: write a number of replicas, as 3, or one for each datacenter, as dc1=3,dc2=3",
+        "invalid replication `{}`; expected a replication factor such as 3, or one per datacenter such as dc1=3,dc2=3",
         text.escape_debug()
     ))
 }
@@ -72,7 +72,7 @@ impl fmt::Display for Replication {
     }
 }
 
-/// The statement that makes the keyspace.
+/// Returns the `CREATE KEYSPACE` statement.
 pub(super) fn keyspace(
     tables: &Tables,
     replicas: &BTreeMap<String, u32>,
@@ -82,7 +82,7 @@ pub(super) fn keyspace(
     let replicas = replicas.map(|(name, n)| format!(", '{}': {n}", name.replace('\'', "''")));
     let replicas = replicas.collect::<String>();
     let name = quoted(&tables.keyspace);
-    // Lightweight transactions came to tablets with ScyllaDB 2025.4.
+    // ScyllaDB supports lightweight transactions on tablets only since 2025.4.
     let option = if without_tablets { "\n    AND tablets = {'enabled': false}" } else { "" };
     format!(
         "CREATE KEYSPACE IF NOT EXISTS {name}\n    \
@@ -91,24 +91,24 @@ pub(super) fn keyspace(
     )
 }
 
-/// The statement that makes one of the tables.
+/// Returns the `CREATE TABLE` statement for `table`.
 pub(super) fn table(tables: &Tables, table: &str) -> Option<String> {
     let begin = format!("CREATE TABLE IF NOT EXISTS lseq.{table} ");
     let statement = statements(TABLES).find(|text| text.starts_with(&begin))?;
     Some(statement.replace(&format!("lseq.{table}"), &tables.cql(table)))
 }
 
-/// The statement that adds what a table made by hand lacks.
-pub(super) fn adopt(tables: &Tables, lacks: &[&str]) -> String {
-    let columns = EXPECTED[0].columns.iter();
-    let columns = columns.filter(|(name, _)| lacks.contains(name));
+/// Returns the statement that adds the missing columns to an adopted table.
+pub(super) fn adopt(tables: &Tables, missing: &[&str]) -> String {
+    let columns = SEQUENCE_TABLES[0].columns.iter();
+    let columns = columns.filter(|(name, _)| missing.contains(name));
     let columns = columns.map(|(name, t)| format!("    {name} {t}"));
     let columns = columns.collect::<Vec<_>>().join(",\n");
     let table = tables.cql(Tables::COUNTERS);
     format!("ALTER TABLE {table} ADD (\n{columns}\n)")
 }
 
-/// The statements of a file, without comments and semicolons.
+/// Splits a CQL file into statements, without comments and semicolons.
 fn statements(file: &str) -> impl Iterator<Item = String> {
     let lines = file.lines().filter(|line| !line.starts_with("--"));
     let text = lines.collect::<Vec<_>>().join("\n");
@@ -129,15 +129,15 @@ mod tests {
     }
 
     #[test]
-    fn the_files_are_what_the_code_sends() {
+    fn generated_statements_match_the_cql_files() {
         let lseq = Tables::new("lseq", "");
         let three = BTreeMap::from([("datacenter1".to_owned(), 3)]);
         assert_eq!(
             keyspace(&lseq, &three, false),
             only(include_str!("../../../../cql/keyspace.cql"))
         );
-        let lacks: Vec<_> = EXPECTED[0].columns[3..].iter().map(|(name, _)| *name).collect();
-        assert_eq!(adopt(&lseq, &lacks), only(include_str!("../../../../cql/adopt.cql")));
+        let missing: Vec<_> = SEQUENCE_TABLES[0].columns[3..].iter().map(|(name, _)| *name).collect();
+        assert_eq!(adopt(&lseq, &missing), only(include_str!("../../../../cql/adopt.cql")));
         let mut file = statements(TABLES);
         for expected in all() {
             assert_eq!(table(&lseq, expected.table), file.next());
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn the_files_have_the_columns_that_are_checked() {
+    fn cql_files_have_the_expected_columns() {
         for expected in all() {
             let statement = table(&Tables::new("shop", "x_"), expected.table).unwrap();
             let name = format!("shop.x_{}", expected.table);
@@ -169,7 +169,7 @@ mod tests {
     }
 
     #[test]
-    fn replication_is_read_or_refused_in_words() {
+    fn parses_valid_replication_and_rejects_invalid() {
         let of = |text: &str| text.parse::<Replication>();
         assert_eq!(of("3").unwrap(), Replication::Everywhere(3));
         let two = BTreeMap::from([("a".to_owned(), 3), ("b".to_owned(), 2)]);

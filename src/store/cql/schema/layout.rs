@@ -1,4 +1,4 @@
-//! The store's tables as the cluster has them, and whether that is what they must be (S9).
+//! The expected table definitions, and their comparison with the cluster's schema (S9).
 
 use std::collections::BTreeMap;
 
@@ -6,7 +6,7 @@ use uuid::Uuid;
 
 use crate::store::cql::tables::Tables;
 
-/// The keyspace as the cluster has it.
+/// The keyspace and tables as reported by a node.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Layout {
     pub(super) keyspace: Option<Keyspace>,
@@ -21,39 +21,36 @@ pub(super) struct Keyspace {
 
 #[derive(Debug, Default, PartialEq, Eq)]
 pub(super) struct Table {
-    /// The table's id: a table that was dropped and made again has another one.
+    /// Changes when the table is dropped and recreated.
     pub(super) id: Option<Uuid>,
     pub(super) default_ttl: i32,
     pub(super) flags: Vec<String>,
-    /// Kind and type by name.
+    /// Maps each column name to its kind and type.
     pub(super) columns: BTreeMap<String, (String, String)>,
 }
 
-/// What was found out about one table.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Finding {
-    Fine,
+pub(super) enum TableStatus {
+    Valid,
     Missing,
-    /// Made by hand: these columns of a row's definition are not there.
-    Lacks(Vec<&'static str>),
-    /// It can't be used.
-    Wrong {
-        what: String,
+    /// The table was created manually and can be adopted by adding these columns.
+    MissingColumns(Vec<&'static str>),
+    Invalid {
+        message: String,
         hint: String,
     },
 }
 
-/// The columns of a table and their types. The first is the primary key, and `required` of them there must be. With 0,
-/// the table decides nothing, and its users may alter it.
-pub(super) struct Expected {
+/// An expected table. The first column is the primary key, and the first `required` columns must exist. A table with no required columns is informational and is not validated.
+pub(super) struct ExpectedTable {
     pub(super) table: &'static str,
     pub(super) columns: &'static [(&'static str, &'static str)],
     required: usize,
 }
 
-/// The tables of sequences.
-pub(super) static EXPECTED: [Expected; 3] = [
-    Expected {
+/// The tables that sequences require.
+pub(super) static SEQUENCE_TABLES: [ExpectedTable; 3] = [
+    ExpectedTable {
         table: Tables::COUNTERS,
         columns: &[
             ("name", "text"),
@@ -69,16 +66,16 @@ pub(super) static EXPECTED: [Expected; 3] = [
         ],
         required: 3,
     },
-    Expected {
+    ExpectedTable {
         table: Tables::SEQUENCES,
         columns: &[("name", "text"), ("created", "uuid"), ("created_at", "timestamp")],
         required: 3,
     },
-    Expected { table: Tables::META, columns: &[("key", "text"), ("value", "text")], required: 2 },
+    ExpectedTable { table: Tables::META, columns: &[("key", "text"), ("value", "text")], required: 2 },
 ];
 
-/// The table of leases. It is checked at the first lease: installations without leases need none.
-pub(super) static LEASES: Expected = Expected {
+/// Validated on first use, so installations without leases do not need this table.
+pub(super) static LEASES: ExpectedTable = ExpectedTable {
     table: Tables::LEASES,
     columns: &[
         ("name", "text"),
@@ -91,8 +88,8 @@ pub(super) static LEASES: Expected = Expected {
     required: 6,
 };
 
-/// The table of records. No client needs it.
-static RESERVATIONS: Expected = Expected {
+/// The optional table of reservation records.
+static RESERVATIONS: ExpectedTable = ExpectedTable {
     table: Tables::RESERVATIONS,
     columns: &[
         ("name", "text"),
@@ -110,64 +107,64 @@ static RESERVATIONS: Expected = Expected {
     required: 0,
 };
 
-/// All tables, in the order in which they are made.
-pub(super) fn all() -> impl Iterator<Item = &'static Expected> {
-    EXPECTED.iter().chain([&LEASES, &RESERVATIONS])
+/// Returns all tables in creation order.
+pub(super) fn all() -> impl Iterator<Item = &'static ExpectedTable> {
+    SEQUENCE_TABLES.iter().chain([&LEASES, &RESERVATIONS])
 }
 
-const STRANGE: &str = "use another keyspace or prefix: this table is not of this store";
+const FOREIGN_TABLE_HINT: &str = "this table does not belong to lamport-seq; use another keyspace or prefix";
 
-impl Expected {
-    /// S9: the expected columns and types, no counters, no default TTL.
-    pub(super) fn judge(&self, layout: &Layout, tables: &Tables) -> Finding {
+impl ExpectedTable {
+    /// Checks for the expected columns and types, no counter columns and no default TTL (S9).
+    pub(super) fn validate(&self, layout: &Layout, tables: &Tables) -> TableStatus {
         let cql = tables.cql(self.table);
         let Some(table) = layout.tables.get(&tables.name(self.table)) else {
-            return Finding::Missing;
+            return TableStatus::Missing;
         };
         if self.required == 0 {
-            return Finding::Fine;
+            return TableStatus::Valid;
         }
-        let wrong = |what: String, hint: &str| {
+        let invalid = |message: String, hint: &str| {
             let hint = hint.to_owned();
-            Finding::Wrong { what, hint }
+            TableStatus::Invalid { message, hint }
         };
         if table.flags.iter().any(|flag| flag == "counter") {
-            let what = format!("table {cql} has counter columns, which know no conditions");
-            return wrong(what, "drop the table, or use another keyspace or prefix");
+            let message = format!("table {cql} has counter columns, which do not support conditional writes");
+            return invalid(message, "drop the table, or use another keyspace or prefix");
         }
         if table.default_ttl != 0 {
-            let what = format!("rows of table {cql} expire after {} s", table.default_ttl);
+            let message = format!("rows of table {cql} expire after {} s", table.default_ttl);
             let alter = format!("ALTER TABLE {cql} WITH default_time_to_live = 0");
-            return wrong(
-                what,
-                &format!("`{alter}`, then write anew what was written with a time to live"),
+            return invalid(
+                message,
+                &format!("run `{alter}`, then rewrite the rows that were written with a TTL"),
             );
         }
-        let mut lacks = Vec::new();
+        let mut missing = Vec::new();
         for (at, (column, column_type)) in self.columns.iter().enumerate() {
             let kind = if at == 0 { "partition_key" } else { "regular" };
             match table.columns.get(*column) {
                 Some((k, t)) if k == kind && t == column_type => {}
                 Some((k, t)) => {
-                    let what = format!(
+                    let message = format!(
                         "column {column} of table {cql} is {t} ({k}), not {column_type} ({kind})"
                     );
-                    return wrong(what, STRANGE);
+                    return invalid(message, FOREIGN_TABLE_HINT);
                 }
                 None if at < self.required => {
-                    let what = format!("table {cql} has no column {column}");
-                    return wrong(what, STRANGE);
+                    let message = format!("table {cql} has no column {column}");
+                    return invalid(message, FOREIGN_TABLE_HINT);
                 }
-                None => lacks.push(*column),
+                None => missing.push(*column),
             }
         }
         let is_key = |kind: &str| matches!(kind, "partition_key" | "clustering");
         let keys = table.columns.values().filter(|(kind, _)| is_key(kind)).count();
         if keys != 1 {
-            let what = format!("the primary key of table {cql} has {keys} columns, not 1");
-            return wrong(what, STRANGE);
+            let message = format!("the primary key of table {cql} has {keys} columns, not 1");
+            return invalid(message, FOREIGN_TABLE_HINT);
         }
-        if lacks.is_empty() { Finding::Fine } else { Finding::Lacks(lacks) }
+        if missing.is_empty() { TableStatus::Valid } else { TableStatus::MissingColumns(missing) }
     }
 }
 
@@ -182,7 +179,7 @@ mod tests {
         Table { columns: columns.collect(), ..Table::default() }
     }
 
-    fn by_hand() -> Table {
+    fn three_column_table() -> Table {
         table(&[
             ("name", "partition_key", "text"),
             ("node", "regular", "uuid"),
@@ -190,49 +187,49 @@ mod tests {
         ])
     }
 
-    fn judged(table: Table) -> Finding {
+    fn status(table: Table) -> TableStatus {
         let tables = BTreeMap::from([("counters".to_owned(), table)]);
         let layout = Layout { tables, keyspace: None };
-        EXPECTED[0].judge(&layout, &Tables::new("shop", ""))
+        SEQUENCE_TABLES[0].validate(&layout, &Tables::new("shop", ""))
     }
 
-    fn wrong(table: Table) -> String {
-        match judged(table) {
-            Finding::Wrong { what, .. } => what,
+    fn invalid(table: Table) -> String {
+        match status(table) {
+            TableStatus::Invalid { message, .. } => message,
             other => panic!("{other:?}"),
         }
     }
 
     #[test]
-    fn a_table_made_by_hand_lacks_the_definition() {
-        let Finding::Lacks(columns) = judged(by_hand()) else {
-            panic!("not seen");
+    fn three_column_table_lacks_the_definition_columns() {
+        let TableStatus::MissingColumns(columns) = status(three_column_table()) else {
+            panic!("the missing columns were not detected");
         };
         assert_eq!(columns.len(), 7);
         assert_eq!(columns[0], "created");
     }
 
     #[test]
-    fn s9_what_would_break_a_sequence_is_refused() {
-        let expiring = Table { default_ttl: 60, ..by_hand() };
-        assert!(wrong(expiring).contains("expire after 60 s"));
+    fn s9_unsafe_tables_are_rejected() {
+        let expiring = Table { default_ttl: 60, ..three_column_table() };
+        assert!(invalid(expiring).contains("expire after 60 s"));
         let counting =
-            Table { flags: vec!["compound".to_owned(), "counter".to_owned()], ..by_hand() };
-        assert!(wrong(counting).contains("counter columns"));
-        let mut narrow = by_hand();
+            Table { flags: vec!["compound".to_owned(), "counter".to_owned()], ..three_column_table() };
+        assert!(invalid(counting).contains("counter columns"));
+        let mut narrow = three_column_table();
         narrow.columns.insert("value".to_owned(), ("regular".to_owned(), "int".to_owned()));
-        assert!(wrong(narrow).contains("value of table shop.counters is int"));
-        let mut wide = by_hand();
+        assert!(invalid(narrow).contains("value of table shop.counters is int"));
+        let mut wide = three_column_table();
         wide.columns.insert("day".to_owned(), ("clustering".to_owned(), "date".to_owned()));
-        assert!(wrong(wide).contains("has 2 columns"));
-        let mut headless = by_hand();
-        headless.columns.remove("node");
-        assert!(wrong(headless).contains("no column node"));
+        assert!(invalid(wide).contains("has 2 columns"));
+        let mut without_node = three_column_table();
+        without_node.columns.remove("node");
+        assert!(invalid(without_node).contains("no column node"));
     }
 
     #[test]
-    fn a_missing_table_is_missing() {
-        let found = EXPECTED[1].judge(&Layout::default(), &Tables::new("shop", ""));
-        assert_eq!(found, Finding::Missing);
+    fn detects_a_missing_table() {
+        let found = SEQUENCE_TABLES[1].validate(&Layout::default(), &Tables::new("shop", ""));
+        assert_eq!(found, TableStatus::Missing);
     }
 }

@@ -1,4 +1,4 @@
-//! Making the tables: what `lseq init` does.
+//! Schema inspection and creation, as used by `lseq init`.
 
 mod agreement;
 pub(super) mod check;
@@ -14,10 +14,10 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-pub(super) use self::agreement::POLL;
-use self::agreement::{Scope, agreed};
+pub(super) use self::agreement::AGREEMENT_INTERVAL;
+use self::agreement::{Scope, await_agreement};
 pub use self::ddl::Replication;
-use self::layout::{EXPECTED, Finding, Layout, all};
+use self::layout::{SEQUENCE_TABLES, TableStatus, Layout, all};
 use self::query::Query;
 use self::tablets::must_avoid_tablets;
 use super::CqlStore;
@@ -28,7 +28,7 @@ use crate::error::{Error, invalid};
 use crate::runtime::{ClientRng, OsEntropy, end_of};
 use crate::store::{StoreError, StoreErrorKind, Swapped};
 
-/// What a cluster has of the tables of a [`CqlStore`], and how to make the rest.
+/// A snapshot of a [`CqlStore`]'s schema, used to plan and create the missing parts.
 ///
 /// # Example: what `lseq init --rf 3` does
 ///
@@ -52,10 +52,10 @@ pub struct Schema {
     without_tablets: bool,
     layout: Arc<Layout>,
     format: Option<String>,
-    settings: Arc<[warnings::Node]>,
+    settings: Arc<[warnings::NodeSettings]>,
 }
 
-/// What is missing, as statements in the order in which they are run, and what there is to say about it.
+/// The ordered statements that complete a schema, with warnings and notes for the operator.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[must_use]
 pub struct SchemaPlan {
@@ -66,55 +66,54 @@ pub struct SchemaPlan {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
-    Define(String),
+    Ddl(String),
     WriteFormat(String),
-    /// For every row without an identity.
+    /// Writes a creation record for each adopted row.
     WriteCreations(String),
 }
 
 impl Step {
     fn text(&self) -> &str {
         match self {
-            Self::Define(text) | Self::WriteFormat(text) | Self::WriteCreations(text) => text,
+            Self::Ddl(text) | Self::WriteFormat(text) | Self::WriteCreations(text) => text,
         }
     }
 }
 
 impl SchemaPlan {
-    /// The CQL, without semicolons. Empty if everything is there already.
+    /// Returns the CQL statements without semicolons. Empty if the schema is complete.
     pub fn statements(&self) -> impl Iterator<Item = &str> {
         self.steps.iter().map(Step::text)
     }
 
-    /// What makes the cluster less safe than it could be. It stops no client.
+    /// Returns warnings about unsafe cluster settings. They do not prevent applying the plan.
     pub fn warnings(&self) -> &[String] {
         &self.warnings
     }
 
-    /// What to know before the plan is carried out.
+    /// Returns notes for the operator to read before applying the plan.
     pub fn notes(&self) -> &[String] {
         &self.notes
     }
 }
 
 impl Schema {
-    /// Looks at the cluster and at what there is of the tables. Nothing is written.
+    /// Reads the cluster's topology, settings and schema. Writes nothing.
     ///
     /// # Errors
     ///
-    /// [`Error::Unavailable`] if the nodes don't answer or don't agree within `timeout`, [`Error::Refused`] if the
-    /// system tables can't be read. Nothing was changed.
+    /// Returns [`Error::Unavailable`] if the nodes do not respond or agree within `timeout`, and [`Error::Refused`] if the system tables cannot be read.
     pub async fn inspect(store: &CqlStore, timeout: Duration) -> Result<Self, Error> {
-        let (began, deadline) = (Instant::now(), end_of(timeout)?);
-        Self::look(store, deadline).await.map_err(|error| store.error(error, began))
+        let (started, deadline) = (Instant::now(), end_of(timeout)?);
+        Self::read(store, deadline).await.map_err(|error| store.error(error, started))
     }
 
-    async fn look(store: &CqlStore, deadline: Instant) -> Result<Self, StoreError> {
+    async fn read(store: &CqlStore, deadline: Instant) -> Result<Self, StoreError> {
         let client = &store.client;
-        let layout = agreed(client, Scope::Tables, deadline).await?;
-        let meta = EXPECTED[2].judge(&layout, &client.tables);
+        let layout = await_agreement(client, Scope::Tables, deadline).await?;
+        let meta = SEQUENCE_TABLES[2].validate(&layout, &client.tables);
         let format = match meta {
-            Finding::Fine => check::format(client, deadline).await?,
+            TableStatus::Valid => check::format(client, deadline).await?,
             _ => None,
         };
         Ok(Self {
@@ -127,21 +126,19 @@ impl Schema {
         })
     }
 
-    /// The datacenters of the cluster, and how many nodes each has.
+    /// Returns the number of nodes in each datacenter.
     pub fn datacenters(&self) -> &BTreeMap<String, u32> {
         &self.datacenters
     }
 
-    /// What has to be done for the tables to be complete. Nothing is sent.
+    /// Plans the statements that complete the schema. Sends no request.
     ///
-    /// `replication` is for a keyspace that is not there yet; one that is there is left as it is. A cluster of one node
-    /// needs none. With `adopt`, a table `counters` that was made by hand, in the published form `(name text primary
-    /// key, node uuid, value bigint)`, gets the missing columns, and its rows get creation records.
+    /// `replication` applies only to a new keyspace, and is optional for a single-node cluster. With `adopt`, an existing `counters` table of the form `(name text primary key, node uuid, value bigint)` gets the missing columns, and its rows get creation records.
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidOption`]: the replication is missing, or does not fit the cluster. [`Error::Refused`]: a table
-    /// is there and can't be used, or was made by hand and `adopt` is false. Nothing was changed.
+    /// - [`Error::InvalidOption`]: `replication` is missing or does not fit the cluster.
+    /// - [`Error::Refused`]: an existing table is invalid, or needs adoption and `adopt` is false.
     pub fn plan(
         &self,
         replication: Option<&Replication>,
@@ -151,10 +148,10 @@ impl Schema {
         let tables = self.tables();
         let replicas = match &self.layout.keyspace {
             Some(keyspace) => {
-                plan.warnings = warnings::of_keyspace(keyspace, tables, &self.datacenters);
+                plan.warnings = warnings::for_keyspace(keyspace, tables, &self.datacenters);
                 if replication.is_some() {
                     plan.notes.push(format!(
-                        "keyspace {} is there already: its replication is left as it is",
+                        "keyspace {} already exists; its replication is unchanged",
                         tables.keyspace
                     ));
                 }
@@ -163,16 +160,16 @@ impl Schema {
             None => Some(self.replicas(replication)?),
         };
         if let Some(replicas) = replicas {
-            plan.warnings = warnings::of_replicas(&replicas, "`--rf 3` makes three");
+            plan.warnings = warnings::for_replicas(&replicas, "use `--rf 3`");
             let statement = ddl::keyspace(tables, &replicas, self.without_tablets);
-            plan.steps.push(Step::Define(statement));
+            plan.steps.push(Step::Ddl(statement));
         }
-        plan.warnings.extend(warnings::of_settings(&self.settings));
+        plan.warnings.extend(warnings::for_settings(&self.settings));
         for expected in all() {
-            let finding = expected.judge(&self.layout, tables);
-            plan.steps.extend(self.mend(expected.table, finding, adopt)?);
+            let status = expected.validate(&self.layout, tables);
+            plan.steps.extend(self.plan_table(expected.table, status, adopt)?);
         }
-        self.finish(&mut plan, adopt)?;
+        self.plan_rows(&mut plan, adopt)?;
         Ok(plan)
     }
 
@@ -180,43 +177,43 @@ impl Schema {
         &self.store.client.tables
     }
 
-    /// What makes one table complete.
-    fn mend(&self, table: &str, finding: Finding, adopt: bool) -> Result<Option<Step>, Error> {
+    /// Returns the step that creates or adopts `table`, if one is needed.
+    fn plan_table(&self, table: &str, status: TableStatus, adopt: bool) -> Result<Option<Step>, Error> {
         let tables = self.tables();
-        let statement = match finding {
-            Finding::Missing => ddl::table(tables, table),
-            Finding::Lacks(columns) if adopt => Some(ddl::adopt(tables, &columns)),
-            finding => {
-                let usable = check::usable(tables, table, finding);
-                usable.map_err(|error| self.store.error(error, Instant::now()))?;
+        let statement = match status {
+            TableStatus::Missing => ddl::table(tables, table),
+            TableStatus::MissingColumns(columns) if adopt => Some(ddl::adopt(tables, &columns)),
+            status => {
+                let require_valid = check::require_valid(tables, table, status);
+                require_valid.map_err(|error| self.store.error(error, Instant::now()))?;
                 None
             }
         };
-        Ok(statement.map(Step::Define))
+        Ok(statement.map(Step::Ddl))
     }
 
-    /// The rows that go with the tables.
-    fn finish(&self, plan: &mut SchemaPlan, adopt: bool) -> Result<(), Error> {
+    /// Adds the steps that write the format version and the creation records.
+    fn plan_rows(&self, plan: &mut SchemaPlan, adopt: bool) -> Result<(), Error> {
         match self.format.as_deref() {
             None => {
                 let text = Action::WriteFormat.text(self.tables());
                 plan.steps.push(Step::WriteFormat(text));
             }
             some => {
-                let understood = check::understood(self.tables(), some);
-                understood.map_err(|error| self.store.error(error, Instant::now()))?;
+                let require_supported = check::require_supported(self.tables(), some);
+                require_supported.map_err(|error| self.store.error(error, Instant::now()))?;
             }
         }
-        let there = EXPECTED[0].judge(&self.layout, self.tables()) != Finding::Missing;
-        if adopt && there {
+        let exists = SEQUENCE_TABLES[0].validate(&self.layout, self.tables()) != TableStatus::Missing;
+        if adopt && exists {
             let text = Action::WriteCreation.text(self.tables());
             plan.steps.push(Step::WriteCreations(text));
-            plan.notes.extend(warnings::of_adoption(self.tables()));
+            plan.notes.extend(warnings::for_adoption(self.tables()));
         }
         Ok(())
     }
 
-    /// How many replicas each datacenter is to have.
+    /// Resolves and validates the replication factor of each datacenter.
     fn replicas(&self, replication: Option<&Replication>) -> Result<BTreeMap<String, u32>, Error> {
         let known = &self.datacenters;
         let list: Vec<_> = known.iter().map(|(name, n)| format!("{name} ({n} nodes)")).collect();
@@ -229,8 +226,7 @@ impl Schema {
             }
             None => {
                 return Err(invalid(format!(
-                    "how many replicas should keyspace {} have? The cluster has {list}: say `--rf N` for each of \
-                     them, or `--replication dc1=N,...`",
+                    "keyspace {} needs a replication factor: the cluster has {list}; pass `--rf N` for all datacenters, or `--replication dc1=N,...`",
                     self.tables().keyspace
                 )));
             }
@@ -245,7 +241,7 @@ impl Schema {
                 }
                 Some(nodes) if nodes < replicas => {
                     return Err(invalid(format!(
-                        "datacenter {datacenter} can't hold {replicas} replicas: the cluster has {list}"
+                        "datacenter {datacenter} cannot hold {replicas} replicas: the cluster has {list}"
                     )));
                 }
                 Some(_) => {}
@@ -254,46 +250,47 @@ impl Schema {
         Ok(replicas)
     }
 
-    /// Carries out a plan, calling `before` with each statement before it is sent.
+    /// Executes a plan, calling `before` with each statement before it is sent. Returns the number of creation records written.
     ///
-    /// Running the same plan twice, or by two processes at once, is fine. The schema is changed only while all nodes that
-    /// answer agree on it, which they don't during a rolling upgrade. Returns how many creation records were written.
+    /// A plan can safely be applied repeatedly or concurrently. The schema is changed only while all responding nodes agree on it, so this fails during a rolling upgrade.
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`]: no rights, or the server refuses. [`Error::Unavailable`], [`Error::Unknown`]: a statement
-    /// may have been carried out; run it again. What came before it stays.
+    /// - [`Error::Refused`]: a privilege is missing, or the server rejected a statement.
+    /// - [`Error::Unavailable`], [`Error::Unknown`]: a statement may have been executed; apply the plan again.
+    ///
+    /// Earlier statements are not rolled back.
     pub async fn apply(
         &self,
         plan: &SchemaPlan,
         timeout: Duration,
         mut before: impl FnMut(&str),
     ) -> Result<u64, Error> {
-        let (began, deadline) = (Instant::now(), end_of(timeout)?);
+        let (started, deadline) = (Instant::now(), end_of(timeout)?);
         let mut records = 0;
         for step in &plan.steps {
             before(step.text());
-            let done = self.carry_out(step, deadline).await;
-            records += done.map_err(|error| self.store.error(error, began))?;
+            let done = self.execute(step, deadline).await;
+            records += done.map_err(|error| self.store.error(error, started))?;
         }
         Ok(records)
     }
 
-    async fn carry_out(&self, step: &Step, deadline: Instant) -> Result<u64, StoreError> {
+    async fn execute(&self, step: &Step, deadline: Instant) -> Result<u64, StoreError> {
         let client = &self.store.client;
         match step {
-            Step::Define(cql) => {
-                agreed(client, Scope::Schema, deadline).await?;
-                client.define(cql, deadline).await?;
-                agreed(client, Scope::Schema, deadline).await?;
+            Step::Ddl(cql) => {
+                await_agreement(client, Scope::Schema, deadline).await?;
+                client.execute_ddl(cql, deadline).await?;
+                await_agreement(client, Scope::Schema, deadline).await?;
                 Ok(0)
             }
             Step::WriteFormat(_) => {
                 let written = client.write(Action::WriteFormat, None, (), deadline).await?;
                 if written != Swapped::Applied {
-                    // Another init was first.
+                    // A concurrent `init` wrote the format first.
                     let format = check::format(client, deadline).await?;
-                    check::understood(&client.tables, format.as_deref())?;
+                    check::require_supported(&client.tables, format.as_deref())?;
                 }
                 Ok(0)
             }
@@ -301,7 +298,7 @@ impl Schema {
         }
     }
 
-    /// S6: writes a creation record for every row that has no identity of its own, unless there is one.
+    /// Writes a creation record for each adopted row that lacks one (S6).
     async fn write_creations(&self, deadline: Instant) -> Result<u64, StoreError> {
         let client = &self.store.client;
         let no_entropy =
@@ -343,12 +340,11 @@ async fn datacenters(query: &Query) -> Result<BTreeMap<String, u32>, StoreError>
 }
 
 impl CqlStore {
-    /// An error of this store as the library's own.
-    fn error(&self, source: StoreError, began: Instant) -> Error {
+    fn error(&self, source: StoreError, started: Instant) -> Error {
         let location = self.location.clone();
         match source.kind() {
             StoreErrorKind::Unknown => Error::Unknown { location, source },
-            _ => Error::from_read_error(location, began.elapsed(), source),
+            _ => Error::from_read_error(location, started.elapsed(), source),
         }
     }
 }

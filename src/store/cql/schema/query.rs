@@ -1,4 +1,4 @@
-//! Questions about system tables, which every node keeps for itself.
+//! Unprepared queries, mainly of node-local system tables.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -16,18 +16,18 @@ use tokio::time::Instant;
 use crate::store::cql::client::{Client, Values, decoded};
 use crate::store::cql::failure;
 use crate::store::cql::routing::{Route, Suspects};
-use crate::store::cql::statements::by_the_rules;
+use crate::store::cql::statements::apply_safe_defaults;
 use crate::store::{StoreError, StoreErrorKind, StoreFuture};
 
-/// What errors name as the action that failed.
-pub(super) const ASKING: &str = "asking a node about itself";
+/// The operation name used in errors.
+pub(super) const QUERY_LABEL: &str = "querying a node";
 
-/// A question to any node, or to one.
+/// A query sent to a specific node or to any node.
 pub(in crate::store::cql) struct Query {
     session: Arc<Session>,
     suspects: Arc<Suspects>,
     node: Option<Arc<Node>>,
-    patience: Duration,
+    timeout: Duration,
     consistency: Consistency,
 }
 
@@ -38,24 +38,24 @@ impl Query {
             session: client.session.clone(),
             suspects: client.suspects.clone(),
             node: None,
-            // Two of them fit into what is left.
-            patience: client.request_timeout.min(left / 2),
+            // Leave time for a second query before the deadline.
+            timeout: client.request_timeout.min(left / 2),
             consistency: Consistency::One,
         }
     }
 
-    pub(in crate::store::cql) fn of_node(mut self, node: &Arc<Node>) -> Self {
+    pub(in crate::store::cql) fn on_node(mut self, node: &Arc<Node>) -> Self {
         self.node = Some(node.clone());
         self
     }
 
-    /// How many replicas are asked. The default is one.
+    /// Sets the consistency level. The default is `ONE`.
     pub(in crate::store::cql) fn consistency(mut self, consistency: Consistency) -> Self {
         self.consistency = consistency;
         self
     }
 
-    /// `cql` is put together from names that have been checked, and has no values.
+    /// Runs a query without bind values. `cql` must be built from validated names only.
     pub(super) async fn rows<T>(&self, cql: &str) -> Result<Vec<T>, StoreError>
     where
         T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
@@ -63,7 +63,7 @@ impl Query {
         self.rows_with(cql, ()).await
     }
 
-    /// The same with values.
+    /// Runs a query with bind values.
     pub(in crate::store::cql) async fn rows_with<T>(
         &self,
         cql: &str,
@@ -72,20 +72,20 @@ impl Query {
     where
         T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
     {
-        let answer = self.send(cql, &values).await?;
-        decoded(answer).map_err(|error| failure::unreadable(ASKING, StoreErrorKind::Refused, error))
+        let response = self.send(cql, &values).await?;
+        decoded(response).map_err(|error| failure::unreadable(QUERY_LABEL, StoreErrorKind::Refused, error))
     }
 
-    /// It knows no type of values, as [`Client::send`].
+    /// Takes type-erased values to reduce compile time, like [`Client::send`].
     fn send<'a>(&'a self, cql: &'a str, values: Values<'a>) -> StoreFuture<'a, QueryResult> {
         Box::pin(self.send_once(cql, values))
     }
 
     async fn send_once(&self, cql: &str, values: Values<'_>) -> Result<QueryResult, StoreError> {
         let mut statement = Statement::new(cql);
-        by_the_rules(&mut statement);
+        apply_safe_defaults(&mut statement);
         statement.set_consistency(self.consistency);
-        statement.set_request_timeout(Some(self.patience));
+        statement.set_request_timeout(Some(self.timeout));
         let any = Route::new(self.suspects.clone(), None);
         statement.set_load_balancing_policy(Some(match &self.node {
             Some(node) => {
@@ -94,17 +94,17 @@ impl Query {
             }
             None => any.clone(),
         }));
-        let answer = self.session.query_unpaged(statement, values).await;
-        answer.map_err(|error| {
-            // S13: what is silent here is not asked first afterwards.
+        let response = self.session.query_unpaged(statement, values).await;
+        response.map_err(|error| {
+            // S13: later requests avoid a node that timed out here.
             match (&error, &self.node) {
                 (ExecutionError::RequestTimeout(_), Some(node)) => {
-                    self.suspects.was_silent(node.host_id, self.patience);
+                    self.suspects.record_timeout(node.host_id, self.timeout);
                 }
-                (ExecutionError::RequestTimeout(_), None) => any.was_silent(self.patience),
+                (ExecutionError::RequestTimeout(_), None) => any.record_timeout(self.timeout),
                 _ => {}
             }
-            failure::failed(ASKING, &error, self.patience)
+            failure::failed(QUERY_LABEL, &error, self.timeout)
         })
     }
 }

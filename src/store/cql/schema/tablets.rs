@@ -1,4 +1,4 @@
-//! Whether ScyllaDB can keep sequences on tablets.
+//! Detects whether ScyllaDB supports lightweight transactions on tablets.
 
 use std::sync::Arc;
 
@@ -9,24 +9,23 @@ use tokio::time::Instant;
 use super::query::Query;
 use crate::store::cql::client::Client;
 
-/// Whether a new keyspace must do without tablets: this is a ScyllaDB that has them, and no lightweight transactions
-/// on them. Where it has both, the cluster's own setting decides, which may enforce tablets.
+/// Returns whether the cluster has tablets but no lightweight transactions on them. If it supports both, the choice is left to the cluster, which may enforce tablets.
 pub(super) async fn must_avoid_tablets(client: &Arc<Client>, deadline: Instant) -> bool {
     if !client.is_scylladb() {
         return false;
     }
     let cluster = client.session.get_cluster_state();
-    let mut asked = JoinSet::new();
+    let mut requests = JoinSet::new();
     for node in cluster.get_nodes_info().iter().filter(|node| node.is_connected()) {
-        asked.spawn(features(Query::new(client, deadline), node.clone()));
+        requests.spawn(features(Query::new(client, deadline), node.clone()));
     }
-    lacks_transactions_on_tablets(&asked.join_all().await)
+    lacks_transactions_on_tablets(&requests.join_all().await)
 }
 
-/// What a ScyllaDB node supports. A feature is used as soon as every node supports it.
+/// Reads a node's supported features. ScyllaDB enables a feature once every node supports it.
 async fn features(query: Query, node: Arc<Node>) -> String {
     let cql = "SELECT supported_features FROM system.local WHERE key = 'local'";
-    let rows = query.of_node(&node).rows::<(Option<String>,)>(cql).await.unwrap_or_default();
+    let rows = query.on_node(&node).rows::<(Option<String>,)>(cql).await.unwrap_or_default();
     rows.into_iter().next().and_then(|(features,)| features).unwrap_or_default()
 }
 
@@ -49,8 +48,8 @@ mod tests {
         let (old, new) = ("LWT,TABLETS,VIEWS", "LWT,LWT_WITH_TABLETS,TABLETS,VIEWS");
         assert!(avoided(&[old, old]));
         assert!(avoided(&[old, new]), "in the middle of an upgrade");
-        assert!(avoided(&[new, ""]), "a node that doesn't say");
+        assert!(avoided(&[new, ""]), "one node reports no features");
         assert!(!avoided(&[new, new]));
-        assert!(!avoided(&["LWT,VIEWS"]), "before there were any");
+        assert!(!avoided(&["LWT,VIEWS"]), "a version without tablets");
     }
 }

@@ -5,16 +5,16 @@ const ALL: [Action; 27] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
-    Action::Move(Known::Created),
-    Action::Move(Known::Adopted),
-    Action::Move(Known::ByHand),
+    Action::Move(RowOrigin::Created),
+    Action::Move(RowOrigin::Adopted),
+    Action::Move(RowOrigin::AdoptedWithoutNode),
     Action::Widen,
-    Action::Retire(Known::Created),
-    Action::Retire(Known::Adopted),
-    Action::Retire(Known::ByHand),
-    Action::Revive(Known::Created),
-    Action::Revive(Known::Adopted),
-    Action::Revive(Known::ByHand),
+    Action::Retire(RowOrigin::Created),
+    Action::Retire(RowOrigin::Adopted),
+    Action::Retire(RowOrigin::AdoptedWithoutNode),
+    Action::Revive(RowOrigin::Created),
+    Action::Revive(RowOrigin::Adopted),
+    Action::Revive(RowOrigin::AdoptedWithoutNode),
     Action::Insert,
     Action::ReadCreation,
     Action::ConfirmNoCreation,
@@ -27,12 +27,12 @@ const ALL: [Action; 27] = [
     Action::ReadFormat,
     Action::WriteFormat,
     Action::WriteRecord,
-    Action::RecordsUp,
-    Action::RecordsDown,
+    Action::RecordsAscending,
+    Action::RecordsDescending,
 ];
 
 #[test]
-fn the_statements_are_these() {
+fn statement_texts_are_stable() {
     let tables = Tables::new("shop", "");
     let texts: Vec<_> = ALL.iter().map(|action| action.text(&tables)).collect();
     let expected = [
@@ -68,7 +68,7 @@ fn the_statements_are_these() {
 }
 
 #[test]
-fn s8_every_statement_sets_its_own_levels_and_repeats_nothing() {
+fn s8_every_statement_sets_consistency_and_disables_retries() {
     for action in ALL {
         let statement = action.statement(&Tables::new("shop", ""));
         let text = statement.contents.clone();
@@ -89,9 +89,9 @@ fn s8_every_statement_sets_its_own_levels_and_repeats_nothing() {
 }
 
 #[test]
-fn s9_every_write_has_a_condition_where_something_is_decided() {
-    let decides = |action: &Action| *action != Action::WriteRecord;
-    for action in ALL.into_iter().filter(decides) {
+fn s9_every_write_except_records_is_conditional() {
+    let is_authoritative = |action: &Action| *action != Action::WriteRecord;
+    for action in ALL.into_iter().filter(is_authoritative) {
         let text = action.text(&Tables::new("shop", ""));
         let writes = text.starts_with("UPDATE") || text.starts_with("INSERT");
         assert_eq!(writes, text.contains(" IF "), "{text}");
@@ -118,7 +118,7 @@ fn changes() -> [Change; 3] {
 }
 
 #[test]
-fn s9_every_mark_has_its_value_and_none_is_null() {
+fn s9_every_placeholder_has_a_non_null_value() {
     let tables = Tables::new("shop", "");
     let node = LamportTimestamp::new(0, Uuid::from_u128(3));
     for expected in [row(), adopted(), Row { timestamp: node, ..adopted() }] {
@@ -134,9 +134,9 @@ fn s9_every_mark_has_its_value_and_none_is_null() {
 }
 
 #[test]
-fn values_stand_in_the_order_of_the_statement() {
-    let [move_on, ..] = changes();
-    let (_, values) = swap(&name(), &row(), move_on).unwrap();
+fn values_are_bound_in_statement_order() {
+    let [reserve, ..] = changes();
+    let (_, values) = swap(&name(), &row(), reserve).unwrap();
     let expected = [
         CqlValue::Uuid(Uuid::from_u128(1)),
         CqlValue::BigInt(100),
@@ -149,7 +149,7 @@ fn values_stand_in_the_order_of_the_statement() {
 }
 
 #[test]
-fn s4_widening_binds_bounds_alone() {
+fn s4_widening_binds_only_the_bounds() {
     let definition = Definition::builder().int().build().unwrap();
     let narrow = Row { definition: Some(definition), ..row() };
     let wider = Definition::default();

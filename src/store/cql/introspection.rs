@@ -1,4 +1,4 @@
-//! What a program for operators asks of the nodes. For the packages beside the library: it is no part of the public API.
+//! Cluster introspection for `lseq doctor` and other workspace crates. Not part of the public API.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -15,7 +15,7 @@ use super::schema::query::Query;
 use super::tables::quoted;
 use super::{CqlStore, StoreError};
 
-/// How a store has logged in.
+/// The user and transport that a store authenticated with.
 #[doc(hidden)]
 #[derive(Clone, Debug)]
 #[non_exhaustive]
@@ -33,7 +33,7 @@ impl Login {
 
 #[doc(hidden)]
 impl CqlStore {
-    /// Reads at `consistency`, through one node or any.
+    /// Runs a query at `consistency`, coordinated by `node` or, if `None`, by any node.
     pub async fn ask<T>(
         &self,
         node: Option<&Arc<Node>>,
@@ -47,48 +47,48 @@ impl CqlStore {
     {
         let mut query = Query::new(&self.client, deadline).consistency(consistency);
         if let Some(node) = node {
-            query = query.of_node(node);
+            query = query.on_node(node);
         }
         query.rows_with(cql, values).await
     }
 
-    /// A node as errors and warnings name it.
+    /// Returns the node's address as shown in messages.
     pub fn name_of(node: &Node) -> String {
         let (name, port) = (node.address.ip().to_string(), node.address.port());
         Host { name, port }.to_string()
     }
 
-    /// Whether this is a ScyllaDB: its nodes tell how they are sharded.
+    /// Returns whether the cluster is ScyllaDB, which is detected by its sharding information.
     pub fn is_scylladb(&self) -> bool {
         self.client.is_scylladb()
     }
 
-    /// The keyspace, as it is stored.
+    /// Returns the unquoted keyspace name.
     pub fn keyspace(&self) -> &str {
         &self.client.tables.keyspace
     }
 
-    /// A table of this store in its keyspace, as it is stored.
+    /// Returns the unquoted table name, including the prefix.
     pub fn table_name(&self, table: &str) -> String {
         self.client.tables.name(table)
     }
 
-    /// A table of this store as it stands in CQL.
+    /// Returns the keyspace-qualified table name for use in CQL.
     pub fn table(&self, table: &str) -> String {
         self.client.tables.cql(table)
     }
 
-    /// A name as it stands in CQL.
+    /// Quotes a CQL identifier if necessary.
     pub fn quoted(name: &str) -> String {
         quoted(name)
     }
 
-    /// How long a request may take.
+    /// Returns the timeout for one statement.
     pub fn request_timeout(&self) -> Duration {
         self.client.request_timeout
     }
 
-    /// How the store has logged in, if it has; not known of a session that was made elsewhere.
+    /// Returns the login, or `None` without authentication or for a session supplied by the application.
     pub fn login(&self) -> Option<&Login> {
         self.login.as_ref()
     }

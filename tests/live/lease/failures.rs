@@ -1,4 +1,4 @@
-//! Holders that die, and what operators do to the table of leases.
+//! Crashed lease holders, and a truncated, restored or missing lease table.
 
 use std::time::{Duration, Instant};
 
@@ -6,15 +6,15 @@ use lamport_seq::store::cql::scylla::value::Row;
 use lamport_seq::{Catalog, Error, Fence, Lease, StoreHandle};
 
 use super::hold;
-use crate::support::{Keyspace, tens};
+use crate::support::{Keyspace, blocks_of_ten};
 
 const TTL: Duration = Duration::from_secs(6);
 
-async fn follow(store: &StoreHandle, fence: &Fence<u32>, old: Lease) -> Lease {
-    let began = Instant::now();
+async fn take_over(store: &StoreHandle, fence: &Fence<u32>, old: Lease) -> Lease {
+    let started = Instant::now();
     old.lost().await;
-    let took = began.elapsed();
-    assert!(took < TTL / 3 + Duration::from_secs(2), "at the next renewal, not after {took:?}");
+    let took = started.elapsed();
+    assert!(took < TTL / 3 + Duration::from_secs(2), "the loss must be detected at the next renewal, but took {took:?}");
     let new = Lease::acquire(store, old.name().clone()).ttl(TTL).await.unwrap();
     assert!(new.fencing_token() > old.fencing_token());
     *fence.enter(new.fencing_token()).unwrap() += 1;
@@ -24,29 +24,29 @@ async fn follow(store: &StoreHandle, fence: &Fence<u32>, old: Lease) -> Lease {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_a_truncated_or_restored_table_brings_no_token_back() {
+async fn live_truncated_or_restored_table_never_reuses_a_token() {
     let keyspace = Keyspace::create(3).await;
     let (a, b) = (keyspace.connect().await, keyspace.connect().await);
     let (fence, table) = (Fence::new(0), format!("{}.leases", keyspace.name));
     let first = hold(&a, 1, TTL).await.remove(0);
     let token = first.fencing_token();
     *fence.enter(token).unwrap() += 1;
-    keyspace.plain(&format!("TRUNCATE {table}")).await;
-    let second = follow(&b, &fence, first).await;
-    // A backup of the time of the first holder.
+    keyspace.execute(&format!("TRUNCATE {table}")).await;
+    let second = take_over(&b, &fence, first).await;
+    // Restore the first holder's token, as an old backup would.
     let restore = format!(
         "UPDATE {table} SET fencing_token = {token}, node = uuid(), renewal = now(), ttl_ms = 0, holder = 'backup' \
          WHERE name = 'shard 0'"
     );
-    keyspace.plain(&restore).await;
-    let third = follow(&a, &fence, second).await;
+    keyspace.execute(&restore).await;
+    let third = take_over(&a, &fence, second).await;
     third.release().await.unwrap();
     assert_eq!(fence.into_inner(), 3);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_a_free_row_vanishes_as_a_whole_after_30_days() {
+async fn live_all_columns_of_a_free_lease_expire_after_30_days() {
     let keyspace = Keyspace::shared().await;
     let store = keyspace.connect().await;
     for lease in hold(&store, 2, TTL).await {
@@ -66,18 +66,18 @@ async fn live_a_free_row_vanishes_as_a_whole_after_30_days() {
         free.iter().all(|left| left.is_some_and(|s| s > month - 600 && s <= month)),
         "{free:?}"
     );
-    // A lease that is held stays.
+    // The row of a held lease does not expire.
     assert_eq!(times("shard 0").await, [None; 5]);
     drop(again);
 }
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_an_installation_without_leases_goes_on_until_the_first_one() {
+async fn live_lease_table_is_required_only_for_leases() {
     let keyspace = Keyspace::create(3).await;
-    keyspace.plain(&format!("DROP TABLE {}.leases", keyspace.name)).await;
+    keyspace.execute(&format!("DROP TABLE {}.leases", keyspace.name)).await;
     let store = keyspace.connect().await;
-    assert_eq!(tens(&store, "orders").await.unwrap().next_id().await.unwrap(), 1);
+    assert_eq!(blocks_of_ten(&store, "orders").await.unwrap().next_id().await.unwrap(), 1);
     let error = Lease::acquire(&store, "job").no_wait().await.unwrap_err();
     assert!(matches!(error, Error::Refused { .. }), "{error:?}");
     assert!(error.hint().unwrap().contains("lseq init"), "{error:?}");
@@ -88,11 +88,11 @@ async fn live_an_installation_without_leases_goes_on_until_the_first_one() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_a_dead_holder_is_followed_within_a_ttl_and_a_tenth() {
+async fn live_crashed_holder_is_replaced_after_110_percent_of_the_ttl() {
     let keyspace = Keyspace::shared().await;
     let (a, b) = (keyspace.connect().await, keyspace.connect().await);
     let ttl = Duration::from_secs(5);
-    // Its runtime ends, and with it the renewals, as the process of a holder that is killed.
+    // Shutting down the runtime stops the renewals, as a crash would.
     let old = std::thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
         let lease = runtime.block_on(async { Lease::acquire(&a, "job").ttl(ttl).await.unwrap() });
@@ -102,9 +102,9 @@ async fn live_a_dead_holder_is_followed_within_a_ttl_and_a_tenth() {
         token
     });
     let old = old.join().unwrap();
-    let began = Instant::now();
+    let started = Instant::now();
     let new = Lease::acquire(&b, "job").ttl(ttl).await.unwrap();
-    let took = began.elapsed();
+    let took = started.elapsed();
     println!("token {} followed {old} after {took:?}", new.fencing_token());
     assert!(new.fencing_token() > old);
     assert!(took > ttl && took < ttl.mul_f64(1.1) + Duration::from_secs(1), "{took:?}");

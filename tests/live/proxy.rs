@@ -1,4 +1,4 @@
-//! What is on the wire between a client and real nodes, and faults there.
+//! A proxy that inspects traffic to real nodes and injects faults.
 
 use std::collections::HashMap;
 use std::net::SocketAddr;
@@ -17,12 +17,11 @@ use tokio::sync::mpsc;
 
 use crate::support::{Keyspace, contact_points};
 
-/// The tag of the one generator that is watched: its attempts carry it, and nothing else on the wire does.
+/// The tag that identifies the observed generator's attempts in request frames.
 pub(crate) const TAG: [u8; 6] = *b"WATCHD";
 
-/// A client whose every frame goes through a proxy. It ends with the test's runtime: the proxy's own `finish` panics now
-/// and then ("Worker await logic bug!", scylla-proxy 0.0.8) once a fault has cut connections.
-pub(crate) struct Wire {
+/// A client connected through the proxy. The proxy ends with the test's runtime, because `finish` in scylla-proxy 0.0.8 sometimes panics ("Worker await logic bug!") after connections were cut.
+pub(crate) struct ProxiedClient {
     pub(crate) store: StoreHandle,
     pub(crate) session: Arc<Session>,
     proxy: RunningProxy,
@@ -30,22 +29,22 @@ pub(crate) struct Wire {
     feedback: mpsc::UnboundedSender<(RequestFrame, Option<TargetShard>)>,
 }
 
-/// Frames that carry an attempt: conditional writes of the watched generator.
+/// Matches the conditional writes of the observed generator.
 pub(crate) fn is_attempt() -> Condition {
     let tagged = Condition::BodyContainsCaseSensitive(Box::new(TAG));
-    // Records name their attempt too, and the process that made it.
+    // Reservation records also contain the attempt, but can be recognized by their client text.
     let is_record = Condition::BodyContainsCaseSensitive(Box::new(*b" (process "));
     Condition::RequestOpcode(RequestOpcode::Execute).and(tagged).and(Condition::not(is_record))
 }
 
-/// Answers to conditional writes, at most `times` of each node.
-pub(crate) fn is_answer(times: usize) -> Condition {
+/// Matches up to `times` responses to conditional writes per node.
+pub(crate) fn is_response(times: usize) -> Condition {
     Condition::BodyContainsCaseSensitive(Box::new(*b"[applied]"))
         .and(Condition::TrueForLimitedTimes(times))
 }
 
-impl Wire {
-    pub(crate) async fn tap(keyspace: &Keyspace, request_timeout: Duration) -> Self {
+impl ProxiedClient {
+    pub(crate) async fn connect(keyspace: &Keyspace, request_timeout: Duration) -> Self {
         let real: Vec<SocketAddr> =
             contact_points().iter().map(|node| format!("{node}:9042").parse().unwrap()).collect();
         let taps: Vec<_> =
@@ -71,12 +70,12 @@ impl Wire {
         let store = CqlStore::from_session(session.clone(), &keyspace.name).unwrap();
         let store = StoreHandle::new(store.with_request_timeout(request_timeout).unwrap());
         let (feedback, attempts) = mpsc::unbounded_channel();
-        let mut wire = Self { store, session, proxy, attempts, feedback };
-        wire.set_request_fault(None);
-        wire
+        let mut proxied = Self { store, session, proxy, attempts, feedback };
+        proxied.set_request_fault(None);
+        proxied
     }
 
-    /// What happens to attempts before they reach a node; each is counted all the same.
+    /// Sets the fault applied to attempts on their way to a node. Affected attempts are still counted.
     pub(crate) fn set_request_fault(&mut self, fault: Option<(usize, RequestReaction)>) {
         let watch = |reaction: RequestReaction| {
             reaction.with_feedback_when_performed(self.feedback.clone())
@@ -92,19 +91,19 @@ impl Wire {
         }
     }
 
-    /// What happens to answers on their way back.
-    pub(crate) fn set_answer_fault(&mut self, fault: Option<&ResponseRule>) {
+    /// Sets the fault applied to responses.
+    pub(crate) fn set_response_fault(&mut self, fault: Option<&ResponseRule>) {
         for node in &mut self.proxy.running_nodes {
             node.change_response_rules(fault.map(|rule| vec![rule.clone()]));
         }
     }
 
-    /// The attempts that were sent since the last call, in order, each with how often it was sent.
+    /// Returns how often each attempt was sent since the last call.
     pub(crate) fn attempts(&mut self) -> HashMap<[u8; 16], usize> {
         let mut seen = HashMap::new();
         while let Ok((frame, _)) = self.attempts.try_recv() {
             let execute = Execute::parse(&frame.body);
-            // S8: what every conditional write says of itself.
+            // S8: every conditional write must set both consistency levels.
             assert_eq!(execute.consistency, 0x0004, "QUORUM");
             assert_eq!(execute.serial_consistency, Some(0x0008), "SERIAL, not LOCAL_SERIAL");
             let attempt = execute.values[0].as_slice().try_into().unwrap();

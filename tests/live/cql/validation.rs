@@ -1,5 +1,4 @@
-//! Tables that would break a sequence are refused before anything is sent (S9), and clusters that are not there are
-//! named within the timeout.
+//! Unsafe tables are rejected before use (S9), and connection errors are reported within the timeout.
 
 use std::time::{Duration, Instant};
 
@@ -19,7 +18,7 @@ async fn refusal(store: &CqlStore) -> StoreError {
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_missing_tables_and_keyspaces_are_named() {
+async fn live_missing_tables_and_keyspaces_are_reported() {
     let store = empty().await;
     let error = refusal(&store).await;
     assert!(error.to_string().contains("there is no table"), "{error}");
@@ -105,19 +104,19 @@ async fn live_a_deadline_that_has_passed_sends_nothing() {
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_tls_to_a_plain_port_says_so_in_time() {
-    let folder = tempfile::tempdir().unwrap();
-    let ca = folder.path().join("ca.pem");
+async fn live_tls_to_a_plaintext_port_fails_in_time() {
+    let directory = tempfile::tempdir().unwrap();
+    let ca = directory.path().join("ca.pem");
     std::fs::write(&ca, CA).unwrap();
-    let began = Instant::now();
+    let started = Instant::now();
     let options = CqlOptions::new(&contact_points().join(","), "shop").unwrap().tls(&ca);
     let error = CqlStore::connect(options.connect_timeout(Duration::from_secs(5))).await;
     let error = error.map(|_| ()).unwrap_err();
-    assert!(began.elapsed() < Duration::from_secs(6));
+    assert!(started.elapsed() < Duration::from_secs(6));
     let shown = format!("{:#}", anyhow::Error::from(error.clone()));
-    assert!(shown.contains("no TLS is spoken there"), "{shown}");
+    assert!(shown.contains("did not respond with TLS"), "{shown}");
     assert!(error.hint().unwrap().contains("tls=true"), "{error}");
 }
 
-/// Some authority; its key was thrown away.
+/// An arbitrary CA certificate whose key was discarded.
 const CA: &str = include_str!("ca.pem");

@@ -1,4 +1,4 @@
-//! Files and rows that were damaged are reported, and never made into ids.
+//! Corrupt files and rows are reported and never produce IDs.
 
 use std::fs;
 
@@ -9,40 +9,40 @@ use rusqlite::Connection;
 
 use super::*;
 
-/// A store at rest whose file holds the register of [`name`] at 100.
-async fn at_rest() -> (tempfile::TempDir, std::path::PathBuf) {
-    let (folder, store) = crate::new_file().await;
+/// Creates and closes a database with one row at value 100.
+async fn closed_database() -> (tempfile::TempDir, std::path::PathBuf) {
+    let (directory, store) = crate::new_file().await;
     let row = insert(&store).await;
     swap(&store, row, 100).await;
     let path = store.path().to_owned();
-    (folder, path)
+    (directory, path)
 }
 
 #[tokio::test]
-async fn a_file_cut_short_is_reported() {
-    let (_folder, path) = at_rest().await;
+async fn truncated_file_is_reported() {
+    let (_directory, path) = closed_database().await;
     let whole = fs::read(&path).unwrap();
-    // Not to nothing: an empty file is a new one, as far as anybody can tell from it.
+    // Length zero is excluded, since an empty file is indistinguishable from a new one.
     for length in [2, 100, 4096, whole.len() / 2, whole.len() - 4096] {
         fs::write(&path, &whole[..length]).unwrap();
         let read = match SqliteStore::open(&path).await {
-            Ok(store) => store.read(&name(), soon()).await,
+            Ok(store) => store.read(&name(), deadline()).await,
             Err(error) => Err(error),
         };
-        let error = read.expect_err("the register is in the last page");
+        let error = read.expect_err("the row is in the last page");
         assert_eq!(error.kind(), Corrupt, "cut to {length}: {error}");
     }
 }
 
-/// As by a copy that found no room. After a crash, the log shows that there were ids.
+/// A copy onto a full disk can empty the file. A leftover WAL shows that the store was in use.
 #[tokio::test]
-async fn a_file_that_was_emptied_beside_its_log_is_not_taken_for_a_new_one() {
-    let (_folder, path) = at_rest().await;
+async fn empty_file_with_a_wal_is_not_treated_as_new() {
+    let (_directory, path) = closed_database().await;
     let log = format!("{}-wal", path.display());
     fs::write(&log, "").unwrap();
     fs::write(&path, "").unwrap();
     for _ in 0..2 {
-        assert_error(SqliteStore::open(&path).await, Refused, "is empty, and");
+        assert_error(SqliteStore::open(&path).await, Refused, "is empty, but");
     }
     fs::remove_file(log).unwrap();
     SqliteStore::open(&path).await.unwrap();
@@ -50,25 +50,25 @@ async fn a_file_that_was_emptied_beside_its_log_is_not_taken_for_a_new_one() {
 
 #[tokio::test]
 async fn junk_in_the_file_is_reported() {
-    let (_folder, path) = at_rest().await;
+    let (_directory, path) = closed_database().await;
     let whole = fs::read(&path).unwrap();
     for from in [0, 100, 4096] {
         let mut junk = whole.clone();
         junk[from..].fill(0xa5);
         fs::write(&path, &junk).unwrap();
         let read = match SqliteStore::open(&path).await {
-            Ok(store) => store.read(&name(), soon()).await,
+            Ok(store) => store.read(&name(), deadline()).await,
             Err(error) => Err(error),
         };
-        let error = read.expect_err("there is nothing but junk");
+        let error = read.expect_err("the row was overwritten");
         assert_eq!(error.kind(), Corrupt, "junk from {from} on: {error}");
     }
 }
 
-/// A client has the pages that it needs in memory or in its log, and goes on, or says what is wrong.
+/// The client either continues from its cache and WAL, or reports corruption.
 #[tokio::test]
-async fn a_file_that_is_damaged_under_a_client_never_goes_back() {
-    let (_folder, path) = at_rest().await;
+async fn corruption_of_an_open_file_never_regresses_the_row() {
+    let (_directory, path) = closed_database().await;
     for damage in ["cut", "junk", "emptied"] {
         let whole = fs::read(&path).unwrap();
         let store = SqliteStore::open(&path).await.unwrap();
@@ -79,9 +79,9 @@ async fn a_file_that_is_damaged_under_a_client_never_goes_back() {
             _ => fs::write(&path, "").unwrap(),
         }
         for value in [200, 300, 400] {
-            match store.swap(&name(), &row, move_to(value), soon()).await {
-                Ok(answer) => {
-                    assert_eq!(answer, Swapped::Applied);
+            match store.swap(&name(), &row, move_to(value), deadline()).await {
+                Ok(response) => {
+                    assert_eq!(response, Swapped::Applied);
                     row = row.changed(move_to(value));
                 }
                 Err(error) => assert_eq!(error.kind(), Corrupt, "{damage}: {error}"),
@@ -96,14 +96,13 @@ async fn a_file_that_is_damaged_under_a_client_never_goes_back() {
     }
 }
 
-/// S9: rows that no client of ours has written.
 #[tokio::test]
-async fn s9_a_row_that_is_no_register_is_corrupt_and_listed_as_such() {
-    let (_folder, store) = crate::new_file().await;
+async fn s9_invalid_row_is_reported_and_listed_as_corrupt() {
+    let (_directory, store) = crate::new_file().await;
     let other = Connection::open(store.path()).unwrap();
-    for (column, value, complaint) in [
-        ("node", "'zebra'", "no uuid"),
-        ("created", "'7'", "no uuid"),
+    for (column, value, expected) in [
+        ("node", "'zebra'", "not a UUID"),
+        ("created", "'7'", "not a UUID"),
         ("start_value", "NULL", "some columns"),
         ("strict", "NULL", "some columns"),
         ("increment_by", "0", "must not be 0"),
@@ -114,48 +113,48 @@ async fn s9_a_row_that_is_no_register_is_corrupt_and_listed_as_such() {
         other.execute_batch(&format!("UPDATE counters SET {column} = {value}")).unwrap();
         for error in [
             read(&store).await.unwrap_err(),
-            store.swap(&name(), &fresh(), move_to(5), soon()).await.unwrap_err(),
-            store.insert(&name(), &fresh(), soon()).await.unwrap_err(),
+            store.swap(&name(), &fresh(), move_to(5), deadline()).await.unwrap_err(),
+            store.insert(&name(), &fresh(), deadline()).await.unwrap_err(),
         ] {
             assert_eq!(error.kind(), Corrupt, "{error}");
             let text = error.to_string();
-            assert!(text.contains("sequence `orders`") && text.contains(complaint), "{text}");
+            assert!(text.contains("sequence `orders`") && text.contains(expected), "{text}");
         }
-        let listed = store.list(None, 10, soon()).await.unwrap();
-        let [line] = listed.as_slice() else { panic!("{listed:?}") };
-        assert!(line.row.as_ref().unwrap_err().contains(complaint), "{line:?}");
+        let listed = store.list(None, 10, deadline()).await.unwrap();
+        let [entry] = listed.as_slice() else { panic!("{listed:?}") };
+        assert!(entry.row.as_ref().unwrap_err().contains(expected), "{entry:?}");
     }
 }
 
-/// A row whose name can't be one is left out, and costs the page no place.
+/// A row with an invalid name is skipped and does not count toward the limit.
 #[tokio::test]
-async fn a_listing_goes_on_after_bad_rows() {
-    let (_folder, store) = crate::new_file().await;
+async fn listing_continues_after_invalid_rows() {
+    let (_directory, store) = crate::new_file().await;
     for name in ["a", "c", "e"] {
-        store.insert(&name.parse().unwrap(), &fresh(), soon()).await.unwrap();
+        store.insert(&name.parse().unwrap(), &fresh(), deadline()).await.unwrap();
     }
     let other = Connection::open(store.path()).unwrap();
     let copy = "INSERT INTO counters SELECT ?1, node, value, created, start_value, increment_by, min_value, max_value, strict, retired FROM counters WHERE name = 'a'";
     other.execute(copy, ["b\n"]).unwrap();
     other.execute_batch("UPDATE counters SET node = '' WHERE name = 'c'").unwrap();
-    let listed = store.list(None, 3, soon()).await.unwrap();
-    let lines: Vec<_> = listed.iter().map(|line| (line.name.as_str(), line.row.is_ok())).collect();
-    assert_eq!(lines, [("a", true), ("c", false), ("e", true)]);
+    let listed = store.list(None, 3, deadline()).await.unwrap();
+    let entries: Vec<_> = listed.iter().map(|entry| (entry.name.as_str(), entry.row.is_ok())).collect();
+    assert_eq!(entries, [("a", true), ("c", false), ("e", true)]);
 }
 
 #[tokio::test]
 async fn lost_tables_are_corrupt() {
-    let (_folder, store) = crate::new_file().await;
+    let (_directory, store) = crate::new_file().await;
     let other = Connection::open(store.path()).unwrap();
     other.execute_batch("DROP TABLE counters").unwrap();
-    assert_error(read(&store).await, Corrupt, "does not hold the tables");
-    let answer = store.insert(&name(), &fresh(), soon()).await;
-    assert_error(answer, Corrupt, "does not hold the tables");
+    assert_error(read(&store).await, Corrupt, "no longer has the expected tables");
+    let response = store.insert(&name(), &fresh(), deadline()).await;
+    assert_error(response, Corrupt, "no longer has the expected tables");
 }
 
 #[tokio::test]
 async fn s6_missing_rows_are_listed_across_pages() {
-    let (_folder, store) = crate::new_file().await;
+    let (_directory, store) = crate::new_file().await;
     let other = Connection::open(store.path()).unwrap();
     let catalog = Catalog::new(&StoreHandle::new(store));
     let create = "
@@ -173,9 +172,9 @@ async fn s6_missing_rows_are_listed_across_pages() {
 
 #[tokio::test]
 async fn s9_invalid_rows_have_typed_errors() {
-    let (_folder, store) = crate::new_file().await;
+    let (_directory, store) = crate::new_file().await;
     let other = Connection::open(store.path()).unwrap();
-    let validate = async || store.list(None, 1, soon()).await.unwrap()[0].validate();
+    let validate = async || store.list(None, 1, deadline()).await.unwrap()[0].validate();
     let row = insert(&store).await;
     assert_eq!(validate().await, Ok(row));
     other.execute_batch("UPDATE counters SET value = -5").unwrap();

@@ -1,31 +1,31 @@
-//! What a cluster tells of a row beyond what the conformance suite demands.
+//! Cassandra row behavior that the conformance suite does not require.
 
 use lamport_seq::Definition;
 use lamport_seq::store::{Change, Store};
 use uuid::Uuid;
 
-use super::{at, deadline, fresh, name, store, value_in_the_way};
+use super::{at, deadline, fresh, name, store, conflicting_value};
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_a_write_that_is_not_applied_tells_what_is_there_and_a_row_when_it_was_written() {
+async fn live_conflicting_values_and_write_times_are_reported() {
     let store = store().await;
     let (orders, row) = (name("orders"), fresh(Definition::default()));
     store.insert(&orders, &row, deadline()).await.unwrap();
     let found = store.read(&orders, deadline()).await.unwrap().unwrap();
     let written = found.written.unwrap();
     assert!(written.value_us.is_some() && written.value_us == written.node_us);
-    assert_eq!(value_in_the_way(store.insert(&orders, &row, deadline()).await), Some(0));
+    assert_eq!(conflicting_value(store.insert(&orders, &row, deadline()).await), Some(0));
     store.swap(&orders, &row, Change::Move { to: at(100, 1) }, deadline()).await.unwrap();
     let late = store.swap(&orders, &row, Change::Move { to: at(200, 2) }, deadline()).await;
-    assert_eq!(value_in_the_way(late), Some(100));
+    assert_eq!(conflicting_value(late), Some(100));
 }
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_a_missing_row_is_never_made_by_a_swap() {
+async fn live_swap_never_creates_a_missing_row() {
     let store = store().await;
-    let nobody = name("nobody");
+    let missing = name("nobody");
     let row = fresh(Definition::default());
     let adopted = lamport_seq::store::Row { created: None, definition: None, ..row };
     for expected in [row, adopted] {
@@ -34,12 +34,12 @@ async fn live_a_missing_row_is_never_made_by_a_swap() {
             Change::Retire,
             Change::Revive { to: at(1, 1), created: Uuid::from_u128(9) },
         ] {
-            let swapped = store.swap(&nobody, &expected, change, deadline()).await;
-            assert_eq!(value_in_the_way(swapped), None, "{change:?}");
+            let swapped = store.swap(&missing, &expected, change, deadline()).await;
+            assert_eq!(conflicting_value(swapped), None, "{change:?}");
         }
     }
     let widen = Change::Widen { definition: Definition::default() };
-    let swapped = store.swap(&nobody, &row, widen, deadline()).await;
-    assert_eq!(value_in_the_way(swapped), None);
-    assert_eq!(store.read(&nobody, deadline()).await.unwrap(), None);
+    let swapped = store.swap(&missing, &row, widen, deadline()).await;
+    assert_eq!(conflicting_value(swapped), None);
+    assert_eq!(store.read(&missing, deadline()).await.unwrap(), None);
 }
