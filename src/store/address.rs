@@ -7,7 +7,9 @@ use crate::text;
 
 /// Trims a store URL with [`text::value`] and lowercases its scheme.
 ///
-/// Creating a SQLite file at an unintended path would restart its sequences and reissue IDs. An existing file is therefore used under its exact name, and ambiguous names are rejected for new files. This function may block on the file system.
+/// Creating a SQLite file at an unintended path would restart its sequences and reissue IDs. An
+/// existing file is therefore used under its exact name, and ambiguous names are rejected for new
+/// files. This function may block on the file system.
 ///
 /// # Errors
 ///
@@ -38,7 +40,8 @@ fn reject_lookalike(file: &str) -> Result<(), Error> {
     }
     let hidden = text::visible_name(file);
     Err(invalid(format!(
-        "the store URL names the file {hidden}, but {visible} also exists; move one of them away, and advance the remaining file's sequences past the IDs issued from both"
+        "the store URL names the file {hidden}, but {visible} also exists; move one of them away, \
+         and advance the remaining file's sequences past the IDs issued from both"
     )))
 }
 
@@ -46,7 +49,8 @@ fn reject_lookalike(file: &str) -> Result<(), Error> {
 fn reject_double_slash(file: &str) -> Result<(), Error> {
     match file.strip_prefix("//").filter(|file| !file.starts_with('/')) {
         Some(file) => Err(invalid(format!(
-            "sqlite://{file} is ambiguous; use sqlite:{file} for a relative path or sqlite:/{file} for an absolute one"
+            "sqlite://{file} is ambiguous; use sqlite:{file} for a relative path or sqlite:/{file} \
+             for an absolute one"
         ))),
         None => Ok(()),
     }
@@ -68,7 +72,8 @@ fn check_file(file: &str) -> Result<(), Error> {
     let new = directory.and_then(|_| path.file_name()?.to_str()).unwrap_or(file);
     match ambiguity(new) {
         Some(ambiguity) => Err(invalid(format!(
-            "{file} does not exist and was not created: {ambiguity}; use sqlite:FILE with a plain path"
+            "{file} does not exist and was not created: {ambiguity}; use sqlite:FILE with a plain \
+             path"
         ))),
         None => Ok(()),
     }
@@ -130,9 +135,9 @@ mod tests {
             (r"sqlite:data\ids.db", r"`\` is not a path separator"),
             ("sqlite:~/ids.db", "unexpanded `~`"),
             ("sqlite:$HOME/ids.db", "unexpanded `~` or `$`"),
-            ("sqlite:${IDS}", "holds a variable that nothing has filled in"),
-            ("sqlite:ids.db\u{200b}", r"holds `\u{200b}`, which cannot be seen, as character 14"),
-            ("sqlite:ids.db\u{a0}", r"holds `\u{a0}`, which cannot be seen"),
+            ("sqlite:${IDS}", "unexpanded variable"),
+            ("sqlite:ids.db\u{200b}", r"invisible character `\u{200b}` at position 14"),
+            ("sqlite:ids.db\u{a0}", r"invisible character `\u{a0}`"),
             ("sqlite:\r", "names no file"),
             ("sqlite://ids.db", "is ambiguous"),
             ("\"\"", "the store URL is empty"),

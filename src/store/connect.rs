@@ -10,7 +10,8 @@ use super::StoreHandle;
 use crate::error::{Error, invalid};
 use crate::runtime::{self, TIMEOUT, deadline};
 
-/// A connection builder, returned by [`StoreHandle::connect`]. Await it or call [`connect_blocking`](Self::connect_blocking).
+/// A connection builder, returned by [`StoreHandle::connect`]. Await it or call
+/// [`connect_blocking`](Self::connect_blocking).
 #[derive(Clone)]
 #[must_use = "nothing is connected until it is awaited"]
 pub struct Connect {
@@ -30,9 +31,12 @@ impl StoreHandle {
     /// | `scylla://...` (same syntax) | ScyllaDB | `cassandra` |
     /// | `sqlite:FILE` | an embedded file | `sqlite` |
     ///
-    /// See `CqlOptions::from_url` and `SqliteStore` for the rest of the URL. Passwords are not allowed in URLs, which end up in logs, process lists and shell history; use [`password`](Connect::password).
+    /// See `CqlOptions::from_url` and `SqliteStore` for the rest of the URL. Passwords are not
+    /// allowed in URLs, which end up in logs, process lists and shell history; use
+    /// [`password`](Connect::password).
     ///
-    /// Surrounding whitespace and quotes, which environment files often leave, are removed. The name of a new SQLite file must not contain invisible characters.
+    /// Surrounding whitespace and quotes, which environment files often leave, are removed. The
+    /// name of a new SQLite file must not contain invisible characters.
     ///
     /// # Example: an embedded file
     ///
@@ -95,13 +99,15 @@ impl Connect {
         self
     }
 
-    /// Sets whether a missing SQLite file is created. Its directory must exist. The default is `true`. Connecting never creates tables in a cluster.
+    /// Sets whether a missing SQLite file is created. Its directory must exist. The default is
+    /// `true`. Connecting never creates tables in a cluster.
     pub fn create(mut self, create: bool) -> Self {
         self.create = create;
         self
     }
 
-    /// Connects and blocks the current thread, for code without an async runtime. The library maintains the connection on a background thread.
+    /// Connects and blocks the current thread, for code without an async runtime. The
+    /// library maintains the connection on a background thread.
     ///
     /// # Errors
     ///
@@ -122,9 +128,10 @@ impl Connect {
             Some(("sqlite", _)) => self.sqlite().await,
             Some(("cassandra" | "scylla", _)) => self.cassandra().await,
             // Quote only a plausible scheme, since other text could be a secret.
-            Some((scheme, _)) if is_scheme(scheme) => {
-                Err(invalid(format!("unknown store URL scheme `{scheme}:`; {}", supported_schemes())))
-            }
+            Some((scheme, _)) if is_scheme(scheme) => Err(invalid(format!(
+                "unknown store URL scheme `{scheme}:`; {}",
+                supported_schemes()
+            ))),
             _ => Err(invalid(format!("the store URL has no scheme; {}", supported_schemes()))),
         }
     }
@@ -182,7 +189,8 @@ impl IntoFuture for Connect {
 
     /// Connects without reading or writing any sequence.
     ///
-    /// Fails with [`Error::InvalidOption`] for an invalid URL, [`Error::Refused`] or [`Error::Unavailable`]. The only possible side effect is a new SQLite file.
+    /// Fails with [`Error::InvalidOption`] for an invalid URL, [`Error::Refused`] or
+    /// [`Error::Unavailable`]. The only possible side effect is a new SQLite file.
     ///
     /// Dropping the future closes any open connections.
     fn into_future(self) -> Self::IntoFuture {
@@ -221,5 +229,8 @@ fn supported_schemes() -> String {
 
 #[cfg(not(all(feature = "sqlite", feature = "cassandra")))]
 fn missing_feature(feature: &str) -> Error {
-    invalid(format!("this build lacks the feature `{feature}` of lamport-seq; {}", supported_schemes()))
+    invalid(format!(
+        "this build lacks the feature `{feature}` of lamport-seq; {}",
+        supported_schemes()
+    ))
 }

@@ -3,25 +3,28 @@
 use std::any::Any;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{self, Arc, PoisonError};
+use std::sync::{self, Arc};
 use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
-use super::name_map::NameMap;
 use super::lease_watch::Watch;
+use super::name_map::NameMap;
 use super::record_queue::RecordQueue;
 use super::record_writer::RecordWriter;
 use super::watermark::Watermark;
 use super::{Store, StoreError, StoreFuture};
 use crate::error::Error;
-use crate::runtime::{Backoff, ClientRng, Clock, OsClock};
+use crate::runtime::{Backoff, ClientRng, Clock, OsClock, lock};
 use crate::values::SequenceName;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
 ///
-/// For each sequence, the handle remembers the most advanced timestamp it has seen (S4) and whether the sequence has stopped (S5). It also accumulates observations of leases held by other clients. Use one handle per store in a process: separate handles are safe, but share no state and so detect fewer problems.
+/// For each sequence, the handle remembers the most advanced timestamp it has seen (S4) and whether
+/// the sequence has stopped (S5). It also accumulates observations of leases held by other clients.
+/// Use one handle per store in a process: separate handles are safe, but share no state and so
+/// detect fewer problems.
 #[derive(Clone)]
 pub struct StoreHandle(Arc<Inner>);
 
@@ -96,9 +99,12 @@ impl StoreHandle {
         store.downcast_ref()
     }
 
-    /// Writes the queued reservation records, waiting at most `timeout`. Returns whether every record of this handle has been written.
+    /// Writes the queued reservation records, waiting at most `timeout`. Returns whether every
+    /// record of this handle has been written.
     ///
-    /// Records are written in the background, so the last ones are lost when the process exits. Call this at shutdown, after [`Sequence::close`](crate::Sequence::close), so that `lseq explain` can report the unused IDs.
+    /// Records are written in the background, so the last ones are lost when the process exits.
+    /// Call this at shutdown, after [`Sequence::close`](crate::Sequence::close), so that
+    /// `lseq explain` can report the unused IDs.
     pub async fn flush_records(&self, timeout: Duration) -> bool {
         self.0.records.flush(timeout).await
     }
@@ -113,7 +119,8 @@ impl StoreHandle {
         if is_checked.load(Ordering::Acquire) {
             return Ok(());
         }
-        // S11: another caller's check may never finish if its runtime has stalled, so keep half of the time for checking without the lock.
+        // S11: another caller's check may never finish if its runtime has stalled, so keep half of
+        // the time for checking without the lock.
         let lock_timeout = deadline.saturating_duration_since(Instant::now()) / 2;
         let _guard = timeout(lock_timeout, checking.lock()).await;
         if !is_checked.load(Ordering::Acquire) {
@@ -158,7 +165,7 @@ impl StoreHandle {
 
     /// Returns this handle's shared watermark for `name` (S5) and a record writer for it.
     pub(crate) fn track(&self, name: &SequenceName) -> (Arc<Watermark>, RecordWriter) {
-        let mut watermarks = self.0.watermarks.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watermarks = lock(&self.0.watermarks);
         let new = || Watermark::new(name.clone(), self.location_arc().clone());
         let watermark = watermarks.get_or_insert(name, new, Watermark::has_state);
         let record_writer = RecordWriter::new(self.0.records.clone(), watermark.clone());
@@ -167,7 +174,7 @@ impl StoreHandle {
 
     /// Returns this handle's observations of the lease `name`.
     pub(crate) fn watch(&self, name: &SequenceName) -> Arc<Watch> {
-        let mut watches = self.0.watches.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut watches = lock(&self.0.watches);
         let now = self.0.clock.elapsed();
         watches.get_or_insert(name, Watch::default, |watch| watch.is_tracking_holder(now))
     }

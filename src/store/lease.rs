@@ -54,7 +54,8 @@ impl LeaseRow {
 pub enum LeaseChange {
     /// Grants the lease to a new holder by replacing the row, if it still matches `seen`.
     Grant {
-        /// The observed row, whose token, node and renewal must be unchanged (L5). `None` requires that no row exists.
+        /// The observed row, whose token, node and renewal must be unchanged (L5). `None` requires
+        /// that no row exists.
         seen: Option<LeaseRow>,
         /// The new row.
         row: LeaseRow,
@@ -68,7 +69,8 @@ pub enum LeaseChange {
         /// The new renewal UUID.
         renewal: Uuid,
     },
-    /// Frees the lease by writing a row with a TTL of zero, if the grant is still current. A store may delete the row of a free lease after 30 days.
+    /// Frees the lease by writing a row with a TTL of zero, if the grant is still current. A store
+    /// may delete the row of a free lease after 30 days.
     Free {
         /// The token of the grant.
         fencing_token: i64,
@@ -80,7 +82,8 @@ pub enum LeaseChange {
 }
 
 impl LeaseChange {
-    /// Returns the result of applying this change to `row`, or `None` if its condition fails. A store that reads and writes whole rows needs no other logic.
+    /// Returns the result of applying this change to `row`, or `None` if its condition fails. A
+    /// store that reads and writes whole rows needs no other logic.
     pub fn of(&self, row: Option<&LeaseRow>) -> Option<LeaseRow> {
         let is_granted = |token: i64, node: Uuid| {
             row.filter(|row| row.fencing_token == token && row.node == node).cloned()

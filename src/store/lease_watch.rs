@@ -1,9 +1,11 @@
-//! Tracks how long a lease row has been unchanged, so that several short acquisition attempts on one handle can add up to a takeover.
+//! Tracks how long a lease row has been unchanged, so that several short acquisition attempts on
+//! one handle can add up to a takeover.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::Mutex;
 use std::time::Duration;
 
 use super::LeaseRow;
+use crate::runtime::lock;
 
 /// Older observations may be evicted. Eviction is safe: it only restarts the wait.
 const EVICT_AFTER: Duration = Duration::from_secs(3600);
@@ -30,20 +32,17 @@ struct State {
 }
 
 impl Watch {
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     /// Records the result of a read and returns the current observation.
     ///
-    /// Only a linearizable read replaces an observation. Otherwise a lagging replica could keep restarting the wait and prevent a takeover.
+    /// Only a linearizable read replaces an observation. Otherwise a lagging replica could keep
+    /// restarting the wait and prevent a takeover.
     pub(crate) fn observe(
         &self,
         found: Option<LeaseRow>,
         received_at: Duration,
         is_linearizable: bool,
     ) -> Result<Option<LeaseObservation>, UnconfirmedChange> {
-        let mut state = self.lock();
+        let mut state = lock(&self.0);
         if let Some(seen) = &state.seen {
             if found.as_ref().is_some_and(|found| found.renewal == seen.row.renewal) {
                 return Ok(Some(seen.clone()));
@@ -52,23 +51,25 @@ impl Watch {
                 return Err(UnconfirmedChange);
             }
         }
-        // L4: count from the response, since the renewal may have been written after the request was sent.
+        // L4: count from the response, since the renewal may have been written after the request
+        // was sent.
         state.seen = found.map(|row| LeaseObservation { row, since: received_at });
         Ok(state.seen.clone())
     }
 
     /// Keeps this handle from reacquiring the lease before `until`, so other clients get a turn.
     pub(crate) fn start_cooldown(&self, until: Duration) {
-        self.lock().cooldown_end = until;
+        lock(&self.0).cooldown_end = until;
     }
 
     pub(crate) fn cooldown_end(&self) -> Duration {
-        self.lock().cooldown_end
+        lock(&self.0).cooldown_end
     }
 
     pub(super) fn is_tracking_holder(&self, now: Duration) -> bool {
-        let is_held = |seen: &LeaseObservation| !seen.row.is_free() && seen.since + EVICT_AFTER > now;
-        self.lock().seen.as_ref().is_some_and(is_held)
+        let is_held =
+            |seen: &LeaseObservation| !seen.row.is_free() && seen.since + EVICT_AFTER > now;
+        lock(&self.0).seen.as_ref().is_some_and(is_held)
     }
 }
 

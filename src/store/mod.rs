@@ -1,15 +1,16 @@
 //! The [`Store`] trait and its implementations.
 //!
-//! A store provides one linearizable register per sequence. Its callers decide what to send and how to handle each outcome.
+//! A store provides one linearizable register per sequence. Its callers decide what to send and how
+//! to handle each outcome.
 
 mod address;
-mod name_map;
 mod connect;
 #[cfg(feature = "cassandra")]
 pub mod cql;
 mod handle;
 mod lease;
 mod lease_watch;
+mod name_map;
 mod record;
 mod record_queue;
 mod record_writer;
@@ -43,7 +44,8 @@ pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>>
 
 /// Storage for sequences: a linearizable read and a compare-and-set on one row per name.
 ///
-/// A store does not handle ranges, retries or conflicts. It performs one operation and reports the outcome accurately. To use another database, implement this trait and run
+/// A store does not handle ranges, retries or conflicts. It performs one operation and reports the
+/// outcome accurately. To use another database, implement this trait and run
 #[cfg_attr(feature = "testing", doc = "[`conformance_tests!`](crate::conformance_tests) on it.")]
 #[cfg_attr(not(feature = "testing"), doc = "`conformance_tests!` (feature `testing`) on it.")]
 ///
@@ -51,21 +53,27 @@ pub type StoreFuture<'a, T> = Pin<Box<dyn Future<Output = Result<T, StoreError>>
 ///
 /// - Reads, swaps and inserts of one name are linearizable across all clients (S8).
 /// - [`Swapped::Applied`] is returned only if this call durably changed the row.
-/// - [`StoreErrorKind::NotApplied`] is returned only if the write was not applied and never will be. Any uncertain outcome is [`StoreErrorKind::Unknown`] (S3): a late write is harmless, but a misreported outcome causes duplicate IDs.
+/// - [`StoreErrorKind::NotApplied`] is returned only if the write was not applied and never will
+///   be. Any uncertain outcome is [`StoreErrorKind::Unknown`] (S3): a late write is harmless, but a
+///   misreported outcome causes duplicate IDs.
 /// - Each call is sent at most once. No lower layer retries a write (S8).
 /// - Each call completes by its deadline or shortly after (S13).
 /// - Rows are never deleted (S6), and only these methods write them (S9).
 ///
 /// # The creation record
 ///
-/// Each sequence also has a creation record, which holds the UUID that identifies the sequence. The record is written before the row and outlives it, so a lost row is detected instead of restarting the sequence and reissuing IDs (S6). The method names `read_birth` and `write_birth` refer to this record.
+/// Each sequence also has a creation record, which holds the UUID that identifies the sequence. The
+/// record is written before the row and outlives it, so a lost row is detected instead of
+/// restarting the sequence and reissuing IDs (S6). The method names `read_birth` and `write_birth`
+/// refer to this record.
 ///
 /// Methods added in later versions will have default implementations.
 pub trait Store: Any + Send + Sync {
     /// Returns a URL without credentials, for use in messages.
     fn location(&self) -> String;
 
-    /// Checks that the store is reachable, has the expected schema and can meet the requirements of this trait (S9, S16). Called before any other request.
+    /// Checks that the store is reachable, has the expected schema and can meet the requirements of
+    /// this trait (S9, S16). Called before any other request.
     fn check(&self, deadline: Instant) -> StoreFuture<'_, ()>;
 
     /// Reads a sequence's row, linearizably.
@@ -82,14 +90,16 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Uuid>>;
 
-    /// Returns whether every replica lacks both a row and a creation record for `name` (S6). Fails if any replica is unreachable.
+    /// Returns whether every replica lacks both a row and a creation record for `name` (S6). Fails
+    /// if any replica is unreachable.
     fn confirm_absent<'a>(
         &'a self,
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, bool>;
 
-    /// Writes a creation record if the current record holds `replaces`. `None` requires that no record exists.
+    /// Writes a creation record if the current record holds `replaces`. `None` requires that no
+    /// record exists.
     fn write_birth<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -106,7 +116,8 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped>;
 
-    /// Atomically writes the creation record and the row if neither exists. Returns `None` if unsupported, in which case the caller writes them separately.
+    /// Atomically writes the creation record and the row if neither exists. Returns `None` if
+    /// unsupported, in which case the caller writes them separately.
     fn create_at_once<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -130,7 +141,9 @@ pub trait Store: Any + Send + Sync {
         None
     }
 
-    /// Reads a row's timestamp without consensus. Returns `None` if the store has no read cheaper than [`read`](Self::read). The result may be stale and is only a hint for the next attempt (S4).
+    /// Reads a row's timestamp without consensus. Returns `None` if the store has no read cheaper
+    /// than [`read`](Self::read). The result may be stale and is only a hint for the next attempt
+    /// (S4).
     fn peek<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -140,7 +153,9 @@ pub trait Store: Any + Send + Sync {
         None
     }
 
-    /// Applies `change` if the row's `timestamp` and `created` still match `expected`. [`Change::Widen`] compares the definition instead of the timestamp. A missing row never matches.
+    /// Applies `change` if the row's `timestamp` and `created` still match `expected`.
+    /// [`Change::Widen`] compares the definition instead of the timestamp. A missing row never
+    /// matches.
     fn swap<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -149,7 +164,8 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped>;
 
-    /// Lists up to `limit` sequences that follow `after` in the store's own order. The listing is informational and need not be linearizable.
+    /// Lists up to `limit` sequences that follow `after` in the store's own order. The listing is
+    /// informational and need not be linearizable.
     fn list<'a>(
         &'a self,
         after: Option<&'a SequenceName>,
@@ -175,7 +191,8 @@ pub trait Store: Any + Send + Sync {
         None
     }
 
-    /// Reads a lease row linearizably. Returns `None` if the lease was never held or its row has expired.
+    /// Reads a lease row linearizably. Returns `None` if the lease was never held or its row has
+    /// expired.
     fn read_lease<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -185,7 +202,8 @@ pub trait Store: Any + Send + Sync {
         leases_unsupported()
     }
 
-    /// Reads a lease row without consensus. A stale result is safe, because every write is conditional on the observed row.
+    /// Reads a lease row without consensus. A stale result is safe, because every write is
+    /// conditional on the observed row.
     fn peek_lease<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -194,7 +212,8 @@ pub trait Store: Any + Send + Sync {
         self.read_lease(name, deadline)
     }
 
-    /// Applies `change` if its condition holds, as defined by [`LeaseChange::of`]. Must be linearizable with reads of the same name. [`Swapped::NotApplied`] carries no hint.
+    /// Applies `change` if its condition holds, as defined by [`LeaseChange::of`]. Must be
+    /// linearizable with reads of the same name. [`Swapped::NotApplied`] carries no hint.
     fn swap_lease<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -205,7 +224,8 @@ pub trait Store: Any + Send + Sync {
         leases_unsupported()
     }
 
-    /// Lists up to `limit` leases that follow `after` in the store's own order. Need not be linearizable.
+    /// Lists up to `limit` leases that follow `after` in the store's own order. Need not be
+    /// linearizable.
     fn list_leases<'a>(
         &'a self,
         after: Option<&'a SequenceName>,
@@ -364,7 +384,8 @@ pub enum Swapped {
     Applied,
     /// This call did not change the row and never will.
     NotApplied {
-        /// The conflicting timestamp, if the store reports it. Only a hint for the next attempt (S4).
+        /// The conflicting timestamp, if the store reports it. Only a hint for the next attempt
+        /// (S4).
         found: Option<LamportTimestamp>,
     },
 }

@@ -23,7 +23,8 @@ impl<T> Default for NameMap<T> {
 impl<T> NameMap<T> {
     /// Returns the entry for `name`, creating it with `new` if necessary.
     ///
-    /// Whenever the map has doubled in size, evicts unused entries unless `must_keep` returns `true`.
+    /// Whenever the map has doubled in size, evicts unused entries unless `must_keep` returns
+    /// `true`.
     pub(super) fn get_or_insert(
         &mut self,
         name: &SequenceName,
@@ -34,8 +35,10 @@ impl<T> NameMap<T> {
             return entry.clone();
         }
         if self.entries.len() >= MIN_EVICTION_SIZE.max(2 * self.len_after_eviction) {
-            // `get_mut` fails while the entry is shared, and otherwise synchronizes with its last user.
-            self.entries.retain(|_, entry| Arc::get_mut(entry).is_none_or(|entry| must_keep(entry)));
+            // `get_mut` fails while the entry is shared, and otherwise synchronizes with its last
+            // user.
+            self.entries
+                .retain(|_, entry| Arc::get_mut(entry).is_none_or(|entry| must_keep(entry)));
             self.len_after_eviction = self.entries.len();
         }
         self.entries.entry(name.clone()).or_insert_with(|| Arc::new(new())).clone()
@@ -50,7 +53,8 @@ mod tests {
     fn evicts_only_unused_and_unimportant_entries() {
         let mut numbers = NameMap::default();
         let mut get = |name: &str, number| {
-            let entry = numbers.get_or_insert(&name.parse().unwrap(), || number, |number| *number > 0);
+            let entry =
+                numbers.get_or_insert(&name.parse().unwrap(), || number, |number| *number > 0);
             (entry, numbers.entries.len())
         };
         let (in_use, _) = get("in use", 0);

@@ -21,7 +21,8 @@ pub struct Record {
     pub last: i64,
     /// The attempt that reserved the range. The UUID starts with the generator's tag (S2).
     pub attempt: Uuid,
-    /// The timestamp that the write replaced. For a record without a write, holds the last issued ID.
+    /// The timestamp that the write replaced. For a record without a write, holds the last issued
+    /// ID.
     pub before: LamportTimestamp,
     /// The last ID that the generator had issued at the time.
     pub given: i64,
@@ -37,7 +38,8 @@ pub struct Record {
 pub enum RecordKind {
     /// The generator reserved the whole range.
     Reserved,
-    /// The generator reserved some IDs in the range. A strict generator merges each second's reservations into one record.
+    /// The generator reserved some IDs in the range. A strict generator merges each second's
+    /// reservations into one record.
     Among,
     /// An operator advanced the sequence past the range.
     Advanced,
@@ -112,7 +114,9 @@ pub trait Records: Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, ()>;
 
-    /// Moves the row from `expected` to the record's last ID and attempt, like [`Store::swap`](super::Store::swap), and writes the record in the same transaction. Returns `None` if unsupported, in which case the caller writes them separately.
+    /// Moves the row from `expected` to the record's last ID and attempt, like
+    /// [`Store::swap`](super::Store::swap), and writes the record in the same transaction. Returns
+    /// `None` if unsupported, in which case the caller writes them separately.
     fn swap_and_record<'a>(
         &'a self,
         name: &'a SequenceName,

@@ -1,8 +1,9 @@
-//! Writes a store handle's reservation records in the background, one at a time. Records that cannot be written are dropped and counted.
+//! Writes a store handle's reservation records in the background, one at a time. Records that
+//! cannot be written are dropped and counted.
 
 use std::collections::VecDeque;
 use std::fmt;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use tokio::runtime::Handle;
@@ -10,7 +11,7 @@ use tokio::sync::Notify;
 use tokio::time::{Instant, timeout, timeout_at};
 
 use super::{Record, RecordKind, Store, StoreError, StoreErrorKind};
-use crate::runtime::{Clock, Tag};
+use crate::runtime::{Clock, Tag, lock};
 use crate::values::SequenceName;
 
 const MAX_QUEUED: usize = 256;
@@ -109,12 +110,9 @@ fn can_merge(last: &Record, next: &Record, increment: i64) -> bool {
 
 impl RecordQueue {
     pub(crate) fn new(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> Self {
-        let (state, flush_requested, writer_exited) = (Mutex::default(), Notify::new(), Notify::new());
+        let (state, flush_requested, writer_exited) =
+            (Mutex::default(), Notify::new(), Notify::new());
         Self { store, clock, state, flush_requested, writer_exited }
-    }
-
-    fn lock(&self) -> MutexGuard<'_, State> {
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     pub(crate) fn is_enabled(&self) -> bool {
@@ -128,35 +126,37 @@ impl RecordQueue {
 
     /// Adds a record. Never waits, and logs nothing: callers may hold a lock.
     pub(crate) fn push(self: &Arc<Self>, name: &SequenceName, record: Record, increment: i64) {
-        self.lock().add(name, record, increment);
+        lock(&self.state).add(name, record, increment);
         self.start();
     }
 
-    /// Starts the writer task on the current runtime. Without a runtime, records stay queued until the next call.
+    /// Starts the writer task on the current runtime. Without a runtime, records stay queued until
+    /// the next call.
     fn start(self: &Arc<Self>) {
         let Ok(runtime) = Handle::try_current() else { return };
-        if !std::mem::replace(&mut self.lock().is_writing, true) {
+        if !std::mem::replace(&mut lock(&self.state).is_writing, true) {
             let task = WriterTask { queue: self.clone(), has_ended: false };
             runtime.spawn(task.run());
         }
     }
 
-    /// Writes all queued records now. Returns whether that finished in time and no record was ever dropped.
+    /// Writes all queued records now. Returns whether that finished in time and no record was ever
+    /// dropped.
     pub(crate) async fn flush(self: &Arc<Self>, max_wait: Duration) -> bool {
         let now = Instant::now();
-        self.lock().waiting.iter_mut().for_each(|waiting| waiting.due = now);
+        lock(&self.state).waiting.iter_mut().for_each(|waiting| waiting.due = now);
         self.flush_requested.notify_one();
         self.start();
         let all = async {
             loop {
                 let writer_exited = self.writer_exited.notified();
-                if !self.lock().is_writing {
+                if !lock(&self.state).is_writing {
                     return;
                 }
                 writer_exited.await;
             }
         };
-        timeout(max_wait, all).await.is_ok() && self.lock().lost == 0
+        timeout(max_wait, all).await.is_ok() && lock(&self.state).lost == 0
     }
 
     async fn write(&self, name: &SequenceName, record: &Record) {
@@ -168,7 +168,7 @@ impl RecordQueue {
         // Transient failures are not logged here, since reservations already report outages.
         let is_refused = !error.is_transient();
         let is_first = {
-            let mut state = self.lock();
+            let mut state = lock(&self.state);
             state.lost += 1;
             if is_refused {
                 state.refused_until = Some(Instant::now() + PAUSE_AFTER_REJECTION);
@@ -182,14 +182,15 @@ impl RecordQueue {
             let hint = error.hint().unwrap_or_default();
             tracing::warn!(
                 %location, hint,
-                "cannot write reservation records; IDs are still issued, but `lseq explain` cannot trace them: {error}"
+                "cannot write reservation records; IDs are still issued, but `lseq explain` cannot \
+                 trace them: {error}"
             );
         }
     }
 
     fn report_losses(&self) {
         let lost = {
-            let mut state = self.lock();
+            let mut state = lock(&self.state);
             let lost = state.lost - state.lost_reported;
             state.lost_reported = state.lost;
             lost
@@ -217,11 +218,13 @@ impl WriterTask {
     async fn run(mut self) {
         let queue = self.queue.clone();
         loop {
-            let step = queue.lock().step();
+            let step = lock(&queue.state).step();
             queue.report_losses();
             match step {
                 Step::Write(name, record) => queue.write(&name, &record).await,
-                Step::WaitUntil(due) => drop(timeout_at(due, queue.flush_requested.notified()).await),
+                Step::WaitUntil(due) => {
+                    drop(timeout_at(due, queue.flush_requested.notified()).await);
+                }
                 Step::End => break,
             }
         }
@@ -233,7 +236,7 @@ impl Drop for WriterTask {
     fn drop(&mut self) {
         // The runtime shut down first. Allow another writer task to start.
         if !self.has_ended {
-            self.queue.lock().is_writing = false;
+            lock(&self.queue.state).is_writing = false;
         }
         self.queue.writer_exited.notify_waiters();
     }

@@ -29,7 +29,8 @@ impl RecordWriter {
         Self { queue, watermark }
     }
 
-    /// Builds the record for a write from `before` to `after`, or `None` if the store keeps no records.
+    /// Builds the record for a write from `before` to `after`, or `None` if the store keeps no
+    /// records.
     pub(crate) fn draft(
         &self,
         fields: RecordFields,
@@ -49,7 +50,8 @@ impl RecordWriter {
         })
     }
 
-    /// Queues a record. `increment` determines whether it is adjacent to a queued record and can be merged.
+    /// Queues a record. `increment` determines whether it is adjacent to a queued record and can be
+    /// merged.
     pub(crate) fn write(&self, record: Record, increment: i64) {
         self.queue.push(&self.watermark.sequence, record, increment);
     }

@@ -1,13 +1,15 @@
-//! A store handle's state for one sequence: the watermark (S4), the stop (S5) and the shared floor (S14).
+//! A store handle's state for one sequence: the watermark (S4), the stop (S5) and the shared floor
+//! (S14).
 //!
 //! `protocol/mod.rs` lists the rules S1 to S16.
 
-use std::sync::{Arc, Mutex, MutexGuard, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use super::{Row, StoreError, StoreErrorKind};
 use crate::error::{Error, Stop, StopCause};
 use crate::recording::SharedRecording;
 use crate::runtime::atomic::{AtomicU64, CachePadded, Ordering};
+use crate::runtime::lock;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// Shared by all generators of one sequence on one store handle.
@@ -17,7 +19,8 @@ pub(crate) struct Watermark {
     pub(crate) location: Arc<str>,
     state: Mutex<State>,
     stop: OnceLock<Arc<Stop>>,
-    /// Incremented by a stop, a new floor or anything else that invalidates published IDs. The lock-free path checks it before issuing an ID.
+    /// Incremented by a stop, a new floor or anything else that invalidates published IDs. The
+    /// lock-free path checks it before issuing an ID.
     generation: CachePadded<AtomicU64>,
     pub(crate) recording: SharedRecording,
 }
@@ -50,7 +53,7 @@ impl Watermark {
 
     fn lock(&self) -> MutexGuard<'_, State> {
         // A panic cannot leave the state partly updated, so poisoning is ignored.
-        self.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.state)
     }
 
     /// Returns the current generation.
@@ -64,7 +67,8 @@ impl Watermark {
         self.generation.0.fetch_add(1, Ordering::AcqRel);
     }
 
-    /// Returns the most advanced row seen. Capture it before sending a read, for [`check_read`](Self::check_read).
+    /// Returns the most advanced row seen. Capture it before sending a read, for
+    /// [`check_read`](Self::check_read).
     pub(crate) fn row(&self) -> Option<Row> {
         self.lock().mark
     }
@@ -92,12 +96,14 @@ impl Watermark {
     /// Fails if the sequence has stopped (S5).
     pub(crate) fn check(&self) -> Result<(), Arc<Stop>> {
         let Some(stop) = self.stop.get() else { return Ok(()) };
-        // The thread that set the stop may not have started a new generation yet. Start one here, so that no ID is issued after any caller has seen the stop.
+        // The thread that set the stop may not have started a new generation yet. Start one here,
+        // so that no ID is issued after any caller has seen the stop.
         self.begin_generation();
         Err(stop.clone())
     }
 
-    /// Fails if consuming `ids` IDs after `value` exceeds both the default jump limit and `max_jump` (S12).
+    /// Fails if consuming `ids` IDs after `value` exceeds both the default jump limit and
+    /// `max_jump` (S12).
     pub(crate) fn check_jump(
         &self,
         definition: &Definition,
@@ -155,7 +161,8 @@ impl Watermark {
         Error::Stopped(self.stop_with(cause, error.hint().map(str::to_owned)))
     }
 
-    /// Checks a SERIAL read against the watermark captured when it was `sent`, then raises the watermark (S4).
+    /// Checks a SERIAL read against the watermark captured when it was `sent`, then raises the
+    /// watermark (S4).
     pub(crate) fn check_read(
         &self,
         sent: Option<&Row>,
@@ -175,7 +182,8 @@ impl Watermark {
         Ok(found)
     }
 
-    /// Checks the read that follows an applied write. An older row means that the write was shadowed (S7).
+    /// Checks the read that follows an applied write. An older row means that the write was
+    /// shadowed (S7).
     pub(crate) fn check_confirmation(
         &self,
         written: LamportTimestamp,
@@ -191,14 +199,16 @@ impl Watermark {
         self.check_read(sent, found)
     }
 
-    /// Returns the more advanced of `row` and the watermark. A write conditional on an older row could succeed only if the row had regressed (S4).
+    /// Returns the more advanced of `row` and the watermark. A write conditional on an older row
+    /// could succeed only if the row had regressed (S4).
     pub(crate) fn latest(&self, row: Row) -> Row {
         self.row().map_or(row, |mark| most_advanced(row, mark))
     }
 
     /// Checks an applied write from `old` to `new` (S4).
     ///
-    /// Returns `false` if another generator has already seen the row past `new`. The row either advanced after the write or regressed before it, so the caller must read it again.
+    /// Returns `false` if another generator has already seen the row past `new`. The row either
+    /// advanced after the write or regressed before it, so the caller must read it again.
     pub(crate) fn check_write(&self, old: &Row, new: Row) -> Result<bool, Arc<Stop>> {
         let is_beyond =
             |a: &Row, b: &Row| old.definition().is_beyond(a.timestamp.value, b.timestamp.value);
@@ -210,7 +220,8 @@ impl Watermark {
         };
         match seen {
             Some(mark) if is_beyond(&mark, &new) => Ok(false),
-            // Another generator saw the row between `old` and `new`, yet a write conditional on `old` succeeded, so the row regressed.
+            // Another generator saw the row between `old` and `new`, yet a write conditional on
+            // `old` succeeded, so the row regressed.
             Some(mark) => {
                 let (seen, found) = (mark.timestamp, new.timestamp);
                 Err(self.stop(StopCause::Regressed { seen, found }))

@@ -9,8 +9,8 @@ use scylla_cql::frame::response::error::{DbError, WriteType};
 use scylla_proxy::{Reaction, RequestReaction, ResponseFrame, ResponseReaction, ResponseRule};
 use test_support::{assert_distinct, take};
 
+use crate::proxy::{ProxiedClient, TAG, is_response};
 use crate::support::{Keyspace, REQUEST_TIMEOUT, blocks_of_ten};
-use crate::proxy::{TAG, ProxiedClient, is_response};
 
 const SHORT_TIMEOUT: Duration = Duration::from_millis(700);
 
@@ -63,7 +63,11 @@ async fn live_s1_s3_applied_write_with_a_lost_response_is_used_once() {
         assert_eq!(proxied.attempts().len(), 1, "{fault}");
         proxied.set_response_fault(Some(&ResponseRule(is_response(1), reaction)));
         let ids: Vec<_> = take(&sequence, 19).await;
-        assert_eq!(ids, (2..=20).collect::<Vec<_>>(), "{fault}: the read-back must confirm the range");
+        assert_eq!(
+            ids,
+            (2..=20).collect::<Vec<_>>(),
+            "{fault}: the read-back must confirm the range"
+        );
         proxied.set_response_fault(None);
         let attempts = proxied.attempts();
         assert_eq!(attempts.values().collect::<Vec<_>>(), [&1], "{fault}: one attempt, sent once");
@@ -119,7 +123,8 @@ async fn live_s3_delayed_write_is_never_claimed() {
     assert!(attempts.values().all(|sent| *sent == 1), "no attempt may be resent");
 }
 
-/// See scylladb#7258: `Unavailable` at a serial level has no effect, and the retry is a new attempt.
+/// See scylladb#7258: `Unavailable` at a serial level has no effect, and the retry is a new
+/// attempt.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_s2_s8_an_attempt_that_was_refused_is_not_sent_again() {

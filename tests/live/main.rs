@@ -14,6 +14,6 @@ mod faults;
 mod lease;
 mod naive_client;
 mod outages;
+mod proxy;
 mod stops;
 mod support;
-mod proxy;

@@ -1,4 +1,6 @@
-//! Compares the library with a naive implementation of the published algorithm, to show that the history checker detects real duplicates. The naive client uses one UUID per process, retries the same range immediately, and infers ownership from `node` alone.
+//! Compares the library with a naive implementation of the published algorithm, to show that the
+//! history checker detects real duplicates. The naive client uses one UUID per process, retries the
+//! same range immediately, and infers ownership from `node` alone.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,8 +14,8 @@ use scylla_proxy::{Reaction, RequestReaction};
 use test_support::assert_distinct;
 use uuid::Uuid;
 
+use crate::proxy::{ProxiedClient, TAG};
 use crate::support::{Keyspace, blocks_of_ten};
-use crate::proxy::{TAG, ProxiedClient};
 
 const SHORT_TIMEOUT: Duration = Duration::from_millis(700);
 /// Also the number of times the naive client sends each write.
@@ -30,7 +32,12 @@ struct NaiveClient {
 }
 
 impl NaiveClient {
-    async fn open(proxied: &ProxiedClient, keyspace: &Keyspace, sequence: &str, recorder: &Recorder) -> Self {
+    async fn open(
+        proxied: &ProxiedClient,
+        keyspace: &Keyspace,
+        sequence: &str,
+        recorder: &Recorder,
+    ) -> Self {
         let started = recorder.now();
         let session = proxied.session.clone();
         let table = format!("{}.counters", keyspace.name);
@@ -83,7 +90,8 @@ impl NaiveClient {
     }
 }
 
-/// Runs two clients, applying `fault` to the first client's second reservation. Returns all IDs and the checker's report.
+/// Runs two clients, applying `fault` to the first client's second reservation. Returns all IDs and
+/// the checker's report.
 async fn run_and_check(label: &str, fault: RequestReaction, naive: bool) -> (Vec<i64>, Report) {
     let keyspace = Keyspace::shared().await;
     let mut proxied = ProxiedClient::connect(&keyspace, SHORT_TIMEOUT).await;
@@ -144,7 +152,11 @@ async fn live_s1_s2_library_issues_no_duplicates_under_the_same_faults() {
         let (ids, report) = run_and_check(label, fault, false).await;
         assert_eq!(ids.len(), 30, "{label}");
         assert!(report.is_clean(), "{label}: {:#?}", report.violations);
-        assert!(report.summary.unknown > 0, "{label}: the fault was never triggered: {:?}", report.summary);
+        assert!(
+            report.summary.unknown > 0,
+            "{label}: the fault was never triggered: {:?}",
+            report.summary
+        );
         assert_distinct(ids);
     }
 }

@@ -5,9 +5,10 @@ use std::time::{Duration, Instant};
 use lamport_seq::{Catalog, State, StoreHandle};
 use test_support::{Fault, SharedBuffer};
 
-use crate::support::{Keyspace, REQUEST_TIMEOUT, contact_points, first_replica, blocks_of_ten};
+use crate::support::{Keyspace, REQUEST_TIMEOUT, blocks_of_ten, contact_points, first_replica};
 
-/// Returns a store on a default driver session, which takes a minute to detect an unresponsive node. The store's own sessions take a few seconds.
+/// Returns a store on a default driver session, which takes a minute to detect an unresponsive
+/// node. The store's own sessions take a few seconds.
 fn store_with_driver_defaults(keyspace: &Keyspace) -> StoreHandle {
     StoreHandle::new(keyspace.store().with_request_timeout(REQUEST_TIMEOUT).unwrap())
 }
@@ -63,8 +64,7 @@ async fn live_nodes_s13_a_client_starts_with_a_node_paused() {
 
 #[tokio::test(flavor = "current_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_nodes_s13_calls_meet_their_deadlines_and_recover_after_a_full_outage()
- {
+async fn live_nodes_s13_calls_meet_their_deadlines_and_recover_after_a_full_outage() {
     let log = SharedBuffer::default();
     let keyspace = Keyspace::shared().await;
     let store = keyspace.connect().await;

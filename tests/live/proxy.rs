@@ -20,7 +20,8 @@ use crate::support::{Keyspace, contact_points};
 /// The tag that identifies the observed generator's attempts in request frames.
 pub(crate) const TAG: [u8; 6] = *b"WATCHD";
 
-/// A client connected through the proxy. The proxy ends with the test's runtime, because `finish` in scylla-proxy 0.0.8 sometimes panics ("Worker await logic bug!") after connections were cut.
+/// A client connected through the proxy. The proxy ends with the test's runtime, because `finish`
+/// in scylla-proxy 0.0.8 sometimes panics ("Worker await logic bug!") after connections were cut.
 pub(crate) struct ProxiedClient {
     pub(crate) store: StoreHandle,
     pub(crate) session: Arc<Session>,
@@ -75,7 +76,8 @@ impl ProxiedClient {
         proxied
     }
 
-    /// Sets the fault applied to attempts on their way to a node. Affected attempts are still counted.
+    /// Sets the fault applied to attempts on their way to a node. Affected attempts are still
+    /// counted.
     pub(crate) fn set_request_fault(&mut self, fault: Option<(usize, RequestReaction)>) {
         let watch = |reaction: RequestReaction| {
             reaction.with_feedback_when_performed(self.feedback.clone())

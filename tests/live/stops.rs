@@ -3,7 +3,7 @@
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, StopCause, TryNextError};
 use test_support::Fault;
 
-use crate::support::{Keyspace, first_replica, blocks_of_ten};
+use crate::support::{Keyspace, blocks_of_ten, first_replica};
 
 /// Exhausts a generator's block, runs `tamper`, and returns the cause of the resulting stop.
 async fn stop_after<F>(keyspace: &Keyspace, name: &str, tamper: F) -> StopCause
@@ -114,7 +114,8 @@ async fn live_s7_write_with_a_future_timestamp_stops_the_sequence() {
         let now = std::time::SystemTime::UNIX_EPOCH.elapsed().unwrap().as_micros();
         let later = now + 3_600_000_000;
         let shadow = format!(
-            "UPDATE {{t}} USING TIMESTAMP {later} SET value = {value}, node = {node} WHERE name = '{name}'"
+            "UPDATE {{t}} USING TIMESTAMP {later} SET value = {value}, node = {node} WHERE name = \
+             '{name}'"
         );
         keyspace.execute(&shadow).await;
     })
@@ -140,7 +141,8 @@ async fn live_s6_drop_stops_a_running_generator() {
     let catalog = Catalog::new(&keyspace.connect().await);
     let recreate = Advance::above(1).recreate(Definition::default());
     assert_eq!(catalog.advance("dropped", recreate).await.unwrap().after, value);
-    let next = blocks_of_ten(&keyspace.connect().await, "dropped").await.unwrap().next_id().await.unwrap();
+    let next =
+        blocks_of_ten(&keyspace.connect().await, "dropped").await.unwrap().next_id().await.unwrap();
     assert!(next > value, "{next} must exceed {value}");
 }
 

@@ -48,7 +48,8 @@ static SHARED_KEYSPACE_USERS: Mutex<usize> = Mutex::const_new(0);
 /// An initialized keyspace. It is dropped after the test unless the cluster is temporary.
 pub(crate) struct Keyspace {
     pub(crate) name: String,
-    /// A session with the driver's defaults, except that it fetches metadata for this keyspace only.
+    /// A session with the driver's defaults, except that it fetches metadata for this keyspace
+    /// only.
     pub(crate) session: Arc<Session>,
 }
 
@@ -61,7 +62,8 @@ impl Keyspace {
         keyspace
     }
 
-    /// Returns the keyspace shared by tests that use only their own rows and tables. Creating a keyspace takes about a second.
+    /// Returns the keyspace shared by tests that use only their own rows and tables. Creating a
+    /// keyspace takes about a second.
     pub(crate) async fn shared() -> Self {
         let mut users = SHARED_KEYSPACE_USERS.lock().await;
         let keyspace = Self::named(shared_name()).await;
@@ -105,7 +107,8 @@ impl Drop for Keyspace {
         if should_drop_keyspaces() {
             let name = std::mem::take(&mut self.name);
             // Use a new runtime, since joining blocks the test's runtime and its session.
-            let dropped = thread::spawn(|| Runtime::new().unwrap().block_on(drop_keyspace(name))).join();
+            let dropped =
+                thread::spawn(|| Runtime::new().unwrap().block_on(drop_keyspace(name))).join();
             assert!(dropped.is_ok() || thread::panicking(), "failed to drop the keyspace");
         }
     }
@@ -123,7 +126,8 @@ async fn drop_keyspace(keyspace: String) {
     let _guard = lock_schema().await;
     let session = session(&keyspace).await;
     let cql = format!("DROP KEYSPACE IF EXISTS {keyspace}");
-    // A node still applying a delayed write returns `Unknown CF`, whether or not the drop succeeded.
+    // A node still applying a delayed write returns `Unknown CF`, whether or not the drop
+    // succeeded.
     for _ in 0..5 {
         match session.query_unpaged(&*cql, ()).await {
             Ok(_) => return,
@@ -135,7 +139,11 @@ async fn drop_keyspace(keyspace: String) {
 
 async fn session(keyspace: &str) -> Session {
     let session = SessionBuilder::new().known_nodes(contact_points());
-    session.keyspaces_to_fetch([keyspace]).build().await.expect("cannot connect to the test cluster")
+    session
+        .keyspaces_to_fetch([keyspace])
+        .build()
+        .await
+        .expect("cannot connect to the test cluster")
 }
 
 fn shared_name() -> String {

@@ -10,6 +10,7 @@ use lamport_seq::store::{
 };
 use lamport_seq::testing::{MemoryStore, conformance};
 use lamport_seq::{Definition, LamportTimestamp, SequenceName};
+use test_support::{Intercepted, Interceptor, StoreResult};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -100,7 +101,7 @@ const CAUGHT: &[(Bug, &str)] = &[
 ];
 
 fn run(bug: Bug, case: conformance::Clause) {
-    let make = async || ((), Broken::new(bug));
+    let make = async || ((), Intercepted(Broken::new(bug)));
     conformance::run(make, async move |store: &dyn Store| case.check(store).await);
 }
 
@@ -228,9 +229,9 @@ impl Broken {
 
     async fn write(
         &self,
-        write: impl Future<Output = Result<Swapped, StoreError>>,
+        write: impl Future<Output = StoreResult<Swapped>>,
         deadline: Instant,
-    ) -> Result<Swapped, StoreError> {
+    ) -> StoreResult<Swapped> {
         let late = self.late(deadline).await;
         if late.is_none() || self.has(Bug::AppliesLateAndDeniesIt) {
             let _guard = self.write_lock().await;
@@ -246,7 +247,7 @@ impl Broken {
         expected: &Row,
         change: Change,
         deadline: Instant,
-    ) -> Result<Swapped, StoreError> {
+    ) -> StoreResult<Swapped> {
         let missing = self.has(Bug::CreatesMissing).then_some(*expected);
         let Some(row) = self.store.read(name, deadline).await?.or(missing) else {
             return Ok(Swapped::NotApplied { found: None });
@@ -277,7 +278,7 @@ impl Broken {
         name: &SequenceName,
         row: &Row,
         deadline: Instant,
-    ) -> Result<Swapped, StoreError> {
+    ) -> StoreResult<Swapped> {
         let found = self.store.read(name, deadline).await?;
         self.pause().await;
         if let Some(found) = found.filter(|_| !self.has(Bug::OverwritesRow)) {
@@ -296,7 +297,7 @@ impl Broken {
         created: Uuid,
         replaces: Option<Uuid>,
         deadline: Instant,
-    ) -> Result<Swapped, StoreError> {
+    ) -> StoreResult<Swapped> {
         let found = self.store.read_birth(name, deadline).await?;
         self.pause().await;
         let applies = match (found, replaces) {
@@ -317,36 +318,28 @@ impl Broken {
     }
 }
 
-impl Store for Broken {
-    fn location(&self) -> String {
-        self.store.location()
+impl Interceptor for Broken {
+    fn inner(&self) -> &dyn Store {
+        &self.store
     }
 
-    fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
+    async fn check(&self, deadline: Instant) -> StoreResult<()> {
         if self.has(Bug::FailsCheck) {
-            return Box::pin(async { Err(StoreError::new(StoreErrorKind::Refused, "no")) });
+            return Err(StoreError::new(StoreErrorKind::Refused, "injected failure"));
         }
-        self.store.check(deadline)
+        self.store.check(deadline).await
     }
 
-    fn read<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        deadline: Instant,
-    ) -> StoreFuture<'a, Option<Row>> {
-        Box::pin(async move {
-            if let Some(late) = self.late(deadline).await {
-                return late;
-            }
-            let row = self.store.read(&self.key(name), deadline).await?;
-            let before = self.before.lock().unwrap().get(name).copied();
-            Ok(match self.bug {
-                Bug::ReadsStale => before.or(row),
-                Bug::FabricatesRows => {
-                    row.or(Some(Row::unused(Definition::default(), Uuid::nil())))
-                }
-                _ => row,
-            })
+    async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
+        if let Some(late) = self.late(deadline).await {
+            return late;
+        }
+        let row = self.store.read(&self.key(name), deadline).await?;
+        let before = self.before.lock().unwrap().get(name).copied();
+        Ok(match self.bug {
+            Bug::ReadsStale => before.or(row),
+            Bug::FabricatesRows => row.or(Some(Row::unused(Definition::default(), Uuid::nil()))),
+            _ => row,
         })
     }
 
@@ -360,94 +353,80 @@ impl Store for Broken {
             .then(|| Box::pin(async move { Ok(made_up) }) as StoreFuture<'a, _>)
     }
 
-    fn read_birth<'a>(
-        &'a self,
-        name: &'a SequenceName,
+    async fn read_birth(
+        &self,
+        name: &SequenceName,
         deadline: Instant,
-    ) -> StoreFuture<'a, Option<Uuid>> {
-        Box::pin(async move { self.store.read_birth(&self.key(name), deadline).await })
+    ) -> StoreResult<Option<Uuid>> {
+        self.store.read_birth(&self.key(name), deadline).await
     }
 
-    fn confirm_absent<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        deadline: Instant,
-    ) -> StoreFuture<'a, bool> {
-        Box::pin(async move {
-            let no_row = self.store.read(name, deadline).await?.is_none();
-            let no_creation = self.store.read_birth(name, deadline).await?.is_none();
-            Ok(match self.bug {
-                Bug::DeniesAbsence => false,
-                Bug::AbsenceIgnoresCreations => no_row,
-                Bug::AbsenceIgnoresRows => no_creation,
-                _ => no_row && no_creation,
-            })
+    async fn confirm_absent(&self, name: &SequenceName, deadline: Instant) -> StoreResult<bool> {
+        let no_row = self.store.read(name, deadline).await?.is_none();
+        let no_creation = self.store.read_birth(name, deadline).await?.is_none();
+        Ok(match self.bug {
+            Bug::DeniesAbsence => false,
+            Bug::AbsenceIgnoresCreations => no_row,
+            Bug::AbsenceIgnoresRows => no_creation,
+            _ => no_row && no_creation,
         })
     }
 
-    fn write_birth<'a>(
-        &'a self,
-        name: &'a SequenceName,
+    async fn write_birth(
+        &self,
+        name: &SequenceName,
         created: Uuid,
         replaces: Option<Uuid>,
         deadline: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        Box::pin(async move {
-            let name = self.key(name);
-            self.write(self.write_creation_now(&name, created, replaces, deadline), deadline).await
-        })
+    ) -> StoreResult<Swapped> {
+        let name = self.key(name);
+        self.write(self.write_creation_now(&name, created, replaces, deadline), deadline).await
     }
 
-    fn insert<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        row: &'a Row,
+    async fn insert(
+        &self,
+        name: &SequenceName,
+        row: &Row,
         deadline: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        Box::pin(async move {
-            let name = self.key(name);
-            self.write(self.insert_now(&name, row, deadline), deadline).await
-        })
+    ) -> StoreResult<Swapped> {
+        let name = self.key(name);
+        self.write(self.insert_now(&name, row, deadline), deadline).await
     }
 
-    fn swap<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        expected: &'a Row,
+    async fn swap(
+        &self,
+        name: &SequenceName,
+        expected: &Row,
         change: Change,
         deadline: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        Box::pin(async move {
-            let name = self.key(name);
-            self.write(self.swap_now(&name, expected, change, deadline), deadline).await
-        })
+    ) -> StoreResult<Swapped> {
+        let name = self.key(name);
+        self.write(self.swap_now(&name, expected, change, deadline), deadline).await
     }
 
-    fn list<'a>(
-        &'a self,
-        after: Option<&'a SequenceName>,
+    async fn list(
+        &self,
+        after: Option<&SequenceName>,
         limit: u32,
         deadline: Instant,
-    ) -> StoreFuture<'a, Vec<Listed>> {
-        Box::pin(async move {
-            let asked = if self.has(Bug::IgnoresLimit) { u32::MAX } else { limit };
-            let mut page = self.store.list(after, asked, deadline).await?;
-            match self.bug {
-                Bug::LosesName if page.len() > 2 => {
-                    page.remove(1);
-                }
-                Bug::ChangesOrder if limit == 2 && page.len() == 2 => page.swap(0, 1),
-                Bug::PagesInclusively => {
-                    if let Some(name) = after
-                        && let Some(row) = self.store.read(name, deadline).await?
-                    {
-                        page.insert(0, Listed { name: name.clone(), row: Ok(row) });
-                        page.truncate(limit as usize);
-                    }
-                }
-                _ => {}
+    ) -> StoreResult<Vec<Listed>> {
+        let asked = if self.has(Bug::IgnoresLimit) { u32::MAX } else { limit };
+        let mut page = self.store.list(after, asked, deadline).await?;
+        match self.bug {
+            Bug::LosesName if page.len() > 2 => {
+                page.remove(1);
             }
-            Ok(page)
-        })
+            Bug::ChangesOrder if limit == 2 && page.len() == 2 => page.swap(0, 1),
+            Bug::PagesInclusively => {
+                if let Some(name) = after
+                    && let Some(row) = self.store.read(name, deadline).await?
+                {
+                    page.insert(0, Listed { name: name.clone(), row: Ok(row) });
+                    page.truncate(limit as usize);
+                }
+            }
+            _ => {}
+        }
+        Ok(page)
     }
 }

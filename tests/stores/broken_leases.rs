@@ -5,8 +5,9 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
-use lamport_seq::store::{LeaseChange, LeaseRow, ListedLease, Store, StoreFuture, Swapped};
+use lamport_seq::store::{LeaseChange, LeaseRow, ListedLease, Store, Swapped};
 use lamport_seq::testing::{MemoryStore, conformance};
+use test_support::{Intercepted, Interceptor, StoreResult};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -36,7 +37,7 @@ const CAUGHT: [(Bug, &str); 8] = [
 ];
 
 fn run(bug: Bug, case: conformance::Clause) {
-    let make = async || ((), Broken { bug, memory: MemoryStore::new() });
+    let make = async || ((), Intercepted(Broken { bug, memory: MemoryStore::new() }));
     conformance::run(make, async move |store: &dyn Store| case.check(store).await);
 }
 
@@ -64,7 +65,11 @@ impl Broken {
             (Bug::GrantsOverAnyRow, LeaseChange::Grant { seen: None, row }, current) => {
                 LeaseChange::Grant { seen: current, row }
             }
-            (Bug::ForgetsTheRenewal, LeaseChange::Grant { seen: Some(seen), row }, Some(current)) => {
+            (
+                Bug::ForgetsTheRenewal,
+                LeaseChange::Grant { seen: Some(seen), row },
+                Some(current),
+            ) => {
                 let seen = Some(LeaseRow { renewal: current.renewal, ..seen });
                 LeaseChange::Grant { seen, row }
             }
@@ -81,76 +86,58 @@ impl Broken {
     }
 }
 
-impl Store for Broken {
-    fn location(&self) -> String {
-        "broken:".to_owned()
+impl Interceptor for Broken {
+    fn inner(&self) -> &dyn Store {
+        &self.memory
     }
 
-    fn read_lease<'a>(
-        &'a self,
-        name: &'a SequenceName,
+    async fn peek_lease(
+        &self,
+        name: &SequenceName,
         deadline: Instant,
-    ) -> StoreFuture<'a, Option<LeaseRow>> {
-        self.memory.read_lease(name, deadline)
+    ) -> StoreResult<Option<LeaseRow>> {
+        let found = self.memory.read_lease(name, deadline).await?;
+        let is_made_up = self.bug == Bug::FabricatesPeeks;
+        let node = |row: &LeaseRow| if is_made_up { Uuid::nil() } else { row.node };
+        Ok(found.map(|row| LeaseRow { node: node(&row), ..row }))
     }
 
-    fn peek_lease<'a>(
-        &'a self,
-        name: &'a SequenceName,
+    async fn swap_lease(
+        &self,
+        name: &SequenceName,
+        change: &LeaseChange,
         deadline: Instant,
-    ) -> StoreFuture<'a, Option<LeaseRow>> {
-        Box::pin(async move {
-            let found = self.memory.read_lease(name, deadline).await?;
-            let is_made_up = self.bug == Bug::FabricatesPeeks;
-            let node = |row: &LeaseRow| if is_made_up { Uuid::nil() } else { row.node };
-            Ok(found.map(|row| LeaseRow { node: node(&row), ..row }))
-        })
+    ) -> StoreResult<Swapped> {
+        let current = self.memory.read_lease(name, deadline).await?;
+        if self.bug == Bug::NonAtomic
+            && let Some(row) = change.of(current.as_ref())
+        {
+            // Let other writers run between the read and the write.
+            tokio::time::sleep(Duration::from_millis(2)).await;
+            self.memory.tamper_lease(name, Some(row));
+            return Ok(Swapped::Applied);
+        }
+        let change = self.weaken_condition(change, current);
+        let swapped = self.memory.swap_lease(name, &change, deadline).await?;
+        if self.bug == Bug::RaisesTokenAtRenewal && matches!(change, LeaseChange::Renew { .. }) {
+            let row = self.memory.read_lease(name, deadline).await?;
+            let raised = |row: LeaseRow| LeaseRow { fencing_token: row.fencing_token + 1, ..row };
+            self.memory.tamper_lease(name, row.map(raised));
+        }
+        Ok(swapped)
     }
 
-    fn swap_lease<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        change: &'a LeaseChange,
-        deadline: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        Box::pin(async move {
-            let current = self.memory.read_lease(name, deadline).await?;
-            if self.bug == Bug::NonAtomic
-                && let Some(row) = change.of(current.as_ref())
-            {
-                // Let other writers run between the read and the write.
-                tokio::time::sleep(Duration::from_millis(2)).await;
-                self.memory.tamper_lease(name, Some(row));
-                return Ok(Swapped::Applied);
-            }
-            let change = self.weaken_condition(change, current);
-            let swapped = self.memory.swap_lease(name, &change, deadline).await?;
-            if self.bug == Bug::RaisesTokenAtRenewal && matches!(change, LeaseChange::Renew { .. })
-            {
-                let row = self.memory.read_lease(name, deadline).await?;
-                let raised =
-                    |row: LeaseRow| LeaseRow { fencing_token: row.fencing_token + 1, ..row };
-                self.memory.tamper_lease(name, row.map(raised));
-            }
-            Ok(swapped)
-        })
-    }
-
-    fn list_leases<'a>(
-        &'a self,
-        after: Option<&'a SequenceName>,
+    async fn list_leases(
+        &self,
+        after: Option<&SequenceName>,
         limit: u32,
         deadline: Instant,
-    ) -> StoreFuture<'a, Vec<ListedLease>> {
+    ) -> StoreResult<Vec<ListedLease>> {
         let limit = if self.bug == Bug::ListsNoLastLease { limit - 1 } else { limit };
-        Box::pin(async move {
-            let mut listed = self.memory.list_leases(after, limit, deadline).await?;
-            if self.bug == Bug::ListsNoLastLease {
-                listed.pop();
-            }
-            Ok(listed)
-        })
+        let mut listed = self.memory.list_leases(after, limit, deadline).await?;
+        if self.bug == Bug::ListsNoLastLease {
+            listed.pop();
+        }
+        Ok(listed)
     }
-
-    test_support::sequences_of!(self => self.memory);
 }

@@ -4,14 +4,12 @@
 mod broken;
 mod broken_leases;
 mod cql;
-mod handles;
+mod round_robin;
 mod sqlite;
 
 use lamport_seq::store::sqlite::SqliteStore;
 use lamport_seq::testing::MemoryStore;
 use tempfile::TempDir;
-
-use self::handles::Handles;
 
 /// Creates a store in a new temporary directory.
 async fn new_file() -> (TempDir, SqliteStore) {
@@ -34,13 +32,16 @@ mod sqlite_file {
 
 /// Distributes the calls over three connections to one file.
 mod sqlite_connections {
-    use super::{Handles, SqliteStore, new_file};
+    use lamport_seq::store::Store;
 
-    async fn three_connections() -> (tempfile::TempDir, Handles<SqliteStore>) {
+    use super::round_robin::round_robin;
+    use super::{SqliteStore, new_file};
+
+    async fn three_connections() -> (tempfile::TempDir, impl Store) {
         let (directory, first) = new_file().await;
         let second = SqliteStore::open(first.path()).await.unwrap();
         let third = SqliteStore::open(first.path()).await.unwrap();
-        (directory, Handles::new([first, second, third]))
+        (directory, round_robin(vec![first, second, third]))
     }
 
     lamport_seq::conformance_tests!(three_connections);

@@ -34,9 +34,12 @@ impl Cause {
     }
 }
 
-/// Returns whether the server could not check credentials or privileges because the `system_auth` replicas are unavailable.
+/// Returns whether the server could not check credentials or privileges because the `system_auth`
+/// replicas are unavailable.
 ///
-/// The protocol has no code for this, so the message is matched. Cassandra 3.0 and later use the first prefix. ScyllaDB reports the failed read itself, as does older Cassandra after an exception name.
+/// The protocol has no code for this, so the message is matched. Cassandra 3.0 and later use the
+/// first prefix. ScyllaDB reports the failed read itself, as does older Cassandra after an
+/// exception name.
 pub(super) fn is_auth_unavailable(error: &DbError, reason: &str) -> bool {
     const PREFIXES: [&str; 4] = [
         "unable to perform auth",
@@ -49,4 +52,5 @@ pub(super) fn is_auth_unavailable(error: &DbError, reason: &str) -> bool {
         && PREFIXES.iter().any(|prefix| reason.starts_with(prefix))
 }
 
-pub(super) const AUTH_UNAVAILABLE_HINT: &str = "check that enough replicas of `system_auth`, which stores roles and privileges, are up; it needs 3 replicas, like the sequences";
+pub(super) const AUTH_UNAVAILABLE_HINT: &str = "check that enough replicas of `system_auth`, which \
+    stores roles and privileges, are up; it needs 3 replicas, like the sequences";

@@ -1,7 +1,7 @@
 //! Prepares statements, sends each at most once and classifies the outcome.
 
 use std::collections::HashMap;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::Duration;
 
@@ -19,7 +19,6 @@ use tokio::time::Instant;
 use super::failure;
 use super::routing::{Route, Suspects};
 use super::rows::LwtResult;
-use super::schema::check::check_leases;
 use super::statements::{Action, apply_safe_defaults};
 use super::tables::Tables;
 use crate::store::{StoreError, StoreErrorKind, StoreFuture, Swapped};
@@ -35,7 +34,7 @@ pub(super) struct Client {
     pub(super) request_timeout: Duration,
     pub(super) suspects: Arc<Suspects>,
     prepared: RwLock<Prepared>,
-    leases_checked: AtomicBool,
+    pub(super) leases_checked: AtomicBool,
 }
 
 #[derive(Default)]
@@ -62,18 +61,6 @@ impl Client {
     pub(super) fn is_scylladb(&self) -> bool {
         let cluster = self.session.get_cluster_state();
         cluster.get_nodes_info().iter().any(|node| node.sharder().is_some())
-    }
-
-    /// Validates the lease table on first use.
-    pub(super) async fn check_leases(
-        self: &Arc<Self>,
-        deadline: Instant,
-    ) -> Result<(), StoreError> {
-        if !self.leases_checked.load(Ordering::Acquire) {
-            check_leases(self, deadline).await?;
-            self.leases_checked.store(true, Ordering::Release);
-        }
-        Ok(())
     }
 
     /// Sends a read. `key` is the partition key used for routing, if there is one.
@@ -168,7 +155,9 @@ impl Client {
 
     /// Returns the prepared statement, or `None` if the caller should send it unprepared.
     ///
-    /// The driver prepares on all nodes and waits for each without a timeout. A stalled node must not block requests to the others (S13), so the fallback is an unprepared statement, which costs one more round trip.
+    /// The driver prepares on all nodes and waits for each without a timeout. A stalled node must
+    /// not block requests to the others (S13), so the fallback is an unprepared statement, which
+    /// costs one more round trip.
     pub(super) async fn prepared(
         self: &Arc<Self>,
         action: Action,
@@ -192,7 +181,8 @@ impl Client {
         let preparing = tokio::spawn(self.clone().prepare(action));
         match tokio::time::timeout(timeout, preparing).await {
             Ok(Ok(Ok(statement))) => Ok(Some(statement)),
-            // During a rolling upgrade, nodes can assign different IDs to one statement if the session has a keyspace.
+            // During a rolling upgrade, nodes can assign different IDs to one statement if the
+            // session has a keyspace.
             Err(_) | Ok(Ok(Err(PrepareError::PreparedStatementIdsMismatch))) => {
                 Ok(self.suspend_preparation())
             }
@@ -253,7 +243,8 @@ fn add_hint(action: Action, error: StoreError) -> StoreError {
     let needs_all_replicas = matches!(action, Action::ConfirmNoRow | Action::ConfirmNoCreation);
     if needs_all_replicas && error.hint().is_none() {
         return error.with_hint(
-            "creating a sequence requires a response from every replica; retry when all nodes are up",
+            "creating a sequence requires a response from every replica; retry when all nodes are \
+             up",
         );
     }
     error

@@ -1,6 +1,9 @@
 //! Classifies driver errors by whether a write may have been applied (S3).
 //!
-//! Only a short, explicit list of errors proves that a write was not applied and never will be. Every other error, including any added by later driver versions, has an unknown outcome. This relies on driver retries being disabled (S8): with retries, the last error would hide the effect of an earlier attempt.
+//! Only a short, explicit list of errors proves that a write was not applied and never will be.
+//! Every other error, including any added by later driver versions, has an unknown outcome. This
+//! relies on driver retries being disabled (S8): with retries, the last error would hide the effect
+//! of an earlier attempt.
 //!
 //! `Client::write` also treats an undecodable response as an unknown outcome.
 
@@ -11,7 +14,7 @@ use scylla::errors::{
     BadQuery, ConnectionPoolError, DbError, ExecutionError, PrepareError, RequestAttemptError,
 };
 
-use super::cause::{Cause, AUTH_UNAVAILABLE_HINT, is_auth_unavailable};
+use super::cause::{AUTH_UNAVAILABLE_HINT, Cause, is_auth_unavailable};
 use super::connection::reason;
 use crate::error::rounded;
 use crate::store::{StoreError, StoreErrorKind};
@@ -49,7 +52,8 @@ fn db_kind(error: &DbError, reason: &str) -> StoreErrorKind {
     match error {
         // Authorization precedes execution, so nothing was changed.
         _ if is_auth_unavailable(error, reason) => StoreErrorKind::NotApplied,
-        // Refused before the first phase of Paxos. At any other level it may come after the decision.
+        // Refused before the first phase of Paxos. At any other level it may come after the
+        // decision.
         DbError::Unavailable { consistency, .. } if consistency.is_serial() => {
             StoreErrorKind::NotApplied
         }
@@ -60,7 +64,8 @@ fn db_kind(error: &DbError, reason: &str) -> StoreErrorKind {
         | DbError::Unauthorized
         | DbError::AuthenticationError
         | DbError::ConfigError => StoreErrorKind::Refused,
-        // Timeouts and failures of every write type, Overloaded, ServerError, code 0x1700 and future codes.
+        // Timeouts and failures of every write type, Overloaded, ServerError, code 0x1700 and
+        // future codes.
         _ => StoreErrorKind::Unknown,
     }
 }
@@ -132,7 +137,9 @@ fn unreachable(label: &str, error: &ConnectionPoolError) -> StoreError {
 
 fn attempt_failed(label: &str, kind: StoreErrorKind, error: &RequestAttemptError) -> StoreError {
     let what = match (error, kind) {
-        (RequestAttemptError::DbError(..), StoreErrorKind::Refused) => "the server rejected the statement",
+        (RequestAttemptError::DbError(..), StoreErrorKind::Refused) => {
+            "the server rejected the statement"
+        }
         (RequestAttemptError::DbError(..), _) => "the server reported a failure",
         (RequestAttemptError::BrokenConnectionError(_), _) => "the connection was lost",
         _ => "the driver failed",
@@ -155,21 +162,22 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
     let reason = reason.to_ascii_lowercase();
     if reason.contains("lwt") && reason.contains("tablets") {
         return Some(
-            "this version of ScyllaDB has no lightweight transactions on tablets: create the keyspace \
-             with `AND tablets = {'enabled': false}`, or use ScyllaDB 2025.4 or later",
+            "this version of ScyllaDB has no lightweight transactions on tablets: create the \
+             keyspace with `AND tablets = {'enabled': false}`, or use ScyllaDB 2025.4 or later",
         );
     }
     if reason.contains("tablets are enforced") {
         return Some(
-            "this cluster enforces tablets but does not support lightweight transactions on them; upgrade every node to ScyllaDB 2025.4 or later, or set `tablets_mode_for_new_keyspaces: enabled`",
+            "this cluster enforces tablets but does not support lightweight transactions on them; \
+             upgrade every node to ScyllaDB 2025.4 or later, or set \
+             `tablets_mode_for_new_keyspaces: enabled`",
         );
     }
     match error {
-        DbError::Unauthorized => {
-            Some("ask a superuser to grant the privileges in cql/grants.cql")
-        }
+        DbError::Unauthorized => Some("ask a superuser to grant the privileges in cql/grants.cql"),
         DbError::Invalid if reason.contains("unconfigured table") => Some(
-            "`lseq init` creates empty tables; if the tables held sequences, restore them first or IDs will be reissued",
+            "`lseq init` creates empty tables; if the tables held sequences, restore them first or \
+             IDs will be reissued",
         ),
         _ => None,
     }
@@ -343,10 +351,11 @@ mod tests {
     #[test]
     fn unavailable_auth_replicas_are_a_transient_failure() {
         for reason in [
-            "Unable to perform authorization of permissions: Unable to perform authorization of super-user permission: \
-             Cannot achieve consistency level QUORUM",
+            "Unable to perform authorization of permissions: Unable to perform authorization of \
+             super-user permission: Cannot achieve consistency level QUORUM",
             "Cannot achieve consistency level for cl QUORUM. Requires 2, alive 1",
-            "org.apache.cassandra.exceptions.UnavailableException: Cannot achieve consistency level QUORUM",
+            "org.apache.cassandra.exceptions.UnavailableException: Cannot achieve consistency \
+             level QUORUM",
         ] {
             for error in [DbError::Unauthorized, DbError::AuthenticationError] {
                 let error = db_with_message(error, reason);

@@ -88,7 +88,8 @@ impl CqlStore {
         self.client.request_timeout
     }
 
-    /// Returns the login, or `None` without authentication or for a session supplied by the application.
+    /// Returns the login, or `None` without authentication or for a session supplied by the
+    /// application.
     pub fn login(&self) -> Option<&Login> {
         self.login.as_ref()
     }

@@ -11,7 +11,7 @@ use super::statements::Action;
 use crate::store::{Listed, ListedLease, StoreError};
 use crate::values::SequenceName;
 
-const PAGE_SIZE: u32 = 1000;
+const PAGE_SIZE: i32 = 1000;
 
 /// A row of a table that can be listed.
 pub(super) trait Listable: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata> {
@@ -65,7 +65,8 @@ impl Listable for Lease {
 
 /// Lists up to `limit` rows that follow `after`.
 ///
-/// Rows with invalid names are skipped, since they cannot be opened. If two names share a 64-bit token, one may be missed at a page boundary, which is acceptable for an informational listing.
+/// Rows with invalid names are skipped, since they cannot be opened. If two names share a 64-bit
+/// token, one may be missed at a page boundary, which is acceptable for an informational listing.
 pub(super) async fn list<T: Listable>(
     client: &Arc<Client>,
     after: Option<&SequenceName>,
@@ -76,8 +77,7 @@ pub(super) async fn list<T: Listable>(
     let mut listed = Vec::new();
     let mut last = after.map(|name| name.as_str().to_owned());
     while listed.len() < limit {
-        let wanted = i32::try_from(limit - listed.len()).unwrap_or(i32::MAX);
-        let wanted = wanted.min(i32::try_from(PAGE_SIZE).unwrap_or(i32::MAX));
+        let wanted = i32::try_from(limit - listed.len()).unwrap_or(i32::MAX).min(PAGE_SIZE);
         let rows: Vec<T> = page(client, last.as_deref(), wanted, deadline).await?;
         let full = i32::try_from(rows.len()).is_ok_and(|found| found == wanted);
         last = rows.last().and_then(|row| row.name().map(str::to_owned));

@@ -1,15 +1,17 @@
 //! Sequences in Apache Cassandra or ScyllaDB: one row per sequence, lightweight transactions only.
 //!
-//! See docs/protocol.md for the tables, statements and consistency levels. Each statement sets its own consistency, timeout, retry policy and routing, so an application's existing session works unchanged: see [`CqlStore::from_session`].
+//! See docs/protocol.md for the tables, statements and consistency levels. Each statement sets its
+//! own consistency, timeout, retry policy and routing, so an application's existing session works
+//! unchanged: see [`CqlStore::from_session`].
 
 mod cause;
 mod client;
 mod connection;
 mod failure;
+mod introspection;
 mod list;
 #[doc(hidden)]
 pub mod node_settings;
-mod introspection;
 mod records;
 mod routing;
 mod rows;
@@ -68,11 +70,13 @@ pub struct CqlStore {
 }
 
 impl CqlStore {
-    /// Connects to a cluster within the connect timeout. Does not write anything or validate the tables.
+    /// Connects to a cluster within the connect timeout. Does not write anything or validate the
+    /// tables.
     ///
     /// # Errors
     ///
-    /// - [`Error::InvalidOption`]: an option is invalid, or a certificate or password file cannot be read.
+    /// - [`Error::InvalidOption`]: an option is invalid, or a certificate or password file cannot
+    ///   be read.
     /// - [`Error::Refused`]: authentication or the TLS handshake failed.
     /// - [`Error::Unavailable`]: no node responded.
     ///
@@ -93,7 +97,9 @@ impl CqlStore {
 
     /// Creates a store on an existing session. Sends no request.
     ///
-    /// The store sets consistency levels, retry policy, timeouts and routing on its own statements only, and follows the session's preferred datacenter. A session without schema metadata works, but causes more contention because requests cannot be routed to a replica.
+    /// The store sets consistency levels, retry policy, timeouts and routing on its own statements
+    /// only, and follows the session's preferred datacenter. A session without schema metadata
+    /// works, but causes more contention because requests cannot be routed to a replica.
     ///
     /// ```no_run
     /// # async fn example(
@@ -163,7 +169,7 @@ impl CqlStore {
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Option<LeaseRow>, StoreError> {
-        self.client.check_leases(deadline).await?;
+        schema::check::check_leases(&self.client, deadline).await?;
         let Some(lease) = self.row::<Lease>(action, name, deadline).await? else { return Ok(None) };
         lease.row().map_err(|problem| corrupt(name, &problem))
     }
@@ -335,7 +341,7 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
         Box::pin(async move {
-            self.client.check_leases(deadline).await?;
+            schema::check::check_leases(&self.client, deadline).await?;
             let (action, values) = statements::swap_lease(name, change)?;
             self.client.write(action, Some(name), values, deadline).await
         })
@@ -348,7 +354,7 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<ListedLease>> {
         Box::pin(async move {
-            self.client.check_leases(deadline).await?;
+            schema::check::check_leases(&self.client, deadline).await?;
             list::list::<Lease>(&self.client, after, limit, deadline).await
         })
     }

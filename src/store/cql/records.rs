@@ -25,7 +25,8 @@ fn add_hint(error: StoreError) -> StoreError {
         return error;
     }
     error.with_hint(
-        "run `lseq init` to create the `reservations` table, and grant the privileges in cql/grants.cql",
+        "run `lseq init` to create the `reservations` table, and grant the privileges in \
+         cql/grants.cql",
     )
 }
 
@@ -41,14 +42,19 @@ impl CqlStore {
                     WHERE keyspace_name = ? AND table_name = ?";
         let names = (tables.keyspace.as_str(), tables.name(Tables::RESERVATIONS));
         let ttl: Vec<(Option<i32>,)> = query.rows_with(ttl, names).await?;
-        let created_at = format!("SELECT created_at FROM {} WHERE name = ?", tables.cql("sequences"));
-        let created_at: Vec<(Option<CqlTimestamp>,)> = query.rows_with(&created_at, (name.as_str(),)).await?;
-        let created_at = created_at.first().and_then(|(at,)| *at).map_or(Duration::ZERO, |at| time(at.0));
+        let created_at =
+            format!("SELECT created_at FROM {} WHERE name = ?", tables.cql("sequences"));
+        let created_at: Vec<(Option<CqlTimestamp>,)> =
+            query.rows_with(&created_at, (name.as_str(),)).await?;
+        let created_at =
+            created_at.first().and_then(|(at,)| *at).map_or(Duration::ZERO, |at| time(at.0));
         let now = OsClock.time_of_day();
         // A TTL of zero means that records never expire.
         let oldest = match ttl.first().and_then(|(seconds,)| u64::try_from((*seconds)?).ok()) {
             Some(0) => Duration::ZERO,
-            seconds => now.saturating_sub(seconds.map_or(RECORD_RETENTION, Duration::from_secs).max(RECORD_RETENTION)),
+            seconds => now.saturating_sub(
+                seconds.map_or(RECORD_RETENTION, Duration::from_secs).max(RECORD_RETENTION),
+            ),
         };
         // A client's clock may have been behind that of the nodes.
         Ok(day(created_at.max(oldest)).saturating_sub(1))

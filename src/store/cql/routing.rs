@@ -1,9 +1,11 @@
 //! Coordinator selection (S13).
 //!
-//! All clients prefer the same replica for a sequence, because competing coordinators are the largest cost of a reservation (see docs/design.md). The driver routes this way only for statements marked as lightweight transactions, and Cassandra marks none.
+//! All clients prefer the same replica for a sequence, because competing coordinators are the
+//! largest cost of a reservation (see docs/design.md). The driver routes this way only for
+//! statements marked as lightweight transactions, and Cassandra marks none.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use scylla::cluster::{ClusterState, NodeRef};
@@ -13,6 +15,8 @@ use scylla::policies::load_balancing::{FallbackPlan, LoadBalancingPolicy, Routin
 use scylla::routing::{Shard, Token};
 use tokio::time::Instant;
 use uuid::Uuid;
+
+use crate::runtime::lock;
 
 type Target<'a> = (NodeRef<'a>, Option<Shard>);
 
@@ -24,13 +28,10 @@ pub(super) struct Suspects(Mutex<HashMap<Uuid, Instant>>);
 const FAILURE_PENALTY: Duration = Duration::from_secs(5);
 
 /// After a timeout, a node is avoided for ten times the time waited, within these bounds.
-const TIMEOUT_PENALTY_BOUNDS: (Duration, Duration) = (Duration::from_secs(1), Duration::from_secs(30));
+const TIMEOUT_PENALTY_BOUNDS: (Duration, Duration) =
+    (Duration::from_secs(1), Duration::from_secs(30));
 
 impl Suspects {
-    fn lock(&self) -> MutexGuard<'_, HashMap<Uuid, Instant>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
     pub(super) fn record_timeout(&self, node: Uuid, waited: Duration) {
         let (min, max) = TIMEOUT_PENALTY_BOUNDS;
         self.avoid(node, waited.saturating_mul(10).clamp(min, max));
@@ -38,18 +39,18 @@ impl Suspects {
 
     fn avoid(&self, node: Uuid, time: Duration) {
         let until = Instant::now() + time;
-        let mut suspects = self.lock();
+        let mut suspects = lock(&self.0);
         let known = suspects.entry(node).or_insert(until);
         *known = until.max(*known);
     }
 
     fn clear(&self, node: Uuid) {
-        self.lock().remove(&node);
+        lock(&self.0).remove(&node);
     }
 
     /// Returns the end of the node's penalty, if one is active.
     fn until(&self, node: Uuid) -> Option<Instant> {
-        self.lock().get(&node).copied().filter(|until| *until > Instant::now())
+        lock(&self.0).get(&node).copied().filter(|until| *until > Instant::now())
     }
 }
 
@@ -73,16 +74,13 @@ impl Route {
 
     /// Penalizes the last node tried. The driver does not report timeouts to the policy.
     pub(super) fn record_timeout(&self, waited: Duration) {
-        if let Some(node) = *self.tried() {
+        if let Some(node) = *lock(&self.tried) {
             self.suspects.record_timeout(node, waited);
         }
     }
 
-    fn tried(&self) -> MutexGuard<'_, Option<Uuid>> {
-        self.tried.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Returns the replicas in ring order, then all other nodes. The preferred datacenter comes first in each group.
+    /// Returns the replicas in ring order, then all other nodes. The preferred datacenter comes
+    /// first in each group.
     fn candidates<'a>(
         &'a self,
         request: &'a RoutingInfo<'_>,
@@ -134,11 +132,12 @@ impl LoadBalancingPolicy for Route {
         cluster: &'a ClusterState,
     ) -> FallbackPlan<'a> {
         let mut order = self.candidates(request, cluster);
-        // S13: healthy nodes first, then suspects by earliest penalty end, then disconnected nodes. The sort is stable, so clients otherwise agree on the order.
+        // S13: healthy nodes first, then suspects by earliest penalty end, then disconnected nodes.
+        // The sort is stable, so clients otherwise agree on the order.
         order.sort_by_cached_key(|(node, _)| {
             (!node.is_connected(), self.suspects.until(node.host_id))
         });
-        let remember = |(node, _): &Target<'a>| *self.tried() = Some(node.host_id);
+        let remember = |(node, _): &Target<'a>| *lock(&self.tried) = Some(node.host_id);
         Box::new(order.into_iter().inspect(remember))
     }
 
@@ -163,7 +162,8 @@ impl LoadBalancingPolicy for Route {
     }
 }
 
-/// Returns whether another coordinator might succeed, because this one may be partitioned or overloaded.
+/// Returns whether another coordinator might succeed, because this one may be partitioned or
+/// overloaded.
 fn is_node_fault(error: &RequestAttemptError) -> bool {
     match error {
         RequestAttemptError::BrokenConnectionError(_)

@@ -1,6 +1,7 @@
 //! Decodes result rows by column name.
 //!
-//! The columns returned by a conditional statement depend on the server and on whether it was applied, so decoding by position would be wrong.
+//! The columns returned by a conditional statement depend on the server and on whether it was
+//! applied, so decoding by position would be wrong.
 
 use scylla::deserialize::row::{ColumnIterator, DeserializeRow};
 use scylla::deserialize::value::DeserializeValue;
@@ -13,7 +14,8 @@ use crate::store::record::time;
 use crate::store::{LeaseRow, Record, RecordKind, Row, Swapped, WriteTimes};
 use crate::values::{Definition, LamportTimestamp};
 
-/// Defines a row type with one optional field per column. Unknown columns are skipped, missing ones are `None`, and a type mismatch is an error.
+/// Defines a row type with one optional field per column. Unknown columns are skipped, missing ones
+/// are `None`, and a type mismatch is an error.
 macro_rules! row {
     ($(#[$about:meta])* $row:ident { $($visibility:vis $column:ident: $type:ty,)* }) => {
         $(#[$about])*
@@ -25,18 +27,20 @@ macro_rules! row {
         impl<'frame, 'metadata> DeserializeRow<'frame, 'metadata> for $row {
             fn type_check(specs: &[ColumnSpec<'_>]) -> Result<(), TypeCheckError> {
                 specs.iter().try_for_each(|spec| match spec.name() {
-                    $(name if name == stringify!($column) => <Option<$type>>::type_check(spec.typ()),)*
+                    $(stringify!($column) => <Option<$type>>::type_check(spec.typ()),)*
                     _ => Ok(()),
                 })
             }
 
-            fn deserialize(columns: ColumnIterator<'frame, 'metadata>) -> Result<Self, DeserializationError> {
+            fn deserialize(
+                columns: ColumnIterator<'frame, 'metadata>,
+            ) -> Result<Self, DeserializationError> {
                 let mut row = Self::default();
                 for column in columns {
                     let column = column?;
                     let (spec, cell) = (column.spec, column.slice);
                     match spec.name() {
-                        $(name if name == stringify!($column) => row.$column = decode(spec.typ(), cell)?,)*
+                        $(stringify!($column) => row.$column = decode(spec.typ(), cell)?,)*
                         _ => {}
                     }
                 }

@@ -58,8 +58,8 @@ pub(super) enum Action {
     RecordsDescending,
 }
 
-const COLUMNS: &str = "node, value, created, start_value, increment_by, min_value, max_value, strict, \
-     retired, WRITETIME(node) AS node_written, WRITETIME(value) AS value_written";
+const COLUMNS: &str = "node, value, created, start_value, increment_by, min_value, max_value, \
+    strict, retired, WRITETIME(node) AS node_written, WRITETIME(value) AS value_written";
 
 const LEASE: &str = "fencing_token, node, renewal, ttl_ms, holder";
 const SET_LEASE: &str = "fencing_token = ?, node = ?, renewal = ?, ttl_ms = ?, holder = ?";
@@ -109,7 +109,9 @@ impl Action {
             | Self::Free
             | Self::ListFirstLeases
             | Self::ListLeasesAfter => Tables::LEASES,
-            Self::WriteRecord | Self::RecordsAscending | Self::RecordsDescending => Tables::RESERVATIONS,
+            Self::WriteRecord | Self::RecordsAscending | Self::RecordsDescending => {
+                Tables::RESERVATIONS
+            }
             _ => Tables::COUNTERS,
         }
     }
@@ -117,7 +119,8 @@ impl Action {
     /// Returns the CQL text.
     pub(super) fn text(self, tables: &Tables) -> String {
         let table = tables.cql(self.table());
-        // S4: compare the node too, since another attempt may have written the same value. S9: the bound value is never null, so a missing row never matches.
+        // S4: compare the node too, since another attempt may have written the same value. S9: the
+        // bound value is never null, so a missing row never matches.
         let if_unchanged = |origin| match origin {
             RowOrigin::Created => "value = ? AND node = ? AND created = ?",
             RowOrigin::Adopted => "value = ? AND node = ? AND created = null",
@@ -139,7 +142,10 @@ impl Action {
                  IF created = ? AND min_value = ? AND max_value = ?"
             ),
             Self::Retire(origin) => {
-                format!("UPDATE {table} SET retired = true WHERE name = ? IF {}", if_unchanged(origin))
+                format!(
+                    "UPDATE {table} SET retired = true WHERE name = ? IF {}",
+                    if_unchanged(origin)
+                )
             }
             Self::Revive(origin) => format!(
                 "UPDATE {table} SET node = ?, value = ?, created = ?, start_value = ?, \
@@ -175,7 +181,8 @@ impl Action {
             Self::ReadLease | Self::PeekLease => {
                 format!("SELECT {LEASE} FROM {table} WHERE name = ?")
             }
-            // An INSERT would write a row marker without a TTL, leaving a row of nulls when a free lease expires.
+            // An INSERT would write a row marker without a TTL, leaving a row of nulls when a free
+            // lease expires.
             Self::GrantFirst => {
                 format!("UPDATE {table} SET {SET_LEASE} WHERE name = ? IF fencing_token = null")
             }
@@ -213,7 +220,9 @@ impl Action {
 
     /// Returns the consistency level (S8).
     ///
-    /// Reads that the protocol depends on are serial. Writes commit at QUORUM across all datacenters, since with a local quorum, losing one datacenter could lose committed values. SERIAL is not a valid commit level.
+    /// Reads that the protocol depends on are serial. Writes commit at QUORUM across all
+    /// datacenters, since with a local quorum, losing one datacenter could lose committed values.
+    /// SERIAL is not a valid commit level.
     pub(super) fn consistency(self) -> Consistency {
         match self {
             Self::Read | Self::ReadCreation | Self::ReadFormat | Self::ReadLease => {
@@ -265,7 +274,8 @@ pub(super) fn swap(
     let condition = || {
         let value = CqlValue::BigInt(expected.timestamp.value);
         // S9: the nulls of an adopted row are literals in the statement text.
-        let node = Some(expected.timestamp.node).filter(|_| origin != RowOrigin::AdoptedWithoutNode);
+        let node =
+            Some(expected.timestamp.node).filter(|_| origin != RowOrigin::AdoptedWithoutNode);
         [Some(value), node.map(CqlValue::Uuid), expected.created.map(CqlValue::Uuid)]
     };
     let (action, mut values) = match change {
@@ -305,8 +315,7 @@ fn widen(key: CqlValue, expected: &Row, wider: &Definition) -> Result<BoundState
 /// Binds the insert of a complete row.
 pub(super) fn insert(name: &SequenceName, row: &Row) -> Result<BoundStatement, StoreError> {
     let Some(created) = row.created else {
-        let message =
-            "cannot insert a row without a `created` UUID";
+        let message = "cannot insert a row without a `created` UUID";
         return Err(StoreError::new(StoreErrorKind::Refused, message));
     };
     let mut values = vec![
@@ -332,7 +341,10 @@ fn definition_values(created: Uuid, definition: &Definition) -> [CqlValue; 6] {
 }
 
 /// Binds the conditional update of a lease.
-pub(super) fn swap_lease(name: &SequenceName, change: &LeaseChange) -> Result<BoundStatement, StoreError> {
+pub(super) fn swap_lease(
+    name: &SequenceName,
+    change: &LeaseChange,
+) -> Result<BoundStatement, StoreError> {
     let key = CqlValue::Text(name.as_str().to_owned());
     let granted = |token, node| [CqlValue::BigInt(token), CqlValue::Uuid(node)];
     Ok(match change {

@@ -54,11 +54,12 @@ pub(super) fn quoted(name: &str) -> String {
 }
 
 /// The reserved words of all CQL versions. Extra entries are harmless.
-const RESERVED: &str = "add allow alter and any apply asc authorize batch begin by columnfamily create \
-     default delete desc describe drop each_quorum entries execute from full grant if in index infinity \
-     inet insert into is keyspace keyspaces limit local_one local_quorum materialized mbean mbeans modify \
-     nan norecursive not null of on one or order password primary quorum rename replace revoke schema \
-     select set table three to token truncate two unlogged unset update use using view where with";
+const RESERVED: &str = "add allow alter and any apply asc authorize batch begin by columnfamily \
+    create default delete desc describe drop each_quorum entries execute from full grant if in \
+    index infinity inet insert into is keyspace keyspaces limit local_one local_quorum \
+    materialized mbean mbeans modify nan norecursive not null of on one or order password primary \
+    quorum rename replace revoke schema select set table three to token truncate two unlogged \
+    unset update use using view where with";
 
 #[cfg(test)]
 mod tests {

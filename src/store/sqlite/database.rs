@@ -5,9 +5,9 @@ use rusqlite::{Connection, FileControl, OpenFlags, Transaction, TransactionBehav
 use std::thread;
 use std::time::{Duration, Instant};
 
-use super::failure::{Failure, refused_with_hint};
 use super::busy_timeout::BusyTimeout;
-use super::path::{OpenFiles, DatabasePath};
+use super::failure::{Failure, refused_with_hint};
+use super::path::{DatabasePath, OpenFiles};
 use super::tables::{self, Content};
 use crate::store::{StoreError, StoreErrorKind};
 
@@ -26,7 +26,8 @@ pub(super) struct Database {
 impl Database {
     /// Opens the database, creating the file and its tables if `create` is set.
     ///
-    /// Another process opening the same file may hold a lock at any step, in which case all steps are retried.
+    /// Another process opening the same file may hold a lock at any step, in which case all steps
+    /// are retried.
     pub(super) fn open(
         location: &DatabasePath,
         create: bool,
@@ -80,9 +81,11 @@ impl Database {
         Ok(result)
     }
 
-    /// Copies a commit from the WAL into the main file before it is acknowledged (S16). Otherwise, moving or copying the file without its WAL after a crash would reissue IDs.
+    /// Copies a commit from the WAL into the main file before it is acknowledged (S16). Otherwise,
+    /// moving or copying the file without its WAL after a crash would reissue IDs.
     ///
-    /// A reader of an older snapshot blocks the checkpoint. After the timeout, the commit remains only in the WAL until the next write.
+    /// A reader of an older snapshot blocks the checkpoint. After the timeout, the commit remains
+    /// only in the WAL until the next write.
     fn checkpoint_with_retry(&self) {
         let until = Instant::now() + CHECKPOINT_TIMEOUT;
         while !self.checkpoint().unwrap_or(true) && Instant::now() < until {
@@ -92,7 +95,8 @@ impl Database {
 
     /// Runs a checkpoint and returns whether it copied the whole WAL.
     ///
-    /// The WAL is then truncated unless it is in use, because its content would be replayed into any file that replaced the database.
+    /// The WAL is then truncated unless it is in use, because its content would be replayed into
+    /// any file that replaced the database.
     fn checkpoint(&self) -> rusqlite::Result<bool> {
         let mut statement = self.connection.prepare_cached("PRAGMA wal_checkpoint(TRUNCATE)")?;
         statement.query_row([], |row| {
@@ -171,7 +175,8 @@ fn connect(location: &DatabasePath, create: bool) -> Result<Connection, Failure>
         .into());
     }
     configure_durability(&connection, location)?;
-    // Inspect again, since another process may have created the tables meanwhile. The read also opens the WAL, which changing the journal mode does not.
+    // Inspect again, since another process may have created the tables meanwhile. The read also
+    // opens the WAL, which changing the journal mode does not.
     let behavior = match content {
         Content::Empty => TransactionBehavior::Immediate,
         Content::Sequences => TransactionBehavior::Deferred,
@@ -198,7 +203,9 @@ fn configure_durability(connection: &Connection, location: &DatabasePath) -> Res
             "{} cannot use a write-ahead log: its journal mode is still `{mode}`",
             location.path.display()
         );
-        return Err(refused_with_hint(message, "put the file on a local disk with shared memory").into());
+        return Err(
+            refused_with_hint(message, "put the file on a local disk with shared memory").into()
+        );
     }
     Ok(())
 }

@@ -32,7 +32,8 @@ impl From<StoreError> for Failure {
 }
 
 impl Failure {
-    /// Returns whether another connection holds a lock. Nothing was changed, and a retry may succeed.
+    /// Returns whether another connection holds a lock. Nothing was changed, and a retry may
+    /// succeed.
     pub(super) fn is_busy(&self) -> bool {
         match self {
             Self::BeforeCommit(error) | Self::Commit(error) => {
@@ -47,7 +48,8 @@ impl Failure {
         match self {
             Self::Store(error) => error,
             Self::Commit(error) if !busy => {
-                // S3: the WAL may contain the whole transaction, which the next process would recover.
+                // S3: the WAL may contain the whole transaction, which the next process would
+                // recover.
                 let (_, what, hint) = classify(&error, path);
                 let message =
                     format!("{} {what} while a transaction was being committed", path.display());
@@ -70,7 +72,8 @@ fn code(error: &Error) -> Option<ErrorCode> {
     }
 }
 
-/// Returns the kind, message and hint for an error before COMMIT. The message follows the file's path.
+/// Returns the kind, message and hint for an error before COMMIT. The message follows the file's
+/// path.
 fn classify(error: &Error, path: &Path) -> (StoreErrorKind, &'static str, &'static str) {
     use StoreErrorKind::{Corrupt, Gone, NotApplied, Refused};
     if error.sqlite_extended_error_code() == Some(ffi::SQLITE_READONLY_DBMOVED) {
@@ -110,7 +113,8 @@ fn classify(error: &Error, path: &Path) -> (StoreErrorKind, &'static str, &'stat
     }
 }
 
-/// Returns whether this user may write the database, its WAL files and their directory. Does not open them, since closing any descriptor would release SQLite's locks.
+/// Returns whether this user may write the database, its WAL files and their directory. Does not
+/// open them, since closing any descriptor would release SQLite's locks.
 fn has_permissions(path: &Path) -> bool {
     let may_write = |suffix: &str| {
         let mut file = path.as_os_str().to_owned();
@@ -127,9 +131,14 @@ const FILE_LIMIT_HINT: &str =
     "the process or system may have too many open files; check `ulimit -n`";
 const PERMISSION_HINT: &str =
     "this user needs write permission on the file, its -wal and -shm files, and their directory";
-const RESTORE_HINT: &str = "stop all clients, restore the file from a backup, then advance every sequence past all IDs ever issued with `lseq advance NAME --above N`; for a sequence missing from the backup, add `--recreate` and its original `lseq create` flags";
+const RESTORE_HINT: &str = "stop all clients, restore the file from a backup, then advance every \
+    sequence past all IDs ever issued with `lseq advance NAME --above N`; for a sequence missing \
+    from the backup, add `--recreate` and its original `lseq create` flags";
 
-const NOT_A_DATABASE_HINT: &str = "check the path; if this file held sequences, stop all clients, restore it from a backup, then advance every sequence past all IDs ever issued with `lseq advance NAME --above N`; for a sequence missing from the backup, add `--recreate` and its original `lseq create` flags";
+const NOT_A_DATABASE_HINT: &str = "check the path; if this file held sequences, stop all clients, \
+    restore it from a backup, then advance every sequence past all IDs ever issued with `lseq \
+    advance NAME --above N`; for a sequence missing from the backup, add `--recreate` and its \
+    original `lseq create` flags";
 
 /// Builds a permanent error for an operation that changed nothing.
 pub(super) fn refused(message: impl Into<String>) -> StoreError {

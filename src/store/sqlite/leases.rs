@@ -1,4 +1,5 @@
-//! The `leases` table. It is created on first use and leaves `user_version` at 1, so earlier versions can still open the file.
+//! The `leases` table. It is created on first use and leaves `user_version` at 1, so earlier
+//! versions can still open the file.
 
 use rusqlite::{Connection, OptionalExtension, params};
 
@@ -53,7 +54,8 @@ pub(super) fn swap(
     };
     let now = OsClock.time_of_day();
     let sql = format!(
-        "INSERT OR REPLACE INTO leases (name, {COLUMNS}, freed_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7)"
+        "INSERT OR REPLACE INTO leases (name, {COLUMNS}, freed_at) VALUES (?1, ?2, ?3, ?4, ?5, ?6, \
+         ?7)"
     );
     connection.prepare_cached(&sql)?.execute(params![
         name.as_str(),
@@ -66,7 +68,9 @@ pub(super) fn swap(
     ])?;
     if row.is_free() {
         let sql = "DELETE FROM leases WHERE freed_at < ?1";
-        connection.prepare_cached(sql)?.execute([millis(now.saturating_sub(FREE_LEASE_RETENTION))])?;
+        connection
+            .prepare_cached(sql)?
+            .execute([millis(now.saturating_sub(FREE_LEASE_RETENTION))])?;
     }
     Ok(Swapped::Applied)
 }

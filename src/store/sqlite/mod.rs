@@ -1,11 +1,11 @@
 //! The embedded store: one SQLite file, shared safely by all processes of one machine (S16).
 
+mod busy_timeout;
 mod database;
 mod failure;
+mod introspection;
 mod leases;
 mod mounts;
-mod introspection;
-mod busy_timeout;
 mod path;
 mod records;
 mod tables;
@@ -20,9 +20,9 @@ use tokio::sync::{Mutex, oneshot};
 use tokio::time::{Instant, timeout_at};
 use uuid::Uuid;
 
+use self::busy_timeout::BusyTimeout;
 use self::database::Database;
 use self::failure::{Failure, refused_with_hint};
-use self::busy_timeout::BusyTimeout;
 use self::path::DatabasePath;
 use self::tables::Content;
 use super::{
@@ -43,15 +43,21 @@ const GRACE: Duration = Duration::from_millis(500);
 
 /// A [`Store`] in a local SQLite file, shared by any number of processes on one machine.
 ///
-/// Every change is one immediate transaction, synced to disk before it is acknowledged. The write-ahead log files (`-wal`, `-shm`) exist until the last client closes. Copy the database only after that, or use SQLite's backup tools.
+/// Every change is one immediate transaction, synced to disk before it is acknowledged. The
+/// write-ahead log files (`-wal`, `-shm`) exist until the last client closes. Copy the database
+/// only after that, or use SQLite's backup tools.
 ///
-/// Clones are cheap and share one connection. File I/O runs on the runtime's blocking threads. Dropping the last clone closes the file, which takes a few milliseconds if no other client has it open.
+/// Clones are cheap and share one connection. File I/O runs on the runtime's blocking threads.
+/// Dropping the last clone closes the file, which takes a few milliseconds if no other client has
+/// it open.
 ///
 /// # File checks
 ///
-/// If the file is removed, replaced or hard-linked, or its log is removed, every call fails with [`StoreErrorKind::Gone`], because other clients may be using a different file.
+/// If the file is removed, replaced or hard-linked, or its log is removed, every call fails with
+/// [`StoreErrorKind::Gone`], because other clients may be using a different file.
 ///
-/// Opening rejects another application's database and newer formats. On Linux it also rejects network and FUSE file systems, and files that are bind-mounted individually.
+/// Opening rejects another application's database and newer formats. On Linux it also rejects
+/// network and FUSE file systems, and files that are bind-mounted individually.
 ///
 /// # Example
 ///
@@ -95,9 +101,12 @@ impl SqliteStore {
     ///
     /// # Errors
     ///
-    /// - [`StoreErrorKind::Refused`], [`StoreErrorKind::Corrupt`]: the file is unusable; see the error's hint. Nothing was changed.
-    /// - [`StoreErrorKind::NotApplied`]: the file stayed locked, or this process is out of file descriptors. Nothing was changed.
-    /// - [`StoreErrorKind::Unknown`]: the disk failed while the tables were being created. Opening again is safe.
+    /// - [`StoreErrorKind::Refused`], [`StoreErrorKind::Corrupt`]: the file is unusable; see the
+    ///   error's hint. Nothing was changed.
+    /// - [`StoreErrorKind::NotApplied`]: the file stayed locked, or this process is out of file
+    ///   descriptors. Nothing was changed.
+    /// - [`StoreErrorKind::Unknown`]: the disk failed while the tables were being created. Opening
+    ///   again is safe.
     ///
     /// # Cancel safety
     ///
@@ -138,7 +147,8 @@ impl SqliteStore {
                 return Err(late("was not accessed: the deadline has passed"));
             }
             let guard = timeout_at(deadline, self.database.clone().lock_owned()).await;
-            let mut database = guard.map_err(|_| late("is busy with other calls from this process"))?;
+            let mut database =
+                guard.map_err(|_| late("is busy with other calls from this process"))?;
             let busy_timeout = BusyTimeout::until(deadline);
             blocking(deadline, &self.path, move || work(&mut database, busy_timeout)).await
         })
@@ -179,7 +189,10 @@ impl SqliteStoreBuilder {
         let Self { path, timeout, create } = self;
         let now = Instant::now();
         let Some(deadline) = now.checked_add(timeout) else {
-            return Err(refused_with_hint("the timeout is too long", "use a shorter timeout, such as one minute"));
+            return Err(refused_with_hint(
+                "the timeout is too long",
+                "use a shorter timeout, such as one minute",
+            ));
         };
         let busy_timeout = BusyTimeout::until(deadline);
         let requested = path.clone();
@@ -258,8 +271,7 @@ impl Store for SqliteStore {
     ) -> StoreFuture<'a, bool> {
         let name = name.clone();
         self.read_transaction(deadline, move |db| {
-            Ok(tables::read(db, &name)?.is_none()
-                && tables::read_creation(db, &name)?.is_none())
+            Ok(tables::read(db, &name)?.is_none() && tables::read_creation(db, &name)?.is_none())
         })
     }
 
@@ -355,9 +367,7 @@ impl Store for SqliteStore {
     ) -> StoreFuture<'a, Vec<SequenceName>> {
         let after = after.cloned();
         self.read_transaction(deadline, move |db| {
-            tables::list_table(db, "sequences", "created", after.as_ref(), limit, |name, _| {
-                name
-            })
+            tables::list_table(db, "sequences", "created", after.as_ref(), limit, |name, _| name)
         })
     }
 

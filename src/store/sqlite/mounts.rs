@@ -2,23 +2,26 @@
 
 use std::path::Path;
 
-use super::failure::{refused_with_hint, refused};
+use super::failure::{refused, refused_with_hint};
 use crate::store::StoreError;
 
 /// Refuses a path on a file system that other machines may write to as well.
 ///
-/// The WAL index lives in memory shared by the processes of one machine, and locks are only as reliable as the file system. Two machines could each assume exclusive access.
+/// The WAL index lives in memory shared by the processes of one machine, and locks are only as
+/// reliable as the file system. Two machines could each assume exclusive access.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
     let found = rustix::fs::statfs(path).map_err(|error| {
-        refused(format!("cannot determine the file system of {}", path.display())).with_source(error)
+        refused(format!("cannot determine the file system of {}", path.display()))
+            .with_source(error)
     })?;
     // The field's width depends on the architecture, but magic numbers have 32 bits.
     let [a, b, c, d, ..] = found.f_type.to_le_bytes();
     match shared_file_system(u32::from_le_bytes([a, b, c, d])) {
         Some(kind) => Err(refused_with_hint(
             format!("{} is on {kind}, which other machines may write to as well", path.display()),
-            "put the file on a local disk; for several machines, use a cluster: `cassandra://HOST/KEYSPACE`",
+            "put the file on a local disk; for several machines, use a cluster: \
+             `cassandra://HOST/KEYSPACE`",
         )),
         None => Ok(()),
     }
@@ -26,7 +29,8 @@ pub(super) fn refuse_network(path: &Path) -> Result<(), StoreError> {
 
 /// Refuses a file that is bind-mounted individually, as with `docker run -v ids.db:/ids.db`.
 ///
-/// SQLite keeps the WAL in the file's directory, so processes on each side of the mount would write one database through separate logs.
+/// SQLite keeps the WAL in the file's directory, so processes on each side of the mount would write
+/// one database through separate logs.
 #[cfg(any(target_os = "linux", target_os = "android"))]
 pub(super) fn refuse_mounted_file(path: &Path, directory: &Path) -> Result<(), StoreError> {
     use rustix::fs::{AtFlags, CWD, StatxFlags, statx};
@@ -40,7 +44,10 @@ pub(super) fn refuse_mounted_file(path: &Path, directory: &Path) -> Result<(), S
         return Ok(());
     }
     Err(refused_with_hint(
-        format!("{} is mounted as a single file, so its write-ahead log would not be shared", path.display()),
+        format!(
+            "{} is mounted as a single file, so its write-ahead log would not be shared",
+            path.display()
+        ),
         "mount the containing directory instead",
     ))
 }
@@ -55,7 +62,8 @@ pub(super) fn refuse_mounted_file(_: &Path, _: &Path) -> Result<(), StoreError> 
     Ok(())
 }
 
-/// Returns the name of a network, cluster or VM-shared file system from its statfs(2) `f_type`. FUSE is included because a local FUSE mount cannot be distinguished from a remote one.
+/// Returns the name of a network, cluster or VM-shared file system from its statfs(2) `f_type`.
+/// FUSE is included because a local FUSE mount cannot be distinguished from a remote one.
 fn shared_file_system(f_type: u32) -> Option<&'static str> {
     Some(match f_type {
         0x0000_6969 => "NFS",

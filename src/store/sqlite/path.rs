@@ -1,6 +1,8 @@
 //! Resolves the database path and detects when its files are replaced (S16).
 //!
-//! This module uses only `stat`, never `open`: closing *any* descriptor of a file releases all of the process's POSIX locks on it, including SQLite's. Comparing inode numbers is enough, because the connection's descriptor keeps its inode from being reused.
+//! This module uses only `stat`, never `open`: closing *any* descriptor of a file releases all of
+//! the process's POSIX locks on it, including SQLite's. Comparing inode numbers is enough, because
+//! the connection's descriptor keeps its inode from being reused.
 
 use std::fs::{self, Metadata};
 use std::io;
@@ -51,7 +53,8 @@ impl DatabasePath {
         self.path.parent().unwrap_or(&self.path)
     }
 
-    /// Fails if a WAL exists but the database is missing or empty, which indicates a lost store rather than a new one.
+    /// Fails if a WAL exists but the database is missing or empty, which indicates a lost store
+    /// rather than a new one.
     pub(super) fn check_orphaned_wal(&self) -> Result<(), StoreError> {
         let log = with_suffix(&self.path, "-wal");
         // Check the WAL first: a concurrent creator writes the database before the WAL.
@@ -62,7 +65,8 @@ impl DatabasePath {
         let what = if self.path.exists() { "empty" } else { "missing" };
         let message = format!("{path} is {what}, but {log} still exists; nothing was changed");
         let hint = format!(
-            "put the file back; if it is lost or only an older copy exists, remove {log} too and advance every sequence past the IDs already issued"
+            "put the file back; if it is lost or only an older copy exists, remove {log} too and \
+             advance every sequence past the IDs already issued"
         );
         Err(refused_with_hint(message, hint))
     }
@@ -74,7 +78,8 @@ impl DatabasePath {
             return Ok(());
         }
         let message = format!(
-            "cannot create `{}`: the name has leading or trailing whitespace or an invisible character",
+            "cannot create `{}`: the name has leading or trailing whitespace or an invisible \
+             character",
             text::visible_name(&name)
         );
         Err(refused_with_hint(message, "remove that character from the configured path"))
@@ -125,7 +130,10 @@ fn resolve_new_file(requested: &Path) -> Result<PathBuf, StoreError> {
         Ok(directory) => Ok(directory.join(file)),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Err(refused_with_hint(
             format!("the directory {} does not exist", directory.display()),
-            format!("create it with `mkdir -p {}`", text::shell_word(&directory.display().to_string())),
+            format!(
+                "create it with `mkdir -p {}`",
+                text::shell_word(&directory.display().to_string())
+            ),
         )),
         Err(error) => Err(inaccessible(directory, error)),
     }
@@ -136,7 +144,8 @@ fn inaccessible(path: &Path, error: io::Error) -> StoreError {
     refused_with_hint(format!("{} cannot be accessed", path.display()), hint).with_source(error)
 }
 
-const HARD_LINK_HINT: &str = "each link would get its own write-ahead log; remove the other links, and make backups by copying";
+const HARD_LINK_HINT: &str = "each link would get its own write-ahead log; remove the other links, \
+    and make backups by copying";
 
 fn hard_link_message(path: &Path, found: &Metadata) -> String {
     format!("{} has {} hard links", path.display(), found.nlink())
@@ -154,7 +163,8 @@ fn with_suffix(path: &Path, suffix: &str) -> PathBuf {
 pub(super) struct OpenFiles {
     location: DatabasePath,
     main: FileId,
-    /// The WAL and its index. SQLite removes them only when the last connection closes. Removing them earlier splits the clients into two groups, like replacing the database.
+    /// The WAL and its index. SQLite removes them only when the last connection closes. Removing
+    /// them earlier splits the clients into two groups, like replacing the database.
     wal_files: [(PathBuf, FileId); 2],
 }
 
@@ -183,12 +193,15 @@ impl OpenFiles {
         Ok(Self { location: location.clone(), main, wal_files })
     }
 
-    /// Checks that the paths still refer to the open files, and that the database has no other hard link (S16).
+    /// Checks that the paths still refer to the open files, and that the database has no other hard
+    /// link (S16).
     pub(super) fn check(&self) -> Result<(), StoreError> {
         let found = stat(&self.location.path)?;
         check_same_file(&self.location.path, self.main, &found)?;
         if found.nlink() != 1 {
-            return Err(gone(hard_link_message(&self.location.path, &found)).with_hint(HARD_LINK_HINT));
+            return Err(
+                gone(hard_link_message(&self.location.path, &found)).with_hint(HARD_LINK_HINT)
+            );
         }
         for (path, id) in &self.wal_files {
             check_same_file(path, *id, &stat(path)?)?;

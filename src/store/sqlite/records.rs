@@ -1,4 +1,5 @@
-//! The `reservations` table. It is created on first use and leaves `user_version` at 1, so earlier versions can still open the file.
+//! The `reservations` table. It is created on first use and leaves `user_version` at 1, so earlier
+//! versions can still open the file.
 
 use rusqlite::{Connection, params};
 use tokio::time::Instant;
@@ -58,7 +59,8 @@ fn write(connection: &Connection, name: &SequenceName, record: &Record) -> Resul
     Ok(())
 }
 
-/// Writes a record within its reservation's transaction, without failing the reservation if possible.
+/// Writes a record within its reservation's transaction, without failing the reservation if
+/// possible.
 fn write_best_effort(
     connection: &Connection,
     name: &SequenceName,

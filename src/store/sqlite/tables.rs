@@ -10,12 +10,14 @@ use crate::store::record::millis;
 use crate::store::{Change, Listed, Row, StoreError, StoreErrorKind, Swapped};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
-/// "lseq" in ASCII. Stored in the file header so that another application's database is never modified.
+/// "lseq" in ASCII. Stored in the file header so that another application's database is never
+/// modified.
 const APPLICATION_ID: i64 = 0x6c73_6571;
 /// The schema version, stored as `user_version`.
 const FORMAT: i64 = 1;
 
-/// UUIDs are stored as text to be readable in the SQLite shell. `lseq_meta` repeats the format version to match the CQL schema.
+/// UUIDs are stored as text to be readable in the SQLite shell. `lseq_meta` repeats the format
+/// version to match the CQL schema.
 const SCHEMA: &str = "
     CREATE TABLE counters (
         name TEXT PRIMARY KEY,
@@ -50,7 +52,8 @@ pub(super) enum Content {
     Sequences,
 }
 
-/// Identifies the database, and fails for another application or format. Must be called in a transaction.
+/// Identifies the database, and fails for another application or format. Must be called in a
+/// transaction.
 pub(super) fn inspect(connection: &Connection) -> Result<Content, Failure> {
     let number = |sql| connection.query_row(sql, [], |row| row.get::<_, i64>(0));
     let application = number("PRAGMA application_id")?;
@@ -61,7 +64,10 @@ pub(super) fn inspect(connection: &Connection) -> Result<Content, Failure> {
         (APPLICATION_ID, FORMAT, _) => Ok(Content::Sequences),
         (0, 0, 0) => Ok(Content::Empty),
         (APPLICATION_ID, ..) => Err(refused_with_hint(
-            format!("{path} has tables of format {format}, but this version of lamport-seq supports only format {FORMAT}"),
+            format!(
+                "{path} has tables of format {format}, but this version of lamport-seq \
+                supports only format {FORMAT}"
+            ),
             "use the version of lamport-seq that created the file, or a later one",
         )
         .into()),
@@ -98,7 +104,8 @@ pub(super) fn write(
     row: &Row,
 ) -> Result<(), Failure> {
     let sql = format!(
-        "INSERT OR REPLACE INTO counters (name, {COLUMNS}) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10)"
+        "INSERT OR REPLACE INTO counters (name, {COLUMNS}) VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, \
+         ?9, ?10)"
     );
     let definition = row.definition.as_ref();
     connection.prepare_cached(&sql)?.execute(params![
@@ -145,7 +152,8 @@ pub(super) fn read_creation(
     found.transpose().map_err(|reason| corrupt(name, &reason).into())
 }
 
-/// Replaces the creation record unconditionally. The caller must have checked it in the same transaction.
+/// Replaces the creation record unconditionally. The caller must have checked it in the same
+/// transaction.
 pub(super) fn write_creation(
     connection: &Connection,
     name: &SequenceName,

@@ -3,7 +3,7 @@
 use lamport_seq::store::{Change, Row, Store, Swapped};
 use uuid::Uuid;
 
-use super::{at, deadline, empty, name, table, conflicting_value};
+use super::{at, conflicting_value, deadline, empty, name, table};
 use crate::support::{init, run};
 
 #[tokio::test]
@@ -48,7 +48,8 @@ async fn live_three_column_table_is_adopted() {
 
     let row = row.changed(Change::Move { to });
     let other_attempt = Row { timestamp: at(50, 9), ..row };
-    let late = store.swap(&orders, &other_attempt, Change::Move { to: at(60, 2) }, deadline()).await;
+    let late =
+        store.swap(&orders, &other_attempt, Change::Move { to: at(60, 2) }, deadline()).await;
     assert_eq!(conflicting_value(late), Some(50), "same value, different attempt");
     let retired = store.swap(&orders, &row, Change::Retire, deadline()).await;
     assert_eq!(retired.unwrap(), Swapped::Applied);

@@ -3,11 +3,11 @@
 mod addresses;
 mod adoption;
 mod forwarder;
-mod validation;
 mod rows;
 mod schema;
 mod secured;
 mod session;
+mod validation;
 
 use std::ops::Deref;
 use std::sync::atomic::{AtomicU32, Ordering};

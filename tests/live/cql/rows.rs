@@ -4,7 +4,7 @@ use lamport_seq::Definition;
 use lamport_seq::store::{Change, Store};
 use uuid::Uuid;
 
-use super::{at, deadline, fresh, name, store, conflicting_value};
+use super::{at, conflicting_value, deadline, fresh, name, store};
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]

@@ -16,9 +16,8 @@ use crate::support::{init, run};
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn variable(name: &str) -> String {
-    std::env::var(name).unwrap_or_else(|_| {
-        panic!("{name} is not set; run this test with `cargo xtask test`")
-    })
+    std::env::var(name)
+        .unwrap_or_else(|_| panic!("{name} is not set; run this test with `cargo xtask test`"))
 }
 
 fn file(name: &str) -> PathBuf {
@@ -47,7 +46,8 @@ fn superuser() -> CqlOptions {
     encrypted().user("cassandra").password("cassandra")
 }
 
-/// Asserts that connecting fails in time without leaking the password. Returns the error and its full text.
+/// Asserts that connecting fails in time without leaking the password. Returns the error and its
+/// full text.
 async fn failure(options: CqlOptions) -> (Error, String) {
     let started = Instant::now();
     let error = CqlStore::connect(options.password("s3cret")).await;

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use lamport_seq::Definition;
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::cql::scylla::client::execution_profile::ExecutionProfile;
-use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
-use lamport_seq::store::cql::scylla::policies::speculative_execution::SimpleSpeculativeExecutionPolicy;
-use lamport_seq::store::cql::scylla::policies::timestamp_generator::TimestampGenerator;
-use lamport_seq::store::cql::scylla::statement::{Consistency, SerialConsistency};
 use lamport_seq::store::{Change, Store, Swapped};
+use scylla::client::execution_profile::ExecutionProfile;
+use scylla::client::session_builder::SessionBuilder;
+use scylla::policies::speculative_execution::SimpleSpeculativeExecutionPolicy;
+use scylla::policies::timestamp_generator::TimestampGenerator;
+use scylla::statement::{Consistency, SerialConsistency};
 
 use super::{at, deadline, fresh, name, store};
 use crate::support::contact_points;

@@ -1,4 +1,5 @@
-//! Unsafe tables are rejected before use (S9), and connection errors are reported within the timeout.
+//! Unsafe tables are rejected before use (S9), and connection errors are reported within the
+//! timeout.
 
 use std::time::{Duration, Instant};
 
@@ -66,7 +67,8 @@ async fn live_counter_columns_and_wide_rows_are_refused() {
     run(
         &store,
         &format!(
-            "CREATE TABLE {counters} (name text, day date, node uuid, value bigint, PRIMARY KEY (name, day))"
+            "CREATE TABLE {counters} (name text, day date, node uuid, value bigint, PRIMARY KEY \
+             (name, day))"
         ),
     )
     .await;

@@ -14,7 +14,10 @@ async fn take_over(store: &StoreHandle, fence: &Fence<u32>, old: Lease) -> Lease
     let started = Instant::now();
     old.lost().await;
     let took = started.elapsed();
-    assert!(took < TTL / 3 + Duration::from_secs(2), "the loss must be detected at the next renewal, but took {took:?}");
+    assert!(
+        took < TTL / 3 + Duration::from_secs(2),
+        "the loss must be detected at the next renewal, but took {took:?}"
+    );
     let new = Lease::acquire(store, old.name().clone()).ttl(TTL).await.unwrap();
     assert!(new.fencing_token() > old.fencing_token());
     *fence.enter(new.fencing_token()).unwrap() += 1;
@@ -35,8 +38,8 @@ async fn live_truncated_or_restored_table_never_reuses_a_token() {
     let second = take_over(&b, &fence, first).await;
     // Restore the first holder's token, as an old backup would.
     let restore = format!(
-        "UPDATE {table} SET fencing_token = {token}, node = uuid(), renewal = now(), ttl_ms = 0, holder = 'backup' \
-         WHERE name = 'shard 0'"
+        "UPDATE {table} SET fencing_token = {token}, node = uuid(), renewal = now(), ttl_ms = 0, \
+         holder = 'backup' WHERE name = 'shard 0'"
     );
     keyspace.execute(&restore).await;
     let third = take_over(&a, &fence, second).await;

@@ -17,7 +17,8 @@ const PROCESSES: usize = 24;
 /// A process number and an ID that the process printed.
 type Printed = (usize, i64);
 
-/// `LSEQ_TEST_SECONDS` and `LSEQ_TEST_PROCESSES` override the defaults. If `LSEQ_TEST_FAKETIME` is the path of libfaketime, the processes' clocks differ by up to five seconds.
+/// `LSEQ_TEST_SECONDS` and `LSEQ_TEST_PROCESSES` override the defaults. If `LSEQ_TEST_FAKETIME` is
+/// the path of libfaketime, the processes' clocks differ by up to five seconds.
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_killed_workers_never_cause_duplicate_ids() {
@@ -75,7 +76,8 @@ fn worker(store: &str, number: usize, printed: &Sender<Printed>) -> Child {
     child
 }
 
-/// Returns the number of lease holders, and any duplicate IDs or overlapping uses of a worker number.
+/// Returns the number of lease holders, and any duplicate IDs or overlapping uses of a worker
+/// number.
 fn check_ids(ids: &[Printed]) -> (usize, Vec<String>) {
     let mut violations = Vec::new();
     let mut first: HashMap<i64, usize> = HashMap::new();
@@ -84,7 +86,8 @@ fn check_ids(ids: &[Printed]) -> (usize, Vec<String>) {
     let mut former: HashMap<usize, i64> = HashMap::new();
     for &(process, id) in ids {
         if let Some(other) = first.insert(id, process) {
-            violations.push(format!("id {id} came from process {other} and from process {process}"));
+            violations
+                .push(format!("id {id} came from process {other} and from process {process}"));
         }
         let worker = id >> 12 & 0x3ff;
         match holder.insert(worker, process) {

@@ -1,4 +1,5 @@
-//! A mock cluster that returns documented responses, for setups that the live tests lack: other versions, ScyllaDB and rolling upgrades.
+//! A mock cluster that returns documented responses, for setups that the live tests lack: other
+//! versions, ScyllaDB and rolling upgrades.
 
 use std::collections::{BTreeMap, HashMap};
 use std::net::{IpAddr, SocketAddr};
@@ -96,7 +97,9 @@ impl MockNode {
                 let class = frames::string("org.apache.cassandra.auth.PasswordAuthenticator");
                 return response(ResponseOpcode::Authenticate, class);
             }
-            RequestOpcode::AuthResponse => return error(DbError::AuthenticationError, self.login_error),
+            RequestOpcode::AuthResponse => {
+                return error(DbError::AuthenticationError, self.login_error);
+            }
             RequestOpcode::Query | RequestOpcode::Prepare => text(body, 4),
             RequestOpcode::Execute => text(body, 2),
             _ => return ResponseFrame::forged_ready(*params),
@@ -126,7 +129,8 @@ impl MockNode {
     }
 }
 
-/// Reads the statement text or ID at the start of a request, after a length prefix of `width` bytes.
+/// Reads the statement text or ID at the start of a request, after a length prefix of `width`
+/// bytes.
 fn text(body: &[u8], width: usize) -> &str {
     let (length, rest) = body.split_at(width);
     let length = length.iter().fold(0, |length, byte| length << 8 | usize::from(*byte));

@@ -89,9 +89,15 @@ pub(super) fn prepared(cql: &str, id_suffix: &str) -> Vec<u8> {
     let bound_type = if cql.to_lowercase().contains(" in ?") { LIST_OF_TEXT } else { TEXT };
     let bound = (0..count).flat_map(|_| string("bound").into_iter().chain(options(bound_type)));
     let tables = [string("keyspace"), string("table")].concat();
-    let head =
-        [&int(4)[..], &string(&format!("{cql}{id_suffix}")), &int(1), &int(count), &int(0), &tables]
-            .concat();
+    let head = [
+        &int(4)[..],
+        &string(&format!("{cql}{id_suffix}")),
+        &int(1),
+        &int(count),
+        &int(0),
+        &tables,
+    ]
+    .concat();
     let columns = Select::parse(cql).map(|select| select.columns).unwrap_or_default();
     let result = [&int(1)[..], &int(columns.len()), &column_specs(&columns)].concat();
     head.into_iter().chain(bound).chain(result).collect()

@@ -12,7 +12,7 @@ use lamport_seq::store::{Store, StoreErrorKind};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use self::cluster::{Cluster, Running, SAFE, MockNode};
+use self::cluster::{Cluster, MockNode, Running, SAFE};
 
 fn within(millis: u64) -> Instant {
     Instant::now() + Duration::from_millis(millis)
@@ -26,7 +26,8 @@ async fn plan(running: &Running) -> (Vec<String>, Vec<String>) {
     (plan.statements().map(str::to_owned).collect(), plan.warnings().to_vec())
 }
 
-/// Upgrades the second node: it has the same tables, but a different schema version and statement IDs.
+/// Upgrades the second node: it has the same tables, but a different schema version and statement
+/// IDs.
 fn upgrading(mut cluster: Cluster) -> Cluster {
     cluster.nodes[1].id_suffix = " -- 5.0";
     cluster.nodes[1].change("system.local", "schema_version", Uuid::from_u128(2).as_bytes());

@@ -134,11 +134,13 @@ async fn listing_continues_after_invalid_rows() {
         store.insert(&name.parse().unwrap(), &fresh(), deadline()).await.unwrap();
     }
     let other = Connection::open(store.path()).unwrap();
-    let copy = "INSERT INTO counters SELECT ?1, node, value, created, start_value, increment_by, min_value, max_value, strict, retired FROM counters WHERE name = 'a'";
+    let copy = "INSERT INTO counters SELECT ?1, node, value, created, start_value, increment_by, \
+        min_value, max_value, strict, retired FROM counters WHERE name = 'a'";
     other.execute(copy, ["b\n"]).unwrap();
     other.execute_batch("UPDATE counters SET node = '' WHERE name = 'c'").unwrap();
     let listed = store.list(None, 3, deadline()).await.unwrap();
-    let entries: Vec<_> = listed.iter().map(|entry| (entry.name.as_str(), entry.row.is_ok())).collect();
+    let entries: Vec<_> =
+        listed.iter().map(|entry| (entry.name.as_str(), entry.row.is_ok())).collect();
     assert_eq!(entries, [("a", true), ("c", false), ("e", true)]);
 }
 

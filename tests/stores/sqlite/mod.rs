@@ -1,10 +1,10 @@
 //! SQLite behavior beyond the conformance suite (S16).
 
 mod corruption;
-mod replaced_files;
 mod locks;
 mod opening;
 mod processes;
+mod replaced_files;
 
 use std::time::Duration;
 

@@ -230,7 +230,11 @@ async fn newer_format_is_rejected_with_both_versions() {
     later.pragma_update(None, "user_version", 2).unwrap();
     drop(later);
     let before = fs::read(&path).unwrap();
-    assert_rejected(&path, Refused, "tables of format 2, but this version of lamport-seq supports only format 1")
-        .await;
+    assert_rejected(
+        &path,
+        Refused,
+        "tables of format 2, but this version of lamport-seq supports only format 1",
+    )
+    .await;
     assert!(fs::read(&path).unwrap() == before);
 }

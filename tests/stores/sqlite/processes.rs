@@ -45,8 +45,7 @@ async fn child() {
 /// Reserves `count` ranges of 10 IDs, and logs the end of each applied range to a per-process file.
 async fn reserve(path: &Path, count: u32) {
     let store = SqliteStore::open(path).await.unwrap();
-    let mut log =
-        File::create(path.with_extension(format!("{}.ids", std::process::id()))).unwrap();
+    let mut log = File::create(path.with_extension(format!("{}.ids", std::process::id()))).unwrap();
     store.insert(&name(), &fresh(), deadline()).await.unwrap();
     for attempt in 0..count {
         loop {
@@ -71,7 +70,8 @@ fn logged(path: &Path) -> Vec<i64> {
     text.lines().map(|line| line.parse().unwrap()).collect()
 }
 
-/// Asserts that no range was duplicated, that the row covers all ranges and that the file is intact.
+/// Asserts that no range was duplicated, that the row covers all ranges and that the file is
+/// intact.
 async fn check_ranges(path: &Path, at_least: usize) {
     let logged = logged(path);
     let distinct: BTreeSet<_> = logged.iter().copied().collect();
@@ -187,7 +187,9 @@ async fn read_only_file_or_directory_is_rejected() {
         // The build directory may be private to root. Copy in a subprocess, so that concurrently
         // forked children cannot inherit a writable descriptor and cause ETXTBSY.
         let copy = directory.path().join("child");
-        assert!(Command::new("cp").arg(command.get_program()).arg(&copy).status().unwrap().success());
+        assert!(
+            Command::new("cp").arg(command.get_program()).arg(&copy).status().unwrap().success()
+        );
         allow(&copy, 0o555);
         command = process_from(&copy, "forbidden", &path);
         command.uid(65534).gid(65534);

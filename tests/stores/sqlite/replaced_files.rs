@@ -74,14 +74,23 @@ async fn s16_a_file_that_was_moved_away_and_linked_to_is_gone() {
 
 #[tokio::test]
 async fn s16_a_hard_linked_file_is_gone() {
-    assert_gone_after("2 hard links", |path| fs::hard_link(path, path.with_extension("second")).unwrap()).await;
+    assert_gone_after("2 hard links", |path| {
+        fs::hard_link(path, path.with_extension("second")).unwrap();
+    })
+    .await;
 }
 
 /// A client that opened the file after its WAL was removed would miss the commits in that WAL.
 #[tokio::test]
 async fn s16_a_removed_log_is_gone() {
-    assert_gone_after("-wal no longer exists", |path| fs::remove_file(with_suffix(path, "-wal")).unwrap()).await;
-    assert_gone_after("-shm no longer exists", |path| fs::remove_file(with_suffix(path, "-shm")).unwrap()).await;
+    assert_gone_after("-wal no longer exists", |path| {
+        fs::remove_file(with_suffix(path, "-wal")).unwrap();
+    })
+    .await;
+    assert_gone_after("-shm no longer exists", |path| {
+        fs::remove_file(with_suffix(path, "-shm")).unwrap();
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -96,10 +105,16 @@ async fn s16_a_retargeted_symlink_is_gone() {
     fs::remove_file(&link).unwrap();
     symlink(other.path(), &link).unwrap();
     assert_gone(&by_link, row, "current.db was replaced").await;
-    assert_eq!(read(&store).await.unwrap(), Some(row), "a store opened by its real path is unaffected");
+    assert_eq!(
+        read(&store).await.unwrap(),
+        Some(row),
+        "a store opened by its real path is unaffected"
+    );
 }
 
-/// Closing any descriptor of a file releases all of the process's POSIX locks on it, so the S16 checks must not open the file. Without the lock, other processes would assume exclusive access, with results that depend on their SQLite version.
+/// Closing any descriptor of a file releases all of the process's POSIX locks on it, so the S16
+/// checks must not open the file. Without the lock, other processes would assume exclusive access,
+/// with results that depend on their SQLite version.
 #[cfg(target_os = "linux")]
 #[tokio::test]
 async fn s16_file_checks_preserve_posix_locks() {
@@ -113,7 +128,8 @@ async fn s16_file_checks_preserve_posix_locks() {
     assert!(is_locked(store.path()), "the lock was dropped");
 }
 
-/// Returns whether this process holds a lock on `path`. Reads `/proc/locks` repeatedly, because it is not an atomic snapshot and can omit entries while other tests run.
+/// Returns whether this process holds a lock on `path`. Reads `/proc/locks` repeatedly, because it
+/// is not an atomic snapshot and can omit entries while other tests run.
 #[cfg(target_os = "linux")]
 fn is_locked(path: &Path) -> bool {
     use std::os::unix::fs::MetadataExt;

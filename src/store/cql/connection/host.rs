@@ -38,7 +38,8 @@ pub(super) fn parse(text: &str) -> Result<Vec<Host>, Error> {
 fn host(position: usize, text: &str) -> Result<Host, Error> {
     if text.contains('@') {
         return Err(invalid(format!(
-            "host {position} contains `@`; expected host[:port], with the user and password set separately"
+            "host {position} contains `@`; expected host[:port], with the user and password set \
+             separately"
         )));
     }
     let (name, port) = match text.strip_prefix('[') {
@@ -55,24 +56,26 @@ fn host(position: usize, text: &str) -> Result<Host, Error> {
     };
     let port = match port.strip_prefix(':') {
         None if port.is_empty() => DEFAULT_PORT,
-        Some(number) => number
-            .parse()
-            .ok()
-            .filter(|port| *port > 0)
-            .ok_or_else(|| {
-                invalid(format!(
-                    "host {position} of the store URL: the port is not a number from 1 to 65535 (an IPv6 address must be written in brackets, and a user must be followed by `@`)"
-                ))
-            })?,
+        Some(number) => number.parse().ok().filter(|port| *port > 0).ok_or_else(|| {
+            invalid(format!(
+                "host {position} of the store URL: the port is not a number from 1 to 65535 \
+                     (an IPv6 address must be written in brackets, and a user must be followed by \
+                     `@`)"
+            ))
+        })?,
         None => {
-            let message = format!("host {position} of the store URL has text after the closing bracket");
+            let message = format!(
+                "host {position} of the store URL has text after the closing \
+                bracket"
+            );
             return Err(invalid(message));
         }
     };
     let is_allowed = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '-' | '_' | ':');
     if name.is_empty() || !name.chars().all(is_allowed) {
         return Err(invalid(format!(
-            "host {position} of the store URL is neither a name nor an address; expected host[:port][,host...]"
+            "host {position} of the store URL is neither a name nor an address; expected \
+             host[:port][,host...]"
         )));
     }
     let name = name.to_owned();

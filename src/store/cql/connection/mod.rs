@@ -25,14 +25,19 @@ use tokio::time::Instant;
 use self::host::{DEFAULT_PORT, Host};
 use self::options::CqlOptions;
 use crate::error::{Error, invalid};
-use crate::store::cql::schema::AGREEMENT_INTERVAL;
 use crate::store::{StoreError, StoreErrorKind};
 
-/// Keepalives are the driver's only way to detect a node that accepts connections but never responds. This interval plus the keepalive timeout bounds how long such a node delays connecting.
+/// The interval between schema agreement checks.
+pub(super) const AGREEMENT_INTERVAL: Duration = Duration::from_millis(50);
+
+/// Keepalives are the driver's only way to detect a node that accepts connections but never
+/// responds. This interval plus the keepalive timeout bounds how long such a node delays
+/// connecting.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(1500);
 
 /// The keepalive timeout is the request timeout, clamped to these bounds.
-const KEEPALIVE_TIMEOUT_BOUNDS: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(10));
+const KEEPALIVE_TIMEOUT_BOUNDS: (Duration, Duration) =
+    (Duration::from_secs(3), Duration::from_secs(10));
 
 /// Connects within the configured connect timeout.
 pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
@@ -53,7 +58,8 @@ pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
     };
     let failure = match failure.hint() {
         Some(_) => failure,
-        None => failure.with_hint("check that the cluster is running and that the host and port are correct"),
+        None => failure
+            .with_hint("check that the cluster is running and that the host and port are correct"),
     };
     Err(Error::from_read_error(options.location().into(), started.elapsed(), failure))
 }
@@ -85,12 +91,13 @@ fn builder(options: &CqlOptions) -> Result<SessionBuilder, Error> {
     let identity = SelfIdentity::new()
         .with_application_name(env!("CARGO_PKG_NAME"))
         .with_application_version(env!("CARGO_PKG_VERSION"));
+    let (min_keepalive, max_keepalive) = KEEPALIVE_TIMEOUT_BOUNDS;
     let mut builder = SessionBuilder::new()
         .known_nodes(hosts)
         .connection_timeout(step)
         .hostname_resolution_timeout(Some(step))
         .keepalive_interval(KEEPALIVE_INTERVAL)
-        .keepalive_timeout(options.request_timeout.clamp(KEEPALIVE_TIMEOUT_BOUNDS.0, KEEPALIVE_TIMEOUT_BOUNDS.1))
+        .keepalive_timeout(options.request_timeout.clamp(min_keepalive, max_keepalive))
         .metadata_request_clientside_timeout(options.connect_timeout)
         .metadata_request_serverside_timeout(options.connect_timeout)
         // Routing needs the metadata of this keyspace only.
@@ -148,7 +155,9 @@ impl AddressTranslator for AddressMap {
 }
 
 impl AddressMap {
-    /// The driver assumes that every node uses the contact point's port, which is wrong with port forwarding. A node whose IP address has exactly one entry is therefore matched regardless of port.
+    /// The driver assumes that every node uses the contact point's port, which is wrong with port
+    /// forwarding. A node whose IP address has exactly one entry is therefore matched regardless of
+    /// port.
     fn public(&self, private: SocketAddr) -> SocketAddr {
         let by_ip = || {
             let mut same = self.0.iter().filter(|(key, _)| key.ip() == private.ip());

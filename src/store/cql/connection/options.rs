@@ -9,7 +9,8 @@ use std::time::Duration;
 use super::host::{self, Host};
 use crate::error::{Error, invalid};
 
-/// Exceeds the server's lightweight transaction timeouts (1.8 s for contention, 2 s for a write), so that the server usually responds first (S8).
+/// Exceeds the server's lightweight transaction timeouts (1.8 s for contention, 2 s for a write),
+/// so that the server usually responds first (S8).
 pub(crate) const DEFAULT_REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 
 const DEFAULT_CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
@@ -54,9 +55,12 @@ pub(crate) struct TlsFiles {
 }
 
 impl CqlOptions {
-    /// Creates options for `keyspace` in the cluster at `hosts`, written as `host[:port][,host...]`.
+    /// Creates options for `keyspace` in the cluster at `hosts`, written as
+    /// `host[:port][,host...]`.
     ///
-    /// The default port is 9042, and IPv6 addresses need brackets. The keyspace name is case-sensitive, unlike an unquoted CQL name. It must start with a letter and have at most 48 ASCII letters, digits or underscores.
+    /// The default port is 9042, and IPv6 addresses need brackets. The keyspace name is
+    /// case-sensitive, unlike an unquoted CQL name. It must start with a letter and have at most 48
+    /// ASCII letters, digits or underscores.
     ///
     /// # Errors
     ///
@@ -84,7 +88,8 @@ impl CqlOptions {
         self
     }
 
-    /// Sets the password. It never appears in errors, logs or [`Debug`] output, and is ignored without a user.
+    /// Sets the password. It never appears in errors, logs or [`Debug`] output, and is ignored
+    /// without a user.
     pub fn password(mut self, password: impl Into<String>) -> Self {
         self.password = Some(password.into());
         self
@@ -103,7 +108,8 @@ impl CqlOptions {
 
     /// Sets the preferred datacenter. By default there is none.
     ///
-    /// This affects only the choice of coordinator. Reads and writes remain serial across all datacenters that replicate the keyspace (S8).
+    /// This affects only the choice of coordinator. Reads and writes remain serial across all
+    /// datacenters that replicate the keyspace (S8).
     pub fn datacenter(mut self, datacenter: impl Into<String>) -> Self {
         self.datacenter = Some(datacenter.into());
         self
@@ -113,23 +119,28 @@ impl CqlOptions {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::InvalidOption`] unless `prefix` starts with a letter and has at most 32 ASCII letters, digits or underscores.
+    /// Returns [`Error::InvalidOption`] unless `prefix` starts with a letter and has at most 32
+    /// ASCII letters, digits or underscores.
     pub fn prefix(mut self, prefix: &str) -> Result<Self, Error> {
         self.prefix = table_prefix(prefix)?;
         Ok(self)
     }
 
-    /// Enables TLS, trusting only the certificate authorities in the PEM file `ca`. The default is plaintext.
+    /// Enables TLS, trusting only the certificate authorities in the PEM file `ca`. The default is
+    /// plaintext.
     ///
-    /// Each node's certificate must list its IP address as a subject alternative name. Requires the `tls` feature.
+    /// Each node's certificate must list its IP address as a subject alternative name. Requires the
+    /// `tls` feature.
     pub fn tls(mut self, ca: impl Into<PathBuf>) -> Self {
         self.tls.get_or_insert_default().ca = ca.into();
         self
     }
 
-    /// Sets the PEM certificate and key for clusters with `require_client_auth`. Requires [`tls`](Self::tls).
+    /// Sets the PEM certificate and key for clusters with `require_client_auth`. Requires
+    /// [`tls`](Self::tls).
     ///
-    /// Both files are read again for every full handshake. If they are invalid or do not match, the last good pair is used and the reason is logged once.
+    /// Both files are read again for every full handshake. If they are invalid or do not match, the
+    /// last good pair is used and the reason is logged once.
     pub fn client_certificate(
         mut self,
         certificate: impl Into<PathBuf>,
@@ -139,7 +150,8 @@ impl CqlOptions {
         self
     }
 
-    /// Connects to `public` for the node that advertises `private`, for clusters behind port forwarding.
+    /// Connects to `public` for the node that advertises `private`, for clusters behind port
+    /// forwarding.
     ///
     /// Unmapped nodes are reached at their advertised address. Contact points are never mapped.
     pub fn map_address(mut self, private: SocketAddr, public: SocketAddr) -> Self {
@@ -149,7 +161,9 @@ impl CqlOptions {
 
     /// Sets the timeout for one statement, from 100 ms to 5 min. The default is 3 s.
     ///
-    /// It should exceed the server's `cas_contention_timeout` (1.8 s) and `write_request_timeout` (2 s), since a late response leaves an unknown outcome and a gap. An earlier caller deadline takes precedence.
+    /// It should exceed the server's `cas_contention_timeout` (1.8 s) and `write_request_timeout`
+    /// (2 s), since a late response leaves an unknown outcome and a gap. An earlier caller deadline
+    /// takes precedence.
     pub fn request_timeout(mut self, timeout: Duration) -> Self {
         self.request_timeout = timeout;
         self
@@ -173,7 +187,8 @@ impl CqlOptions {
         check_timeout("connect_timeout", self.connect_timeout)?;
         if self.tls.as_ref().is_some_and(|tls| tls.ca.as_os_str().is_empty()) {
             return Err(invalid(
-                "a client certificate needs TLS; set `tls=true` and `ca=FILE`, the cluster's CA certificate",
+                "a client certificate needs TLS; set `tls=true` and `ca=FILE`, the cluster's CA \
+                 certificate",
             ));
         }
         Ok(())
@@ -208,7 +223,8 @@ fn checked_identifier(what: &str, name: &str, max: usize) -> Result<String, Erro
         && name.chars().all(|c| c.is_ascii_alphanumeric() || c == '_');
     if !is_valid {
         return Err(invalid(format!(
-            "invalid {what} name: it must start with a letter and have at most {max} ASCII letters, digits or underscores"
+            "invalid {what} name: it must start with a letter and have at most {max} ASCII \
+             letters, digits or underscores"
         )));
     }
     Ok(name.to_owned())

@@ -8,7 +8,7 @@ use scylla::errors::{
     NewSessionError,
 };
 
-use crate::store::cql::cause::{Cause, AUTH_UNAVAILABLE_HINT, is_auth_unavailable};
+use crate::store::cql::cause::{AUTH_UNAVAILABLE_HINT, Cause, is_auth_unavailable};
 use crate::store::{StoreError, StoreErrorKind};
 
 /// A classified connection failure with an optional hint.
@@ -85,13 +85,17 @@ fn setup(error: &ConnectionSetupRequestErrorKind) -> Reason {
                 ..transient(format!("the cluster cannot check the login: {reason}"))
             }
         }
-        ConnectionSetupRequestErrorKind::DbError(DbError::AuthenticationError, reason) => permanent(
-            format!("login refused: {reason}"),
-            "check the user in the store URL and LSEQ_PASSWORD or LSEQ_PASSWORD_FILE; whitespace and quotes count as part of the password",
-        ),
+        ConnectionSetupRequestErrorKind::DbError(DbError::AuthenticationError, reason) => {
+            permanent(
+                format!("login refused: {reason}"),
+                "check the user in the store URL and LSEQ_PASSWORD or LSEQ_PASSWORD_FILE; \
+                 whitespace and quotes count as part of the password",
+            )
+        }
         ConnectionSetupRequestErrorKind::MissingAuthentication => permanent(
             "login needed: the cluster requires a user and a password",
-            "put the user in the store URL (cassandra://USER@HOST/...) and the password in LSEQ_PASSWORD",
+            "put the user in the store URL (cassandra://USER@HOST/...) and the password in \
+             LSEQ_PASSWORD",
         ),
         ConnectionSetupRequestErrorKind::DbError(error, reason) => {
             transient(Cause::from_server(error, reason).to_string())

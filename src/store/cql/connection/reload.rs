@@ -1,12 +1,13 @@
 //! Credentials that are reloaded from their files for every new connection.
 
 use std::path::PathBuf;
+use std::sync::Mutex;
 use std::sync::mpsc::{self, Sender, SyncSender};
-use std::sync::{Mutex, PoisonError};
 use std::thread;
 use std::time::Duration;
 
 use crate::error::{Error, invalid};
+use crate::runtime::lock;
 
 /// How long a connection waits for the file system before it uses the last good value (S13).
 const READ_TIMEOUT: Duration = Duration::from_secs(1);
@@ -32,8 +33,8 @@ struct State<T> {
 impl<T: Clone + Send + 'static> Reloading<T> {
     /// Starts a thread that runs `load` on demand and exits when the result is dropped.
     ///
-    /// `load` is skipped if any of `files` is a pipe or a device, since reading it again would block
-    /// or consume unrelated input.
+    /// `load` is skipped if any of `files` is a pipe or a device, since reading it again would
+    /// block or consume unrelated input.
     pub(super) fn new(
         description: &'static str,
         initial: T,
@@ -63,7 +64,7 @@ impl<T: Clone + Send + 'static> Reloading<T> {
         let (reply, response) = mpsc::channel();
         let queued = self.reader.try_send(reply).ok();
         let loaded = queued.and_then(|()| response.recv_timeout(READ_TIMEOUT).ok());
-        let mut state = self.state.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut state = lock(&self.state);
         match loaded.unwrap_or_else(|| Err("the file system is not responding".to_owned())) {
             Ok(Some(last_good)) => *state = State { last_good, logged_error: None },
             Err(error) if state.logged_error.as_ref() != Some(&error) => {

@@ -1,4 +1,5 @@
-//! TLS configuration. The aws-lc-rs provider is selected explicitly, so other crates cannot change it.
+//! TLS configuration. The aws-lc-rs provider is selected explicitly, so other crates cannot change
+//! it.
 
 use std::path::Path;
 use std::sync::Arc;

@@ -15,7 +15,8 @@ const PARAMETERS: [&str; 8] =
     ["dc", "tls", "ca", "cert", "key", "prefix", "request_timeout", "map"];
 
 impl CqlOptions {
-    /// Parses `cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]`. The `scylla://` scheme is equivalent.
+    /// Parses `cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]`. The `scylla://`
+    /// scheme is equivalent.
     ///
     /// | parameter | default | meaning |
     /// |---|---|---|
@@ -26,7 +27,8 @@ impl CqlOptions {
     /// | `request_timeout` | `3s` | [`request_timeout`](Self::request_timeout), such as `500ms`, `2.5s` or `1m` |
     /// | `map` | none | [`map_address`](Self::map_address), `PRIVATE:PORT=PUBLIC:PORT,...` |
     ///
-    /// The user, keyspace and values may be percent-encoded. Passwords are rejected, because URLs end up in logs, process lists and shell history; use [`password`](Self::password).
+    /// The user, keyspace and values may be percent-encoded. Passwords are rejected, because URLs
+    /// end up in logs, process lists and shell history; use [`password`](Self::password).
     ///
     /// # Errors
     ///
@@ -70,12 +72,14 @@ fn user(rest: &str) -> Result<(Option<String>, &str), Error> {
     };
     if user.contains(':') {
         return Err(invalid(
-            "the store URL contains a password; use LSEQ_PASSWORD or LSEQ_PASSWORD_FILE instead (in Rust, `CqlOptions::password`), and write `@` in a parameter as %40",
+            "the store URL contains a password; use LSEQ_PASSWORD or LSEQ_PASSWORD_FILE instead \
+             (in Rust, `CqlOptions::password`), and write `@` in a parameter as %40",
         ));
     }
     if user.is_empty() || user.contains(['/', '?', '#']) {
         return Err(invalid(
-            "the user in the store URL is empty, or has a `/`, `?` or `#` that is not percent-encoded",
+            "the user in the store URL is empty, or has a `/`, `?` or `#` that is not \
+             percent-encoded",
         ));
     }
     Ok((Some(decode(user, "the user")?), rest))
@@ -98,7 +102,8 @@ fn parameters(options: CqlOptions, query: &str) -> Result<CqlOptions, Error> {
         let value = decode(value, known)?;
         if value.is_empty() {
             return Err(invalid(format!(
-                "the parameter `{known}` of the store URL is empty: write {known}=VALUE or leave it out"
+                "the parameter `{known}` of the store URL is empty: write {known}=VALUE or leave \
+                 it out"
             )));
         }
         parsed.push((known, value));
@@ -110,7 +115,8 @@ fn unknown_parameter(position: usize, name: &str) -> Error {
     let known = PARAMETERS.join(", ");
     if ["password", "pass", "passwd", "pwd"].contains(&name) {
         return invalid(
-            "the store URL has a password parameter; use LSEQ_PASSWORD or LSEQ_PASSWORD_FILE instead (in Rust, `CqlOptions::password`)",
+            "the store URL has a password parameter; use LSEQ_PASSWORD or LSEQ_PASSWORD_FILE \
+             instead (in Rust, `CqlOptions::password`)",
         );
     }
     invalid(format!("parameter {position} of the store URL is unknown; expected one of {known}"))
@@ -174,7 +180,8 @@ fn map(mut options: CqlOptions, value: &str) -> Result<CqlOptions, Error> {
         });
         let Some((private, public)) = ends else {
             return Err(invalid(
-                "invalid `map` in the store URL; expected PRIVATE:PORT=PUBLIC:PORT[,...] with IP addresses, not host names",
+                "invalid `map` in the store URL; expected PRIVATE:PORT=PUBLIC:PORT[,...] with IP \
+                 addresses, not host names",
             ));
         };
         options = options.map_address(private, public);
@@ -207,9 +214,10 @@ mod tests {
 
     #[test]
     fn parses_every_parameter() {
-        let url = "scylla://o%27brien@db1,db2:9142,[fd00::1]:9043/shop?dc=eu%20west&tls=true&ca=/etc/ca.pem\
-                   &cert=/c.pem&key=/k.pem&prefix=x_&request_timeout=1500ms\
-                   &map=10.0.0.1:9042=127.0.0.1:9142,[fd00::1]:9042=[::1]:9242";
+        let url = "scylla://o%27brien@db1,db2:9142,[fd00::1]:9043/shop\
+            ?dc=eu%20west&tls=true&ca=/etc/ca.pem\
+            &cert=/c.pem&key=/k.pem&prefix=x_&request_timeout=1500ms\
+            &map=10.0.0.1:9042=127.0.0.1:9142,[fd00::1]:9042=[::1]:9242";
         let options = CqlOptions::from_url(url).unwrap();
         assert_eq!(options.location(), "scylla://db1,db2:9142,[fd00::1]:9043/shop?prefix=x_");
         assert_eq!(options.user.as_deref(), Some("o'brien"));
@@ -264,7 +272,8 @@ mod tests {
             let changed = [&url[..at], &with, &url[at..]].concat();
             if let Err(error) = CqlOptions::from_url(&changed) {
                 let error = error.to_string();
-                proptest::prop_assert!(!error.contains('\n') && !error.contains("s3cret"), "{error}");
+                proptest::prop_assert!(!error.contains('\n'), "{error}");
+                proptest::prop_assert!(!error.contains("s3cret"), "{error}");
             }
         }
     }

@@ -2,15 +2,15 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
 
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::layout::{SEQUENCE_TABLES, ExpectedTable, Keyspace, LEASES, Layout, Table, all};
+use super::layout::{ExpectedTable, Keyspace, LEASES, Layout, SEQUENCE_TABLES, Table, all};
 use super::query::{QUERY_LABEL, Query};
 use crate::store::cql::client::Client;
+use crate::store::cql::connection::AGREEMENT_INTERVAL;
 use crate::store::cql::failure;
 use crate::store::cql::tables::Tables;
 use crate::store::{StoreError, StoreErrorKind};
@@ -20,7 +20,8 @@ use crate::store::{StoreError, StoreErrorKind};
 pub(super) enum Scope {
     /// The keyspace and the tables that sequences require.
     ///
-    /// Schema versions are not compared, because they differ throughout a rolling upgrade, which can take hours (see palantir/atlasdb#4683).
+    /// Schema versions are not compared, because they differ throughout a rolling upgrade, which
+    /// can take hours (see palantir/atlasdb#4683).
     Sequences,
     /// The keyspace and the lease table.
     Leases,
@@ -48,12 +49,10 @@ struct View {
     layout: Layout,
 }
 
-/// The interval between schema agreement checks.
-pub(in crate::store::cql) const AGREEMENT_INTERVAL: Duration = Duration::from_millis(50);
-
 /// Returns the layout once all responding nodes agree on it.
 ///
-/// Table IDs must match too (S9), because concurrent creation on two nodes produces two tables with one name. Unresponsive nodes are ignored; they fetch the schema when they return.
+/// Table IDs must match too (S9), because concurrent creation on two nodes produces two tables with
+/// one name. Unresponsive nodes are ignored; they fetch the schema when they return.
 pub(super) async fn await_agreement(
     client: &Arc<Client>,
     scope: Scope,
@@ -88,7 +87,8 @@ fn disagreement(tables_agree: bool) -> StoreError {
     let (message, hint) = if tables_agree {
         (
             "the nodes have not agreed on the schema; no further changes were made",
-            "retry when `nodetool describecluster` shows a single schema version; during a rolling upgrade, wait until the last node is upgraded",
+            "retry when `nodetool describecluster` shows a single schema version; during a rolling \
+             upgrade, wait until the last node is upgraded",
         )
     } else {
         (

@@ -1,18 +1,20 @@
 //! Validates the schema before a store is first used (S9).
 
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 
 use tokio::time::Instant;
 
 use super::agreement::{Scope, await_agreement};
-use super::layout::{SEQUENCE_TABLES, TableStatus, LEASES, Layout};
+use super::layout::{LEASES, Layout, SEQUENCE_TABLES, TableStatus};
 use crate::store::cql::client::Client;
 use crate::store::cql::statements::{Action, RowOrigin};
 use crate::store::cql::tables::{FORMAT, Tables, quoted};
 use crate::store::{StoreError, StoreErrorKind};
 
 /// Statements prepared at startup. The others are prepared on first use.
-const SEQUENCE_STATEMENTS: [Action; 3] = [Action::Read, Action::ReadCreation, Action::Move(RowOrigin::Created)];
+const SEQUENCE_STATEMENTS: [Action; 3] =
+    [Action::Read, Action::ReadCreation, Action::Move(RowOrigin::Created)];
 
 /// Statements prepared before the first lease operation.
 const LEASE_STATEMENTS: [Action; 6] = [
@@ -35,14 +37,19 @@ pub(crate) async fn check(client: &Arc<Client>, deadline: Instant) -> Result<(),
     prepare(client, &SEQUENCE_STATEMENTS, deadline).await
 }
 
-/// Validates the lease table and prepares its statements.
+/// Validates the lease table and prepares its statements, unless that has already succeeded.
 pub(crate) async fn check_leases(
     client: &Arc<Client>,
     deadline: Instant,
 ) -> Result<(), StoreError> {
+    if client.leases_checked.load(Ordering::Acquire) {
+        return Ok(());
+    }
     let layout = await_agreement(client, Scope::Leases, deadline).await?;
     require_valid(&client.tables, LEASES.table, LEASES.validate(&layout, &client.tables))?;
-    prepare(client, &LEASE_STATEMENTS, deadline).await
+    prepare(client, &LEASE_STATEMENTS, deadline).await?;
+    client.leases_checked.store(true, Ordering::Release);
+    Ok(())
 }
 
 /// Prepares statements early, so that a node that stalls later cannot delay callers (S13).
@@ -64,8 +71,9 @@ fn refused(message: impl Into<String>) -> StoreError {
 fn keyspace(client: &Arc<Client>, layout: &Layout) -> Result<(), StoreError> {
     let name = quoted(&client.tables.keyspace);
     match &layout.keyspace {
-        None => Err(refused(format!("there is no keyspace {name}"))
-            .with_hint("create it with `lseq init --rf 3`, which uses three replicas per datacenter")),
+        None => Err(refused(format!("there is no keyspace {name}")).with_hint(
+            "create it with `lseq init --rf 3`, which uses three replicas per datacenter",
+        )),
         Some(keyspace) if !keyspace.durable_writes => Err(refused(format!(
             "keyspace {name} has durable_writes = false, so a crash would roll back its sequences"
         ))
@@ -75,7 +83,11 @@ fn keyspace(client: &Arc<Client>, layout: &Layout) -> Result<(), StoreError> {
 }
 
 /// Fails unless the table is valid (S9).
-pub(super) fn require_valid(tables: &Tables, table: &str, status: TableStatus) -> Result<(), StoreError> {
+pub(super) fn require_valid(
+    tables: &Tables,
+    table: &str,
+    status: TableStatus,
+) -> Result<(), StoreError> {
     let table = tables.cql(table);
     let error = match status {
         TableStatus::Valid => return Ok(()),
@@ -106,7 +118,8 @@ pub(super) fn require_supported(tables: &Tables, format: Option<&str>) -> Result
         Some(FORMAT) => Ok(()),
         // A majority lacks the row: it was never written, or new replicas have not been repaired.
         None => Err(refused("the tables have no format version").with_hint(format!(
-            "if replicas were added, replaced or restored, first run `nodetool repair --full {}` on every node. Otherwise `lseq init` did not finish; run it again",
+            "if replicas were added, replaced or restored, first run `nodetool repair --full {}` \
+             on every node. Otherwise `lseq init` did not finish; run it again",
             tables.keyspace
         ))),
         Some(other) => Err(refused(format!(

@@ -55,7 +55,8 @@ fn factor(number: &str, whole: &str) -> Result<u32, Error> {
 
 fn malformed(text: &str) -> Error {
     invalid(format!(
-        "invalid replication `{}`; expected a replication factor such as 3, or one per datacenter such as dc1=3,dc2=3",
+        "invalid replication `{}`; expected a replication factor such as 3, or one per datacenter \
+         such as dc1=3,dc2=3",
         text.escape_debug()
     ))
 }
@@ -136,7 +137,8 @@ mod tests {
             keyspace(&lseq, &three, false),
             only(include_str!("../../../../cql/keyspace.cql"))
         );
-        let missing: Vec<_> = SEQUENCE_TABLES[0].columns[3..].iter().map(|(name, _)| *name).collect();
+        let missing: Vec<_> =
+            SEQUENCE_TABLES[0].columns[3..].iter().map(|(name, _)| *name).collect();
         assert_eq!(adopt(&lseq, &missing), only(include_str!("../../../../cql/adopt.cql")));
         let mut file = statements(TABLES);
         for expected in all() {

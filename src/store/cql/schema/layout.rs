@@ -41,7 +41,8 @@ pub(super) enum TableStatus {
     },
 }
 
-/// An expected table. The first column is the primary key, and the first `required` columns must exist. A table with no required columns is informational and is not validated.
+/// An expected table. The first column is the primary key, and the first `required` columns must
+/// exist. A table with no required columns is informational and is not validated.
 pub(super) struct ExpectedTable {
     pub(super) table: &'static str,
     pub(super) columns: &'static [(&'static str, &'static str)],
@@ -71,7 +72,11 @@ pub(super) static SEQUENCE_TABLES: [ExpectedTable; 3] = [
         columns: &[("name", "text"), ("created", "uuid"), ("created_at", "timestamp")],
         required: 3,
     },
-    ExpectedTable { table: Tables::META, columns: &[("key", "text"), ("value", "text")], required: 2 },
+    ExpectedTable {
+        table: Tables::META,
+        columns: &[("key", "text"), ("value", "text")],
+        required: 2,
+    },
 ];
 
 /// Validated on first use, so installations without leases do not need this table.
@@ -112,7 +117,8 @@ pub(super) fn all() -> impl Iterator<Item = &'static ExpectedTable> {
     SEQUENCE_TABLES.iter().chain([&LEASES, &RESERVATIONS])
 }
 
-const FOREIGN_TABLE_HINT: &str = "this table does not belong to lamport-seq; use another keyspace or prefix";
+const FOREIGN_TABLE_HINT: &str =
+    "this table does not belong to lamport-seq; use another keyspace or prefix";
 
 impl ExpectedTable {
     /// Checks for the expected columns and types, no counter columns and no default TTL (S9).
@@ -129,7 +135,8 @@ impl ExpectedTable {
             TableStatus::Invalid { message, hint }
         };
         if table.flags.iter().any(|flag| flag == "counter") {
-            let message = format!("table {cql} has counter columns, which do not support conditional writes");
+            let message =
+                format!("table {cql} has counter columns, which do not support conditional writes");
             return invalid(message, "drop the table, or use another keyspace or prefix");
         }
         if table.default_ttl != 0 {
@@ -213,8 +220,10 @@ mod tests {
     fn s9_unsafe_tables_are_rejected() {
         let expiring = Table { default_ttl: 60, ..three_column_table() };
         assert!(invalid(expiring).contains("expire after 60 s"));
-        let counting =
-            Table { flags: vec!["compound".to_owned(), "counter".to_owned()], ..three_column_table() };
+        let counting = Table {
+            flags: vec!["compound".to_owned(), "counter".to_owned()],
+            ..three_column_table()
+        };
         assert!(invalid(counting).contains("counter columns"));
         let mut narrow = three_column_table();
         narrow.columns.insert("value".to_owned(), ("regular".to_owned(), "int".to_owned()));

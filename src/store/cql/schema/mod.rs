@@ -14,10 +14,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-pub(super) use self::agreement::AGREEMENT_INTERVAL;
 use self::agreement::{Scope, await_agreement};
 pub use self::ddl::Replication;
-use self::layout::{SEQUENCE_TABLES, TableStatus, Layout, all};
+use self::layout::{Layout, SEQUENCE_TABLES, TableStatus, all};
 use self::query::Query;
 use self::tablets::must_avoid_tablets;
 use super::CqlStore;
@@ -102,7 +101,8 @@ impl Schema {
     ///
     /// # Errors
     ///
-    /// Returns [`Error::Unavailable`] if the nodes do not respond or agree within `timeout`, and [`Error::Refused`] if the system tables cannot be read.
+    /// Returns [`Error::Unavailable`] if the nodes do not respond or agree within `timeout`, and
+    /// [`Error::Refused`] if the system tables cannot be read.
     pub async fn inspect(store: &CqlStore, timeout: Duration) -> Result<Self, Error> {
         let (started, deadline) = (Instant::now(), end_of(timeout)?);
         Self::read(store, deadline).await.map_err(|error| store.error(error, started))
@@ -133,7 +133,10 @@ impl Schema {
 
     /// Plans the statements that complete the schema. Sends no request.
     ///
-    /// `replication` applies only to a new keyspace, and is optional for a single-node cluster. With `adopt`, an existing `counters` table of the form `(name text primary key, node uuid, value bigint)` gets the missing columns, and its rows get creation records.
+    /// `replication` applies only to a new keyspace, and is optional for a single-node cluster.
+    /// With `adopt`, an existing `counters` table of the form
+    /// `(name text primary key, node uuid, value bigint)` gets the missing columns, and its rows
+    /// get creation records.
     ///
     /// # Errors
     ///
@@ -178,7 +181,12 @@ impl Schema {
     }
 
     /// Returns the step that creates or adopts `table`, if one is needed.
-    fn plan_table(&self, table: &str, status: TableStatus, adopt: bool) -> Result<Option<Step>, Error> {
+    fn plan_table(
+        &self,
+        table: &str,
+        status: TableStatus,
+        adopt: bool,
+    ) -> Result<Option<Step>, Error> {
         let tables = self.tables();
         let statement = match status {
             TableStatus::Missing => ddl::table(tables, table),
@@ -204,7 +212,8 @@ impl Schema {
                 require_supported.map_err(|error| self.store.error(error, Instant::now()))?;
             }
         }
-        let exists = SEQUENCE_TABLES[0].validate(&self.layout, self.tables()) != TableStatus::Missing;
+        let exists =
+            SEQUENCE_TABLES[0].validate(&self.layout, self.tables()) != TableStatus::Missing;
         if adopt && exists {
             let text = Action::WriteCreation.text(self.tables());
             plan.steps.push(Step::WriteCreations(text));
@@ -226,7 +235,8 @@ impl Schema {
             }
             None => {
                 return Err(invalid(format!(
-                    "keyspace {} needs a replication factor: the cluster has {list}; pass `--rf N` for all datacenters, or `--replication dc1=N,...`",
+                    "keyspace {} needs a replication factor: the cluster has {list}; pass `--rf N` \
+                     for all datacenters, or `--replication dc1=N,...`",
                     self.tables().keyspace
                 )));
             }
@@ -241,7 +251,8 @@ impl Schema {
                 }
                 Some(nodes) if nodes < replicas => {
                     return Err(invalid(format!(
-                        "datacenter {datacenter} cannot hold {replicas} replicas: the cluster has {list}"
+                        "datacenter {datacenter} cannot hold {replicas} replicas: the cluster has \
+                         {list}"
                     )));
                 }
                 Some(_) => {}
@@ -250,14 +261,17 @@ impl Schema {
         Ok(replicas)
     }
 
-    /// Executes a plan, calling `before` with each statement before it is sent. Returns the number of creation records written.
+    /// Executes a plan, calling `before` with each statement before it is sent. Returns the number
+    /// of creation records written.
     ///
-    /// A plan can safely be applied repeatedly or concurrently. The schema is changed only while all responding nodes agree on it, so this fails during a rolling upgrade.
+    /// A plan can safely be applied repeatedly or concurrently. The schema is changed only while
+    /// all responding nodes agree on it, so this fails during a rolling upgrade.
     ///
     /// # Errors
     ///
     /// - [`Error::Refused`]: a privilege is missing, or the server rejected a statement.
-    /// - [`Error::Unavailable`], [`Error::Unknown`]: a statement may have been executed; apply the plan again.
+    /// - [`Error::Unavailable`], [`Error::Unknown`]: a statement may have been executed; apply the
+    ///   plan again.
     ///
     /// Earlier statements are not rolled back.
     pub async fn apply(

@@ -73,7 +73,8 @@ impl Query {
         T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
     {
         let response = self.send(cql, &values).await?;
-        decoded(response).map_err(|error| failure::unreadable(QUERY_LABEL, StoreErrorKind::Refused, error))
+        decoded(response)
+            .map_err(|error| failure::unreadable(QUERY_LABEL, StoreErrorKind::Refused, error))
     }
 
     /// Takes type-erased values to reduce compile time, like [`Client::send`].

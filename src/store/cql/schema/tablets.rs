@@ -9,7 +9,8 @@ use tokio::time::Instant;
 use super::query::Query;
 use crate::store::cql::client::Client;
 
-/// Returns whether the cluster has tablets but no lightweight transactions on them. If it supports both, the choice is left to the cluster, which may enforce tablets.
+/// Returns whether the cluster has tablets but no lightweight transactions on them. If it supports
+/// both, the choice is left to the cluster, which may enforce tablets.
 pub(super) async fn must_avoid_tablets(client: &Arc<Client>, deadline: Instant) -> bool {
     if !client.is_scylladb() {
         return false;

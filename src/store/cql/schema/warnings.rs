@@ -18,7 +18,8 @@ use crate::store::{StoreError, StoreErrorKind};
 /// A node's name, and its settings or the error from reading them.
 pub(super) type NodeSettings = (String, Result<Settings, StoreError>);
 
-/// Reads the settings that affect uniqueness from every node. Returns none for ScyllaDB, which has one Paxos variant and always syncs its commit log for conditional writes.
+/// Reads the settings that affect uniqueness from every node. Returns none for ScyllaDB, which has
+/// one Paxos variant and always syncs its commit log for conditional writes.
 pub(super) async fn settings(client: &Arc<Client>, deadline: Instant) -> Vec<NodeSettings> {
     if client.is_scylladb() {
         return Vec::new();
@@ -54,20 +55,29 @@ type SettingCheck = (fn(&Settings) -> bool, &'static str);
 const SETTING_CHECKS: [SettingCheck; 4] = [
     (
         |settings| !settings.contains_key(PAXOS),
-        "this version of Cassandra only has Paxos v1, so adding, removing or replacing nodes can cause duplicate IDs; stop all clients during such changes, or upgrade to 4.1 or later and set `paxos_variant: v2`",
+        "this version of Cassandra only has Paxos v1, so adding, removing or replacing nodes can \
+         cause duplicate IDs; stop all clients during such changes, or upgrade to 4.1 or later and \
+         set `paxos_variant: v2`",
     ),
     (
         |settings| settings.contains_key(PAXOS) && node_settings::uses_paxos_v1(settings),
-        "`paxos_variant` is `v1`, so adding, removing or replacing nodes can cause duplicate IDs, and each reservation takes two extra round trips; set `paxos_variant: v2` in every node's cassandra.yaml, restart the nodes one by one, then run `nodetool repair --paxos-only`",
+        "`paxos_variant` is `v1`, so adding, removing or replacing nodes can cause duplicate IDs, \
+         and each reservation takes two extra round trips; set `paxos_variant: v2` in every node's \
+         cassandra.yaml, restart the nodes one by one, then run `nodetool repair --paxos-only`",
     ),
     (
         node_settings::has_nonlinearizable_reads,
-        "reads may miss the last write (`paxos_variant: ..._without_linearizable_...`), which can cause duplicate IDs; set `paxos_variant: v2` in cassandra.yaml and restart the nodes one by one",
+        "reads may miss the last write (`paxos_variant: ..._without_linearizable_...`), which can \
+         cause duplicate IDs; set `paxos_variant: v2` in cassandra.yaml and restart the nodes one \
+         by one",
     ),
     // Cassandra rejects a sync period in any other mode (`DatabaseDescriptor.applySimpleConfig`).
     (
         node_settings::has_periodic_commit_log,
-        "`commitlog_sync` is `periodic`, so a process crash or power failure can lose up to 10 s of acknowledged writes and cause duplicate IDs; in cassandra.yaml, set `commitlog_sync: batch` and delete the line `commitlog_sync_period` (older files: `commitlog_sync_period_in_ms`), or the node will not start; restart the nodes one by one",
+        "`commitlog_sync` is `periodic`, so a process crash or power failure can lose up to 10 s \
+         of acknowledged writes and cause duplicate IDs; in cassandra.yaml, set `commitlog_sync: \
+         batch` and delete the line `commitlog_sync_period` (older files: \
+         `commitlog_sync_period_in_ms`), or the node will not start; restart the nodes one by one",
     ),
 ];
 
@@ -81,12 +91,16 @@ pub(super) fn for_settings(nodes: &[NodeSettings]) -> Vec<String> {
             warnings.push(format!("on {}, {problem}", affected.join(", ")));
         }
     }
-    let unreadable = nodes.iter().filter_map(|(name, settings)| Some((name, settings.as_ref().err()?)));
-    let (unreadable, errors): (Vec<_>, Vec<_>) = unreadable.map(|(name, why)| (name.as_str(), why)).unzip();
+    let unreadable =
+        nodes.iter().filter_map(|(name, settings)| Some((name, settings.as_ref().err()?)));
+    let (unreadable, errors): (Vec<_>, Vec<_>) =
+        unreadable.map(|(name, why)| (name.as_str(), why)).unzip();
     if let Some(error) = errors.first() {
         let why = error.source().map_or_else(|| error.to_string(), ToString::to_string);
         warnings.push(format!(
-            "the settings of {} were not checked because they cannot be read ({why}); run `lseq init` again when all nodes are up and this user has access (`GRANT SELECT ON system_views.settings TO ...`)",
+            "the settings of {} were not checked because they cannot be read ({why}); run `lseq \
+             init` again when all nodes are up and this user has access (`GRANT SELECT ON \
+             system_views.settings TO ...`)",
             unreadable.join(", ")
         ));
     }
@@ -99,7 +113,8 @@ pub(super) fn for_replicas(replicas: &BTreeMap<String, u32>, fix: &str) -> Vec<S
     few.map(|(datacenter, replicas)| {
         let plural = if *replicas == 1 { "" } else { "s" };
         format!(
-            "{replicas} replica{plural} in datacenter {datacenter}: with fewer than 3, one unavailable node blocks reservations, and a failed disk can lose sequences; {fix}"
+            "{replicas} replica{plural} in datacenter {datacenter}: with fewer than 3, one \
+             unavailable node blocks reservations, and a failed disk can lose sequences; {fix}"
         )
     })
     .collect()
@@ -114,14 +129,15 @@ pub(super) fn for_keyspace(
     let mut warnings = Vec::new();
     let name = &tables.keyspace;
     let fix = format!(
-        "stop all clients, and change it with `ALTER KEYSPACE` between two runs of `nodetool repair --full {name}` on \
-         every node"
+        "stop all clients, and change it with `ALTER KEYSPACE` between two runs of `nodetool \
+         repair --full {name}` on every node"
     );
     let class = keyspace.replication.get("class").map_or("", String::as_str);
     let is_simple = class.ends_with("SimpleStrategy");
     if is_simple {
         warnings.push(format!(
-            "keyspace {name} has SimpleStrategy, which ignores datacenters; use NetworkTopologyStrategy: {fix}"
+            "keyspace {name} has SimpleStrategy, which ignores datacenters; use \
+             NetworkTopologyStrategy: {fix}"
         ));
     }
     let mut replicas = BTreeMap::new();
@@ -132,14 +148,16 @@ pub(super) fn for_keyspace(
                 replicas.insert(datacenter.unwrap_or(option).clone(), number);
             }
             None => warnings.push(format!(
-                "the replication of keyspace {name} was not checked: `{option}` is `{value}`; make sure that each datacenter has 3 replicas"
+                "the replication of keyspace {name} was not checked: `{option}` is `{value}`; make \
+                 sure that each datacenter has 3 replicas"
             )),
         }
     }
     warnings.extend(for_replicas(&replicas, &fix));
     if !keyspace.durable_writes {
         warnings.push(format!(
-            "keyspace {name} has durable_writes = false, so a crash would roll back its sequences and clients reject it; run `ALTER KEYSPACE {} WITH durable_writes = true`",
+            "keyspace {name} has durable_writes = false, so a crash would roll back its sequences \
+             and clients reject it; run `ALTER KEYSPACE {} WITH durable_writes = true`",
             quoted(name)
         ));
     }
@@ -150,10 +168,14 @@ pub(super) fn for_keyspace(
 pub(super) fn for_adoption(tables: &Tables) -> Vec<String> {
     let table = tables.cql(Tables::COUNTERS);
     vec![
-        "first stop every old writer of the table permanently: an unconditional write causes duplicate IDs".to_owned(),
+        "first stop every old writer of the table permanently: an unconditional write causes \
+         duplicate IDs"
+            .to_owned(),
         "`value` must be the LAST ID that was used: the next ID will be value + 1".to_owned(),
         format!(
-            "if `value` is the next unused ID instead, that ID is skipped, which is safe; to avoid the gap, run this before any client opens the sequence, with literal numbers: UPDATE {table} SET value = V - 1 WHERE name = 'N' IF value = V"
+            "if `value` is the next unused ID instead, that ID is skipped, which is safe; to avoid \
+             the gap, run this before any client opens the sequence, with literal numbers: UPDATE \
+             {table} SET value = V - 1 WHERE name = 'N' IF value = V"
         ),
     ]
 }
@@ -183,7 +205,11 @@ mod tests {
         assert_eq!(warnings.len(), 3, "{warnings:#?}");
         assert!(warnings[0].starts_with("on 10.0.0.1, `paxos_variant` is `v1`"), "{}", warnings[0]);
         assert!(warnings[1].starts_with("on 10.0.0.2, reads may miss"), "{}", warnings[1]);
-        assert!(warnings[2].starts_with("on 10.0.0.1, 10.0.0.3, `commitlog_sync` is"), "{}", warnings[2]);
+        assert!(
+            warnings[2].starts_with("on 10.0.0.1, 10.0.0.3, `commitlog_sync` is"),
+            "{}",
+            warnings[2]
+        );
         assert!(warnings[2].contains("process crash"), "{warnings:?}");
         // With `batch` and a period the node refuses to start.
         assert!(warnings[2].contains("set `commitlog_sync: batch`"), "{warnings:?}");

@@ -35,35 +35,7 @@ const ALL: [Action; 27] = [
 fn statement_texts_are_stable() {
     let tables = Tables::new("shop", "");
     let texts: Vec<_> = ALL.iter().map(|action| action.text(&tables)).collect();
-    let expected = [
-        "SELECT node, value, created, start_value, increment_by, min_value, max_value, strict, retired, WRITETIME(node) AS node_written, WRITETIME(value) AS value_written FROM shop.counters WHERE name = ?",
-        "SELECT node, value FROM shop.counters WHERE name = ?",
-        "SELECT name FROM shop.counters WHERE name = ?",
-        "UPDATE shop.counters SET node = ?, value = ? WHERE name = ? IF value = ? AND node = ? AND created = ?",
-        "UPDATE shop.counters SET node = ?, value = ? WHERE name = ? IF value = ? AND node = ? AND created = null",
-        "UPDATE shop.counters SET node = ?, value = ? WHERE name = ? IF value = ? AND created = null",
-        "UPDATE shop.counters SET min_value = ?, max_value = ? WHERE name = ? IF created = ? AND min_value = ? AND max_value = ?",
-        "UPDATE shop.counters SET retired = true WHERE name = ? IF value = ? AND node = ? AND created = ?",
-        "UPDATE shop.counters SET retired = true WHERE name = ? IF value = ? AND node = ? AND created = null",
-        "UPDATE shop.counters SET retired = true WHERE name = ? IF value = ? AND created = null",
-        "UPDATE shop.counters SET node = ?, value = ?, created = ?, start_value = ?, increment_by = ?, min_value = ?, max_value = ?, strict = ?, retired = false WHERE name = ? IF value = ? AND node = ? AND created = ?",
-        "UPDATE shop.counters SET node = ?, value = ?, created = ?, start_value = ?, increment_by = ?, min_value = ?, max_value = ?, strict = ?, retired = false WHERE name = ? IF value = ? AND node = ? AND created = null",
-        "UPDATE shop.counters SET node = ?, value = ?, created = ?, start_value = ?, increment_by = ?, min_value = ?, max_value = ?, strict = ?, retired = false WHERE name = ? IF value = ? AND created = null",
-        "INSERT INTO shop.counters (name, node, value, created, start_value, increment_by, min_value, max_value, strict, retired) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?) IF NOT EXISTS",
-        "SELECT created FROM shop.sequences WHERE name = ?",
-        "SELECT name FROM shop.sequences WHERE name = ?",
-        "INSERT INTO shop.sequences (name, created, created_at) VALUES (?, ?, toTimestamp(now())) IF NOT EXISTS",
-        "UPDATE shop.sequences SET created = ? WHERE name = ? IF created = ?",
-        "SELECT name, node, value, created, start_value, increment_by, min_value, max_value, strict, retired, WRITETIME(node) AS node_written, WRITETIME(value) AS value_written FROM shop.counters LIMIT ?",
-        "SELECT name, node, value, created, start_value, increment_by, min_value, max_value, strict, retired, WRITETIME(node) AS node_written, WRITETIME(value) AS value_written FROM shop.counters WHERE token(name) > token(?) LIMIT ?",
-        "SELECT name FROM shop.sequences LIMIT ?",
-        "SELECT name FROM shop.sequences WHERE token(name) > token(?) LIMIT ?",
-        "SELECT value FROM shop.lseq_meta WHERE key = 'format'",
-        "INSERT INTO shop.lseq_meta (key, value) VALUES ('format', '1') IF NOT EXISTS",
-        "INSERT INTO shop.reservations (name, day, last, attempt, kind, first, before_value, before_attempt, given, client, at) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-        "SELECT last, attempt, kind, first, before_value, before_attempt, given, client, at FROM shop.reservations WHERE name = ? AND day = ? AND last >= ? LIMIT ?",
-        "SELECT last, attempt, kind, first, before_value, before_attempt, given, client, at FROM shop.reservations WHERE name = ? AND day = ? AND last <= ? ORDER BY last DESC LIMIT ?",
-    ];
+    let expected: Vec<_> = include_str!("expected.txt").lines().collect();
     assert_eq!(texts, expected);
 }
 
