@@ -89,7 +89,7 @@ fn each_wrong_argument_is_named() {
     );
     assert_snapshot!(errors, @"
     invalid value '3' for '--replication <DC=N,...>': write DATACENTER=N, as in dc1=3,dc2=3
-    invalid value 'dc1=3,dc2' for '--replication <DC=N,...>': replication `dc1=3,dc2`: write a number of replicas, as 3, or one for each datacenter, as dc1=3,dc2=3
+    invalid value 'dc1=3,dc2' for '--replication <DC=N,...>': invalid replication `dc1=3,dc2`; expected a replication factor such as 3, or one per datacenter such as dc1=3,dc2=3
     invalid value '0' for '--rf <N>': write a whole number, at least 1
     invalid value '9223372036854775808' for '--max <ID>': number too large to fit in target type
     the argument '--max <ID>' cannot be used with '--type <TYPE>'
@@ -163,7 +163,7 @@ fn wrong_stores() {
     assert_snapshot!(env.run(&["list", "--store", "sqlite:."]), @"
     --- exit 1
     error: sqlite:. rejected the request
-    caused by: [FOLDER] is a folder
+    caused by: [FOLDER] is a directory
 
     hint: name a file in it, as in `sqlite:[FOLDER]/ids.db`
     ");
@@ -172,14 +172,14 @@ fn wrong_stores() {
     error: sqlite:absent.db rejected the request
     caused by: [FOLDER]/absent.db does not exist
 
-    hint: is the path right? `lseq --store sqlite:absent.db init` makes the file, and so does creating a sequence
+    hint: check the path; `lseq --store sqlite:absent.db init` or creating a sequence creates the file
     ");
     assert_snapshot!(env.run(&["create", "x", "--store", "sqlite:absent/ids.db"]), @"
     --- exit 1
     error: sqlite:absent/ids.db rejected the request
-    caused by: the folder [FOLDER]/absent does not exist
+    caused by: the directory [FOLDER]/absent does not exist
 
-    hint: make it with `mkdir -p [FOLDER]/absent`
+    hint: create it with `mkdir -p [FOLDER]/absent`
     ");
     assert_snapshot!(env.run(&["create", "x", "--store", "sqlite:text.db"]), @"
     --- exit 1
@@ -187,7 +187,7 @@ fn wrong_stores() {
     caused by: [FOLDER]/text.db is not a SQLite database
     caused by: Error code 26: file is not a database
 
-    hint: is the path right? if sequences were in this file, stop all clients and restore it from a backup, then move every sequence beyond each id ever given: `lseq --store sqlite:text.db advance NAME --above N`, for one that the backup lacks with `--recreate` and the flags that `lseq --store sqlite:text.db create` had
+    hint: check the path; if this file held sequences, stop all clients, restore it from a backup, then advance every sequence past all IDs ever issued with `lseq --store sqlite:text.db advance NAME --above N`; for a sequence missing from the backup, add `--recreate` and its original `lseq --store sqlite:text.db create` flags
     ");
     let errors = env.usage_errors(
         "configuration file; --help shows how it is written",
@@ -199,12 +199,12 @@ fn wrong_stores() {
          list --store scylla://127.0.0.1/shop?datacentre=x",
     );
     assert_snapshot!(errors, @"
-    no store has the URL scheme `postgres:`; this build knows sqlite:FILE, cassandra://HOST/KEYSPACE and scylla://HOST/KEYSPACE
-    the store's URL begins with no scheme; this build knows sqlite:FILE, cassandra://HOST/KEYSPACE and scylla://HOST/KEYSPACE
-    the store's URL names no file; write sqlite:FILE
-    it is not clear which file sqlite://ids.db is; write sqlite:ids.db for one in this folder, or sqlite:/ids.db
-    the store URL names no keyspace: write cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]
-    parameter 1 of the store URL is not known: the known ones are dc, tls, ca, cert, key, prefix, request_timeout, map
+    unknown store URL scheme `postgres:`; this build supports sqlite:FILE, cassandra://HOST/KEYSPACE and scylla://HOST/KEYSPACE
+    the store URL has no scheme; this build supports sqlite:FILE, cassandra://HOST/KEYSPACE and scylla://HOST/KEYSPACE
+    the store URL names no file; expected sqlite:FILE
+    sqlite://ids.db is ambiguous; use sqlite:ids.db for a relative path or sqlite:/ids.db for an absolute oneids.db
+    the store URL names no keyspace; expected cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]
+    parameter 1 of the store URL is unknown; expected one of dc, tls, ca, cert, key, prefix, request_timeout, map
     ");
     assert!(!exists(&env.path("absent.db")));
 }
@@ -216,10 +216,10 @@ fn a_cluster_that_is_not_there() {
     assert_snapshot!(env.run(&["list", "--store", "cassandra://127.0.0.1:1/shop", "--timeout", "2s"]), @"
     --- exit 4
     error: cassandra://127.0.0.1:1/shop was not available for [TIME]
-    caused by: can't connect
+    caused by: cannot connect
     caused by: connection refused
 
-    hint: is the cluster up, and are host and port right?
+    hint: check that the cluster is running and that the host and port are correct
     ");
     assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
     let absent = ["--store", "cassandra://127.0.0.1:1/shop", "--timeout", "1s"];
@@ -249,9 +249,9 @@ fn a_file_of_a_later_version() {
     assert_snapshot!(env.run(&["alloc", "orders"]), @"
     --- exit 1
     error: sqlite:ids.db rejected the request
-    caused by: [FOLDER]/ids.db has tables of format 2, and this version of lamport-seq knows format 1
+    caused by: [FOLDER]/ids.db has tables of format 2, but this version of lamport-seq supports only format 1
 
-    hint: use the version of lamport-seq that made the file, or a later one
+    hint: use the version of lamport-seq that created the file, or a later one
     ");
 }
 

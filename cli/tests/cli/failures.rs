@@ -16,7 +16,7 @@ fn a_busy_store_has_changed_nothing() {
     caused by: [FOLDER]/ids.db is locked by another process
     caused by: Error code 5: database is locked
 
-    hint: who has it open? `fuser -v FILE` tells
+    hint: find the process with `fuser -v FILE`
     ");
     other.execute_batch("ROLLBACK").unwrap();
     assert_eq!(env.done(&["alloc", "orders"]), "1\n");
@@ -36,10 +36,10 @@ fn an_unknown_outcome_has_an_exit_code_of_its_own() {
     assert_snapshot!(errors, @"
     error: only [N] of 40 ids were given
     caused by: sqlite:[FOLDER]/ids.db: the outcome of the last write is unknown; any IDs it reserved are burned
-    caused by: [FOLDER]/ids.db can't be read or written while a transaction was being committed
+    caused by: [FOLDER]/ids.db cannot be read or written while a transaction was being committed
     caused by: Error code 778: disk I/O error
 
-    hint: is the disk full? does the system's log tell of errors of the disk?
+    hint: check the free disk space, and the system log for disk errors
     ");
     // What was printed is valid, and is not given again.
     let next = ids(env.done(&["alloc", "orders"]).as_bytes());

@@ -116,7 +116,7 @@ fn live_a_table_that_was_made_by_hand_is_adopted() {
     live.env.refuses(1, "--adopt", &["init"]);
     let adopted = live.run(&["init", "--adopt"]);
     assert!(adopted.contains("--- exit 0\n") && adopted.contains("ALTER TABLE"), "{adopted}");
-    assert!(adopted.contains("must be the LAST id"), "it says what `value` must mean: {adopted}");
+    assert!(adopted.contains("must be the LAST ID"), "it says what `value` must mean: {adopted}");
     assert_eq!(live.env.done(&["alloc", "old", "--count", "2"]), "42\n43\n");
     let twice = live.env.done(&["init", "--adopt"]);
     assert!(!twice.contains("ALTER TABLE"), "{twice}");
@@ -131,13 +131,13 @@ fn live_tables_are_made_once() {
     error: cassandra://[HOSTS]/[KEYSPACE] rejected the request
     caused by: there is no keyspace "[KEYSPACE]"
 
-    hint: `lseq init --rf 3` makes it, with three copies in each datacenter
+    hint: create it with `lseq init --rf 3`, which uses three replicas per datacenter
     "#);
     let refused = live.run(&["init"]);
     assert!(refused.starts_with("--- exit 2\nerror: how many replicas"), "{refused}");
     let (_, rest) = refused.split_once("The cluster has ").unwrap();
     let datacenter = rest.split(' ').next().unwrap();
-    assert!(rest.starts_with(&format!("{datacenter} (3 nodes): say `--rf N`")), "{refused}");
+    assert!(rest.starts_with(&format!("{datacenter} (3 nodes); pass `--rf N`")), "{refused}");
     let elsewhere = ["init", "--replication", "nowhere=3"];
     live.env.refuses(2, "there is no datacenter `nowhere`", &elsewhere);
     live.env.refuses(2, "can't hold 4 replicas", &["init", "--rf", "4"]);
@@ -164,7 +164,7 @@ fn live_tables_are_made_once() {
         name text PRIMARY KEY,
         created uuid,
         created_at timestamp
-    ) WITH comment = 'Births of the sequences of lamport-seq: never deleted'
+    ) WITH comment = 'Creation records of lamport-seq: never deleted'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 864000;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".lseq_meta (
@@ -196,7 +196,7 @@ fn live_tables_are_made_once() {
         client text,
         at timestamp,
         PRIMARY KEY ((name, day), last, attempt, kind)
-    ) WITH comment = 'Who reserved which ids of lamport-seq, and when'
+    ) WITH comment = 'Reservation records of lamport-seq'
         AND default_time_to_live = 7776000
         AND gc_grace_seconds = 86400
         AND compaction = {'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'DAYS', 'compaction_window_size': 3};
@@ -213,7 +213,7 @@ fn live_tables_are_made_once() {
     ");
     assert_snapshot!(live.run(&["init", "--rf", "3", "--json"]), @r#"
     --- exit 0
-    {"note":"keyspace [KEYSPACE] is there already: its replication is left as it is"}
+    {"note":"keyspace [KEYSPACE] already exists; its replication is unchanged"}
     {"note":"everything is there already: nothing was changed"}
     "#);
     assert_snapshot!(live.run(&["list"]), @"");

@@ -51,7 +51,7 @@ fn a_tail_that_nobody_sees_makes_no_new_store() {
     ");
     assert_snapshot!(env.run(&[&alloc[..], &["--store", "sqlite:my%20ids.db"]].concat()), @"
     --- exit 2
-    error: there is no file my%20ids.db, and none is made under this name: a `%` stands for itself here; write sqlite:FILE with the plain path
+    error:  does not exist and was not created: percent-encoding is not supported; use sqlite:FILE with a plain path
 
     hint: it comes from --store, LSEQ_STORE or the configuration file; --help shows how it is written
     ");
@@ -71,7 +71,7 @@ fn a_file_that_is_there_opens_under_whatever_name_it_has() {
     env.copy("ids.db", "old.db");
     assert_snapshot!(env.run(&["alloc", "orders", "--store", "sqlite:old.db\r"]), @r"
     --- exit 2
-    error: the store's URL means the file old.db\r, and old.db is there too: move one of them away, and advance the sequences of the other beyond its ids
+    error: the store URL names the file old.db\r, but old.db also exists; move one of them away, and advance the remaining file's sequences past the IDs issued from both
 
     hint: it comes from --store, LSEQ_STORE or the configuration file; --help shows how it is written
     ");

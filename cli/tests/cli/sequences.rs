@@ -73,7 +73,7 @@ fn rows_that_are_no_sequences_are_shown() {
     "#);
     assert_snapshot!(env.run(&["status", "b"]), @"
     --- exit 1
-    error: sequence `b` in sqlite:[FOLDER]/ids.db has stopped: its row is corrupt: the row of sequence `b` can't be used: some columns of its definition are null, and some are not; buffered IDs are burned
+    error: sequence `b` in sqlite:[FOLDER]/ids.db has stopped: its row is corrupt: the row of sequence `b` is invalid: some columns of its definition are null, and some are not; buffered IDs are burned
 
     hint: stop its clients, find out what wrote the row, and fix it manually with a conditional update that sets `value` beyond every ID ever issued; `lseq` never modifies a corrupt row (see docs/protocol.md for the columns)
     ");
@@ -272,7 +272,7 @@ fn a_list_is_as_long_as_it_is_told() {
     error: sqlite:ids.db rejected the request
     caused by: [FOLDER]/ids.db does not exist
 
-    hint: is the path right? `lseq init` makes the file, and so does creating a sequence
+    hint: check the path; `lseq init` or creating a sequence creates the file
     ");
     env.done(&["create", "a1"]);
     env.done(&["create", "b1", "--max", "9"]);

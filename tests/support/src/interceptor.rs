@@ -118,6 +118,7 @@ operations! {
     insert(name: &'a SequenceName, row: &'a Row) -> Swapped;
     swap(name: &'a SequenceName, expected: &'a Row, change: Change) -> Swapped;
     list(after: Option<&'a SequenceName>, limit: u32) -> Vec<Listed>;
+    list_creations(after: Option<&'a SequenceName>, limit: u32) -> Vec<SequenceName>;
     read_lease(name: &'a SequenceName) -> Option<LeaseRow>;
     peek_lease(name: &'a SequenceName) -> Option<LeaseRow>;
     swap_lease(name: &'a SequenceName, change: &'a LeaseChange) -> Swapped;

@@ -153,7 +153,7 @@ fn secured_revoking_access_to_reservation_records_loses_no_ids() {
             assert!(ids.next().is_some());
         }
     });
-    assert!(first.contains("a record of reserved ids can't be written"), "{first}");
+    assert!(first.contains("cannot write reservation records"), "{first}");
     let next = ids.next().unwrap();
     assert_eq!(ids.by_ref().take(500).last(), Some(next + 500), "IDs were skipped");
     lseq.kill().unwrap();
