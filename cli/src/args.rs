@@ -1,4 +1,4 @@
-//! The command line as a whole: global options and the list of subcommands.
+//! The top-level command line: global options and subcommands.
 
 use std::cell::OnceCell;
 use std::path::PathBuf;
@@ -11,45 +11,43 @@ use crate::context::Context;
 use crate::duration;
 use crate::printer::Printer;
 
-/// What `lseq --help` ends with.
-const AFTER_HELP: &str = "\
-Stores:
-  sqlite:FILE                               a file, shared safely by the processes of one machine
+const AFTER_HELP: &str = r#"Stores:
+  sqlite:FILE                        SQLite file, safe for many processes on one machine
   cassandra://[USER@]HOST[:PORT][,HOST...]/KEYSPACE[?dc=..&tls=..&ca=..]
-  scylla://...                              alike
-  With none given, ids come from lseq/lseq.db in the user's data folder.
+  scylla://...                       Same syntax as cassandra://
+  The default store is lseq/lseq.db in the user's data directory.
 
-Environment (an option wins over it, and it wins over the file named by --config):
-  LSEQ_STORE                                the store's URL
-  LSEQ_CONFIG                               the configuration file
-  LSEQ_PASSWORD, LSEQ_PASSWORD_FILE         the password, or a file that holds it
-  RUST_LOG                                  what is logged; wins over -v
-  NO_COLOR                                  no colour
-  XDG_DATA_HOME                             the user's data folder, ~/.local/share by default
+Environment (flags override the environment, which overrides the configuration file):
+  LSEQ_STORE                         Store URL
+  LSEQ_CONFIG                        Configuration file
+  LSEQ_PASSWORD, LSEQ_PASSWORD_FILE  Store password, or a file that contains it
+  RUST_LOG                           Log filter; overrides -v
+  NO_COLOR                           Disables colored output
+  XDG_DATA_HOME                      Data directory [default: ~/.local/share]
 
-Configuration (--config FILE; none is read unless it is named, paths start where the command does):
-  store = \"cassandra://shop@10.0.0.1/ids?dc=dc1\"
-  password = \"...\"                          or password_file = \"/run/secrets/lseq\"
-  timeout = \"10s\"
-  [serve]                                   options of `lseq serve`, with _ for -
-  [doctor]                                  accept = [\"ID\", ...]: known findings of `lseq doctor`
+Configuration file (no default location; paths are relative to the working directory):
+  store = "cassandra://shop@10.0.0.1/ids?dc=dc1"
+  password = "..."                   Or password_file = "/run/secrets/lseq"
+  timeout = "10s"
+  [serve]                            Options of `lseq serve`, with _ in place of -
+  [doctor]                           accept = ["ID", ...] lists accepted `lseq doctor` findings
 
 Exit codes:
-  0  done
-  1  refused, or a check found a violation
-  2  bad arguments, environment or configuration
-  3  outcome unknown: ids may be burned, never given twice
-  4  store unavailable or busy, nothing was changed
+  0  Success
+  1  The request was refused, or a check found a violation
+  2  Invalid arguments, environment or configuration
+  3  Unknown outcome; IDs may have been burned, but are never duplicated
+  4  The store is unavailable or busy; nothing was changed
 
-With --json, standard output has one JSON object a line (`lseq COMMAND --help` says which), and
-every error, warning and note on standard error is one too:
-{\"error\":..,\"causes\":[..],\"hint\":..,\"exit\":N}, {\"warning\":..}, {\"note\":..}. So is every line that
--v or RUST_LOG logs: {\"timestamp\":..,\"level\":..,\"message\":..,\"target\":..}, and what belongs to it.";
+With --json, every output line is a JSON object. See `lseq COMMAND --help` for standard output.
+Standard error uses these forms:
+  {"error":..,"causes":[..],"hint":..,"exit":N}, {"warning":..}, {"note":..}
+  {"timestamp":..,"level":..,"message":..,"target":..} plus event fields, for log lines"#;
 
-/// Unique integer ids from Apache Cassandra, ScyllaDB or an embedded file.
+/// Unique integer IDs from Apache Cassandra, ScyllaDB or an embedded SQLite file.
 ///
-/// No id is ever printed twice, by any number of processes and machines on one store. Ids that were
-/// reserved and not printed are burned: a gap, never a duplicate.
+/// IDs are unique across all processes and machines that share a store. IDs that are reserved but
+/// not printed are burned: they leave a gap and are never reissued.
 #[derive(Debug, Parser)]
 #[command(name = "lseq", version, after_help = AFTER_HELP, arg_required_else_help = true)]
 #[command(max_term_width = 100, disable_help_subcommand = true)]
@@ -60,27 +58,27 @@ pub(crate) struct Cli {
     pub(crate) command: Command,
 }
 
-/// Options that every subcommand takes.
-#[expect(clippy::doc_markdown, reason = "the comments are help texts")]
+/// Options accepted by every subcommand.
+#[expect(clippy::doc_markdown, reason = "doc comments are help text")]
 #[derive(Args, Debug)]
 #[command(next_help_heading = "Global options")]
 pub(crate) struct Global {
-    /// Where the sequences live [env: LSEQ_STORE]
+    /// URL of the store that holds the sequences [env: LSEQ_STORE]
     #[arg(long, value_name = "URL", global = true)]
     store: Option<String>,
     /// Read the configuration from this TOML file [env: LSEQ_CONFIG]
     #[arg(long, value_name = "FILE", global = true)]
     config: Option<PathBuf>,
-    /// How long to wait for the store, as in 500ms, 10s or 2m, up to 1h [default: 10s, init 2m]
+    /// Store timeout, such as 500ms, 10s or 2m; at most 1h [default: 10s, or 2m for init]
     #[arg(long, value_name = "TIME", global = true, value_parser = duration::parse)]
     timeout: Option<Duration>,
-    /// Print one JSON object a line
+    /// Print one JSON object per line
     #[arg(long, global = true)]
     json: bool,
-    /// Log more on standard error: -v, -vv or -vvv
+    /// Increase log verbosity (-v, -vv or -vvv)
     #[arg(short, long, action = ArgAction::Count, global = true)]
     verbose: u8,
-    /// Only errors on standard error, and which file is used if no store is given
+    /// Suppress warnings and notes, except the note that the default store is in use
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     quiet: bool,
 }

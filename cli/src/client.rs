@@ -1,4 +1,4 @@
-//! A connection to the store, and the runtime that it needs.
+//! A blocking interface to the store and the Tokio runtime behind it.
 
 use std::future::IntoFuture;
 use std::pin::Pin;
@@ -11,18 +11,18 @@ use tokio::runtime::{Builder, Runtime};
 use crate::failure::Failure;
 use crate::settings::{self, Settings};
 
-/// What the driver takes as time to connect.
-const CONNECT: (Duration, Duration) = (Duration::from_millis(100), Duration::from_secs(300));
+/// The range of connect timeouts that the driver accepts.
+const CONNECT_TIMEOUT_RANGE: (Duration, Duration) =
+    (Duration::from_millis(100), Duration::from_secs(300));
 
-/// How long a store may take to close.
-const CLOSING: Duration = Duration::from_secs(1);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What runs futures, within the time that the user grants. Made only by commands that need a store.
+/// A Tokio runtime with a deadline. Only commands that need a connection start one.
 pub(crate) struct Runner {
-    /// How long a step may take.
+    /// The timeout for one operation.
     pub(crate) timeout: Duration,
     deadline: Instant,
-    /// `None` only while it is dropped.
+    /// `None` only during `drop`.
     runtime: Option<Runtime>,
 }
 
@@ -30,30 +30,30 @@ impl Runner {
     pub(crate) fn new(timeout: Duration, threads: usize) -> Result<Self, Failure> {
         let runtime = Builder::new_multi_thread().worker_threads(threads).enable_all().build();
         let runtime = runtime.map_err(|error| {
-            Failure::refused("can't start a thread")
+            Failure::refused("cannot start a thread")
                 .source(error)
-                .hint("is the limit of processes reached? `ulimit -u` shows it")
+                .hint("check the process limit with `ulimit -u`")
         })?;
         let deadline = Instant::now() + timeout;
         Ok(Self { timeout, deadline, runtime: Some(runtime) })
     }
 
-    /// Waits for `future`. The library bounds each of its calls.
+    /// Blocks on `future`. Adds no timeout, because every library call has its own.
     pub(crate) fn wait<F: IntoFuture>(&self, future: F) -> F::Output {
         let mut output = None;
         self.run(Box::pin(async { output = Some(future.into_future().await) }));
-        output.unwrap_or_else(|| unreachable!("it has ended"))
+        output.unwrap_or_else(|| unreachable!("the future has completed"))
     }
 
-    /// One type for all futures: the runtime's part takes long to compile for each.
+    /// Takes a boxed future so that `block_on`, which is slow to compile, is instantiated once.
     fn run(&self, future: Pin<Box<dyn Future<Output = ()> + '_>>) {
         match &self.runtime {
             Some(runtime) => runtime.block_on(future),
-            None => unreachable!("the runtime goes with the runner"),
+            None => unreachable!("the runtime is taken only on drop"),
         }
     }
 
-    /// What is left of the time until the first answer.
+    /// Returns the time left until the deadline, which connecting and the first request share.
     pub(crate) fn remaining(&self) -> Duration {
         let left = self.deadline.saturating_duration_since(Instant::now());
         left.max(Duration::from_millis(1))
@@ -62,14 +62,14 @@ impl Runner {
 
 impl Drop for Runner {
     fn drop(&mut self) {
-        // The command has its answer, or its error: all that is left is to close the store.
+        // The command has finished. Background tasks only need to close the store.
         if let Some(runtime) = self.runtime.take() {
-            runtime.shutdown_timeout(CLOSING);
+            runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
         }
     }
 }
 
-/// A runner with a connection.
+/// A store connection and its runtime.
 pub(crate) struct Client {
     pub(crate) store: StoreHandle,
     settings: Settings,
@@ -82,12 +82,12 @@ impl Client {
         Ok(Self { store: store(&runner, &settings, create)?, settings, runner })
     }
 
-    /// How long a step may take.
+    /// Returns the timeout for one operation.
     pub(crate) fn timeout(&self) -> Duration {
         self.settings.timeout()
     }
 
-    /// What connecting has left of the time for the first answer.
+    /// Returns the time left for the first request after connecting.
     pub(crate) fn remaining(&self) -> Duration {
         self.runner.remaining()
     }
@@ -96,7 +96,7 @@ impl Client {
         self.runner.wait(future)
     }
 
-    /// A connection of its own to the store, if that is a cluster.
+    /// Opens a separate CQL connection. Fails if the store is not a cluster.
     #[cfg(any(feature = "bench", feature = "migrate"))]
     pub(crate) fn cluster(&self) -> anyhow::Result<CqlStore> {
         cluster(&self.runner, &self.settings)
@@ -106,7 +106,7 @@ impl Client {
         Catalog::new(&self.store).timeout(self.remaining())
     }
 
-    /// Creates a sequence that an option asks for, unless it is there, with whatever definition.
+    /// Creates a sequence with the default definition, unless it exists with any definition.
     pub(crate) fn create_if_missing(&self, name: &SequenceName) -> Result<(), Error> {
         match self.wait(self.catalog().create(name, Definition::default())) {
             Ok(_) | Err(Error::AlreadyExists { .. }) => Ok(()),
@@ -115,16 +115,16 @@ impl Client {
     }
 }
 
-/// Connects to whatever the settings name. `create`: an embedded file is made if there is none.
+/// Connects to the configured store. With `create`, a missing SQLite file is created.
 pub(crate) fn store(
     runner: &Runner,
     settings: &Settings,
     create: bool,
 ) -> anyhow::Result<StoreHandle> {
-    if let Some(folder) = &settings.default_dir {
-        settings::create_folder(folder)?;
+    if let Some(dir) = &settings.default_dir {
+        settings::create_private_dir(dir)?;
     }
-    // The file in the user's data folder has a name that nobody can have mistyped.
+    // The default store is always safe to create, because its path cannot be a typo.
     let create = create || settings.default_dir.is_some();
     let mut connect = StoreHandle::connect(&settings.url).timeout(runner.timeout).create(create);
     if let Some(password) = &settings.password {
@@ -133,26 +133,29 @@ pub(crate) fn store(
     if let Some(file) = &settings.password_file {
         connect = connect.password_file(file);
     }
-    runner.wait(connect).map_err(explain)
+    runner.wait(connect).map_err(connect_error)
 }
 
-/// Connects to a cluster, for what only a cluster has.
+/// Connects to a cluster for CQL-specific operations.
 pub(crate) fn cluster(runner: &Runner, settings: &Settings) -> anyhow::Result<CqlStore> {
-    let mut options = CqlOptions::from_url(&settings.url).map_err(explain)?;
-    options = options.connect_timeout(runner.timeout.clamp(CONNECT.0, CONNECT.1));
+    let mut options = CqlOptions::from_url(&settings.url).map_err(connect_error)?;
+    options = options
+        .connect_timeout(runner.timeout.clamp(CONNECT_TIMEOUT_RANGE.0, CONNECT_TIMEOUT_RANGE.1));
     if let Some(password) = &settings.password {
         options = options.password(password);
     }
     if let Some(file) = &settings.password_file {
         options = options.password_file(file);
     }
-    runner.wait(CqlStore::connect(options)).map_err(explain)
+    runner.wait(CqlStore::connect(options)).map_err(connect_error)
 }
 
-/// An error of connecting.
-fn explain(error: Error) -> anyhow::Error {
+/// Adds a hint about where the URL is configured to invalid-option errors.
+fn connect_error(error: Error) -> anyhow::Error {
     match error {
-        Error::InvalidOption(message) => Failure::usage(message).hint(settings::ORIGIN).into(),
+        Error::InvalidOption(message) => {
+            Failure::usage(message).hint(settings::URL_SOURCE_HINT).into()
+        }
         error => error.into(),
     }
 }

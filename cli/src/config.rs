@@ -1,4 +1,4 @@
-//! The configuration file.
+//! Configuration file parser.
 
 use std::borrow::Cow;
 use std::path::PathBuf;
@@ -11,38 +11,39 @@ use toml::de::{DeTable, DeValue};
 use crate::duration;
 
 const KEYS: [&str; 4] = ["store", "password", "password_file", "timeout"];
-/// Each has options of the command of that name.
+/// Tables that hold options for the subcommand of the same name.
 const TABLES: [&str; 2] = ["serve", "doctor"];
 
-/// What a table such as `[serve]` says of one option of its command, which knows what may stand there.
+/// One entry of a table such as `[serve]`. The subcommand validates it.
 pub(crate) struct Setting {
-    /// As in `line 3`.
+    /// The location for error messages, such as `line 3`.
     pub(crate) line: String,
     pub(crate) name: String,
-    /// As a person would write it behind the option; one for each member of a list.
+    /// The value in command-line syntax. An array yields one value per element.
     pub(crate) values: Vec<String>,
 }
 
-/// What a configuration file says.
+/// A parsed configuration file.
 #[derive(Default)]
 pub(crate) struct Config {
-    /// `None`: there is no file.
+    /// `None` if no file was specified.
     pub(crate) path: Option<PathBuf>,
     pub(crate) store: Option<String>,
     pub(crate) password: Option<String>,
     pub(crate) password_file: Option<String>,
     pub(crate) timeout: Option<Duration>,
-    #[allow(dead_code, reason = "nobody asks in a build without `lseq serve`")]
+    #[allow(dead_code, reason = "unused without the `serve` feature")]
     pub(crate) serve: Vec<Setting>,
     pub(crate) doctor: Vec<Setting>,
 }
 
 impl Config {
-    /// The configuration, or what is wrong and where. No value is ever repeated: it may be a password.
+    /// Parses a configuration file. An error is a byte offset and a message, which never quotes a
+    /// value because it might be a password.
     pub(crate) fn parse(text: &str) -> Result<Self, (usize, String)> {
         let table = DeTable::parse(text).map_err(|error| {
             let at = error.span().map_or(0, |span| span.start);
-            (at, format!("not TOML: {}", error.message()))
+            (at, format!("invalid TOML: {}", error.message()))
         })?;
         let mut config = Self::default();
         for (key, value) in table.get_ref() {
@@ -63,13 +64,13 @@ impl Config {
                 return Err((at, format!("unknown key `{given}`")));
             };
             let DeValue::String(value) = value.get_ref() else {
-                return Err((at, format!("`{name}` must be a text in quotes")));
+                return Err((at, format!("`{name}` must be a quoted string")));
             };
             if value.is_empty() {
                 return Err((at, format!("`{name}` is empty")));
             }
             let value = value.to_string();
-            let is_second = match name {
+            let is_duplicate = match name {
                 "store" => config.store.replace(value).is_some(),
                 "password" => config.password.replace(value).is_some(),
                 "password_file" => config.password_file.replace(value).is_some(),
@@ -79,12 +80,12 @@ impl Config {
                     config.timeout.replace(timeout).is_some()
                 }
             };
-            if is_second {
-                return Err((at, format!("`{name}` is given twice")));
+            if is_duplicate {
+                return Err((at, format!("`{name}` is set twice")));
             }
         }
         if config.password.is_some() && config.password_file.is_some() {
-            return Err((0, "both `password` and `password_file` are given".to_owned()));
+            return Err((0, "both `password` and `password_file` are set".to_owned()));
         }
         Ok(config)
     }
@@ -94,22 +95,23 @@ fn settings(text: &str, table: &DeTable<'_>) -> Result<Vec<Setting>, (usize, Str
     let setting = |(key, value): (&Spanned<_>, &Spanned<DeValue<'_>>)| {
         let (at, name): (usize, &Cow<'_, str>) = (key.span().start, key.get_ref());
         let values = match value.get_ref() {
-            DeValue::Array(list) => list.iter().map(|one| plain(one.get_ref())).collect(),
-            one => plain(one).map(|value| vec![value]),
+            DeValue::Array(list) => list.iter().map(|one| scalar(one.get_ref())).collect(),
+            one => scalar(one).map(|value| vec![value]),
         };
-        let values = values
-            .ok_or_else(|| (at, format!("`{name}` must be a text in quotes, or a list of them")))?;
+        let values = values.ok_or_else(|| {
+            (at, format!("`{name}` must be a string, integer or boolean, or an array of those"))
+        })?;
         Ok(Setting { line: line_at(text, at), name: name.to_ascii_lowercase(), values })
     };
     table.iter().map(setting).collect()
 }
 
-/// A text, a number or a truth as it is written.
-fn plain(value: &DeValue<'_>) -> Option<String> {
+/// Converts a string, decimal integer or boolean to command-line syntax.
+fn scalar(value: &DeValue<'_>) -> Option<String> {
     match value {
         DeValue::String(text) => Some(text.to_string()),
         DeValue::Integer(number) if number.radix() == 10 => Some(number.as_str().to_owned()),
-        DeValue::Boolean(truth) => Some(truth.to_string()),
+        DeValue::Boolean(flag) => Some(flag.to_string()),
         _ => None,
     }
 }
@@ -133,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn a_server_has_a_table_with_texts_numbers_and_lists() {
+    fn serve_table_accepts_scalars_and_arrays() {
         let text = "[Serve]\nonly = ['a', 'b']\nConnections = 10\nno_password = true\n";
         let read = Config::parse(text).unwrap().serve.into_iter();
         let mut read: Vec<_> = read.map(|set| (set.line, set.name, set.values.join(" "))).collect();
@@ -145,11 +147,11 @@ mod tests {
         ];
         assert!(read.iter().map(|(l, n, v)| (&**l, &**n, &**v)).eq(expected), "{read:?}");
         assert_eq!(problem("serve = 'x'"), (0, "`serve` must be a table: [serve]".to_owned()));
-        assert!(problem("[serve]\nwait = 1.5").1.contains("`wait` must be a text"));
+        assert!(problem("[serve]\nwait = 1.5").1.contains("`wait` must be a string"));
     }
 
     #[test]
-    fn a_wrong_line_is_named_and_no_value_is_repeated() {
+    fn errors_have_a_location_and_never_quote_values() {
         assert_eq!(problem("\nstor = \"x\""), (1, "unknown key `stor`".to_owned()));
         for text in [
             "password = 5150515",
@@ -169,9 +171,8 @@ mod tests {
     }
 
     proptest::proptest! {
-        /// Whatever is changed in a file, it is one, or one clear line that keeps the password to itself.
         #[test]
-        fn any_text_is_a_configuration_or_one_clear_line(at in 0..60usize, with in "(?s).{0,3}") {
+        fn mutated_files_never_leak_the_password(at in 0..60usize, with in "(?s).{0,3}") {
             let text = "store = 'sqlite:ids.db'\npassword = \"5150515\"\ntimeout = '5s'\n";
             let changed = [&text[..at], &with, &text[at..]].concat();
             if let Err((at, problem)) = Config::parse(&changed) {

@@ -67,7 +67,7 @@ impl Context {
         if settings.default_dir.is_some() {
             // Printed even with `--quiet`: using the wrong store by accident issues duplicates.
             self.printer.important_note(&format!(
-                "no store is given, so this uses the file {}; \
+                "no store is configured, so using the file {}; \
                  for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE",
                 settings.url.trim_start_matches("sqlite:")
             ));

@@ -1,47 +1,47 @@
-//! A sequence's definition, on the command line and in the output.
+//! Command-line flags and JSON output for sequence definitions.
 
 use clap::{Args, ValueEnum};
 use lamport_seq::{Definition, Error};
 use serde_json::{Value, json};
 
-/// The flags of a definition; what is not given is PostgreSQL's default.
+/// Flags that define a sequence. The defaults match PostgreSQL.
 #[derive(Args, Clone, Copy, Debug, Default, PartialEq, Eq)]
 #[command(next_help_heading = "Definition")]
 pub(crate) struct DefinitionArgs {
-    /// The first id [default: the minimum of a rising sequence, the maximum of a falling one]
+    /// First ID [default: the minimum if ascending, the maximum if descending]
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     start: Option<i64>,
-    /// The distance from one id to the next; negative for a falling sequence [default: 1]
+    /// Step between IDs; negative for a descending sequence [default: 1]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     increment: Option<i64>,
-    /// The smallest id [default: 1, or the type's smallest for a falling sequence]
+    /// Smallest ID [default: 1, or the type's minimum if descending]
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     min: Option<i64>,
-    /// The largest id [default: the type's largest, or -1 for a falling sequence]
+    /// Largest ID [default: the type's maximum, or -1 if descending]
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     max: Option<i64>,
-    /// What the ids must fit into [default: bigint]
+    /// Integer type that the IDs must fit [default: bigint]
     #[arg(long = "type", value_name = "TYPE", ignore_case = true, conflicts_with = "max")]
     column: Option<Column>,
-    /// Give ids in the order of the calls over all clients. Nothing is buffered: an id costs a reservation, which
-    /// callers of one process who wait together share
+    /// Issue IDs in call order across all clients. Disables buffering: each ID needs a reservation,
+    /// which concurrent callers in one process share
     #[arg(long)]
     strict: bool,
 }
 
-/// What ids are stored in.
+/// The type of the column that stores the IDs.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(crate) enum Column {
     /// 32 bits: up to 2147483647
     Int,
     /// 64 bits: up to 9223372036854775807
     Bigint,
-    /// What a JavaScript number holds exactly: up to 9007199254740991
+    /// JavaScript safe integer: up to 9007199254740991
     Js,
 }
 
 impl Column {
-    /// The smallest and the largest value.
+    /// Returns the type's minimum and maximum.
     pub(crate) fn bounds(self) -> (i64, i64) {
         let safe = (1 << 53) - 1;
         match self {
@@ -53,7 +53,7 @@ impl Column {
 }
 
 impl DefinitionArgs {
-    /// Whether any flag was given.
+    /// Returns whether any definition flag was passed.
     pub(crate) fn is_given(&self) -> bool {
         *self != Self::default()
     }
@@ -81,7 +81,7 @@ impl DefinitionArgs {
     }
 }
 
-/// A definition in JSON.
+/// Converts a definition to JSON.
 pub(crate) fn object(definition: &Definition) -> Value {
     json!({
         "start_value": definition.start_value(),
@@ -92,8 +92,8 @@ pub(crate) fn object(definition: &Definition) -> Value {
     })
 }
 
-/// The members of all `objects`, as one.
-pub(crate) fn joined<const N: usize>(objects: [Value; N]) -> Value {
+/// Merges JSON objects, preserving key order.
+pub(crate) fn merge<const N: usize>(objects: [Value; N]) -> Value {
     let members = objects.into_iter().filter_map(|object| match object {
         Value::Object(members) => Some(members),
         _ => None,

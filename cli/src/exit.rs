@@ -1,22 +1,22 @@
-//! What the command tells its caller when it ends.
+//! Process exit codes.
 
 use std::process::ExitCode;
 
-/// The exit codes, as `lseq --help` lists them.
+/// The exit codes documented in `lseq --help`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[cfg_attr(feature = "bench", derive(serde::Deserialize, serde::Serialize))]
 pub(crate) enum Exit {
-    /// Done.
+    /// Success.
     Done,
-    /// Refused for good, or a check found a violation. Nothing was changed, or what was printed is valid.
+    /// A permanent failure, or a check found a violation. Any IDs already printed are valid.
     Refused,
-    /// The arguments, the environment or the configuration are wrong. Nothing was sent.
+    /// Invalid arguments, environment or configuration. No request was sent.
     Usage,
-    /// The outcome of a write is not known, or ids were reserved that could not be printed: some may be burned.
+    /// A write has an unknown outcome, or its result could not be printed. IDs may be burned.
     Unknown,
-    /// The store is not available, or busy. Nothing was changed.
+    /// The store is unavailable or busy. Nothing was changed.
     Unavailable,
-    /// `lseq lease run` has codes of its own, beside those of the command that it runs.
+    /// An exit code specific to `lseq lease run`, or passed through from its command.
     Command(u8),
 }
 

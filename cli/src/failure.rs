@@ -1,11 +1,11 @@
-//! Errors of the command itself; those of the library come as they are.
+//! Errors raised by the CLI itself. Library errors are propagated unchanged.
 
 use std::error::Error;
 use std::fmt;
 
 use crate::exit::Exit;
 
-/// Why the command refuses, and what to do about it.
+/// An error with an exit code and an optional hint.
 #[derive(Debug)]
 pub(crate) struct Failure {
     pub(crate) exit: Exit,
@@ -15,12 +15,12 @@ pub(crate) struct Failure {
 }
 
 impl Failure {
-    /// The arguments, the environment or the configuration are wrong.
+    /// Creates an error for invalid arguments, environment or configuration.
     pub(crate) fn usage(message: impl Into<String>) -> Self {
         Self::new(Exit::Usage, message)
     }
 
-    /// It could be done, and is not.
+    /// Creates an error for a valid request that was refused or failed permanently.
     pub(crate) fn refused(message: impl Into<String>) -> Self {
         Self::new(Exit::Refused, message)
     }

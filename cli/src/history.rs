@@ -1,4 +1,4 @@
-//! What a command records of itself, for `lseq check`.
+//! History recording for `lseq check`.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -8,36 +8,35 @@ use lamport_seq::history::Recorder;
 use crate::exit::Exit;
 use crate::failure::Failure;
 
-/// The file that this run records to.
+/// The history file that this process appends to.
 pub(crate) struct History {
     path: PathBuf,
     pub(crate) recorder: Recorder,
 }
 
 impl History {
-    /// Begins to record, before anything is sent.
+    /// Opens the history file. Call this before sending any request.
     pub(crate) fn start(path: &Path) -> Result<Self, Failure> {
-        let recorder = Recorder::to_file(path).map_err(|error| refusal(path, error))?;
+        let recorder = Recorder::to_file(path).map_err(|error| open_error(path, error))?;
         Ok(Self { path: path.to_owned(), recorder })
     }
 
-    /// Fails if something was not recorded. An id that is not in the history is not printed: it would be missed.
-    pub(crate) fn is_whole(&self) -> Result<(), Failure> {
+    /// Fails if an event was not recorded. Unrecorded IDs must not be printed, because `lseq check`
+    /// would not see them.
+    pub(crate) fn ensure_complete(&self) -> Result<(), Failure> {
         let Some(why) = self.recorder.failure() else { return Ok(()) };
-        let message = "ids were reserved that can't be recorded; they are burned";
+        let message = "the reserved IDs could not be recorded and are burned";
         let failure = Failure::new(Exit::Unknown, message);
-        let cause = format!("can't write the history {}: {why}", self.path.display());
-        Err(failure
-            .source(cause)
-            .hint("make room, and run it again: the ids that come then are new"))
+        let cause = format!("cannot write the history {}: {why}", self.path.display());
+        Err(failure.source(cause).hint("free up disk space and retry to get new IDs"))
     }
 }
 
-fn refusal(path: &Path, error: io::Error) -> Failure {
+fn open_error(path: &Path, error: io::Error) -> Failure {
     let hint = if error.kind() == io::ErrorKind::WouldBlock {
-        "each process that runs at the same time needs a file of its own; `lseq check` takes many"
+        "use a separate file for each concurrent process; `lseq check` accepts several"
     } else {
-        "a history is a regular file in a folder that exists, and is appended to"
+        "specify a writable regular file in an existing directory"
     };
-    Failure::usage(format!("can't record to {}", path.display())).source(error).hint(hint)
+    Failure::usage(format!("cannot record to {}", path.display())).source(error).hint(hint)
 }

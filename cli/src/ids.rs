@@ -1,40 +1,40 @@
-//! Ids as lines, quickly: a hundred million take no more memory than ten.
+//! Fast, constant-memory output of ID ranges.
 
 use std::io::{self, Write};
 
 use lamport_seq::IdRange;
 
-/// What one write may hold for a pipe to take it whole or not at all (`PIPE_BUF` on Linux): a command that is
-/// killed leaves no half id behind, which would look like another id.
-const WRITE: usize = 4096;
-/// Room for the longest line.
-const LINE: usize = 32;
+/// The largest atomic write to a pipe (`PIPE_BUF` on Linux). Atomic writes ensure that a killed
+/// process leaves no truncated ID, which would read as a different ID.
+const MAX_WRITE: usize = 4096;
+/// An upper bound on the length of one line, in bytes.
+const MAX_LINE: usize = 32;
 
-/// Writes ids one a line, in writes of whole lines.
+/// Writes one ID per line and never splits a line across writes.
 pub(crate) struct IdWriter<W> {
     out: W,
-    buffer: [u8; WRITE],
+    buffer: [u8; MAX_WRITE],
     filled: usize,
-    before: &'static [u8],
-    after: &'static [u8],
+    prefix: &'static [u8],
+    suffix: &'static [u8],
 }
 
 impl<W: Write> IdWriter<W> {
-    /// Plain numbers, or `{"id":N}` with `json`.
+    /// Creates a writer of plain numbers, or of `{"id":N}` objects if `json` is set.
     pub(crate) fn new(out: W, json: bool) -> Self {
-        let (before, after): (&[u8], &[u8]) =
+        let (prefix, suffix): (&[u8], &[u8]) =
             if json { (b"{\"id\":", b"}\n") } else { (b"", b"\n") };
-        Self { out, buffer: [0; WRITE], filled: 0, before, after }
+        Self { out, buffer: [0; MAX_WRITE], filled: 0, prefix, suffix }
     }
 
-    /// Writes all ids of `range`; when it returns, they have been handed to the operating system.
+    /// Writes and flushes all IDs in `range`.
     pub(crate) fn write(&mut self, range: IdRange) -> io::Result<()> {
         let mut digits = itoa::Buffer::new();
         for id in range {
-            if self.filled > WRITE - LINE {
+            if self.filled > MAX_WRITE - MAX_LINE {
                 self.flush()?;
             }
-            for part in [self.before, digits.format(id).as_bytes(), self.after] {
+            for part in [self.prefix, digits.format(id).as_bytes(), self.suffix] {
                 self.buffer[self.filled..self.filled + part.len()].copy_from_slice(part);
                 self.filled += part.len();
             }
@@ -53,7 +53,7 @@ impl<W: Write> IdWriter<W> {
 mod tests {
     use super::*;
 
-    /// Keeps each write apart.
+    /// Records each write separately.
     #[derive(Default)]
     struct Writes(Vec<Vec<u8>>);
 
@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn every_write_is_whole_lines_that_a_pipe_takes_at_once() {
+    fn writes_are_complete_lines_within_pipe_buf() {
         for (first, last, step) in [
             (1, 100_000, 1),
             (-12_345, 12_345, 1),
@@ -87,7 +87,9 @@ mod tests {
             let range = IdRange::new(first, last, step).unwrap();
             for json in [false, true] {
                 let writes = written(range, json);
-                assert!(writes.iter().all(|write| write.len() <= WRITE && write.ends_with(b"\n")));
+                assert!(
+                    writes.iter().all(|write| write.len() <= MAX_WRITE && write.ends_with(b"\n"))
+                );
                 let lines = String::from_utf8(writes.concat()).unwrap();
                 let line = |id: i64| {
                     if json { format!("{{\"id\":{id}}}") } else { id.to_string() }

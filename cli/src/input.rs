@@ -1,4 +1,4 @@
-//! The variables and files in which a person says what `lseq` is to do, read by the library's rules.
+//! Reads environment variables, configuration files and password files.
 
 use std::env::{self, VarError};
 use std::path::{Path, PathBuf};
@@ -9,10 +9,10 @@ use lamport_seq::text;
 use crate::config::Config;
 use crate::failure::Failure;
 
-/// What a person has written by hand is smaller, in bytes.
-const LARGEST: u64 = 64 * 1024;
+/// The size limit for configuration and password files, in bytes.
+const MAX_FILE_SIZE: u64 = 64 * 1024;
 
-/// An environment variable. One that is set but empty is a mistake, not a wish.
+/// Reads an environment variable. An empty value is an error, since it is usually a mistake.
 pub(crate) fn variable(name: &str) -> Result<Option<String>, Failure> {
     match env::var(name) {
         Ok(value) if value.is_empty() => {
@@ -25,13 +25,13 @@ pub(crate) fn variable(name: &str) -> Result<Option<String>, Failure> {
     }
 }
 
-/// An environment variable that names a file or a folder.
+/// Reads a path from an environment variable.
 pub(crate) fn path_variable(name: &str) -> Result<Option<PathBuf>, Failure> {
     let Some(value) = variable(name)? else { return Ok(None) };
     text::path(&value).map(Some).map_err(|why| Failure::usage(format!("{name} {why}")))
 }
 
-/// An environment variable that holds a password.
+/// Reads a password from an environment variable.
 pub(crate) fn password_variable(name: &str) -> Result<Option<String>, Failure> {
     let Some(value) = variable(name)? else { return Ok(None) };
     match text::password(&value) {
@@ -40,48 +40,51 @@ pub(crate) fn password_variable(name: &str) -> Result<Option<String>, Failure> {
     }
 }
 
-/// The password in the variable `name`, or in the file that the variable `name`_FILE names.
+/// Reads a password from the variable `name`, or from the file named by `{name}_FILE`.
 pub(crate) fn environment_password(
     name: &str,
-    patience: Duration,
+    timeout: Duration,
 ) -> Result<Option<String>, Failure> {
     let in_file = format!("{name}_FILE");
     match (password_variable(name)?, path_variable(&in_file)?) {
-        (Some(_), Some(_)) => Err(Failure::usage(format!("both {name} and {in_file} are set"))
-            .hint("unset the one that is not meant")),
+        (Some(_), Some(_)) => {
+            Err(Failure::usage(format!("both {name} and {in_file} are set"))
+                .hint("unset one of them"))
+        }
         (Some(password), None) => Ok(Some(password)),
-        (None, Some(file)) => read_password(&file, patience).map(Some),
+        (None, Some(file)) => read_password(&file, timeout).map(Some),
         (None, None) => Ok(None),
     }
 }
 
 /// Reads the configuration file.
-pub(crate) fn configuration(path: &Path, patience: Duration) -> Result<Config, Failure> {
-    let text = text::read(path, LARGEST, patience).map_err(|error| {
-        Failure::usage(format!("can't read the configuration file {}", path.display()))
+pub(crate) fn configuration(path: &Path, timeout: Duration) -> Result<Config, Failure> {
+    let text = text::read(path, MAX_FILE_SIZE, timeout).map_err(|error| {
+        Failure::usage(format!("cannot read the configuration file {}", path.display()))
             .source(error)
-            .hint("--config and LSEQ_CONFIG name a TOML file; leave them out to use none")
+            .hint("set --config or LSEQ_CONFIG to a TOML file, or omit both")
     })?;
     let config = Config::parse(&text).map_err(|(at, problem)| {
         let line = text::line_at(&text, at);
         Failure::usage(format!("{}, {line}: {problem}", path.display())).hint(
-            "its keys are store, password, password_file and timeout, all with a text as value: timeout = \"10s\"; the tables [serve] and [doctor] are for the commands of these names",
+            "valid entries are the strings store, password, password_file and timeout, and the \
+             tables [serve] and [doctor]",
         )
     })?;
     Ok(Config { path: Some(path.to_owned()), ..config })
 }
 
-/// The one line of the file.
-pub(crate) fn read_password(file: &Path, patience: Duration) -> Result<String, Failure> {
-    let complaint = |problem: &str| {
+/// Reads a password from a file that contains a single line.
+pub(crate) fn read_password(file: &Path, timeout: Duration) -> Result<String, Failure> {
+    let invalid = |problem: &str| {
         Failure::usage(format!("the password file {} {problem}", file.display()))
-            .hint("it holds the password and nothing else")
+            .hint("the file must contain only the password")
     };
-    let text = text::read(file, LARGEST, patience)
-        .map_err(|error| complaint("can't be read").source(error))?;
+    let text = text::read(file, MAX_FILE_SIZE, timeout)
+        .map_err(|error| invalid("cannot be read").source(error))?;
     match text::password(&text) {
         Ok(password) => Ok(password.to_owned()),
-        Err(why) => Err(complaint(&why.to_string())),
+        Err(why) => Err(invalid(&why.to_string())),
     }
 }
 
@@ -89,11 +92,11 @@ pub(crate) fn read_password(file: &Path, patience: Duration) -> Result<String, F
 mod tests {
     use super::*;
 
-    /// A byte-order mark was sent as a part of the password.
+    /// Regression: a byte order mark was sent as part of the password.
     #[test]
-    fn a_password_file_is_read_however_it_was_saved() {
-        let folder = tempfile::tempdir().unwrap();
-        let path = folder.path().join("password");
+    fn password_file_accepts_bom_crlf_and_utf16() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("password");
         let wide: Vec<u8> =
             "\u{feff}s3 \u{e9} \r\n".encode_utf16().flat_map(u16::to_le_bytes).collect();
         for saved in ["s3 \u{e9} ", "\u{feff}s3 \u{e9} ", "s3 \u{e9} \r\n", "\ns3 \u{e9} \n\n"] {

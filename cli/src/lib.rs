@@ -26,7 +26,7 @@ mod usage;
 
 use std::process::ExitCode;
 
-use clap::Parser;
+use clap::{CommandFactory as _, Parser as _};
 
 use crate::args::Cli;
 use crate::exit::Exit;
@@ -48,7 +48,7 @@ pub fn main() -> ExitCode {
 
 fn run(cli: Cli) -> Exit {
     let context = cli.global.context();
-    match commands::run(cli.command, &context) {
+    match commands::run(cli.command, &context, Cli::command) {
         Ok(exit) => exit,
         Err(error) => report::report(&error, &context),
     }

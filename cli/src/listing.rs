@@ -1,4 +1,4 @@
-//! Lists, which come from the store a page at a time.
+//! Paginated output shared by `lseq list` and `lseq lease list`.
 
 use std::fmt::Write as _;
 
@@ -9,19 +9,18 @@ use serde_json::{Value, json};
 use crate::context::Context;
 use crate::printer::Printer;
 
-/// How many rows are asked for at a time.
-const PAGE: u32 = 500;
+const PAGE_SIZE: u32 = 500;
 
-/// A name, and what it belongs to, or what is wrong with its row.
+/// A name and either its item or the reason why the row is corrupt.
 pub(crate) type Row<L> = (SequenceName, Result<L, String>);
 
-/// What there are lists of.
+/// An item that can be listed.
 pub(crate) trait Listed: Sized {
-    /// Its name in JSON.
+    /// The JSON key for the item's name.
     const KIND: &'static str;
-    /// Stands above the columns. The name comes last, so that they stand still whatever comes on later pages.
+    /// The table header. Names come last, so long names on later pages keep the columns aligned.
     const HEADING: &'static str;
-    /// The columns of a row that is corrupt.
+    /// Placeholder columns for a corrupt row.
     const CORRUPT: &'static str;
 
     async fn page(
@@ -35,7 +34,7 @@ pub(crate) trait Listed: Sized {
     fn object(&self) -> Value;
 }
 
-/// Prints what has a name that begins with `prefix`, at most `limit` lines, and returns how many of them are corrupt.
+/// Prints up to `limit` items whose names start with `prefix`. Returns how many were corrupt.
 pub(crate) fn print<L: Listed>(context: &Context, prefix: &str, limit: u64) -> anyhow::Result<u64> {
     let client = context.connect()?;
     let is_json = context.printer.is_json();
@@ -43,8 +42,8 @@ pub(crate) fn print<L: Listed>(context: &Context, prefix: &str, limit: u64) -> a
     let mut after: Option<SequenceName> = None;
     let (mut printed, mut corrupt) = (0, 0);
     loop {
-        let page = client.wait(L::page(&catalog, after.as_ref(), PAGE))?;
-        let is_last = page.len() < PAGE as usize;
+        let page = client.wait(L::page(&catalog, after.as_ref(), PAGE_SIZE))?;
+        let is_last = page.len() < PAGE_SIZE as usize;
         after = page.last().map(|(name, _)| name.clone());
         let mut lines = String::new();
         for (name, row) in page.iter().filter(|(name, _)| name.as_str().starts_with(prefix)) {
@@ -71,7 +70,7 @@ pub(crate) fn print<L: Listed>(context: &Context, prefix: &str, limit: u64) -> a
         if is_last || printed == limit {
             return Ok(corrupt);
         }
-        // Connecting is over: from now on every page has the whole timeout.
+        // Only the first page shares its timeout with connecting.
         catalog = catalog.timeout(client.timeout());
     }
 }

@@ -1,4 +1,4 @@
-//! Where all output goes through: answers to standard output, everything said about them to standard error.
+//! Prints results to standard output and diagnostics to standard error.
 
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
@@ -8,21 +8,21 @@ use serde_json::{Value, json};
 
 use crate::secret;
 
-/// How this run prints.
+/// Output settings for this invocation.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Printer {
     json: bool,
     quiet: bool,
-    /// Whether standard error is coloured.
-    colour: bool,
+    /// Whether standard error uses color.
+    color: bool,
 }
 
-/// Standard output that takes no more.
+/// A failed write to standard output.
 #[derive(Debug)]
 pub(crate) struct OutputError(io::Error);
 
 impl OutputError {
-    /// Whether the reader has gone: it has what it wanted.
+    /// Returns whether the reader closed the pipe, as `head` does.
     pub(crate) fn is_broken_pipe(&self) -> bool {
         self.0.kind() == io::ErrorKind::BrokenPipe
     }
@@ -36,7 +36,7 @@ impl From<io::Error> for OutputError {
 
 impl Display for OutputError {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("standard output can't be written")
+        f.write_str("standard output cannot be written")
     }
 }
 
@@ -54,8 +54,8 @@ const PLAIN: &str = "\x1b[0m";
 
 impl Printer {
     pub(crate) fn new(json: bool, quiet: bool) -> Self {
-        let colour = wants_colour() && io::stderr().is_terminal();
-        Self { json, quiet, colour }
+        let color = color_enabled() && io::stderr().is_terminal();
+        Self { json, quiet, color }
     }
 
     pub(crate) fn is_json(self) -> bool {
@@ -66,12 +66,12 @@ impl Printer {
         self.quiet
     }
 
-    /// Whether logs on standard error are coloured.
-    pub(crate) fn colours_errors(self) -> bool {
-        self.colour
+    /// Returns whether standard error uses color.
+    pub(crate) fn stderr_has_color(self) -> bool {
+        self.color
     }
 
-    /// The answer: `text` for people, `object` with `--json`.
+    /// Prints a command's result: `object` with `--json`, otherwise `text`.
     pub(crate) fn answer(self, text: impl Display, object: &Value) -> Result<(), OutputError> {
         if self.json {
             Self::lines(&format!("{object}\n"))
@@ -82,34 +82,34 @@ impl Printer {
         }
     }
 
-    /// Whole lines, as they are.
+    /// Writes complete lines to standard output without escaping them.
     pub(crate) fn lines(lines: &str) -> Result<(), OutputError> {
         let mut out = io::stdout().lock();
         out.write_all(lines.as_bytes())?;
         Ok(out.flush()?)
     }
 
-    /// A table's heading.
+    /// Formats a table header, in bold on a terminal.
     pub(crate) fn heading(text: &str) -> String {
-        paint(BOLD, text, wants_colour() && io::stdout().is_terminal())
+        paint(BOLD, text, color_enabled() && io::stdout().is_terminal())
     }
 
-    /// Something a person may want to know.
+    /// Prints a note unless `--quiet` is set.
     pub(crate) fn note(self, text: &str) {
-        self.say(CYAN, "note", text);
+        self.diagnostic(CYAN, "note", text);
     }
 
-    /// The same for something that must be known, also to whoever wants no notes.
+    /// Prints a note even if `--quiet` is set.
     pub(crate) fn important_note(self, text: &str) {
         Self { quiet: false, ..self }.note(text);
     }
 
-    /// Something a person should look after.
+    /// Prints a warning unless `--quiet` is set.
     pub(crate) fn warning(self, text: &str) {
-        self.say(YELLOW, "warning", text);
+        self.diagnostic(YELLOW, "warning", text);
     }
 
-    fn say(self, colour: &str, kind: &str, text: &str) {
+    fn diagnostic(self, color: &str, kind: &str, text: &str) {
         if self.quiet {
             return;
         }
@@ -117,12 +117,12 @@ impl Printer {
         if self.json {
             to_stderr(&format!("{}\n", json!({ kind: text })));
         } else {
-            let label = paint(colour, &format!("{kind}:"), self.colour);
+            let label = paint(color, &format!("{kind}:"), self.color);
             to_stderr(&format!("{label} {}\n", visible(text)));
         }
     }
 
-    /// An error: what happened, why, and what to do about it.
+    /// Prints an error with its causes and hints.
     pub(crate) fn error(self, message: &str, causes: &[String], hints: &[String], exit: u8) {
         let message = secret::redact(message);
         let clean = |texts: &[String]| texts.iter().map(|text| secret::redact(text)).collect();
@@ -132,9 +132,8 @@ impl Printer {
             let object = json!({ "error": message, "causes": causes, "hint": hint, "exit": exit });
             return to_stderr(&format!("{object}\n"));
         }
-        let line = |colour, label, text| {
-            format!("{} {}", paint(colour, label, self.colour), visible(text))
-        };
+        let line =
+            |color, label, text| format!("{} {}", paint(color, label, self.color), visible(text));
         let mut lines = vec![line(RED, "error:", &message)];
         lines.extend(causes.iter().map(|cause| line(RED, "caused by:", cause)));
         if !hints.is_empty() {
@@ -145,17 +144,18 @@ impl Printer {
     }
 }
 
-fn paint(colour: &str, text: &str, coloured: bool) -> String {
-    if coloured { format!("{colour}{text}{PLAIN}") } else { text.to_owned() }
+fn paint(color: &str, text: &str, colored: bool) -> String {
+    if colored { format!("{color}{text}{PLAIN}") } else { text.to_owned() }
 }
 
-/// One write, so that the lines of several processes do not mix. Nobody is left to tell if it fails.
+/// Uses a single write so that output from concurrent processes does not interleave. Ignores
+/// errors, since there is nowhere left to report them.
 fn to_stderr(text: &str) {
     drop(io::stderr().lock().write_all(text.as_bytes()));
 }
 
-/// <https://no-color.org>: set and not empty means none.
-fn wants_colour() -> bool {
+/// Honors <https://no-color.org> and `TERM=dumb`.
+fn color_enabled() -> bool {
     let set = |name: &str| std::env::var_os(name).is_some_and(|value| !value.is_empty());
     !set("NO_COLOR") && std::env::var_os("TERM").is_none_or(|term| term != "dumb")
 }

@@ -1,4 +1,4 @@
-//! A bar for long work, where a person watches.
+//! Progress bars for long-running commands.
 
 use std::io::{self, IsTerminal};
 use std::time::{Duration, Instant};
@@ -7,34 +7,35 @@ use indicatif::{ProgressBar, ProgressStyle};
 
 use crate::printer::Printer;
 
-/// What is over sooner needs no bar.
-const SOON: Duration = Duration::from_millis(500);
+/// Commands that finish within this time never show a bar.
+const DISPLAY_DELAY: Duration = Duration::from_millis(500);
 
-/// How far a command has come. It shows on a terminal, and only after a while.
+/// A progress bar that appears after a short delay, and only on a terminal.
 pub(crate) struct Progress {
     template: &'static str,
-    began: Instant,
-    wanted: bool,
+    started: Instant,
+    enabled: bool,
     bar: Option<ProgressBar>,
 }
 
 impl Progress {
-    /// `template`: as `indicatif` has it; `{msg}` is the message.
+    /// Creates a bar from an `indicatif` template.
     pub(crate) fn new(printer: Printer, template: &'static str) -> Self {
-        let wanted = io::stderr().is_terminal() && !printer.is_quiet() && !printer.is_json();
-        Self { template, began: Instant::now(), wanted, bar: None }
+        let enabled = io::stderr().is_terminal() && !printer.is_quiet() && !printer.is_json();
+        Self { template, started: Instant::now(), enabled, bar: None }
     }
 
-    /// For counts, whose unit is the message. It shows only if the answer goes elsewhere.
+    /// Creates a counting bar whose message is the unit. Shown only if standard output is
+    /// redirected.
     pub(crate) fn of_count(printer: Printer) -> Self {
         let template = "{bar:32} {human_pos} of {human_len} {msg}, {per_sec}, {eta} left";
         let mut progress = Self::new(printer, template);
-        progress.wanted &= !io::stdout().is_terminal();
+        progress.enabled &= !io::stdout().is_terminal();
         progress
     }
 
     pub(crate) fn update(&mut self, done: u64, total: u64, message: impl Into<String>) {
-        if !self.wanted || self.began.elapsed() < SOON {
+        if !self.enabled || self.started.elapsed() < DISPLAY_DELAY {
             return;
         }
         let bar = self.bar.get_or_insert_with(|| {

@@ -1,4 +1,4 @@
-//! How an error is shown, and which exit code it gives.
+//! Maps errors to messages, hints and exit codes.
 
 use lamport_seq::Error;
 use lamport_seq::text::{one_line, shell_word};
@@ -10,31 +10,31 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::OutputError;
 
-/// Prints `error` with its causes and what to do about it.
+/// Prints `error` with its causes and hint, and returns the exit code.
 pub(crate) fn report(error: &anyhow::Error, context: &Context) -> Exit {
     report_as(error, context, |exit| exit)
 }
 
-/// The same for a command that has exit codes of its own.
+/// Prints `error` like [`report`], translating the exit code with `map_exit`.
 pub(crate) fn report_as(
     error: &anyhow::Error,
     context: &Context,
-    own: impl FnOnce(Exit) -> Exit,
+    map_exit: impl FnOnce(Exit) -> Exit,
 ) -> Exit {
     let output = error.downcast_ref::<OutputError>();
     if output.is_some_and(OutputError::is_broken_pipe) {
-        // The reader has what it wanted.
+        // A reader that exits early, such as `head`, is not an error.
         return Exit::Done;
     }
     let Diagnostic { exit, message, causes, hint } = Diagnostic::of(error);
-    let exit = own(exit);
+    let exit = map_exit(exit);
     let hint = hint.map(|hint| on_the_same_store(&hint, context));
     let hints: Vec<String> = hint.into_iter().collect();
     context.printer.error(&message, &causes, &hints, exit.code());
     exit
 }
 
-/// All that is to be said about an error.
+/// A rendered error. Benchmark workers serialize it to report failures to their parent.
 #[derive(Debug)]
 #[cfg_attr(feature = "bench", derive(serde::Deserialize, serde::Serialize))]
 pub(crate) struct Diagnostic {
@@ -65,15 +65,16 @@ impl From<Diagnostic> for Failure {
     }
 }
 
-/// A command that is pasted must mean the store that this one was told of.
+/// Adds this invocation's `--store` and `--config` to the commands suggested in `hint`, so that
+/// they target the same store when pasted.
 pub(crate) fn on_the_same_store(hint: &str, context: &Context) -> String {
     let store = context.store.as_ref().map(|url| format!("--store {} ", shell_word(url)));
     let config = context.config.as_ref().map(|file| {
         let file = file.to_string_lossy();
         format!("--config {} ", shell_word(&file))
     });
-    let told: String = [store, config].into_iter().flatten().collect();
-    hint.replace("`lseq ", &format!("`lseq {told}"))
+    let options: String = [store, config].into_iter().flatten().collect();
+    hint.replace("`lseq ", &format!("`lseq {options}"))
 }
 
 fn exit_of(error: &anyhow::Error) -> Exit {
@@ -103,7 +104,7 @@ fn exit_of_migration(error: &lamport_seq_migrate::Error) -> Exit {
     }
 }
 
-/// The error and its causes, a line each. What a line before or after tells as well is left out.
+/// Returns one line per error in the chain, omitting lines that an adjacent line already contains.
 fn messages(error: &anyhow::Error) -> Vec<String> {
     let mut messages: Vec<String> = Vec::new();
     for cause in error.chain() {
@@ -132,24 +133,24 @@ fn hint_of(error: &anyhow::Error) -> Option<String> {
     let fallback = || {
         let hint = match error {
             Error::InvalidName(_) => {
-                "any other name will do: 1 to 255 bytes of UTF-8 in form NFC, without control characters"
+                "use 1 to 255 bytes of NFC-normalized UTF-8 without control characters"
             }
             Error::InvalidDefinition(_) => {
-                "the words and defaults are those of PostgreSQL's CREATE SEQUENCE: `lseq create --help`"
+                "options and defaults follow PostgreSQL's CREATE SEQUENCE; see `lseq create --help`"
             }
             Error::Contended { .. } => {
-                "nothing was changed: try again, with fewer clients or a larger --block"
+                "nothing was changed; retry with fewer clients or a larger --block"
             }
             Error::Unknown { .. } => {
-                "try again: what may have been reserved is burned, and is never given twice"
+                "retrying is safe: any IDs that were reserved are burned, never reissued"
             }
             Error::Unavailable { .. } => {
-                "nothing was changed: is the store up, and is its address right? --timeout waits longer"
+                "nothing was changed; check the store's address and health, or increase --timeout"
             }
             Error::NotWider { .. } => {
-                "bounds only ever move outward; a sequence of another name can have others"
+                "bounds can only be widened; create a new sequence for narrower bounds"
             }
-            Error::TimedOut { .. } => "try again, or let --timeout wait longer",
+            Error::TimedOut { .. } => "retry, or increase --timeout",
             _ => return None,
         };
         Some(hint.to_owned())

@@ -1,15 +1,15 @@
-//! Passwords that stand where they should not, and how they are kept out of sight.
+//! Detects and redacts passwords embedded in URLs.
 
-/// The `user:password` of a URL that holds one.
+/// Returns the `user:password` part of a URL, if it has one.
 ///
-/// It goes up to the last `@`, whatever is in it: a password that was not encoded must not slip through.
+/// Matches up to the last `@`, so that passwords that are not percent-encoded are found too.
 pub(crate) fn credentials(url: &str) -> Option<&str> {
     let (_, rest) = url.split_once("://")?;
     let (credentials, _) = rest.rsplit_once('@')?;
     credentials.contains(':').then_some(credentials)
 }
 
-/// `text` without the passwords that stand in this process' arguments. Nothing is printed but through here.
+/// Redacts credentials that appear in the process arguments. Applied to every diagnostic.
 pub(crate) fn redact(text: &str) -> String {
     let arguments = std::env::args_os().skip(1);
     redact_all(text, arguments.map(|argument| argument.to_string_lossy().into_owned()))
@@ -30,7 +30,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_password_is_found_however_it_is_written() {
+    fn finds_unencoded_passwords() {
         for (url, found) in [
             ("cassandra://shop:secret@host/ids", Some("shop:secret")),
             ("cassandra://:secret@host/ids", Some(":secret")),
@@ -46,7 +46,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_redacted_is_gone() {
+    fn redacts_credentials_from_messages() {
         let url = "cassandra://shop:secret@host/ids".to_owned();
         let text = format!("unexpected argument '{url}' found");
         let text = redact_all(&text, [url].into_iter());

@@ -1,4 +1,4 @@
-//! Which store, with which password and timeout: option over environment over file.
+//! Connection settings: store URL, password and timeout.
 
 use std::env;
 use std::fs::DirBuilder;
@@ -10,21 +10,21 @@ use lamport_seq::text;
 
 use crate::config::Config;
 use crate::failure::Failure;
-use crate::input::{environment_password, path_variable, read_password, variable};
+use crate::input::{environment_password, path_variable, read_password};
 use crate::secret;
 
-/// How long a step may take, unless the user says otherwise.
+/// The default timeout for one operation.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
-/// What it takes to connect.
+/// Validated connection settings.
 pub(crate) struct Settings {
     pub(crate) url: String,
     pub(crate) password: Option<String>,
     /// The file that `password` came from. The store reads it again for every new connection.
     pub(crate) password_file: Option<PathBuf>,
-    /// `None`: the user has no wish.
+    /// `None` if the user did not set a timeout.
     pub(crate) timeout: Option<Duration>,
-    /// Where the embedded file is, if no store was named.
+    /// The directory to create for the default store. `None` if a store was configured.
     pub(crate) default_dir: Option<PathBuf>,
 }
 
@@ -36,17 +36,19 @@ impl Settings {
         timeout: Option<Duration>,
     ) -> Result<Self, Failure> {
         let Some(url) = url else {
-            nothing_means_a_store(config)?;
-            return embedded(timeout);
+            reject_partial_config(config)?;
+            return default_store(timeout);
         };
         if secret::credentials(&url).is_some() {
             return Err(Failure::usage(
-                "the store's URL holds a password, which process lists and shell histories would show",
+                "the store URL contains a password, which would be visible in process lists and \
+                 shell history",
             )
-            .hint(PASSWORDS));
+            .hint(PASSWORD_HINT));
         }
-        let url = address(&url).map_err(|why| Failure::usage(why.to_string()).hint(ORIGIN))?;
-        // A file has no password, and one that is meant for a cluster does no harm.
+        let url =
+            address(&url).map_err(|why| Failure::usage(why.to_string()).hint(URL_SOURCE_HINT))?;
+        // SQLite needs no password, so ignore one that is set for a cluster.
         let (password, password_file) = if url.starts_with("sqlite:") {
             (None, None)
         } else {
@@ -55,36 +57,35 @@ impl Settings {
         Ok(Self { url, password, password_file, timeout, default_dir: None })
     }
 
-    /// How long a step may take.
+    /// Returns the timeout for one operation.
     pub(crate) fn timeout(&self) -> Duration {
         self.timeout.unwrap_or(TIMEOUT)
     }
 }
 
-/// Fails if somebody has configured a store and has not named it: ids of a file that he knows nothing of would come again.
-fn nothing_means_a_store(config: &Config) -> Result<(), Failure> {
+/// Fails if there is a configuration file or a password but no store URL. The user evidently meant
+/// a specific store, and falling back to the default one would issue duplicates.
+fn reject_partial_config(config: &Config) -> Result<(), Failure> {
     if let Some(file) = &config.path {
-        let message = format!("the configuration file {} names no store", file.display());
-        return Err(
-            Failure::usage(message).hint(format!("write `store = \"URL\"` into it: {URL_HINT}"))
-        );
+        let message = format!("the configuration file {} does not set `store`", file.display());
+        return Err(Failure::usage(message).hint(format!("add `store = \"URL\"`; {URL_HINT}")));
     }
     for name in ["LSEQ_PASSWORD", "LSEQ_PASSWORD_FILE"] {
         if env::var_os(name).is_some() {
-            let message = format!("{name} is set, and no store is given");
-            return Err(Failure::usage(message).hint(format!("set LSEQ_STORE: {URL_HINT}")));
+            let message = format!("{name} is set, but no store is configured");
+            return Err(Failure::usage(message).hint(format!("set LSEQ_STORE; {URL_HINT}")));
         }
     }
     Ok(())
 }
 
 pub(crate) const URL_HINT: &str =
-    "a store is sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE";
-/// An error about a URL says by itself what to write, but not where.
-pub(crate) const ORIGIN: &str =
-    "it comes from --store, LSEQ_STORE or the configuration file; --help shows how it is written";
-const PASSWORDS: &str = "set LSEQ_PASSWORD, LSEQ_PASSWORD_FILE or `password` in the file named by --config, \
-    and write cassandra://USER@HOST/KEYSPACE (any other @ is written %40)";
+    "use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE";
+/// URL errors explain the syntax, but not where the URL is configured.
+pub(crate) const URL_SOURCE_HINT: &str =
+    "check the URL in --store, LSEQ_STORE or the configuration file; see --help for the syntax";
+const PASSWORD_HINT: &str = "set LSEQ_PASSWORD, LSEQ_PASSWORD_FILE or `password` in the file \
+    named by --config, and use cassandra://USER@HOST/KEYSPACE (encode any other @ as %40)";
 
 /// Returns the store password, and its file if it came from one.
 fn password(
@@ -104,47 +105,48 @@ fn password(
     }
 }
 
-const ELSEWHERE: &str = "--store sqlite:FILE puts the file elsewhere";
+const LOCATION_HINT: &str = "choose another location with --store sqlite:FILE";
 
-/// A folder that an environment variable names. The XDG base directory specification has relative paths ignored.
-fn folder_variable(name: &str) -> Result<Option<PathBuf>, Failure> {
+/// Reads a directory from an environment variable. Ignores relative paths, as the XDG Base
+/// Directory Specification requires.
+fn dir_variable(name: &str) -> Result<Option<PathBuf>, Failure> {
     let path = match env::var_os(name) {
-        // A path that is no Unicode is a path.
+        // Paths need not be valid UTF-8.
         Some(value) if value.is_empty() || value.to_str().is_none() => Some(value.into()),
         _ => path_variable(name)?,
     };
     Ok(path.filter(|path| path.is_absolute()))
 }
 
-/// The file in the user's data folder, for whoever names no store.
-fn embedded(timeout: Option<Duration>) -> Result<Settings, Failure> {
-    let data = match folder_variable("XDG_DATA_HOME")? {
+/// Returns the settings for the default store, a SQLite file in the user's data directory.
+fn default_store(timeout: Option<Duration>) -> Result<Settings, Failure> {
+    let data = match dir_variable("XDG_DATA_HOME")? {
         Some(data) => Some(data),
-        None => folder_variable("HOME")?.map(|home| home.join(".local/share")),
+        None => dir_variable("HOME")?.map(|home| home.join(".local/share")),
     };
-    let Some(folder) = data.map(|data| data.join("lseq")) else {
+    let Some(dir) = data.map(|data| data.join("lseq")) else {
         let message =
-            "no store is given, and neither XDG_DATA_HOME nor HOME says where to keep a file";
+            "no store is configured, and neither XDG_DATA_HOME nor HOME is an absolute path";
         return Err(Failure::usage(message).hint(URL_HINT));
     };
-    let file = folder.join("lseq.db");
+    let file = dir.join("lseq.db");
     let Some(path) = file.to_str() else {
         let message = format!("the path {} is not UTF-8", file.display());
-        return Err(Failure::usage(message).hint(ELSEWHERE));
+        return Err(Failure::usage(message).hint(LOCATION_HINT));
     };
     let url = format!("sqlite:{path}");
-    Ok(Settings { url, password: None, password_file: None, timeout, default_dir: Some(folder) })
+    Ok(Settings { url, password: None, password_file: None, timeout, default_dir: Some(dir) })
 }
 
-/// For this user alone, as the XDG base directory specification says.
-pub(crate) fn create_folder(folder: &Path) -> Result<(), Failure> {
+/// Creates a directory with mode 0700, as the XDG Base Directory Specification requires.
+pub(crate) fn create_private_dir(dir: &Path) -> Result<(), Failure> {
     let mut builder = DirBuilder::new();
     builder.recursive(true);
     #[cfg(unix)]
     std::os::unix::fs::DirBuilderExt::mode(&mut builder, 0o700);
-    builder.create(folder).map_err(|error| {
-        Failure::refused(format!("can't create the folder {}", folder.display()))
+    builder.create(dir).map_err(|error| {
+        Failure::refused(format!("cannot create the directory {}", dir.display()))
             .source(error)
-            .hint(ELSEWHERE)
+            .hint(LOCATION_HINT)
     })
 }

@@ -1,11 +1,11 @@
-//! Signals that come to this process, one after the other.
+//! An asynchronous stream of Unix signals.
 
 use std::io;
 use std::thread;
 
 use tokio::sync::mpsc;
 
-/// From the moment it is made, these signals end nothing by themselves.
+/// Receives signals in place of their default actions.
 pub(crate) struct Signals(mpsc::UnboundedReceiver<i32>);
 
 impl Signals {
@@ -19,11 +19,11 @@ impl Signals {
         Ok(Self(receiver))
     }
 
-    /// Returns when a signal has come, and which. Can be dropped at any time.
+    /// Waits for the next signal. This method is cancel safe.
     pub(crate) async fn next(&mut self) -> i32 {
         match self.0.recv().await {
             Some(signal) => signal,
-            // The thread that sends them has gone: none comes any more.
+            // The forwarding thread has exited, so no more signals will arrive.
             None => std::future::pending().await,
         }
     }

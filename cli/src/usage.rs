@@ -1,4 +1,4 @@
-//! What the argument parser has to say, in the shape of every other error.
+//! Prints clap's errors in the same format as all other errors.
 
 use std::ffi::OsString;
 use std::io;
@@ -11,11 +11,11 @@ use crate::args::Cli;
 use crate::exit::Exit;
 use crate::printer::{OutputError, Printer};
 
-/// Prints help or version as asked for, or the error with what to do about it.
+/// Prints the requested help or version, or a usage error with hints.
 pub(crate) fn report(error: &clap::Error) -> Exit {
     match error.kind() {
         ErrorKind::DisplayHelp | ErrorKind::DisplayVersion => match error.print() {
-            // A reader that has gone has seen enough.
+            // A closed pipe, as in `lseq --help | head`, is not an error.
             Err(why) if why.kind() != io::ErrorKind::BrokenPipe => {
                 let (why, message) = ([why.to_string()], OutputError::from(why).to_string());
                 Printer::new(false, false).error(&message, &why, &[], Exit::Refused.code());
@@ -32,13 +32,14 @@ pub(crate) fn report(error: &clap::Error) -> Exit {
             let text = error.render().to_string();
             let (message, mut hints) = split(&text);
             if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand)
-                && is_left_out(name)
+                && is_compiled_out(name)
             {
-                hints =
-                    vec!["`cargo install --locked --path cli` installs all of `lseq`".to_owned()];
+                hints = vec![
+                    "`cargo install --locked --path cli` installs every subcommand".to_owned(),
+                ];
             }
             if hints.is_empty() {
-                hints.push(format!("`lseq{} --help` says more", subcommand(arguments())));
+                hints.push(format!("`lseq{} --help` shows details", subcommand(arguments())));
             }
             let printer = Printer::new(wants_json(arguments()), false);
             printer.error(&message, &[], &hints, Exit::Usage.code());
@@ -47,8 +48,8 @@ pub(crate) fn report(error: &clap::Error) -> Exit {
     }
 }
 
-/// Whether this is a subcommand that other builds have.
-fn is_left_out(name: &str) -> bool {
+/// Returns whether `name` is a subcommand whose Cargo feature is disabled.
+fn is_compiled_out(name: &str) -> bool {
     match name {
         "bench" => !cfg!(feature = "bench"),
         "migrate" => !cfg!(feature = "migrate"),
@@ -57,25 +58,25 @@ fn is_left_out(name: &str) -> bool {
     }
 }
 
-/// Whether `--json` is among the arguments that could not be parsed.
+/// Looks for `--json` in the raw arguments, since parsing has failed.
 fn wants_json(arguments: impl Iterator<Item = OsString>) -> bool {
     arguments.take_while(|argument| argument != "--").any(|argument| argument == "--json")
 }
 
-/// The arguments that name a subcommand, and one below it, each with a space before it.
+/// Returns the subcommand path with a leading space, such as `" lease run"`.
 fn subcommand(arguments: impl Iterator<Item = OsString>) -> String {
     let cli = Cli::command();
     let (mut command, mut path) = (&cli, String::new());
     for argument in arguments {
-        if let Some(below) = argument.to_str().and_then(|name| command.find_subcommand(name)) {
-            command = below;
-            path = path + " " + below.get_name();
+        if let Some(child) = argument.to_str().and_then(|name| command.find_subcommand(name)) {
+            command = child;
+            path = path + " " + child.get_name();
         }
     }
     path
 }
 
-/// The parser's text as one line and hints: its tips, and the usage.
+/// Splits clap's output into a one-line message and hints (its tips and usage line).
 fn split(text: &str) -> (String, Vec<String>) {
     let mut paragraphs = text.split("\n\n");
     let message = one_line(paragraphs.next().unwrap_or_default());
@@ -91,7 +92,7 @@ fn split(text: &str) -> (String, Vec<String>) {
                 .split(' ')
                 .take_while(|word| word.starts_with(|c: char| c.is_ascii_lowercase()))
                 .collect();
-            hints.push(format!("usage is `{usage}`; `{} --help` says more", command.join(" ")));
+            hints.push(format!("usage is `{usage}`; `{} --help` shows details", command.join(" ")));
         }
     }
     (message, hints)

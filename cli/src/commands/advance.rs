@@ -3,36 +3,36 @@
 use lamport_seq::Advance;
 use serde_json::json;
 
-use super::Context;
+use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;
 
-/// Move a sequence on, so that all its ids lie beyond a given one
+/// Advance a sequence past a given ID
 ///
-/// Only ever forward, aligned to the increment; prints the value before and after. Ids that other processes have
-/// buffered may be lower, and are still given: restart those that must not.
+/// Moves the sequence forward only, aligned to its increment, and prints the old and new values.
+/// Running clients may still issue earlier IDs from their buffers; restart them to prevent that.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: {\"sequence\":..,\"before\":..,\"after\":..,\"next\":..,\"changed\":..,\"recreated\":..,
 \"dry_run\":..,\"start_value\":..,\"increment_by\":..,\"min_value\":..,\"max_value\":..,\"strict\":..}.
-before is null if there was no row, next is null if no id is left.")]
+before is null if there was no row, next is null if no IDs remain.")]
 pub(crate) struct Args {
-    /// The sequence
+    /// Sequence name
     name: String,
-    /// The id beyond which all further ids lie
+    /// The ID that all future reservations must lie beyond
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     above: i64,
-    /// Only say what would be done
+    /// Show the result without changing anything
     #[arg(long)]
     dry_run: bool,
-    /// Consent to use more than a million ids and a hundredth of what is left, which can't be undone
+    /// Confirm irreversibly skipping more than a million IDs and 1% of those remaining
     #[arg(long)]
     yes: bool,
-    /// Bring back a sequence that was dropped or lost; first stop all its clients
+    /// Recreate a dropped or lost sequence; stop all its clients first
     ///
-    /// A dropped one keeps its definition. One that has lost its row, or its whole store, gets the definition that the flags
-    /// give. An embedded file is made if there is none.
+    /// A dropped sequence keeps its definition. If the row or the whole store was lost, the
+    /// definition comes from the flags. A missing SQLite file is created.
     #[arg(long)]
     recreate: bool,
     #[command(flatten)]
@@ -48,13 +48,10 @@ impl Args {
         let advanced = client.wait(client.catalog().advance(&name, advance))?;
         let changed = advanced.recreated || advanced.before != Some(advanced.after);
         let before = advanced.before.map_or("no row".to_owned(), |value| value.to_string());
-        let next = advanced.next.map_or("no id is left".to_owned(), |id| format!("next id {id}"));
+        let next = advanced.next.map_or("no IDs remain".to_owned(), |id| format!("next ID {id}"));
         let definition = advanced.definition;
-        let recreated = if advanced.recreated {
-            format!(", created anew: {definition}")
-        } else {
-            String::new()
-        };
+        let recreated =
+            if advanced.recreated { format!(", recreated: {definition}") } else { String::new() };
         let object = json!({
             "sequence": name.as_str(),
             "before": advanced.before,
@@ -64,15 +61,19 @@ impl Args {
             "recreated": advanced.recreated && !self.dry_run,
             "dry_run": self.dry_run,
         });
-        let object = definition::joined([object, definition::object(&definition)]);
+        let object = definition::merge([object, definition::object(&definition)]);
         let text = format!("{name}: {before} -> {}, {next}{recreated}", advanced.after);
         super::check_output(context.printer.answer(text, &object), !self.dry_run)?;
         context.printer.note(match (changed, self.dry_run) {
-            (false, _) => "it was there already: nothing was changed",
+            (false, _) => "the sequence is already past that ID; nothing was changed",
             (true, true) => "nothing was changed: this was a dry run",
-            (true, false) if advanced.recreated => "restart the clients that still run: they may give ids of the old one from memory",
+            (true, false) if advanced.recreated => {
+                "restart all running clients: they may still \
+                issue IDs buffered from the old sequence"
+            }
             (true, false) => {
-                "ids that running clients have buffered may be lower; restart those that must not give them"
+                "running clients may still issue earlier IDs from their buffers; restart them to \
+                 prevent that"
             }
         });
         Ok(Exit::Done)
@@ -89,8 +90,8 @@ impl Args {
         if self.recreate {
             advance = advance.recreate(self.definition.build()?);
         } else if self.definition.is_given() {
-            let message = "a definition goes with --recreate only";
-            let hint = "`lseq alter` widens the bounds of a sequence that is there";
+            let message = "definition options require --recreate";
+            let hint = "use `lseq alter` to widen the bounds of an existing sequence";
             return Err(Failure::usage(message).hint(hint).into());
         }
         Ok(advance)

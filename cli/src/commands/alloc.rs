@@ -7,8 +7,8 @@ use std::time::Duration;
 use lamport_seq::{Error, IdRange, Sequence, SequenceName};
 use serde_json::json;
 
-use super::Context;
 use crate::client::Client;
+use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::history::History;
@@ -16,43 +16,42 @@ use crate::ids::IdWriter;
 use crate::printer::OutputError;
 use crate::progress::Progress;
 
-/// How many ids are reserved at a time, unless --block says otherwise.
-const BLOCK: u64 = 1_000_000;
-const LARGEST_BLOCK: u64 = 1 << 30;
-/// How long to wait, after the ids are printed, until it is written down who has reserved them.
-const RECORDS: Duration = Duration::from_secs(1);
+/// The default for `--block`.
+const DEFAULT_BLOCK: u64 = 1_000_000;
+const MAX_BLOCK: u64 = 1 << 30;
+/// How long to wait for reservation records to be written after printing the IDs.
+const RECORD_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// Reserve ids and print them
+/// Allocate IDs and print them
 ///
-/// Prints ids one a line, and nothing that was not reserved: what was printed before an error is valid. It reserves
-/// exactly what it prints. If fewer ids are left than asked for, those are printed and it exits with 1. A reader that
-/// goes away, as `head` does, ends it quietly with 0; what was reserved and not read is burned, one block at most.
-/// A line counts with its line feed.
+/// Reserves exactly the requested IDs and prints one per line. Every newline-terminated line is
+/// valid, even if an error follows. If too few IDs remain, prints those and exits with 1. If the
+/// reader closes the pipe, as `head` does, exits with 0 and burns at most one block.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-With --json: {\"id\":N} for every id; with --range
+With --json: {\"id\":N} for each ID, or with --range
 {\"sequence\":..,\"first\":..,\"last\":..,\"increment\":..,\"count\":..}.")]
 pub(crate) struct Args {
-    /// The sequence
+    /// Sequence name
     name: String,
-    /// How many ids
+    /// Number of IDs to allocate
     #[arg(long, value_name = "N", default_value_t = 1)]
     #[arg(value_parser = super::count, allow_negative_numbers = true)]
     count: u64,
-    /// How many ids to reserve at a time [default: all, up to a million]
+    /// Number of IDs per reservation [default: all, up to a million]
     #[arg(long, value_name = "N", conflicts_with = "range")]
     #[arg(value_parser = block, allow_negative_numbers = true)]
     block: Option<u64>,
-    /// Create the sequence with the defaults, if there is none
+    /// Create the sequence with the default definition if it does not exist
     #[arg(long)]
     create: bool,
-    /// Print one line `FIRST LAST`, and the increment if it is not 1; all ids or none
+    /// Allocate all IDs or none and print `FIRST LAST`, plus the increment if it is not 1
     #[arg(long)]
     range: bool,
-    /// Consent to use more than a million ids and a hundredth of what is left, which can't be undone
+    /// Confirm irreversibly using more than a million IDs and 1% of those remaining
     #[arg(long)]
     yes: bool,
-    /// Record to this file, for `lseq check`, every id before it is printed; appends to what is there
+    /// Append each ID to this history file before printing it, for `lseq check`
     #[arg(long, value_name = "FILE")]
     history: Option<PathBuf>,
 }
@@ -70,13 +69,13 @@ impl Args {
         } else {
             job.stream(context, sequence)?;
         }
-        // The ids are printed: who waits for more than them waits for nothing that matters.
-        job.client.wait(job.client.store.flush_records(RECORDS));
+        // Records are best effort, so wait only briefly.
+        job.client.wait(job.client.store.flush_records(RECORD_FLUSH_TIMEOUT));
         Ok(Exit::Done)
     }
 }
 
-/// One run of the command, which is connected and records if it is to.
+/// The state of one `lseq alloc` invocation.
 struct Job<'a> {
     args: &'a Args,
     client: Client,
@@ -105,58 +104,60 @@ impl Job<'_> {
         self.client.wait(builder)
     }
 
-    /// A range that may be printed.
+    /// Reserves a range and, with `--history`, checks that it was recorded.
     fn reserve(&self, sequence: &Sequence, count: u64) -> anyhow::Result<IdRange> {
         let range = self.client.wait(sequence.reserve(count))?;
-        self.history.as_ref().map_or(Ok(()), History::is_whole)?;
+        self.history.as_ref().map_or(Ok(()), History::ensure_complete)?;
         Ok(range)
     }
 
-    /// Reserves and prints by turns: what a reader that goes away leaves behind is one block at most.
+    /// Alternates between reserving and printing, so that a closed pipe burns at most one block.
     fn stream(&self, context: &Context, mut sequence: Sequence) -> anyhow::Result<()> {
         let wanted = self.args.count;
         if !self.args.yes {
-            // S12: the blocks may be small, but what is asked for is all of them.
+            // S12: the confirmation threshold applies to the total, not to each block.
             sequence.consent(wanted.min(sequence.remaining()))?;
         }
         let mut out = IdWriter::new(io::stdout().lock(), context.printer.is_json());
         let mut progress = Progress::of_count(context.printer);
-        let block = self.args.block.unwrap_or(BLOCK);
-        let (mut left, mut ask) = (wanted, block.min(wanted));
+        let block = self.args.block.unwrap_or(DEFAULT_BLOCK);
+        let (mut left, mut request) = (wanted, block.min(wanted));
         loop {
-            let range = match self.reserve(&sequence, ask) {
+            let range = match self.reserve(&sequence, request) {
                 Ok(range) => range,
                 Err(error) => match error.downcast_ref() {
-                    // The last ids of the sequence, as far as they go.
-                    Some(Error::Exhausted { left: rest, .. }) if (1..ask).contains(rest) => {
-                        ask = *rest;
+                    // Take the IDs that remain before reporting exhaustion.
+                    Some(Error::Exhausted { left: rest, .. }) if (1..request).contains(rest) => {
+                        request = *rest;
                         continue;
                     }
-                    _ => return Err(self.cut_short(error, left)),
+                    _ => return Err(self.with_issued_count(error, left)),
                 },
             };
             out.write(range).map_err(|error| burned(error.into()))?;
             let first = left == wanted;
             left = left.saturating_sub(range.len());
-            progress.update(wanted - left, wanted, "ids");
+            progress.update(wanted - left, wanted, "IDs");
             if left == 0 {
                 return Ok(());
             }
             if first {
-                // Connecting is over: from now on every step has the whole timeout.
+                // Only the first reservation shares its timeout with connecting.
                 sequence = self
                     .open(sequence.name(), self.client.timeout())
-                    .map_err(|error| self.cut_short(error.into(), left))?;
+                    .map_err(|error| self.with_issued_count(error.into(), left))?;
             }
-            ask = block.min(left);
+            request = block.min(left);
         }
     }
 
-    /// An error that comes after ids were printed says how many.
-    fn cut_short(&self, error: anyhow::Error, left: u64) -> anyhow::Error {
+    /// Adds the number of IDs already printed to `error`.
+    fn with_issued_count(&self, error: anyhow::Error, left: u64) -> anyhow::Error {
         match self.args.count - left {
             0 => error,
-            given => error.context(format!("only {given} of {} ids were given", self.args.count)),
+            issued => {
+                error.context(format!("only {issued} of {} IDs were issued", self.args.count))
+            }
         }
     }
 }
@@ -179,18 +180,18 @@ fn print_range(context: &Context, name: &SequenceName, range: IdRange) -> Result
 
 fn block(text: &str) -> Result<u64, String> {
     match super::count(text)? {
-        ids if ids <= LARGEST_BLOCK => Ok(ids),
-        _ => Err(format!("a block has at most {LARGEST_BLOCK} ids")),
+        ids if ids <= MAX_BLOCK => Ok(ids),
+        _ => Err(format!("block size must be at most {MAX_BLOCK}")),
     }
 }
 
-/// Ids that were reserved and could not be printed. A reader that has gone has what it wanted.
+/// Reports reserved IDs that could not be printed. A broken pipe is passed through unchanged.
 fn burned(error: OutputError) -> anyhow::Error {
     if error.is_broken_pipe() {
         return error.into();
     }
     let failure =
-        Failure::new(Exit::Unknown, "ids were reserved that can't be printed; they are burned");
-    let hint = "make room, and run it again: the ids that come then are new";
+        Failure::new(Exit::Unknown, "the reserved IDs could not be printed and are burned");
+    let hint = "free up disk space and retry to get new IDs";
     failure.source(error).hint(hint).into()
 }

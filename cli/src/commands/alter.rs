@@ -3,29 +3,29 @@
 use lamport_seq::Definition;
 use serde_json::json;
 
-use super::Context;
+use crate::context::Context;
 use crate::definition::{self, Column};
 use crate::exit::Exit;
 
 /// Widen the bounds of a sequence
 ///
-/// Bounds only ever move outward; nothing else of a definition can be changed. Prints it before and after. Restart
-/// clients that expect the old one.
+/// Bounds can only be widened; the rest of a definition is immutable. Prints the old and new
+/// definitions. Restart any clients that expect the old one.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: {\"sequence\":..,\"before\":DEFINITION,\"after\":DEFINITION,\"changed\":..} with DEFINITION
 {\"start_value\":..,\"increment_by\":..,\"min_value\":..,\"max_value\":..,\"strict\":..}.")]
 #[command(group = clap::ArgGroup::new("bound").required(true).multiple(true))]
 pub(crate) struct Args {
-    /// The sequence
+    /// Sequence name
     name: String,
-    /// The smallest id
+    /// New smallest ID
     #[arg(long, value_name = "ID", allow_negative_numbers = true, group = "bound")]
     min: Option<i64>,
-    /// The largest id
+    /// New largest ID
     #[arg(long, value_name = "ID", allow_negative_numbers = true, group = "bound")]
     max: Option<i64>,
-    /// The end of what the ids must fit into: the largest of a rising sequence, the smallest of a falling one
+    /// Widen to the limit of this type: its maximum if ascending, its minimum if descending
     #[arg(long = "type", value_name = "TYPE", group = "bound", conflicts_with_all = ["min", "max"])]
     column: Option<Column>,
 }
@@ -47,7 +47,7 @@ impl Args {
         let text = format!("{name}: {before} -> {after}");
         super::check_output(context.printer.answer(text, &object), true)?;
         if !changed {
-            context.printer.note("it was so already: nothing was changed");
+            context.printer.note("the sequence already has these bounds; nothing was changed");
         }
         Ok(Exit::Done)
     }

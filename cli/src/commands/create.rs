@@ -2,24 +2,25 @@
 
 use serde_json::json;
 
-use super::Context;
+use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
 use crate::exit::Exit;
 
 /// Create a sequence
 ///
-/// Words and defaults are those of PostgreSQL's CREATE SEQUENCE: a rising sequence starts at 1, a falling one at
-/// -1. The definition is immutable, but that `lseq alter` widens its bounds.
+/// Options and defaults follow PostgreSQL's CREATE SEQUENCE: an ascending sequence starts at 1 and
+/// a descending one at -1. The definition is immutable, except that `lseq alter` can widen the
+/// bounds.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: {\"sequence\":..,\"created\":true,\"start_value\":..,\"increment_by\":..,\"min_value\":..,
 \"max_value\":..,\"strict\":..}")]
 pub(crate) struct Args {
-    /// The sequence
+    /// Sequence name
     name: String,
     #[command(flatten)]
     definition: DefinitionArgs,
-    /// Accept a sequence that is there already, if it is defined alike
+    /// Succeed if the sequence already exists with the same definition
     #[arg(long)]
     if_not_exists: bool,
 }
@@ -38,7 +39,7 @@ impl Args {
         };
         let verb = if created { "created" } else { "found" };
         let object = json!({ "sequence": name.as_str(), "created": created });
-        let object = definition::joined([object, definition::object(&definition)]);
+        let object = definition::merge([object, definition::object(&definition)]);
         let text = format!("{verb} {name}: {definition}");
         super::check_output(context.printer.answer(text, &object), true)?;
         Ok(Exit::Done)

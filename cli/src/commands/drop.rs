@@ -2,20 +2,22 @@
 
 use serde_json::Value;
 
-use super::{Context, status};
+use super::status;
+use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 
-/// Drop a sequence for good
+/// Drop a sequence
 ///
-/// It refuses everything from then on, and its clients stop. Its row stays, so that no id can come again: the name
-/// comes back only beyond its old value, by `lseq advance --recreate`.
+/// All further reservations fail. Running clients can issue buffered IDs until their next
+/// reservation. The row is kept to prevent duplicates: `lseq advance --recreate` can reuse the
+/// name, but only beyond the old value.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "With --json: what `lseq status` prints, \"retired\":true.")]
+#[command(after_help = "With --json: the `lseq status` object, with \"retired\":true.")]
 pub(crate) struct Args {
-    /// The sequence
+    /// Sequence name
     name: String,
-    /// Consent to what can't be undone
+    /// Confirm dropping the sequence
     #[arg(long)]
     yes: bool,
 }
@@ -35,16 +37,18 @@ impl Args {
         let info = client.wait(catalog.get(&name))?;
         let (value, quoted) = (info.timestamp.value, name.shell_argument());
         if info.retired {
-            let message = format!("sequence `{name}` was dropped before, at {value}");
+            let message = format!("sequence `{name}` was already dropped at {value}");
             let hint = format!(
-                "nothing was changed; `lseq advance --above {value} --recreate {quoted}` brings it back"
+                "nothing was changed; `lseq advance --above {value} --recreate {quoted}` \
+                 recreates it"
             );
             return Err(Failure::refused(message).hint(hint).into());
         }
         let message = format!(
-            "dropping sequence `{name}` stops all its clients, and brings its name back only beyond {value}"
+            "dropping sequence `{name}` stops all its clients, and it can only be recreated \
+             beyond {value}"
         );
-        let hint = format!("`lseq drop --yes {quoted}` does it");
+        let hint = format!("to confirm, run `lseq drop --yes {quoted}`");
         Err(Failure::refused(message).hint(hint).into())
     }
 }

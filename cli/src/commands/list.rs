@@ -3,20 +3,21 @@
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 use serde_json::Value;
 
-use super::{Context, status};
+use super::status;
+use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::listing::{self, Listed, Row};
 
-/// List the sequences
+/// List sequences
 ///
-/// In the store's own order, dropped ones too. A row that is no sequence's is shown as corrupt, and makes it exit
-/// with 1 at the end.
+/// Lists all sequences, including dropped ones, in store order. Invalid rows are shown as corrupt
+/// and cause exit code 1.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: one object per sequence, as `lseq status` prints, or {\"sequence\":..,\"corrupt\":..}.")]
 pub(crate) struct Args {
-    /// Only sequences whose name begins like this
+    /// List only sequences whose names start with this prefix
     #[arg(long, value_name = "TEXT")]
     prefix: Option<String>,
     /// Stop after this many sequences
@@ -33,8 +34,7 @@ impl Args {
             1 => "1 sequence is corrupt".to_owned(),
             corrupt => format!("{corrupt} sequences are corrupt"),
         };
-        let hint =
-            "something else has written their rows: find out what, and see docs/operations.md";
+        let hint = "find out which program modified these rows, and see docs/operations.md";
         Err(Failure::refused(message).hint(hint).into())
     }
 }
@@ -58,7 +58,7 @@ impl Listed for SequenceInfo {
 
     fn columns(&self) -> String {
         let (value, remaining, used) =
-            (self.timestamp.value, self.remaining(), status::share(self));
+            (self.timestamp.value, self.remaining(), status::usage(self));
         let state = if self.retired { "dropped" } else { "-" };
         format!("{value:>20} {remaining:>20} {used:>9}  {state:<7}")
     }

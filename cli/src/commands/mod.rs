@@ -1,4 +1,4 @@
-//! One file per subcommand: its arguments and what it does with them.
+//! The subcommands, one per module.
 
 mod advance;
 mod alloc;
@@ -57,20 +57,25 @@ pub(crate) enum Command {
     Man(man::Args),
 }
 
-/// A name from the command line; the library's error says what is wrong with it.
+/// Validates a sequence or lease name.
 fn name(name: &str) -> Result<SequenceName, Error> {
     Ok(SequenceName::new(name)?)
 }
 
-/// A number of something, at least 1.
+/// Parses a positive integer.
 fn count(text: &str) -> Result<u64, String> {
     match text.parse() {
-        Ok(0) | Err(_) => Err("write a whole number, at least 1".to_owned()),
+        Ok(0) | Err(_) => Err("expected a positive integer".to_owned()),
         Ok(count) => Ok(count),
     }
 }
 
-pub(crate) fn run(command: Command, context: &Context) -> anyhow::Result<Exit> {
+/// Runs `command`. `cli` builds the full command definition for man pages and completions.
+pub(crate) fn run(
+    command: Command,
+    context: &Context,
+    cli: fn() -> clap::Command,
+) -> anyhow::Result<Exit> {
     match command {
         Command::Init(args) => args.run(context),
         Command::Create(args) => args.run(context),
@@ -91,31 +96,34 @@ pub(crate) fn run(command: Command, context: &Context) -> anyhow::Result<Exit> {
         Command::Migrate(command) => command.run(context),
         #[cfg(feature = "serve")]
         Command::Serve(args) => args.run(context),
-        Command::Completions(args) => args.run(),
-        Command::Man(args) => args.run(),
+        Command::Completions(args) => args.run(cli()),
+        Command::Man(args) => args.run(cli()),
     }
 }
 
-/// What became of printing the answer. Of a command that has changed something (`acts`), the error says that it is done.
-fn check_output(answer: Result<(), OutputError>, acts: bool) -> anyhow::Result<()> {
+/// Propagates an output error. If the command has `changed` something, the error says so.
+fn check_output(answer: Result<(), OutputError>, changed: bool) -> anyhow::Result<()> {
     match answer {
-        Err(error) if acts && !error.is_broken_pipe() => {
-            let message = "what was asked for is done, but standard output can't be written";
+        Err(error) if changed && !error.is_broken_pipe() => {
+            let message = "the operation succeeded, but standard output cannot be written";
             let failure = Failure::new(Exit::Unknown, message).source(error);
-            Err(failure.hint("`lseq list` and `lseq status NAME` show how things stand").into())
+            Err(failure
+                .hint("run `lseq list` or `lseq status NAME` to see the current state")
+                .into())
         }
         answer => Ok(answer?),
     }
 }
 
-/// The exit code is a verdict, also where what was `found` can't be printed: 1 is for a bad one alone.
-fn verdict(printed: Result<(), OutputError>, is_good: bool, found: &str) -> anyhow::Result<Exit> {
+/// Returns the exit code of a check. Exit code 1 always means that the check failed, even if its
+/// report could not be printed.
+fn verdict(printed: Result<(), OutputError>, passed: bool, found: &str) -> anyhow::Result<Exit> {
     let (exit, unprinted) =
-        if is_good { (Exit::Done, Exit::Usage) } else { (Exit::Refused, Exit::Refused) };
+        if passed { (Exit::Done, Exit::Usage) } else { (Exit::Refused, Exit::Refused) };
     match printed {
-        // A reader that has gone must not turn a bad one into a success.
+        // A closed pipe must not turn a failed check into a success.
         Err(error) if !error.is_broken_pipe() => {
-            let message = format!("{found}, and standard output can't be written");
+            let message = format!("{found}, and standard output cannot be written");
             Err(Failure::new(unprinted, message).source(error).into())
         }
         _ => Ok(exit),

@@ -4,26 +4,28 @@ use lamport_seq::text::visible_name;
 use lamport_seq::{Error, SequenceInfo};
 use serde_json::{Value, json};
 
-use super::Context;
+use crate::context::Context;
 use crate::definition;
 use crate::exit::Exit;
 use crate::failure::Failure;
 
-/// From this share on, somebody should think of what comes after.
+/// The usage at which `lseq status` warns of exhaustion.
 const WARN_PERCENT: f64 = 90.0;
 
-/// Show how far a sequence has come
+/// Show the current value, definition and usage of a sequence
 ///
-/// From 90 % on it warns. The tag names the generator that wrote last; it is drawn when a generator opens.
+/// Warns at 90% usage. The last writer is shown as a tag, which each generator picks at random when
+/// it opens.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: {\"sequence\":..,\"value\":..,\"node\":..,\"tag\":..,\"start_value\":..,\"increment_by\":..,
 \"min_value\":..,\"max_value\":..,\"strict\":..,\"defined\":..,\"retired\":..,\"remaining\":..,
-\"used_percent\":..}. tag is null as long as nobody has reserved; defined is false in an adopted table.")]
+\"used_percent\":..}.
+tag is null until the first reservation; defined is false in an adopted table.")]
 pub(crate) struct Args {
-    /// The sequence
+    /// Sequence name
     name: String,
-    /// Exit with 1 if more than this share of the ids is used, 0 to 100
+    /// Exit with 1 if more than this percentage of the sequence's IDs is used
     #[arg(long, value_name = "PERCENT", value_parser = percent, allow_negative_numbers = true)]
     fail_above: Option<f64>,
 }
@@ -35,11 +37,10 @@ impl Args {
         let info = client.wait(client.catalog().get(&name))?;
         let shown = context.printer.answer(text(&info), &object(&info));
         let used = info.used_percent();
-        let (share, remaining) = (share(&info), info.remaining());
-        let message =
-            format!("sequence `{name}` has used {share} of its ids, {remaining} are left");
+        let (usage, remaining) = (usage(&info), info.remaining());
+        let message = format!("sequence `{name}` has used {usage} of its IDs; {remaining} remain");
         match self.fail_above {
-            Some(most) if used > most => {
+            Some(limit) if used > limit => {
                 let (end, left) = (info.definition.end(), info.remaining());
                 let soon = Error::Exhausted { sequence: name, end, left, wanted: left };
                 return Err(Failure::refused(message).hint(soon.hint().unwrap_or_default()).into());
@@ -47,7 +48,7 @@ impl Args {
             _ if used >= WARN_PERCENT => context.printer.warning(&message),
             _ => {}
         }
-        // Last, since a reader that has gone must not turn too much into a success.
+        // Checked last, so that a closed pipe cannot mask an exceeded threshold.
         shown?;
         Ok(Exit::Done)
     }
@@ -57,29 +58,29 @@ fn percent(text: &str) -> Result<f64, String> {
     let percent = text.strip_suffix('%').unwrap_or(text).trim().parse::<f64>();
     match percent {
         Ok(percent) if (0.0..=100.0).contains(&percent) => Ok(percent),
-        _ => Err("a share is a number from 0 to 100".to_owned()),
+        _ => Err("expected a percentage from 0 to 100".to_owned()),
     }
 }
 
 fn text(info: &SequenceInfo) -> String {
     let writer = match info.timestamp.tag() {
         Some(tag) => tag,
-        None if info.timestamp.node.is_nil() => "nobody yet".to_owned(),
+        None if info.timestamp.node.is_nil() => "none".to_owned(),
         None => info.timestamp.node.to_string(),
     };
     let SequenceInfo { name, timestamp, definition, .. } = info;
     let name = visible_name(name.as_str());
     let origin = if info.defined { "" } else { " (not stored: an adopted table)" };
     let state = if info.retired { "\nstate        dropped" } else { "" };
-    let (value, remaining, used) = (timestamp.value, info.remaining(), share(info));
+    let (value, remaining, used) = (timestamp.value, info.remaining(), usage(info));
     format!(
         "sequence     {name}\nvalue        {value}\nlast writer  {writer}\n\
          definition   {definition}{origin}\nremaining    {remaining}\nused         {used}{state}"
     )
 }
 
-/// The share that is used, for people. Only what is used up is 100 %, and only what is unused is 0 %.
-pub(super) fn share(info: &SequenceInfo) -> String {
+/// Formats the usage. Never rounds to 0% or 100%.
+pub(super) fn usage(info: &SequenceInfo) -> String {
     let unused = info.remaining() == info.definition.capacity();
     percent_text(info.used_percent(), unused, info.remaining() == 0)
 }
@@ -94,7 +95,7 @@ fn percent_text(used: f64, unused: bool, used_up: bool) -> String {
     }
 }
 
-/// What is known of a sequence, as an object.
+/// Converts a sequence's status to JSON.
 pub(super) fn object(info: &SequenceInfo) -> Value {
     let row = json!({
         "sequence": info.name.as_str(),
@@ -108,7 +109,7 @@ pub(super) fn object(info: &SequenceInfo) -> Value {
         "remaining": info.remaining(),
         "used_percent": info.used_percent(),
     });
-    definition::joined([row, definition::object(&info.definition), rest])
+    definition::merge([row, definition::object(&info.definition), rest])
 }
 
 #[cfg(test)]
@@ -116,7 +117,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_share_never_looks_rounder_than_it_is() {
+    fn usage_never_rounds_to_0_or_100() {
         assert_eq!(percent_text(0.0, true, false), "0 %");
         assert_eq!(percent_text(0.0, false, false), "< 0.01 %");
         assert_eq!(percent_text(1e-12, false, false), "< 0.01 %");
@@ -127,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_share_is_read_with_or_without_its_sign() {
+    fn percent_sign_is_optional() {
         assert_eq!(percent("90"), Ok(90.0));
         assert_eq!(percent("99.5%"), Ok(99.5));
         for text in ["", "-1", "101", "NaN", "inf", "ninety"] {

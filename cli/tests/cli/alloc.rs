@@ -1,4 +1,4 @@
-//! Ids on standard output: at the edges of a sequence, in every shape, and into a pipe that breaks.
+//! `lseq alloc`: output formats, exhaustion and output failures.
 
 use std::io::{BufRead as _, BufReader};
 
@@ -7,7 +7,7 @@ use insta::assert_snapshot;
 use crate::env::{TestEnv, full_disk, ids};
 
 #[test]
-fn ids_come_one_a_line() {
+fn prints_one_id_per_line() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["alloc", "orders", "--create", "--count", "3"]), @"
     1
@@ -33,7 +33,7 @@ fn a_range_is_one_line() {
 }
 
 #[test]
-fn the_last_bigint_is_an_id_and_nothing_comes_after_it() {
+fn issues_the_largest_bigint_then_is_exhausted() {
     let env = TestEnv::embedded();
     env.done(&["create", "last", "--start", "9223372036854775804"]);
     assert_snapshot!(env.run(&["alloc", "last", "--count", "10"]), @"
@@ -56,7 +56,7 @@ fn the_last_bigint_is_an_id_and_nothing_comes_after_it() {
 }
 
 #[test]
-fn a_falling_sequence_ends_at_its_minimum() {
+fn descending_sequence_ends_at_its_minimum() {
     let env = TestEnv::embedded();
     env.done(&["create", "down", "--increment", "-1", "--start", "-1", "--min", "-3"]);
     assert_snapshot!(env.run(&["alloc", "down", "--count", "9"]), @"
@@ -85,7 +85,7 @@ fn a_falling_sequence_ends_at_its_minimum() {
 }
 
 #[test]
-fn a_block_larger_than_what_is_left_gives_what_is_left() {
+fn last_block_is_truncated() {
     let env = TestEnv::embedded();
     env.done(&["create", "few", "--max", "3"]);
     assert_snapshot!(env.run(&["alloc", "few", "--count", "9", "--block", "2"]), @"
@@ -118,7 +118,7 @@ fn a_range_is_all_or_nothing() {
 }
 
 #[test]
-fn it_reserves_exactly_what_it_prints() {
+fn reserves_exactly_what_it_prints() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     for (count, block) in [("10", "1"), ("10", "3"), ("10", "10"), ("10", "1000")] {
@@ -128,7 +128,7 @@ fn it_reserves_exactly_what_it_prints() {
 }
 
 #[test]
-fn large_shares_need_consent() {
+fn large_allocations_need_confirmation() {
     let env = TestEnv::embedded();
     env.done(&["create", "small", "--max", "5000000"]);
     assert_snapshot!(env.run(&["alloc", "small", "--count", "1000001", "--block", "10"]), @"
@@ -153,14 +153,14 @@ fn large_shares_need_consent() {
 }
 
 #[test]
-fn a_sequence_that_is_there_is_taken_as_it_is() {
+fn create_flag_keeps_an_existing_definition() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders", "--start", "5001"]);
     assert_eq!(env.done(&["alloc", "orders", "--create"]), "5001\n");
 }
 
 #[test]
-fn without_the_sequence_there_is_a_hint() {
+fn missing_sequence_hint_is_shell_quoted() {
     let env = TestEnv::embedded();
     env.done(&["create", "other"]);
     assert_snapshot!(env.run(&["alloc", "o'brien"]), @r#"
@@ -178,7 +178,7 @@ fn without_the_sequence_there_is_a_hint() {
 }
 
 #[test]
-fn a_reader_that_goes_away_ends_it_quietly() {
+fn closed_pipe_exits_quietly() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     let mut child = env.spawn(&["alloc", "orders", "--count", "5000000", "--block", "100000"]);
@@ -189,32 +189,31 @@ fn a_reader_that_goes_away_ends_it_quietly() {
     let output = child.wait_with_output().unwrap();
     assert_eq!(output.status.code(), Some(0));
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
-    // What was in the pipe, and one block.
+    // At most the pipe's contents and one block were burned.
     let next: i64 = env.done(&["alloc", "orders"]).trim().parse().unwrap();
     assert!(next <= 200_001, "{next}");
 }
 
 #[test]
-fn a_disk_that_is_full_is_told() {
+#[cfg(target_os = "linux")]
+fn full_disk_reports_burned_ids() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
-    let Ok(full) = full_disk() else { return };
+    let full = full_disk().unwrap();
     assert_snapshot!(env.run_into(full, &["alloc", "orders", "--count", "5"]), @"
     --- exit 3
-    error: ids were reserved that can't be printed; they are burned
-    caused by: standard output can't be written
+    error: the reserved IDs could not be printed and are burned
+    caused by: standard output cannot be written
     caused by: No space left on device (os error 28)
 
-    hint: make room, and run it again: the ids that come then are new
+    hint: free up disk space and retry to get new IDs
     ");
 }
 
 #[test]
-fn many_ids_take_little_memory() {
+#[cfg(target_os = "linux")]
+fn large_allocations_use_little_memory() {
     let status = |pid: u32| std::fs::read_to_string(format!("/proc/{pid}/status"));
-    if status(std::process::id()).is_err() {
-        return;
-    }
     let env = TestEnv::embedded();
     let arguments = ["alloc", "orders", "--create", "--count", "10000000"];
     let mut child = env.command(&arguments).stdout(std::process::Stdio::null()).spawn().unwrap();

@@ -1,4 +1,4 @@
-//! Whatever is wrong is one clear line with a hint, in time, and nothing is half created.
+//! Invalid input fails promptly with a clear error and a hint, and creates nothing.
 
 use std::time::{Duration, Instant};
 
@@ -6,25 +6,26 @@ use insta::assert_snapshot;
 
 use crate::env::{TestEnv, exists};
 
-/// The end of a hint.
-const HELP: &str = "--help` says more";
+/// The suffix of the generic usage hint.
+const HELP: &str = "--help` shows details";
 
 #[test]
-fn wrong_arguments() {
+#[cfg(all(feature = "bench", feature = "migrate", feature = "serve"))]
+fn misspelled_arguments() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["alloc", "orders", "--cout", "3"]), @"
     --- exit 2
     error: unexpected argument '--cout' found
 
     hint: a similar argument exists: '--count'
-    hint: usage is `lseq alloc --count <N> <NAME>`; `lseq alloc --help` says more
+    hint: usage is `lseq alloc --count <N> <NAME>`; `lseq alloc --help` shows details
     ");
     assert_snapshot!(env.run(&["aloc", "orders"]), @"
     --- exit 2
     error: unrecognized subcommand 'aloc'
 
     hint: a similar subcommand exists: 'alloc'
-    hint: usage is `lseq [OPTIONS] <COMMAND>`; `lseq --help` says more
+    hint: usage is `lseq [OPTIONS] <COMMAND>`; `lseq --help` shows details
     ");
     assert_snapshot!(env.run(&["man", "aloc"]), @"
     --- exit 2
@@ -34,12 +35,13 @@ fn wrong_arguments() {
     ");
     assert_snapshot!(env.run(&["alloc", "orders", "--json", "--cout", "3"]), @r#"
     --- exit 2
-    {"error":"unexpected argument '--cout' found","causes":[],"hint":"a similar argument exists: '--count'; usage is `lseq alloc --json --count <N> <NAME>`; `lseq alloc --help` says more","exit":2}
+    {"error":"unexpected argument '--cout' found","causes":[],"hint":"a similar argument exists: '--count'; usage is `lseq alloc --json --count <N> <NAME>`; `lseq alloc --help` shows details","exit":2}
     "#);
 }
 
 #[test]
-fn each_wrong_argument_is_named() {
+#[cfg(all(feature = "bench", feature = "migrate", feature = "serve"))]
+fn errors_name_the_invalid_argument() {
     let env = TestEnv::embedded();
     let errors = env.usage_errors(
         HELP,
@@ -60,8 +62,8 @@ fn each_wrong_argument_is_named() {
          check",
     );
     assert_snapshot!(errors, @"
-    invalid value '0' for '--count <N>': write a whole number, at least 1
-    invalid value '-1' for '--count <N>': write a whole number, at least 1
+    invalid value '0' for '--count <N>': expected a positive integer
+    invalid value '-1' for '--count <N>': expected a positive integer
     a value is required for '--count <N>' but none was supplied
     invalid value '9999999999' for '--block <N>': a block has at most 1073741824 ids
     the argument '--range' cannot be used with '--block <N>'
@@ -69,10 +71,10 @@ fn each_wrong_argument_is_named() {
     unexpected argument 'invoices' found
     the following required arguments were not provided: --above <ID>
     invalid value '10' for '--timeout <TIME>': write a time as in 500ms, 10s, 1m30s or 1h
-    invalid value '2h' for '--timeout <TIME>': a time lies between 1ms and 1h
+    invalid value '2h' for '--timeout <TIME>': duration must be between 1ms and 1h
     the argument '--quiet' cannot be used with '--verbose...'
-    invalid value '0' for '--limit <N>': write a whole number, at least 1
-    invalid value '101' for '--fail-above <PERCENT>': a share is a number from 0 to 100
+    invalid value '0' for '--limit <N>': expected a positive integer
+    invalid value '101' for '--fail-above <PERCENT>': expected a percentage from 0 to 100
     invalid value 'dos' for '<SHELL>' [possible values: bash, elvish, fish, powershell, zsh]
     the following required arguments were not provided: <FILE>...
     ");
@@ -90,7 +92,7 @@ fn each_wrong_argument_is_named() {
     assert_snapshot!(errors, @"
     invalid value '3' for '--replication <DC=N,...>': write DATACENTER=N, as in dc1=3,dc2=3
     invalid value 'dc1=3,dc2' for '--replication <DC=N,...>': invalid replication `dc1=3,dc2`; expected a replication factor such as 3, or one per datacenter such as dc1=3,dc2=3
-    invalid value '0' for '--rf <N>': write a whole number, at least 1
+    invalid value '0' for '--rf <N>': expected a positive integer
     invalid value '9223372036854775808' for '--max <ID>': number too large to fit in target type
     the argument '--max <ID>' cannot be used with '--type <TYPE>'
     invalid value 'long' for '--type <TYPE>' [possible values: int, bigint, js]
@@ -111,7 +113,7 @@ fn each_wrong_argument_is_named() {
     );
     assert_snapshot!(errors, @"
     invalid value 'fast' for '--mode <MODE,...>' [possible values: buffered, local, strict, reserve, naive, memory, noop]
-    invalid value '0' for '--clients <N,...>': write a whole number, at least 1
+    invalid value '0' for '--clients <N,...>': expected a positive integer
     invalid value '1001' for '--clients <N,...>': must be at most 1000
     the following required arguments were not provided: <NAME>
     the following required arguments were not provided: <COMMAND>...
@@ -124,10 +126,9 @@ fn each_wrong_argument_is_named() {
 }
 
 #[test]
-fn wrong_names() {
+fn invalid_names() {
     let env = TestEnv::embedded();
-    let hint =
-        "any other name will do: 1 to 255 bytes of UTF-8 in form NFC, without control characters";
+    let hint = "use 1 to 255 bytes of NFC-normalized UTF-8 without control characters";
     for (name, why) in [
         ("", "is 1 to 255 bytes long; this one is empty"),
         ("a\tb", "has no control characters; this one holds U+0009"),
@@ -144,17 +145,17 @@ fn wrong_names() {
     error: unexpected argument '-x' found
 
     hint: to pass '-x' as a value, use '-- -x'
-    hint: usage is `lseq create [OPTIONS] <NAME>`; `lseq create --help` says more
+    hint: usage is `lseq create [OPTIONS] <NAME>`; `lseq create --help` shows details
     ");
     assert_snapshot!(env.run(&["status", "", "--json"]), @r#"
     --- exit 2
-    {"error":"name is empty (must be 1 to 255 bytes)","causes":[],"hint":"any other name will do: 1 to 255 bytes of UTF-8 in form NFC, without control characters","exit":2}
+    {"error":"name is empty (must be 1 to 255 bytes)","causes":[],"hint":"use 1 to 255 bytes of NFC-normalized UTF-8 without control characters","exit":2}
     "#);
     assert!(!exists(&env.path("ids.db")));
 }
 
 #[test]
-fn wrong_stores() {
+fn invalid_stores() {
     let env = TestEnv::bare();
     env.write(
         "text.db",
@@ -190,7 +191,7 @@ fn wrong_stores() {
     hint: check the path; if this file held sequences, stop all clients, restore it from a backup, then advance every sequence past all IDs ever issued with `lseq --store sqlite:text.db advance NAME --above N`; for a sequence missing from the backup, add `--recreate` and its original `lseq --store sqlite:text.db create` flags
     ");
     let errors = env.usage_errors(
-        "configuration file; --help shows how it is written",
+        "configuration file; see --help for the syntax",
         "list --store postgres://host/ids
          list --store ids.db
          list --store sqlite:
@@ -210,9 +211,9 @@ fn wrong_stores() {
 }
 
 #[test]
-fn a_cluster_that_is_not_there() {
+fn unreachable_cluster() {
     let env = TestEnv::bare();
-    let began = Instant::now();
+    let started = Instant::now();
     assert_snapshot!(env.run(&["list", "--store", "cassandra://127.0.0.1:1/shop", "--timeout", "2s"]), @"
     --- exit 4
     error: cassandra://127.0.0.1:1/shop was not available for [TIME]
@@ -221,26 +222,26 @@ fn a_cluster_that_is_not_there() {
 
     hint: check that the cluster is running and that the host and port are correct
     ");
-    assert!(began.elapsed() < Duration::from_secs(3), "{:?}", began.elapsed());
+    assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
     let absent = ["--store", "cassandra://127.0.0.1:1/shop", "--timeout", "1s"];
     env.refuses(4, "\"exit\":4", &[&["list", "--json"], &absent[..]].concat());
 }
 
 #[test]
-fn a_cluster_that_says_nothing() {
+fn unresponsive_cluster() {
     let env = TestEnv::bare();
-    // Connections are taken by the system, and nobody ever answers.
+    // The kernel accepts connections, but nothing responds.
     let silent = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("cassandra://{}/shop", silent.local_addr().unwrap());
     for command in [&["list"][..], &["init"], &["alloc", "orders", "--create"]] {
-        let began = Instant::now();
+        let started = Instant::now();
         env.refuses(4, "\n\nhint: ", &[command, &["--store", &url, "--timeout", "500ms"]].concat());
-        assert!(began.elapsed() < Duration::from_millis(1500), "{:?}", began.elapsed());
+        assert!(started.elapsed() < Duration::from_millis(1500), "{:?}", started.elapsed());
     }
 }
 
 #[test]
-fn a_file_of_a_later_version() {
+fn file_from_a_newer_version() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     let later = rusqlite::Connection::open(env.path("ids.db")).unwrap();
@@ -256,13 +257,13 @@ fn a_file_of_a_later_version() {
 }
 
 #[test]
-fn a_wrong_log_filter() {
+fn invalid_log_filter() {
     let env = TestEnv::embedded().with("RUST_LOG", "lamport_seq=loud");
     assert_snapshot!(env.run(&["list"]), @r#"
     --- exit 2
-    error: RUST_LOG does not say what to log
+    error: RUST_LOG is not a valid log filter
     caused by: error parsing level filter: expected one of "off", "error", "warn", "info", "debug", "trace", or a number 0-5
 
-    hint: write a level, or module=level, as in RUST_LOG=lamport_seq=debug
+    hint: use LEVEL or MODULE=LEVEL, such as RUST_LOG=lamport_seq=debug
     "#);
 }

@@ -86,7 +86,7 @@ fn full_stdout_does_not_invert_the_verdict() {
     let check = |files: &[&str]| env.run_into(full_disk().unwrap(), &[&["check"], files].concat());
     assert_snapshot!(check(&["a.jsonl", "b.jsonl"]), @"
     --- exit 2
-    error: no violations were found, and standard output can't be written
+    error: no violations were found, and standard output cannot be written
     caused by: No space left on device (os error 28)
     ");
     let violated = check(&["a.jsonl", "c.jsonl"]);
@@ -289,34 +289,34 @@ fn unwritable_history_prevents_allocation() {
     env.done(&["create", "orders"]);
     assert_snapshot!(env.run(&["alloc", "orders", "--history", "nowhere/h.jsonl"]), @"
     --- exit 2
-    error: can't record to nowhere/h.jsonl
+    error: cannot record to nowhere/h.jsonl
     caused by: No such file or directory (os error 2)
 
-    hint: a history is a regular file in a folder that exists, and is appended to
+    hint: specify a writable regular file in an existing directory
     ");
     assert_snapshot!(env.run(&["alloc", "orders", "--history", "."]), @"
     --- exit 2
-    error: can't record to .
+    error: cannot record to .
     caused by: the path is a directory
 
-    hint: a history is a regular file in a folder that exists, and is appended to
+    hint: specify a writable regular file in an existing directory
     ");
     let held = std::fs::File::create(env.path("held")).unwrap();
     held.lock().unwrap();
     assert_snapshot!(env.run(&["alloc", "orders", "--history", "held"]), @"
     --- exit 2
-    error: can't record to held
+    error: cannot record to held
     caused by: the file is locked by another recorder
 
-    hint: each process that runs at the same time needs a file of its own; `lseq check` takes many
+    hint: use a separate file for each concurrent process; `lseq check` accepts several
     ");
     env.write("ids.csv", "id,at\n1,2\n");
     assert_snapshot!(env.run(&["alloc", "orders", "--history", "ids.csv"]), @"
     --- exit 2
-    error: can't record to ids.csv
+    error: cannot record to ids.csv
     caused by: not a history file: ids.csv:1: expected value at column 1
 
-    hint: a history is a regular file in a folder that exists, and is appended to
+    hint: specify a writable regular file in an existing directory
     ");
     assert_eq!(std::fs::read_to_string(env.path("ids.csv")).unwrap(), "id,at\n1,2\n");
     assert_eq!(env.done(&["alloc", "orders"]), "1\n", "nothing was reserved");
@@ -341,10 +341,10 @@ fn unrecorded_id_is_not_printed() {
     assert!(given.len() > 2, "{given:?}");
     assert_snapshot!(errors, @"
     error: only [N] of 100000 ids were given
-    caused by: ids were reserved that can't be recorded; they are burned
-    caused by: can't write the history h.jsonl: File too large (os error 27)
+    caused by: the reserved IDs could not be recorded and are burned
+    caused by: cannot write the history h.jsonl: File too large (os error 27)
 
-    hint: make room, and run it again: the ids that come then are new
+    hint: free up disk space and retry to get new IDs
     ");
     let report: serde_json::Value =
         serde_json::from_str(&env.done(&["check", "h.jsonl", "--json"])).unwrap();

@@ -1,7 +1,7 @@
-//! A folder of its own for every test, and the command run in it with an empty environment.
+//! Runs `lseq` in a temporary directory with a clean environment.
 
 use std::fs::File;
-use std::io::{PipeWriter, Read as _};
+use std::io::PipeWriter;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
 use std::sync::{Mutex, MutexGuard, PoisonError};
@@ -15,29 +15,30 @@ static SCHEMA: Mutex<()> = Mutex::new(());
 /// Path of the `lseq` binary under test.
 pub(crate) const LSEQ: &str = env!("CARGO_BIN_EXE_lseq");
 
-/// Held by who changes the schema of the cluster. Cassandra wants one change at a time: of two, a node may learn late.
+/// Serializes schema changes. Concurrent changes can take a long time to reach every Cassandra
+/// node.
 pub(crate) fn lock_schema() -> MutexGuard<'static, ()> {
     SCHEMA.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
-/// Where one test runs. Nothing of the tester's own environment gets in.
+/// The working directory and environment variables of one test.
 pub(crate) struct TestEnv {
-    folder: tempfile::TempDir,
+    dir: tempfile::TempDir,
     environment: Vec<(String, String)>,
 }
 
 impl TestEnv {
-    /// The store is the file `ids.db` in the test's folder.
+    /// Creates an environment whose store is `ids.db` in the test directory.
     pub(crate) fn embedded() -> Self {
         Self::bare().with("LSEQ_STORE", "sqlite:ids.db")
     }
 
-    /// No store is named.
+    /// Creates an environment with no store configured.
     pub(crate) fn bare() -> Self {
-        let folder = tempfile::tempdir().unwrap();
-        let data = folder.path().join("data").display().to_string();
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path().join("data").display().to_string();
         let environment = Vec::new();
-        Self { folder, environment }.with("XDG_DATA_HOME", &data)
+        Self { dir, environment }.with("XDG_DATA_HOME", &data)
     }
 
     pub(crate) fn with(mut self, name: &str, value: &str) -> Self {
@@ -50,15 +51,15 @@ impl TestEnv {
         self
     }
 
-    /// A part of a name that no other test has.
+    /// Returns a name suffix that is unique to this test.
     pub(crate) fn name(&self) -> String {
-        let folder = self.folder.path().display().to_string();
-        let letters: String = folder.chars().filter(char::is_ascii_alphanumeric).collect();
+        let dir = self.dir.path().display().to_string();
+        let letters: String = dir.chars().filter(char::is_ascii_alphanumeric).collect();
         format!("{}_{}", std::process::id(), &letters[letters.len() - 6..])
     }
 
     pub(crate) fn path(&self, file: &str) -> PathBuf {
-        self.folder.path().join(file)
+        self.dir.path().join(file)
     }
 
     pub(crate) fn write(&self, file: &str, text: &str) {
@@ -71,25 +72,25 @@ impl TestEnv {
         self.isolate(command)
     }
 
-    /// In the test's folder, with the test's environment.
+    /// Applies the test's directory and environment to `command`.
     pub(crate) fn isolate(&self, mut command: Command) -> Command {
-        command.env_clear().current_dir(self.folder.path()).stdin(Stdio::null());
+        command.env_clear().current_dir(self.dir.path()).stdin(Stdio::null());
         command.envs(self.environment.iter().map(|(name, value)| (name, value)));
         command
     }
 
     pub(crate) fn output(&self, arguments: &[&str]) -> Output {
-        let _alone = (arguments.first() == Some(&"init")).then(lock_schema);
+        let _schema_lock = (arguments.first() == Some(&"init")).then(lock_schema);
         self.command(arguments).output().unwrap()
     }
 
-    /// Starts the command with its output in pipes.
+    /// Starts `lseq` with piped output.
     pub(crate) fn spawn(&self, arguments: &[&str]) -> Child {
         let mut command = self.command(arguments);
         command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 
-    /// A sequence in `ids.db` under a name that earlier versions took, and that no new one gets.
+    /// Renames a sequence directly in `ids.db`, to get a name that only earlier versions accepted.
     pub(crate) fn rename(&self, sequence: &str, name: &str) {
         let file = rusqlite::Connection::open(self.path("ids.db")).unwrap();
         for table in ["counters", "sequences"] {
@@ -98,77 +99,79 @@ impl TestEnv {
         }
     }
 
-    /// Copies a store, with what still lies in the log beside it.
+    /// Copies a SQLite store, including changes that are still in its WAL.
     pub(crate) fn copy(&self, store: &str, to: &str) {
         let file = rusqlite::Connection::open(self.path(store)).unwrap();
         file.execute("VACUUM INTO ?1", [self.path(to).to_str().unwrap()]).unwrap();
     }
 
-    /// What a run printed, for a snapshot: the answer, the exit code, and what is on standard error. Of a run that went
-    /// well and has nothing to say, the answer alone.
+    /// Runs `lseq` and returns a snapshot of its standard output, followed by the exit code and
+    /// standard error unless it succeeded silently.
     pub(crate) fn run(&self, arguments: &[&str]) -> String {
-        self.shown(&self.output(arguments))
+        self.snapshot(&self.output(arguments))
     }
 
-    /// The same with standard output elsewhere.
+    /// Runs `lseq` like [`Self::run`], with standard output redirected.
     pub(crate) fn run_into(&self, stdout: impl Into<Stdio>, arguments: &[&str]) -> String {
-        self.shown(&self.command(arguments).stdout(stdout).output().unwrap())
+        self.snapshot(&self.command(arguments).stdout(stdout).output().unwrap())
     }
 
-    fn shown(&self, output: &Output) -> String {
+    fn snapshot(&self, output: &Output) -> String {
         let text = |bytes| std::str::from_utf8(bytes).unwrap();
-        let (answer, said) = (text(&output.stdout), text(&output.stderr));
+        let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
         match output.status.code().unwrap() {
-            0 if said.is_empty() => self.filtered(answer),
-            exit => self.filtered(&format!("{answer}--- exit {exit}\n{said}")),
+            0 if stderr.is_empty() => self.filtered(stdout),
+            exit => self.filtered(&format!("{stdout}--- exit {exit}\n{stderr}")),
         }
     }
 
-    /// Panics unless the command ends with this exit code and says `why`.
+    /// Asserts that `lseq` exits with `exit` and that its output contains `why`.
     #[track_caller]
     pub(crate) fn refuses(&self, exit: i32, why: &str, arguments: &[&str]) {
-        let (shown, exit) = (self.run(arguments), format!("--- exit {exit}\n"));
-        assert!(shown.contains(&exit) && shown.contains(why), "{arguments:?}: {shown}");
+        let (snapshot, exit) = (self.run(arguments), format!("--- exit {exit}\n"));
+        assert!(snapshot.contains(&exit) && snapshot.contains(why), "{arguments:?}: {snapshot}");
     }
 
-    /// What is wrong with each of these commands, a line each. All end with exit code 2 and this hint.
+    /// Runs one command per line and returns the error messages. Asserts that each exits with 2 and
+    /// that its output ends with `hint`.
     #[track_caller]
     pub(crate) fn usage_errors(&self, hint: &str, commands: &str) -> String {
         let mut errors = String::new();
         for command in commands.lines() {
-            let shown = self.run(&command.split_whitespace().collect::<Vec<_>>());
-            let told = shown.strip_prefix("--- exit 2\nerror: ");
-            let told = told.filter(|told| told.ends_with(&format!("{hint}\n")));
-            let error = told.and_then(|told| told.lines().next());
-            errors.extend([error.unwrap_or_else(|| panic!("{command}: {shown}")), "\n"]);
+            let snapshot = self.run(&command.split_whitespace().collect::<Vec<_>>());
+            let message = snapshot.strip_prefix("--- exit 2\nerror: ");
+            let message = message.filter(|message| message.ends_with(&format!("{hint}\n")));
+            let error = message.and_then(|message| message.lines().next());
+            errors.extend([error.unwrap_or_else(|| panic!("{command}: {snapshot}")), "\n"]);
         }
         errors
     }
 
-    /// The same, where all that matters is that it went well.
+    /// Asserts that `lseq` succeeds and returns its standard output.
     pub(crate) fn done(&self, arguments: &[&str]) -> String {
         let output = self.output(arguments);
-        let (exit, said) = (output.status.code(), String::from_utf8_lossy(&output.stderr));
-        assert!(output.status.success(), "{arguments:?}: exit {exit:?}: {said}");
+        let (exit, stderr) = (output.status.code(), String::from_utf8_lossy(&output.stderr));
+        assert!(output.status.success(), "{arguments:?}: exit {exit:?}: {stderr}");
         String::from_utf8(output.stdout).unwrap()
     }
 
-    /// What a run has given and says whose files can't grow beyond so many blocks: this stands for a disk that is full.
+    /// Runs `lseq` under a file size limit to simulate a full disk. Returns the printed IDs and
+    /// standard error.
     pub(crate) fn run_limited(&self, blocks: u32, arguments: &[&str]) -> (Vec<i64>, String) {
         let lseq = self.command(arguments);
         let mut limited = Command::new("/bin/sh");
         limited.args(["-c", &format!("trap '' XFSZ; ulimit -f {blocks}; exec \"$0\" \"$@\"")]);
         limited.arg(lseq.get_program()).args(lseq.get_args());
         let output = self.isolate(limited).output().unwrap();
-        let (given, errors) = (ids(&output.stdout), String::from_utf8(output.stderr).unwrap());
+        let (issued, errors) = (ids(&output.stdout), String::from_utf8(output.stderr).unwrap());
         assert_eq!(output.status.code(), Some(3), "{errors}");
-        let errors = errors.replace(&format!("only {} of", given.len()), "only [N] of");
-        (given, self.filtered(&errors))
+        let errors = errors.replace(&format!("only {} of", issued.len()), "only [N] of");
+        (issued, self.filtered(&errors))
     }
 
-    /// Without what differs from run to run: the test's folder, identities, times.
+    /// Replaces the test directory, tags, UUIDs and elapsed times with placeholders.
     pub(crate) fn filtered(&self, text: &str) -> String {
-        let text = text.replace(&self.folder.path().display().to_string(), "[FOLDER]");
+        let text = text.replace(&self.dir.path().display().to_string(), "[FOLDER]");
         let mut before = "";
         let words = text.split_inclusive([' ', '\n', '"', ',']).map(|piece| {
             let word = piece.trim_end_matches([' ', '\n', '"', ',']);
@@ -177,7 +180,7 @@ impl TestEnv {
             let is_tag = word.len() == 12 && hex(word);
             let is_uuid =
                 word.len() == 36 && hex(&word.replace('-', "")) && !word.starts_with("00000000");
-            // As in "for 58ms", "1.2s": how long something took.
+            // Matches elapsed times such as "for 58ms" and "1.2s".
             let number = word.trim_end_matches(|c: char| c.is_ascii_alphabetic());
             let is_time = word.ends_with('s')
                 && number.parse::<f64>().is_ok()
@@ -194,48 +197,40 @@ impl TestEnv {
     }
 }
 
-/// A disk that is full, where the system has one for tests.
+/// Opens `/dev/full` (Linux), where every write fails with `ENOSPC`.
 pub(crate) fn full_disk() -> std::io::Result<File> {
     File::options().write(true).open("/dev/full")
 }
 
-/// A pipe that nobody reads from.
+/// Returns a pipe whose read end is closed.
 pub(crate) fn closed_pipe() -> PipeWriter {
     std::io::pipe().unwrap().1
 }
 
-/// The ids of whole lines. A line that was cut off does not count.
+/// Parses one ID per line, ignoring an unterminated last line.
 pub(crate) fn ids(stdout: &[u8]) -> Vec<i64> {
     let whole = stdout.iter().rposition(|byte| *byte == b'\n').map_or(0, |end| end + 1);
     let text = std::str::from_utf8(&stdout[..whole]).unwrap();
     text.lines().map(|line| line.parse().unwrap()).collect()
 }
 
-/// Waits for `child` while its output is read, however long it is.
-pub(crate) fn finish(mut child: Child) -> Output {
-    let mut stderr = child.stderr.take().unwrap();
-    let errors = std::thread::spawn(move || {
-        let mut text = Vec::new();
-        stderr.read_to_end(&mut text).unwrap();
-        text
-    });
-    let mut output = child.wait_with_output().unwrap();
-    output.stderr = errors.join().unwrap();
-    output
+/// Waits for `child` while draining its output.
+pub(crate) fn finish(child: Child) -> Output {
+    child.wait_with_output().unwrap()
 }
 
-/// Waits until `is_so`, for at most two minutes.
-pub(crate) fn wait_until(what: &str, mut is_so: impl FnMut() -> bool) {
+/// Polls `condition` until it holds. Panics after two minutes.
+pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     for _ in 0..12_000 {
-        if is_so() {
+        if condition() {
             return;
         }
         std::thread::sleep(Duration::from_millis(10));
     }
-    panic!("not within two minutes: {what}");
+    panic!("timed out waiting until: {what}");
 }
 
-/// Sends a signal to a process, or to the group `-id`.
+/// Sends a signal to a process, or to a process group if `id` is negative.
 pub(crate) fn signal(id: i32, number: Signal) {
     let pid = Pid::from_raw(id.abs()).unwrap();
     let sent = if id < 0 { kill_process_group(pid, number) } else { kill_process(pid, number) };

@@ -1,11 +1,11 @@
-//! A store that fails: the exit code tells whether anything was changed.
+//! When the store fails, the exit code shows whether anything may have changed.
 
 use insta::assert_snapshot;
 
 use crate::env::{TestEnv, ids};
 
 #[test]
-fn a_busy_store_has_changed_nothing() {
+fn busy_store_exits_4_and_changes_nothing() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     let other = rusqlite::Connection::open(env.path("ids.db")).unwrap();
@@ -24,15 +24,15 @@ fn a_busy_store_has_changed_nothing() {
 
 /// The disk fails while a transaction is being committed.
 #[test]
-fn an_unknown_outcome_has_an_exit_code_of_its_own() {
+fn unknown_outcome_exits_3() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
-    // While somebody reads an old state, the log can't begin again: it grows until it meets the limit.
+    // An open reader prevents WAL resets, so the WAL grows until it hits the size limit.
     let reader = rusqlite::Connection::open(env.path("ids.db")).unwrap();
     reader.execute_batch("BEGIN; SELECT * FROM counters").unwrap();
     let options = ["--count", "40", "--block", "1", "--timeout", "2s"];
-    let (given, errors) = env.run_limited(64, &[&["alloc", "orders"], &options[..]].concat());
-    assert!((1..40).contains(&given.len()), "{given:?}");
+    let (issued, errors) = env.run_limited(64, &[&["alloc", "orders"], &options[..]].concat());
+    assert!((1..40).contains(&issued.len()), "{issued:?}");
     assert_snapshot!(errors, @"
     error: only [N] of 40 ids were given
     caused by: sqlite:[FOLDER]/ids.db: the outcome of the last write is unknown; any IDs it reserved are burned
@@ -41,7 +41,7 @@ fn an_unknown_outcome_has_an_exit_code_of_its_own() {
 
     hint: check the free disk space, and the system log for disk errors
     ");
-    // What was printed is valid, and is not given again.
+    // The printed IDs are valid and are not reissued.
     let next = ids(env.done(&["alloc", "orders"]).as_bytes());
-    assert!(next > vec![*given.last().unwrap()], "{given:?}, then {next:?}");
+    assert!(next > vec![*issued.last().unwrap()], "{issued:?}, then {next:?}");
 }

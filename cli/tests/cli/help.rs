@@ -1,13 +1,14 @@
-//! What the command says of itself.
+//! Help text, shell completions and man pages.
 
 use insta::assert_snapshot;
 
 use crate::env::TestEnv;
 
 #[test]
-fn the_command() {
+#[cfg(all(feature = "bench", feature = "migrate", feature = "serve"))]
+fn top_level_help() {
     assert_snapshot!(TestEnv::bare().run(&["--help"]), @r#"
-    Unique integer ids from Apache Cassandra, ScyllaDB or an embedded file.
+    Unique integer IDs from Apache Cassandra, ScyllaDB or an embedded file.
 
     No id is ever printed twice, by any number of processes and machines on one store. Ids that were
     reserved and not printed are burned: a gap, never a duplicate.
@@ -93,11 +94,11 @@ fn the_command() {
     -v or RUST_LOG logs: {"timestamp":..,"level":..,"message":..,"target":..}, and what belongs to it.
     "#);
     let bare = TestEnv::bare().run(&[]);
-    assert!(bare.starts_with("--- exit 2\nUnique integer ids"), "{bare}");
+    assert!(bare.starts_with("--- exit 2\nUnique integer IDs"), "{bare}");
 }
 
 #[test]
-fn create() {
+fn create_help() {
     assert_snapshot!(TestEnv::bare().run(&["create", "--help"]), @r#"
     Create a sequence
 
@@ -167,12 +168,12 @@ fn create() {
 }
 
 #[test]
-fn every_subcommand_says_what_its_options_do_and_fits_a_terminal() {
+fn every_option_is_documented_within_100_columns() {
     let env = TestEnv::bare();
     std::fs::create_dir(env.path("pages")).unwrap();
     env.done(&["man", "--dir", "pages"]);
     for page in std::fs::read_dir(env.path("pages")).unwrap() {
-        // As in `lseq-migrate-seed.1`.
+        // File names look like `lseq-migrate-seed.1`.
         let page = page.unwrap().file_name().into_string().unwrap();
         let subcommand = page.trim_end_matches(".1").split('-').skip(1);
         let help = env.done(&subcommand.chain(["--help"]).collect::<Vec<_>>());
@@ -195,6 +196,7 @@ fn completions() {
 }
 
 #[test]
+#[cfg(feature = "migrate")]
 fn man() {
     let env = TestEnv::bare();
     assert!(env.done(&["man"]).contains(".SH NAME"));
@@ -220,6 +222,14 @@ fn man() {
     error: can't write absent/lseq.1
     caused by: No such file or directory (os error 2)
 
-    hint: --dir names a folder that is there, and that this user may write to
+    hint: --dir must be an existing, writable directory
     ");
+}
+
+#[test]
+fn version() {
+    assert_eq!(
+        TestEnv::bare().done(&["--version"]),
+        format!("lseq {}\n", env!("CARGO_PKG_VERSION"))
+    );
 }

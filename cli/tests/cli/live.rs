@@ -1,5 +1,6 @@
-//! On a real Cassandra. `cargo xtask test` starts one and runs these; by hand:
-//! `LSEQ_TEST_CASSANDRA=127.0.0.1,127.0.0.2,127.0.0.3 cargo test --test cli -- --ignored live`.
+//! Tests against a Cassandra cluster, which `cargo xtask test` starts. To run them manually, set
+//! `LSEQ_TEST_CASSANDRA=127.0.0.1,127.0.0.2,127.0.0.3` and run
+//! `cargo test -p lamport-seq-cli --test cli -- --ignored live`.
 
 use std::process::{Child, Output};
 use std::thread::JoinHandle;
@@ -11,10 +12,11 @@ use lamport_seq::store::cql::scylla::response::query_result::QueryResult;
 pub(crate) use test_support::contact_points;
 use test_support::{Fault, should_drop_keyspaces};
 
+#[cfg(feature = "bench")]
 use crate::bench::{figure, measure};
 use crate::env::{TestEnv, assert_distinct, finish, ids, lock_schema, wait_until};
 
-/// The sizes of the blocks that eight processes reserve at once.
+/// The block size of each of eight concurrent processes.
 const BLOCKS: [usize; 8] = [1, 7, 10, 33, 100, 128, 500, 1000];
 const RESERVATIONS: usize = 25;
 
@@ -22,7 +24,7 @@ fn url(keyspace: &str) -> String {
     format!("cassandra://{}/{keyspace}", contact_points())
 }
 
-/// A keyspace of the test's own, which is not there yet, and is dropped in the end.
+/// A keyspace name private to one test. The keyspace is dropped afterward.
 pub(crate) struct Live {
     pub(crate) env: TestEnv,
     keyspace: String,
@@ -30,13 +32,13 @@ pub(crate) struct Live {
 
 impl Live {
     pub(crate) fn new() -> Self {
-        let folder = TestEnv::bare();
-        // The capital makes every name one that is quoted.
-        let keyspace = format!("Cli_{}", folder.name());
-        Self { env: folder.with("LSEQ_STORE", &url(&keyspace)), keyspace }
+        let dir = TestEnv::bare();
+        // The uppercase letter exercises identifier quoting.
+        let keyspace = format!("Cli_{}", dir.name());
+        Self { env: dir.with("LSEQ_STORE", &url(&keyspace)), keyspace }
     }
 
-    /// With the tables in it.
+    /// Creates the keyspace and its tables.
     pub(crate) fn ready() -> Self {
         let live = Self::new();
         live.env.done(&["init", "--rf", "3", "-q"]);
@@ -47,8 +49,8 @@ impl Live {
         &self.keyspace
     }
 
-    /// Another folder, for the same keyspace.
-    pub(crate) fn another_world(&self) -> TestEnv {
+    /// Returns a new test directory that uses the same keyspace.
+    pub(crate) fn new_env(&self) -> TestEnv {
         TestEnv::bare().with("LSEQ_STORE", &url(&self.keyspace))
     }
 
@@ -58,22 +60,22 @@ impl Live {
     }
 }
 
-/// Plain statements, which the command never sends.
+/// Executes CQL statements directly, bypassing `lseq`.
 pub(crate) fn plain(statements: &[String]) -> Result<(), Box<dyn std::error::Error>> {
     query(statements).map(drop)
 }
 
-/// All numbers that a query gives.
+/// Returns the values of a query that selects one `bigint` column.
 pub(crate) fn column(select: String) -> Result<Vec<i64>, Box<dyn std::error::Error>> {
     let rows = query(&[select])?.into_rows_result()?;
     let ids = rows.rows::<(i64,)>()?.map(|row| row.map(|(id,)| id));
     Ok(ids.collect::<Result<_, _>>()?)
 }
 
-/// What the last of these statements has given.
+/// Executes CQL statements and returns the result of the last one.
 pub(crate) fn query(statements: &[String]) -> Result<QueryResult, Box<dyn std::error::Error>> {
-    // A statement may change it.
-    let _alone = lock_schema();
+    // Any of the statements may change the schema.
+    let _schema_lock = lock_schema();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build()?;
     let hosts: Vec<String> = contact_points().split(',').map(str::to_owned).collect();
     runtime.block_on(async {
@@ -90,7 +92,8 @@ pub(crate) fn query(statements: &[String]) -> Result<QueryResult, Box<dyn std::e
 impl Drop for Live {
     fn drop(&mut self) {
         if should_drop_keyspaces() {
-            // A keyspace that stays is in nobody's way, and a test may be failing already.
+            // Ignore errors: a leftover keyspace is harmless, and the test may already be
+            // panicking.
             drop(plain(&[format!("DROP KEYSPACE IF EXISTS \"{}\"", self.keyspace)]));
         }
     }
@@ -98,7 +101,7 @@ impl Drop for Live {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_a_table_that_was_made_by_hand_is_adopted() {
+fn live_adopts_an_existing_table() {
     let live = Live::new();
     let keyspace = format!("\"{}\"", live.keyspace);
     plain(&[
@@ -124,7 +127,7 @@ fn live_a_table_that_was_made_by_hand_is_adopted() {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_tables_are_made_once() {
+fn live_init_is_idempotent() {
     let live = Live::new();
     assert_snapshot!(live.run(&["list"]), @r#"
     --- exit 1
@@ -205,30 +208,33 @@ fn live_tables_are_made_once() {
     note: nothing was changed: this was a dry run
     "#);
     live.env.refuses(1, "there is no keyspace", &["list"]);
-    let wet = live.run(&["init", "--replication", &format!("{datacenter}=3")]);
-    assert_eq!(wet, dry.replace("--- exit 0\nnote: nothing was changed: this was a dry run\n", ""));
+    let applied = live.run(&["init", "--replication", &format!("{datacenter}=3")]);
+    assert_eq!(
+        applied,
+        dry.replace("--- exit 0\nnote: nothing was changed: this was a dry run\n", "")
+    );
     assert_snapshot!(live.run(&["init"]), @"
     --- exit 0
-    note: everything is there already: nothing was changed
+    note: the schema is up to date; nothing was changed
     ");
     assert_snapshot!(live.run(&["init", "--rf", "3", "--json"]), @r#"
     --- exit 0
     {"note":"keyspace [KEYSPACE] already exists; its replication is unchanged"}
-    {"note":"everything is there already: nothing was changed"}
+    {"note":"the schema is up to date; nothing was changed"}
     "#);
     assert_snapshot!(live.run(&["list"]), @"");
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_few_replicas_are_warned_of() {
+fn live_init_warns_of_low_replication() {
     let live = Live::new();
     let shown = live.run(&["init", "--rf", "1", "--json", "--dry-run"]);
     assert!(shown.contains("{\"warning\":\"1 replica in datacenter "), "{shown}");
 }
 
-/// Runs commands, a line each, on a cluster and on a file. What they say there, their own tests show.
-fn say_the_same_on_a_file(commands: &str) {
+/// Runs one command per line on Cassandra and on SQLite, and asserts that the output matches.
+fn assert_matches_sqlite(commands: &str) {
     let (live, file) = (Live::ready(), TestEnv::embedded());
     for command in commands.trim().lines() {
         let words: Vec<&str> = command.split_whitespace().collect();
@@ -241,8 +247,8 @@ fn say_the_same_on_a_file(commands: &str) {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_a_sequence_lives_its_life() {
-    say_the_same_on_a_file(
+fn live_sequence_lifecycle() {
+    assert_matches_sqlite(
         "create o'brien --start 5001 --type int
          create o'brien
          alloc o'brien --count 3
@@ -268,8 +274,8 @@ fn live_a_sequence_lives_its_life() {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_the_last_bigint_is_an_id() {
-    say_the_same_on_a_file(
+fn live_issues_the_largest_bigint() {
+    assert_matches_sqlite(
         "create last --start 9223372036854775804
          alloc last --count 10
          create down --increment -1 --min -3
@@ -282,21 +288,21 @@ fn live_the_last_bigint_is_an_id() {
 fn live_eight_processes_share_one_sequence() {
     let live = Live::ready();
     live.env.done(&["create", "s"]);
-    let outputs = join(crowd(&live));
+    let outputs = join(spawn_clients(&live));
     let mut all = succeeded(&outputs);
     all.sort_unstable();
     let total = i64::try_from(BLOCKS.iter().sum::<usize>() * RESERVATIONS).unwrap();
-    assert!(all.into_iter().eq(1..=total), "no id twice, and none left out");
+    assert!(all.into_iter().eq(1..=total), "expected no duplicates and no gaps");
     let status = live.env.done(&["status", "s", "--json"]);
     assert!(status.contains(&format!("\"value\":{total},")), "{status}");
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_nodes_eight_processes_go_on_while_a_node_is_killed() {
+fn live_nodes_eight_processes_survive_a_node_crash() {
     let live = Live::ready();
     live.env.done(&["create", "s"]);
-    let threads = crowd(&live);
+    let threads = spawn_clients(&live);
     let total: usize = BLOCKS.iter().sum::<usize>() * RESERVATIONS;
     wait_for(&live, total / 2);
     let node = Fault::kill(2);
@@ -307,18 +313,18 @@ fn live_nodes_eight_processes_go_on_while_a_node_is_killed() {
     assert_distinct(all);
 }
 
-/// Waits until that many ids have been reserved.
+/// Waits until at least `reserved` IDs have been reserved.
 fn wait_for(live: &Live, reserved: usize) {
     let value = || {
         let status = live.env.done(&["status", "s", "--json"]);
         let (_, rest) = status.split_once("\"value\":").unwrap();
         rest.split(',').next().unwrap().parse::<usize>().unwrap()
     };
-    wait_until("ids", || value() >= reserved);
+    wait_until("enough IDs are reserved", || value() >= reserved);
 }
 
-/// Starts eight processes at once that reserve blocks of eight sizes. How long their turns take is the machine's affair.
-fn crowd(live: &Live) -> Vec<JoinHandle<Output>> {
+/// Starts one process per entry of `BLOCKS`, with a timeout that tolerates a slow machine.
+fn spawn_clients(live: &Live) -> Vec<JoinHandle<Output>> {
     let spawn = |block: &usize| {
         let (count, block) = ((block * RESERVATIONS).to_string(), block.to_string());
         let options = ["--count", &count, "--block", &block, "--timeout", "2m"];
@@ -333,28 +339,28 @@ fn join(threads: Vec<JoinHandle<Output>>) -> Vec<Output> {
     threads.into_iter().map(|thread| thread.join().unwrap()).collect()
 }
 
-/// The ids of all of them, none of which has failed.
+/// Asserts that every process succeeded and returns all their IDs.
 fn succeeded(outputs: &[Output]) -> Vec<i64> {
     let mut all = Vec::new();
     for (output, block) in outputs.iter().zip(BLOCKS) {
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!((output.status.code(), &*errors), (Some(0), ""), "block {block}");
-        let given = ids(&output.stdout);
-        assert_eq!(given.len(), block * RESERVATIONS, "block {block}");
-        all.extend(given);
+        let issued = ids(&output.stdout);
+        assert_eq!(issued.len(), block * RESERVATIONS, "block {block}");
+        all.extend(issued);
     }
     all
 }
 
-/// What a URL says of TLS for nodes that want to see a client's certificate.
+/// Returns the URL parameters for mutual TLS.
 pub(crate) fn encrypted(ca: &str) -> String {
-    let folder = std::env::var("LSEQ_TEST_TLS_DIR").expect("LSEQ_TEST_TLS_DIR: certificates");
-    format!("tls=true&ca={folder}/{ca}&cert={folder}/client.pem&key={folder}/client-key.pem")
+    let dir = std::env::var("LSEQ_TEST_TLS_DIR").expect("LSEQ_TEST_TLS_DIR: certificates");
+    format!("tls=true&ca={dir}/{ca}&cert={dir}/client.pem&key={dir}/client-key.pem")
 }
 
 #[test]
 #[ignore = "secured: needs a Cassandra with password and TLS"]
-fn secured_the_secret_is_in_no_output() {
+fn secured_password_never_appears_in_output() {
     let host = std::env::var("LSEQ_TEST_SECURED").expect("LSEQ_TEST_SECURED is a secured node");
     let url = |ca: &str| format!("cassandra://cassandra@{host}/absent?{}", encrypted(ca));
     let secret = "correct horse battery staple";
@@ -382,15 +388,16 @@ fn secured_the_secret_is_in_no_output() {
 }
 
 #[test]
+#[cfg(feature = "bench")]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_the_naive_loop_is_measured_beside_reservations() {
+fn live_bench_compares_naive_and_reserve_modes() {
     let live = Live::ready();
     let how = ["--clients", "4", "--processes", "--duration", "4s", "--repeat", "1"];
     let rows = measure(&live.env, &[&["--mode", "naive,reserve"], &how[..]].concat());
     assert_eq!(rows.len(), 2);
     for (row, mode) in rows.iter().zip(["naive", "reserve"]) {
         assert_eq!(row["mode"], mode);
-        // That no id came twice on either side, the command itself has checked.
+        // `lseq bench` itself checks both modes for duplicates.
         assert!(figure(row, "ids_per_second") > 0.0, "{row}");
         assert!(figure(row, "reservations_per_second") > 0.0, "{row}");
     }

@@ -1,24 +1,25 @@
-//! The command, through its binary: exit code, standard output and standard error, as a person reads them.
-#![expect(clippy::unwrap_used, reason = "tests: a panic is the message")]
+//! End-to-end tests of the `lseq` binary: exit codes, standard output and standard error.
+#![expect(clippy::unwrap_used, reason = "a panic fails the test")]
 
 mod alloc;
 mod bad_input;
 #[cfg(feature = "bench")]
 mod bench;
 mod check;
-mod crowd;
+mod concurrency;
 mod doctor;
 mod env;
 mod explain;
 mod failures;
 mod help;
-#[cfg(unix)]
+// These tests inspect processes through `/proc`.
+mod input_normalization;
+#[cfg(target_os = "linux")]
 mod lease;
 mod live;
 #[cfg(feature = "migrate")]
 mod migrate;
 mod output;
-mod outside;
 mod readme;
 mod released;
 mod sequences;

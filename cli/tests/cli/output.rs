@@ -1,11 +1,11 @@
-//! Logs, names that can't be seen, and output that can't be written.
+//! Logging, escaping of invisible characters, and output failures.
 
 use insta::assert_snapshot;
 
 use crate::env::{TestEnv, closed_pipe, full_disk};
 
 #[test]
-fn logs_go_to_standard_error_as_told() {
+fn log_level_follows_flags_and_rust_log() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     for arguments in [&["alloc", "orders"][..], &["alloc", "orders", "-q"]] {
@@ -14,18 +14,18 @@ fn logs_go_to_standard_error_as_told() {
     }
     let output = env.output(&["alloc", "orders", "-vvv"]);
     assert_eq!(output.stdout, b"3\n");
-    // RUST_LOG wins, over -v and -q alike.
+    // RUST_LOG overrides -v and -q.
     let env = env.with("RUST_LOG", "off");
     let output = env.output(&["alloc", "orders", "-vvv"]);
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
 }
 
 #[test]
-fn logs_are_json_where_everything_is() {
+fn json_flag_applies_to_logs() {
     let absent = ["--store", "cassandra://127.0.0.1:1/shop", "--timeout", "300ms"];
     let output = TestEnv::bare().output(&[&["list", "--json", "-vvv"][..], &absent].concat());
     let lines = String::from_utf8(output.stderr).unwrap();
-    assert!(lines.lines().count() > 1, "something is logged: {lines}");
+    assert!(lines.lines().count() > 1, "expected log lines: {lines}");
     for line in lines.lines() {
         let object: serde_json::Value = serde_json::from_str(line).unwrap();
         let is_log = object["level"].is_string() && object["message"].is_string();
@@ -33,9 +33,9 @@ fn logs_are_json_where_everything_is() {
     }
 }
 
-/// `orders` and another name that looks like it could not be told apart.
+/// Regression: a name with invisible characters looked identical to `orders`.
 #[test]
-fn what_can_not_be_seen_in_a_name_is_escaped_for_people_and_left_to_json() {
+fn invisible_characters_are_escaped_except_in_json() {
     let env = TestEnv::embedded();
     for name in ["one", "other", "naïve o'brien", "two  blanks"] {
         env.done(&["create", name]);
@@ -65,27 +65,27 @@ fn what_can_not_be_seen_in_a_name_is_escaped_for_people_and_left_to_json() {
     assert!(shown.contains("\"sequence\":\"or\u{200b}ders\""), "{shown}");
 }
 
-/// What was only shown is not done.
 #[test]
-fn a_dry_run_on_a_full_disk_has_done_nothing_and_does_not_say_otherwise() {
+#[cfg(target_os = "linux")]
+fn output_errors_report_whether_anything_changed() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     for (arguments, exit, message) in [
-        (&["advance", "orders", "--above", "9", "--dry-run"][..], 1, "standard output can't be"),
-        (&["advance", "orders", "--above", "9"], 3, "what was asked for is done, but standard"),
-        (&["init", "--dry-run", "--store", "sqlite:new.db"], 1, "standard output can't be"),
-        (&["init", "--store", "sqlite:new.db"], 3, "what was asked for is done, but standard"),
+        (&["advance", "orders", "--above", "9", "--dry-run"][..], 1, "standard output cannot be"),
+        (&["advance", "orders", "--above", "9"], 3, "the operation succeeded, but standard"),
+        (&["init", "--dry-run", "--store", "sqlite:new.db"], 1, "standard output cannot be"),
+        (&["init", "--store", "sqlite:new.db"], 3, "the operation succeeded, but standard"),
     ] {
-        let Ok(full) = full_disk() else { return };
+        let full = full_disk().unwrap();
         let shown = env.run_into(full, arguments);
         let expected = format!("--- exit {exit}\nerror: {message}");
         assert!(shown.starts_with(&expected), "{arguments:?}: {shown}");
     }
 }
 
-/// A cron job that pipes it into a filter must not take too much for a success.
+/// A cron job that pipes the status into a filter must still see the failure.
 #[test]
-fn a_share_that_is_too_large_is_told_though_nobody_reads_the_rest() {
+fn fail_above_survives_a_closed_pipe() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders", "--max", "10"]);
     env.done(&["alloc", "orders", "--count", "6"]);
@@ -96,12 +96,13 @@ fn a_share_that_is_too_large_is_told_though_nobody_reads_the_rest() {
 }
 
 #[test]
-fn help_on_a_full_disk_is_not_taken_for_shown() {
+#[cfg(target_os = "linux")]
+fn help_fails_on_a_full_disk() {
     let env = TestEnv::embedded();
     for arguments in [&["--help"][..], &["--version"], &["man"]] {
-        let Ok(full) = full_disk() else { return };
+        let full = full_disk().unwrap();
         let shown = env.run_into(full, arguments);
-        let expected = "--- exit 1\nerror: standard output can't be written\n";
+        let expected = "--- exit 1\nerror: standard output cannot be written\n";
         assert!(shown.starts_with(expected), "{arguments:?}: {shown}");
     }
 }

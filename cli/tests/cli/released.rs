@@ -1,11 +1,11 @@
-//! What the first release (2076d05) has stored is read, whole: a store, a plan, a history. `released/` has them as it wrote them,
-//! and its commands with all their options.
+//! Compatibility with the first release (2076d05). `released/` contains a store, a plan and a
+//! history written by that release, and a list of its commands and options.
 
 use insta::assert_snapshot;
 
 use crate::env::{TestEnv, ids};
 
-/// The files in a folder of the test's own.
+/// Copies the fixtures into a new test directory.
 fn released() -> TestEnv {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "sqlite:shop.db");
     let files: [(&str, &[u8]); 4] = [
@@ -14,18 +14,18 @@ fn released() -> TestEnv {
         ("plan.toml", include_bytes!("released/plan.toml")),
         ("web-1.jsonl", include_bytes!("released/web-1.jsonl")),
     ];
-    let folder = env.path("").canonicalize().unwrap();
+    let dir = env.path("").canonicalize().unwrap();
     for (name, bytes) in files {
         std::fs::write(env.path(name), bytes).unwrap();
     }
-    // A plan is for one file, by its whole path.
-    let plan = include_str!("released/plan.toml").replace("[FOLDER]", folder.to_str().unwrap());
+    // A plan identifies its store by absolute path.
+    let plan = include_str!("released/plan.toml").replace("[FOLDER]", dir.to_str().unwrap());
     env.write("plan.toml", &plan);
     env
 }
 
 #[test]
-fn sequences_of_the_first_release_go_on() {
+fn first_release_sequences_continue() {
     let env = released();
     assert_snapshot!(env.run(&["list"]), @r#"
                    VALUE            REMAINING      USED  STATE    NAME
@@ -46,7 +46,8 @@ fn sequences_of_the_first_release_go_on() {
 }
 
 #[test]
-fn a_plan_of_the_first_release_is_carried_out_to_its_end() {
+#[cfg(feature = "migrate")]
+fn first_release_plan_runs_to_completion() {
     let env = released();
     let step = |name: &str, options: &[&str]| {
         env.done(&[&["migrate", name, "plan.toml"], options].concat())
@@ -63,7 +64,7 @@ fn a_plan_of_the_first_release_is_carried_out_to_its_end() {
 }
 
 #[test]
-fn a_history_of_the_first_release_is_checked() {
+fn first_release_history_is_checked() {
     assert_snapshot!(released().run(&["check", "web-1.jsonl"]), @"
     10 events of 2 runs: 5 IDs of 2 sequences issued by 2 generators
     2 reservations, 0 failed, 0 unknown; 0 faults, 0 stops
@@ -71,19 +72,20 @@ fn a_history_of_the_first_release_is_checked() {
     ");
 }
 
-/// Where an option has a `=`, its default follows.
+/// In `commands.txt`, `--option=value` records the option's default.
 #[test]
-fn commands_of_the_first_release_are_understood() {
+#[cfg(all(feature = "bench", feature = "migrate", feature = "serve"))]
+fn first_release_commands_still_parse() {
     let env = TestEnv::bare();
     for line in include_str!("released/commands.txt").lines() {
-        // With `--help` at its end, a command is read and not carried out.
+        // A trailing `--help` parses the command without running it.
         let help = env.done(&line.split(' ').chain(["--help"]).collect::<Vec<_>>());
         let help = help.split_whitespace().collect::<Vec<_>>().join(" ");
         for word in line.split(' ').filter(|word| word.starts_with("--")) {
             let Some((option, default)) = word.split_once('=') else { continue };
             let (_, text) = help.split_once(&format!("{option} <")).unwrap();
-            let (_, told) = text.split_once("[default: ").unwrap();
-            assert!(told.starts_with(&format!("{default}]")), "{line}: {word}");
+            let (_, message) = text.split_once("[default: ").unwrap();
+            assert!(message.starts_with(&format!("{default}]")), "{line}: {word}");
         }
     }
 }

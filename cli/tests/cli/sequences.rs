@@ -1,11 +1,11 @@
-//! What operators do: create, status, list, advance, alter, drop.
+//! Sequence administration: create, status, list, advance, alter and drop.
 
 use insta::assert_snapshot;
 
 use crate::env::{TestEnv, exists};
 
 #[test]
-fn a_file_is_made_once() {
+fn init_is_idempotent() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["init", "--dry-run"]), @"would be created: [FOLDER]/ids.db");
     assert!(!exists(&env.path("ids.db")));
@@ -14,7 +14,7 @@ fn a_file_is_made_once() {
     assert_snapshot!(env.run(&["init", "--json"]), @r#"{"file":"[FOLDER]/ids.db","created":false}"#);
     assert_snapshot!(env.run(&["init", "--rf", "3"]), @"
     --- exit 2
-    error: a file has no replicas, and no table that was made by hand
+    error: a SQLite store does not support replication or adoption
 
     hint: --rf, --replication and --adopt are for cassandra:// and scylla://
     ");
@@ -22,7 +22,7 @@ fn a_file_is_made_once() {
 }
 
 #[test]
-fn s15_ids_of_a_strict_sequence_are_reserved_as_they_are_asked_for() {
+fn s15_strict_sequences_reserve_on_demand() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["create", "orders", "--strict", "--type", "int"]), @"created orders: start 1 increment 1 min 1 max 2147483647 strict");
     assert_snapshot!(env.run(&["alloc", "orders", "--count", "2"]), @"
@@ -34,9 +34,9 @@ fn s15_ids_of_a_strict_sequence_are_reserved_as_they_are_asked_for() {
     env.refuses(1, "max 2147483647 strict, not as start 1 increment 1 min 1", &lax);
 }
 
-/// Its callers rely on it, and would not be told that it no longer is.
+/// Callers rely on strict ordering and would not notice its loss.
 #[test]
-fn a_strict_sequence_that_has_lost_its_row_can_come_back_strict() {
+fn lost_sequence_can_be_recreated_as_strict() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders", "--strict"]);
     let tampered = rusqlite::Connection::open(env.path("ids.db")).unwrap();
@@ -47,7 +47,7 @@ fn a_strict_sequence_that_has_lost_its_row_can_come_back_strict() {
 }
 
 #[test]
-fn rows_that_are_no_sequences_are_shown() {
+fn corrupt_and_missing_rows_are_reported() {
     let env = TestEnv::embedded();
     for name in ["a", "b", "c"] {
         env.done(&["create", name]);
@@ -63,13 +63,13 @@ fn rows_that_are_no_sequences_are_shown() {
     --- exit 1
     error: 1 sequence is corrupt
 
-    hint: something else has written their rows: find out what, and see docs/operations.md
+    hint: find out which program modified these rows, and see docs/operations.md
     ");
     assert_snapshot!(env.run(&["list", "--json"]), @r#"
     {"sequence":"a","value":0,"node":"00000000-0000-0000-0000-000000000000","tag":null,"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854775807,"used_percent":0.0}
     {"sequence":"b","corrupt":"some columns of its definition are null, and some are not"}
     --- exit 1
-    {"error":"1 sequence is corrupt","causes":[],"hint":"something else has written their rows: find out what, and see docs/operations.md","exit":1}
+    {"error":"1 sequence is corrupt","causes":[],"hint":"find out which program modified these rows, and see docs/operations.md","exit":1}
     "#);
     assert_snapshot!(env.run(&["status", "b"]), @"
     --- exit 1
@@ -85,28 +85,28 @@ fn rows_that_are_no_sequences_are_shown() {
     ");
     assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "1s"]), env.run(&["status", "c"]));
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900", "--dry-run"]), @"
-    c: no row -> 500, next id 501, created anew: start 1 increment 1 min 1 max 900
+    c: no row -> 500, next id 501, recreated: start 1 increment 1 min 1 max 900
     --- exit 0
     note: nothing was changed: this was a dry run
     ");
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900"]), @"
-    c: no row -> 500, next id 501, created anew: start 1 increment 1 min 1 max 900
+    c: no row -> 500, next id 501, recreated: start 1 increment 1 min 1 max 900
     --- exit 0
-    note: restart the clients that still run: they may give ids of the old one from memory
+    note: restart all running clients: they may still issue IDs buffered from the old sequence
     ");
     assert_eq!(env.done(&["alloc", "c"]), "501\n");
 }
 
-/// As docs/operations.md says it.
+/// Follows the procedure in docs/operations.md.
 #[test]
-fn a_sequence_that_moves_to_another_store_goes_on_beyond_its_ids() {
+fn sequence_moves_to_another_store_without_duplicates() {
     let env = TestEnv::embedded();
     env.done(&["alloc", "orders", "--create", "--count", "5"]);
     let dropped = env.done(&["drop", "orders", "--yes"]);
     let last = dropped.trim_end().strip_prefix("dropped orders at ").unwrap();
-    let anew = ["--store", "sqlite:new.db"];
-    env.done(&[&anew[..], &["advance", "orders", "--above", last, "--recreate"]].concat());
-    assert_eq!(env.done(&[&anew[..], &["alloc", "orders"]].concat()), "6\n");
+    let new_store = ["--store", "sqlite:new.db"];
+    env.done(&[&new_store[..], &["advance", "orders", "--above", last, "--recreate"]].concat());
+    assert_eq!(env.done(&[&new_store[..], &["alloc", "orders"]].concat()), "6\n");
     env.refuses(1, "it was dropped", &["alloc", "orders", "--create"]);
 }
 
@@ -131,10 +131,10 @@ fn a_sequence_is_created_once() {
 }
 
 #[test]
-fn definitions_that_cannot_be_are_refused_in_words() {
+fn invalid_definitions_are_rejected() {
     let env = TestEnv::embedded();
     let errors = env.usage_errors(
-        "PostgreSQL's CREATE SEQUENCE: `lseq create --help`",
+        "PostgreSQL's CREATE SEQUENCE; see `lseq create --help`",
         "create x --start -9223372036854775808 --min -9223372036854775808
          create x --increment 0
          create x --min 5 --max 5
@@ -146,11 +146,11 @@ fn definitions_that_cannot_be_are_refused_in_words() {
     min_value 5 must be less than max_value 5
     start_value 0 is not between min_value 1 and max_value 9223372036854775807
     ");
-    assert!(!exists(&env.path("ids.db")), "nothing is half created");
+    assert!(!exists(&env.path("ids.db")), "no file should be created");
 }
 
 #[test]
-fn status_tells_all() {
+fn status_shows_all_fields() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     assert_snapshot!(env.run(&["status", "orders"]), @"
@@ -180,7 +180,7 @@ fn status_tells_all() {
 }
 
 #[test]
-fn a_sequence_that_runs_out_is_noticed() {
+fn status_warns_of_exhaustion() {
     let env = TestEnv::embedded();
     env.done(&["create", "few", "--max", "10"]);
     env.done(&["alloc", "few", "--count", "8"]);
@@ -215,13 +215,13 @@ fn a_sequence_that_runs_out_is_noticed() {
     "#);
     assert!(env.run(&["status", "few", "--quiet"]).ends_with("\nused         90.00 %\n"));
     env.done(&["alloc", "few"]);
-    let used_up = "error: sequence `few` has used 100 % of its ids, 0 are left";
+    let used_up = "error: sequence `few` has used 100 % of its IDs; 0 remain";
     env.refuses(1, used_up, &["status", "few", "--fail-above", "99"]);
 }
 
-/// `lseq alter --max N` was advised, and no N was possible.
+/// Regression: the hint suggested `lseq alter --max N` when no larger N existed.
 #[test]
-fn a_sequence_at_the_end_of_bigint_is_not_advised_to_be_widened() {
+fn no_widening_hint_at_the_bigint_limit() {
     let env = TestEnv::embedded();
     for (name, increment, last) in [("up", "1", i64::MAX), ("down", "-1", i64::MIN)] {
         let start = (last - last.signum()).to_string();
@@ -235,7 +235,7 @@ fn a_sequence_at_the_end_of_bigint_is_not_advised_to_be_widened() {
 }
 
 #[test]
-fn names_are_told_apart_byte_by_byte() {
+fn names_are_compared_bytewise() {
     let env = TestEnv::embedded();
     let names =
         ["Orders", "orders", "o'brien", "a\"b", "naïve", "two words", "`seq`", "-x", "日本"];
@@ -265,7 +265,7 @@ fn names_are_told_apart_byte_by_byte() {
 }
 
 #[test]
-fn a_list_is_as_long_as_it_is_told() {
+fn list_honors_prefix_and_limit() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["list"]), @"
     --- exit 1
@@ -304,12 +304,12 @@ fn advance_only_goes_forward() {
     assert_snapshot!(env.run(&["advance", "orders", "--above", "55"]), @"
     orders: -9 -> 51, next id 61
     --- exit 0
-    note: ids that running clients have buffered may be lower; restart those that must not give them
+    note: running clients may still issue earlier IDs from their buffers; restart them to prevent that
     ");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "7", "--json"]), @r#"
     {"sequence":"orders","before":51,"after":51,"next":61,"changed":false,"recreated":false,"dry_run":false,"start_value":1,"increment_by":10,"min_value":1,"max_value":9223372036854775807,"strict":false}
     --- exit 0
-    {"note":"it was there already: nothing was changed"}
+    {"note":"the sequence is already past that ID; nothing was changed"}
     "#);
     assert_eq!(env.done(&["alloc", "orders"]), "61\n");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "5000000000000000000"]), @"
@@ -321,15 +321,15 @@ fn advance_only_goes_forward() {
     assert_snapshot!(env.run(&["advance", "orders", "--above", "5000000000000000000", "--yes", "-q"]), @"orders: 61 -> 4999999999999999991, next id 5000000000000000001");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "60", "--max", "5"]), @"
     --- exit 2
-    error: a definition goes with --recreate only
+    error: definition options require --recreate
 
-    hint: `lseq alter` widens the bounds of a sequence that is there
+    hint: use `lseq alter` to widen the bounds of an existing sequence
     ");
     env.done(&["create", "down", "--increment", "-1"]);
     assert_snapshot!(env.run(&["advance", "down", "--above", "-5", "--json"]), @r#"
     {"sequence":"down","before":0,"after":-5,"next":-6,"changed":true,"recreated":false,"dry_run":false,"start_value":-1,"increment_by":-1,"min_value":-9223372036854775808,"max_value":-1,"strict":false}
     --- exit 0
-    {"note":"ids that running clients have buffered may be lower; restart those that must not give them"}
+    {"note":"running clients may still issue earlier IDs from their buffers; restart them to prevent that"}
     "#);
 }
 
@@ -344,13 +344,13 @@ fn bounds_only_widen() {
     --- exit 1
     error: the bounds of sequence `few` can only be widened: they are start 1 increment 1 min 1 max 4
 
-    hint: bounds only ever move outward; a sequence of another name can have others
+    hint: bounds can only be widened; create a new sequence for narrower bounds
     ");
     assert_snapshot!(env.run(&["alter", "few", "--type", "int", "--json"]), @r#"{"sequence":"few","before":{"start_value":1,"increment_by":1,"min_value":1,"max_value":4,"strict":false},"after":{"start_value":1,"increment_by":1,"min_value":1,"max_value":2147483647,"strict":false},"changed":true}"#);
     assert_snapshot!(env.run(&["alter", "few", "--type", "int"]), @"
     few: start 1 increment 1 min 1 max 2147483647 -> start 1 increment 1 min 1 max 2147483647
     --- exit 0
-    note: it was so already: nothing was changed
+    note: the sequence already has these bounds; nothing was changed
     ");
     assert_snapshot!(env.run(&["alter", "few", "--min", "-5"]), @"few: start 1 increment 1 min 1 max 2147483647 -> start 1 increment 1 min -5 max 2147483647");
     env.done(&["create", "down", "--increment", "-1", "--min", "-9"]);
@@ -358,13 +358,13 @@ fn bounds_only_widen() {
 }
 
 #[test]
-fn a_dropped_name_comes_back_only_beyond_its_old_value() {
+fn dropped_sequence_is_recreated_beyond_its_old_value() {
     let env = TestEnv::embedded();
     env.done(&["create", "o'brien"]);
     env.done(&["alloc", "o'brien", "--count", "100"]);
     assert_snapshot!(env.run(&["drop", "o'brien"]), @r"
     --- exit 1
-    error: dropping sequence `o'brien` stops all its clients, and brings its name back only beyond 100
+    error: dropping sequence `o'brien` stops all its clients, and it can only be recreated beyond 100
 
     hint: `lseq drop --yes 'o'\''brien'` does it
     ");
@@ -389,25 +389,25 @@ fn a_dropped_name_comes_back_only_beyond_its_old_value() {
     state        dropped
     ");
     assert_snapshot!(env.run(&["advance", "o'brien", "--above", "50", "--recreate"]), @"
-    o'brien: 100 -> 100, next id 101, created anew: start 1 increment 1 min 1 max 9223372036854775807
+    o'brien: 100 -> 100, next id 101, recreated: start 1 increment 1 min 1 max 9223372036854775807
     --- exit 0
-    note: restart the clients that still run: they may give ids of the old one from memory
+    note: restart all running clients: they may still issue IDs buffered from the old sequence
     ");
     assert_eq!(env.done(&["alloc", "o'brien"]), "101\n");
     env.refuses(1, "sequence `nobody` does not exist", &["drop", "nobody", "--yes"]);
 }
 
-/// As after the loss of the whole file: `lseq create` would give its first ids again.
+/// After losing the whole file, `lseq create` would reissue the first IDs.
 #[test]
-fn a_sequence_that_is_not_known_at_all_can_come_back_beyond_its_ids() {
+fn recreate_recovers_from_a_lost_store() {
     let env = TestEnv::embedded();
-    let mend = ["advance", "--above", "500", "--recreate", "--increment", "10", "orders"];
-    env.refuses(1, "ids.db does not exist", &[&mend[..], &["--dry-run"]].concat());
+    let recreate = ["advance", "--above", "500", "--recreate", "--increment", "10", "orders"];
+    env.refuses(1, "ids.db does not exist", &[&recreate[..], &["--dry-run"]].concat());
     assert!(!exists(&env.path("ids.db")));
-    assert_snapshot!(env.run(&mend), @"
-    orders: no row -> 491, next id 501, created anew: start 1 increment 10 min 1 max 9223372036854775807
+    assert_snapshot!(env.run(&recreate), @"
+    orders: no row -> 491, next id 501, recreated: start 1 increment 10 min 1 max 9223372036854775807
     --- exit 0
-    note: restart the clients that still run: they may give ids of the old one from memory
+    note: restart all running clients: they may still issue IDs buffered from the old sequence
     ");
     assert_eq!(env.done(&["alloc", "orders"]), "501\n");
     env.refuses(1, "`x` does not exist", &["advance", "--above", "500", "x"]);
@@ -415,16 +415,16 @@ fn a_sequence_that_is_not_known_at_all_can_come_back_beyond_its_ids() {
     env.refuses(1, "`x` does not exist", &["status", "x"]);
 }
 
-/// What the hint says must not end in another refusal.
+/// A hint must not suggest a command that will also fail.
 #[test]
-fn a_sequence_that_was_dropped_is_not_offered_to_be_dropped_again() {
+fn dropping_twice_suggests_recreate() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     env.done(&["alloc", "orders", "--count", "7"]);
     env.done(&["drop", "orders", "--yes"]);
     assert_snapshot!(env.run(&["drop", "orders"]), @"
     --- exit 1
-    error: sequence `orders` was dropped before, at 7
+    error: sequence `orders` was already dropped at 7
 
     hint: nothing was changed; `lseq advance --above 7 --recreate orders` brings it back
     ");

@@ -1,15 +1,15 @@
-//! Which store, which password: option over environment over file, and never a secret in sight.
+//! Precedence of flags, environment and configuration file, and password handling.
 
 use insta::assert_snapshot;
 
 use crate::env::{TestEnv, exists};
 
 #[test]
-fn without_a_store_there_is_a_file_in_the_data_folder() {
+fn default_store_is_in_the_data_directory() {
     let env = TestEnv::bare();
     assert_snapshot!(env.run(&["alloc", "orders"]), @r#"
     --- exit 1
-    note: no store is given, so this uses the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
+    note: no store is configured, so using the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
     error: sequence `orders` does not exist in sqlite:[FOLDER]/data/lseq/lseq.db
 
     hint: `lseq create orders` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`
@@ -17,17 +17,17 @@ fn without_a_store_there_is_a_file_in_the_data_folder() {
     assert_snapshot!(env.run(&["alloc", "orders", "--create"]), @"
     1
     --- exit 0
-    note: no store is given, so this uses the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
+    note: no store is configured, so using the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
     ");
     assert_snapshot!(env.run(&["alloc", "orders", "-q"]), @"
     2
     --- exit 0
-    note: no store is given, so this uses the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
+    note: no store is configured, so using the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
     ");
     assert_snapshot!(env.run(&["alloc", "orders", "--json"]), @r#"
     {"id":3}
     --- exit 0
-    {"note":"no store is given, so this uses the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE"}
+    {"note":"no store is configured, so using the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE"}
     "#);
     assert!(exists(&env.path("data/lseq/lseq.db")));
     let home = env.path("home").display().to_string();
@@ -35,20 +35,20 @@ fn without_a_store_there_is_a_file_in_the_data_folder() {
     assert_snapshot!(env.run(&["alloc", "orders", "--create"]), @"
     1
     --- exit 0
-    note: no store is given, so this uses the file [FOLDER]/home/.local/share/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
+    note: no store is configured, so using the file [FOLDER]/home/.local/share/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
     ");
     assert!(exists(&env.path("home/.local/share/lseq/lseq.db")));
     let env = env.with("XDG_DATA_HOME", "relative").without("HOME");
     assert_snapshot!(env.run(&["alloc", "orders"]), @"
     --- exit 2
-    error: no store is given, and neither XDG_DATA_HOME nor HOME says where to keep a file
+    error: no store is configured, and neither XDG_DATA_HOME nor HOME is an absolute path
 
-    hint: a store is sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
+    hint: use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
     ");
 }
 
 #[test]
-fn an_option_wins_over_the_environment_and_that_over_the_file() {
+fn flags_override_environment_and_file() {
     let env = TestEnv::bare();
     env.write("lseq.toml", "store = 'sqlite:file.db'\ntimeout = '5s'\n");
     let config = ["alloc", "orders", "--create", "--config", "lseq.toml"];
@@ -63,11 +63,14 @@ fn an_option_wins_over_the_environment_and_that_over_the_file() {
     assert_eq!(env.done(&["alloc", "orders"]), "2\n");
     let env = env.without("LSEQ_CONFIG");
     let note = env.run(&["list"]);
-    assert!(note.contains("no store is given"), "no file is read unless it is named: {note}");
+    assert!(
+        note.contains("no store is configured"),
+        "the file must not be read implicitly: {note}"
+    );
 }
 
 #[test]
-fn an_empty_variable_is_a_mistake() {
+fn empty_variables_are_rejected() {
     let env = TestEnv::bare();
     for name in ["LSEQ_STORE", "LSEQ_CONFIG"] {
         let env = TestEnv::bare().with(name, "");
@@ -81,51 +84,51 @@ fn an_empty_variable_is_a_mistake() {
     --- exit 2
     error: --store is empty
 
-    hint: a store is sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
+    hint: use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
     ");
 }
 
 #[test]
-fn a_wrong_configuration_is_one_clear_line() {
+fn configuration_errors_name_the_line() {
     let env = TestEnv::bare();
     for (text, expected) in [
         ("stor = 'x'", "lseq.toml, line 1: unknown key `stor`"),
-        ("\n\ntimeout = 10", "lseq.toml, line 3: `timeout` must be a text in quotes"),
-        ("timeout = 'soon'", "lseq.toml, line 1: `timeout`: write a time as in"),
-        ("store = 'x", "lseq.toml, line 1: not TOML: "),
+        ("\n\ntimeout = 10", "lseq.toml, line 3: `timeout` must be a quoted string"),
+        ("timeout = 'soon'", "lseq.toml, line 1: `timeout`: invalid duration"),
+        ("store = 'x", "lseq.toml, line 1: invalid TOML: "),
         ("store = ''", "lseq.toml, line 1: `store` is empty"),
-        ("[store]\nurl = 'x'", "lseq.toml, line 1: `store` must be a text"),
+        ("[store]\nurl = 'x'", "lseq.toml, line 1: `store` must be a quoted string"),
         ("password = 'a'\npassword_file = 'b'", "both `password` and `password_file`"),
-        ("store = 'x'\nstore = 'y'", "lseq.toml, line 2: not TOML: duplicate key"),
+        ("store = 'x'\nstore = 'y'", "lseq.toml, line 2: invalid TOML: duplicate key"),
     ] {
         env.write("lseq.toml", text);
         let shown = env.run(&["list", "--config", "lseq.toml"]);
         assert!(shown.starts_with("--- exit 2\nerror: "), "{shown}");
         assert!(shown.contains(expected), "{text}: {shown}");
         assert!(
-            shown.contains("\n\nhint: its keys are store, password, password_file and timeout"),
+            shown.contains("\n\nhint: valid entries are the strings store, password"),
             "{shown}"
         );
         assert_eq!(shown.lines().count(), 4, "{shown}");
     }
     assert_snapshot!(env.run(&["list", "--config", "absent.toml"]), @"
     --- exit 2
-    error: can't read the configuration file absent.toml
+    error: cannot read the configuration file absent.toml
     caused by: No such file or directory (os error 2)
 
-    hint: --config and LSEQ_CONFIG name a TOML file; leave them out to use none
+    hint: set --config or LSEQ_CONFIG to a TOML file, or omit both
     ");
     assert_snapshot!(env.run(&["list", "--config", "."]), @"
     --- exit 2
-    error: can't read the configuration file .
+    error: cannot read the configuration file .
     caused by: Is a directory (os error 21)
 
-    hint: --config and LSEQ_CONFIG name a TOML file; leave them out to use none
+    hint: set --config or LSEQ_CONFIG to a TOML file, or omit both
     ");
 }
 
 #[test]
-fn hints_mean_the_store_that_was_named() {
+fn hints_include_the_store_options() {
     let env = TestEnv::bare();
     env.write("a b.toml", "store = 'sqlite:ids.db'\n");
     env.done(&["init", "--store", "sqlite:ids.db"]);
@@ -133,14 +136,14 @@ fn hints_mean_the_store_that_was_named() {
     env.refuses(1, hint, &["alloc", "orders", "--store", "sqlite:ids.db"]);
     let shown = env.run(&["alloc", "orders", "--config", "a b.toml"]);
     assert!(shown.contains("`lseq --config 'a b.toml' create orders`"), "{shown}");
-    // A name that looks like an option names no store.
+    // A sequence name that looks like `--store` is not treated as the option.
     let shown = env.run(&["--store=sqlite:ids.db", "alloc", "--", "--store=x"]);
     assert!(shown.contains("`lseq --store sqlite:ids.db create -- --store=x`"), "{shown}");
 }
 
 #[cfg(unix)]
 #[test]
-fn a_path_that_is_no_unicode_is_a_path() {
+fn non_utf8_paths_are_accepted() {
     use std::os::unix::ffi::OsStrExt as _;
 
     let env = TestEnv::bare();
@@ -148,18 +151,18 @@ fn a_path_that_is_no_unicode_is_a_path() {
     let output = command.arg(std::ffi::OsStr::from_bytes(b"\xff")).output().unwrap();
     assert_eq!(output.status.code(), Some(2));
     let errors = String::from_utf8(output.stderr).unwrap();
-    assert!(errors.starts_with("error: can't read the configuration file"), "{errors}");
+    assert!(errors.starts_with("error: cannot read the configuration file"), "{errors}");
 }
 
 #[test]
-fn a_password_in_an_argument_is_refused_and_never_repeated() {
+fn password_in_an_argument_is_rejected_and_redacted() {
     let env = TestEnv::bare();
     let url = "cassandra://shop:s3cret@127.0.0.1:1/shop";
     assert_snapshot!(env.run(&["list", "--store", url]), @"
     --- exit 2
-    error: the store's URL holds a password, which process lists and shell histories would show
+    error: the store URL contains a password, which would be visible in process lists and shell history
 
-    hint: set LSEQ_PASSWORD, LSEQ_PASSWORD_FILE or `password` in the file named by --config, and write cassandra://USER@HOST/KEYSPACE (any other @ is written %40)
+    hint: set LSEQ_PASSWORD, LSEQ_PASSWORD_FILE or `password` in the file named by --config, and use cassandra://USER@HOST/KEYSPACE (encode any other @ as %40)
     ");
     env.write("lseq.toml", &format!("store = '{url}'"));
     let with_environment = TestEnv::bare().with("LSEQ_STORE", url);
@@ -188,14 +191,14 @@ fn a_password_in_an_argument_is_refused_and_never_repeated() {
 }
 
 #[test]
-fn a_password_comes_from_one_place() {
+fn password_sources_are_validated() {
     let env = TestEnv::bare().with("LSEQ_STORE", "cassandra://shop@127.0.0.1:1/shop");
     let both = env.with("LSEQ_PASSWORD", "s3cret").with("LSEQ_PASSWORD_FILE", "secret");
     assert_snapshot!(both.run(&["list"]), @"
     --- exit 2
     error: both LSEQ_PASSWORD and LSEQ_PASSWORD_FILE are set
 
-    hint: unset the one that is not meant
+    hint: unset one of them
     ");
     let file = both.without("LSEQ_PASSWORD");
     assert_snapshot!(file.run(&["list"]), @"
@@ -203,31 +206,31 @@ fn a_password_comes_from_one_place() {
     error: the password file secret can't be read
     caused by: No such file or directory (os error 2)
 
-    hint: it holds the password and nothing else
+    hint: the file must contain only the password
     ");
     file.write("secret", "\n");
     assert_snapshot!(file.run(&["list"]), @"
     --- exit 2
     error: the password file secret is empty
 
-    hint: it holds the password and nothing else
+    hint: the file must contain only the password
     ");
     file.write("secret", "s3cret\nanother\n");
     assert_snapshot!(file.run(&["list"]), @"
     --- exit 2
     error: the password file secret has more than one line
 
-    hint: it holds the password and nothing else
+    hint: the file must contain only the password
     ");
-    // A file needs none, and one that is meant for a cluster does no harm.
+    // SQLite ignores the password settings.
     let embedded = file.without("LSEQ_STORE").with("LSEQ_STORE", "sqlite:ids.db");
     embedded.done(&["create", "orders"]);
 }
 
-/// A pipe that nobody writes to was waited for without end.
+/// Regression: reading a pipe with no writer blocked forever.
 #[cfg(unix)]
 #[test]
-fn a_pipe_is_read_if_it_ends_in_time_and_not_waited_for_if_it_does_not() {
+fn pipes_are_read_with_a_timeout() {
     use std::io::Write as _;
     use std::process::{Command, Stdio};
 
@@ -237,10 +240,10 @@ fn a_pipe_is_read_if_it_ends_in_time_and_not_waited_for_if_it_does_not() {
     }
     assert_snapshot!(env.run(&["list", "--config", "silent", "--timeout", "300ms"]), @"
     --- exit 2
-    error: can't read the configuration file silent
+    error: cannot read the configuration file silent
     caused by: read timed out after 300ms; check that the pipe has a writer, or increase the timeout
 
-    hint: --config and LSEQ_CONFIG name a TOML file; leave them out to use none
+    hint: set --config or LSEQ_CONFIG to a TOML file, or omit both
     ");
     let store = ["--store", "cassandra://shop@127.0.0.1:1/shop", "--timeout", "300ms"];
     let protected =
@@ -249,7 +252,7 @@ fn a_pipe_is_read_if_it_ends_in_time_and_not_waited_for_if_it_does_not() {
     protected.refuses(2, "caused by: read timed out after 300ms", &list);
     env.refuses(2, "caused by: it is larger than 64 KiB", &["list", "--config", "/dev/zero"]);
 
-    // As `--config <(...)`, whose writer may take its time.
+    // Simulates `--config <(...)` with a slow writer.
     let text = "store = 'sqlite:ids.db'\n";
     let reader = env.spawn(&["alloc", "orders", "--create", "--config", "late"]);
     std::fs::write(env.path("late"), text).unwrap();

@@ -1,50 +1,50 @@
 //! `lseq explain`
 
-mod missing;
+mod finding;
 mod text;
 mod time;
 mod used;
 
 use std::path::PathBuf;
 
-use lamport_seq::{Explained, Fate, SequenceName};
+use lamport_seq::{Explained, IdStatus, SequenceName};
 use serde_json::json;
 
-use self::missing::Finding;
+use self::finding::Finding;
 use self::used::Used;
-use super::Context;
+use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
 
-/// Say who took an id, when, and why one is missing
+/// Show which client issued an ID and when, or why an ID is missing
 ///
-/// For a range it lists the ids that were never given. With --used it lists those that are missing in an application, and
-/// says of each whether it was given. It rests on records that clients write afterwards; docs/explain.md says what they
-/// can't tell. Times are in UTC, by the clocks of the clients.
+/// For a range, lists the IDs that were never issued. With --used, lists the IDs that the
+/// application lacks and whether each was issued. The report relies on best-effort records written
+/// by clients; see docs/explain.md for its limits. Times are in UTC, from the clients' clocks.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Exits with 0 if each id that it lists has a reason, and with 1 if one has none or was given twice.
-Ids that were given twice come first, then those that are in use and were never given.
+Exits with 0 if every listed ID is explained, and with 1 if any is unexplained or duplicated.
+Duplicates are listed first, followed by IDs that are in use but were never issued.
 
   psql -Atc 'SELECT number FROM invoices' | lseq explain invoices 5001 5400 --used -
 
-With --json, a line for each part, and a last one:
+With --json, one line per range and a summary line:
   {\"first\":..,\"last\":..,\"increment\":..,\"count\":..,\"fate\":..,\"used\":..,
    \"clients\":[{\"client\":..,\"at\":..}],\"until\":..}
   {\"ids\":..,\"listed\":..,\"unexplained\":..}
 fate is twice, given, given-among, silent, closed, stopped, skipped, passed, doubt, unrecorded or
 not-reserved.")]
 pub(crate) struct Args {
-    /// The sequence
+    /// Sequence name
     name: String,
-    /// The id, or the first of a range
+    /// The ID to explain, or the first ID of a range
     #[arg(allow_negative_numbers = true)]
     id: i64,
-    /// The last id of the range
+    /// The last ID of the range
     #[arg(allow_negative_numbers = true)]
     last: Option<i64>,
-    /// The ids that the application has, one a line; `-` is standard input
+    /// File with the IDs that the application uses, one per line; `-` reads standard input
     #[arg(long, value_name = "FILE", requires = "last")]
     used: Option<PathBuf>,
 }
@@ -53,7 +53,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = super::name(&self.name)?;
         let ids = [self.id, self.last.unwrap_or(self.id)];
-        // First: a bad list is refused before anything is sent, and a slow one keeps no connection waiting.
+        // Read the list before connecting: it may be invalid or slow to arrive.
         let used = self.used.as_deref().map(|file| Used::read(file, ids, context)).transpose()?;
         let client = context.connect_existing()?;
         let explained = client.wait(client.catalog().explain(&name, ids))?;
@@ -66,24 +66,24 @@ impl Args {
             (None, Some(_)) => explained.iter().filter(|part| is_listed(part)).map(all).collect(),
             (None, None) => explained.iter().map(all).collect(),
         };
-        // What came twice, or will, matters more than what is missing.
+        // Actual and imminent duplicates matter more than gaps.
         findings.sort_by_key(|finding| match finding.part.fate {
-            Fate::Twice(_) => 0,
-            _ if finding.is_strange() => 1,
+            IdStatus::Twice(_) => 0,
+            _ if finding.is_unexpected() => 1,
             _ => 2,
         });
         let is_explained = findings.iter().all(Finding::is_explained);
         match print(&findings, count, self.last.is_none(), used.is_some(), context) {
-            // A reader that has gone must not turn a finding into a success.
+            // A closed pipe must not turn a finding into a success.
             Err(error) if !error.is_broken_pipe() => Err(error.into()),
             _ => Ok(if is_explained { Exit::Done } else { Exit::Refused }),
         }
     }
 }
 
-/// Without a list of what is used: the ids that were never given, and those that nothing is known of.
+/// Selects the ranges to list without `--used`: those not known to be issued exactly once.
 fn is_listed(part: &Explained) -> bool {
-    !part.fate.may_be_given() || matches!(part.fate, Fate::Twice(_) | Fate::Silent(_))
+    !part.fate.may_be_given() || matches!(part.fate, IdStatus::Twice(_) | IdStatus::Silent(_))
 }
 
 fn all(part: &Explained) -> Finding {
@@ -103,9 +103,7 @@ fn print(
         let unexplained: u64 = unexplained.map(|finding| finding.part.ids.len()).sum();
         let end = json!({ "ids": count, "listed": listed, "unexplained": unexplained });
         let lines = findings.iter().map(text::object).chain([end]);
-        return Printer::lines(
-            &lines.map(|object| format!("{object}\n")).collect::<Vec<_>>().concat(),
-        );
+        return Printer::lines(&lines.map(|object| object.to_string() + "\n").collect::<String>());
     }
     let text =
         if is_one { text::sentences(findings) } else { text::table(findings, count, has_list) };
@@ -114,11 +112,9 @@ fn print(
 
 fn no_id(name: &SequenceName, first: i64, last: Option<i64>) -> Failure {
     let ids = match last {
-        Some(last) => format!("no id of {name} lies between {first} and {last}"),
-        None => format!("{first} is no id of {name}"),
+        Some(last) => format!("{name} has no IDs between {first} and {last}"),
+        None => format!("{first} is not an ID of {name}"),
     };
-    Failure::refused(ids).hint(format!(
-        "`lseq status {}` shows where it starts and how it counts",
-        name.shell_argument()
-    ))
+    Failure::refused(ids)
+        .hint(format!("`lseq status {}` shows its bounds and increment", name.shell_argument()))
 }

@@ -1,33 +1,34 @@
-//! What became of ids, in words and as JSON.
+//! Formats the `lseq explain` report as text or JSON.
 
 use std::fmt::Write as _;
 use std::time::Duration;
 
 use lamport_seq::store::RecordKind;
-use lamport_seq::{Fate, IdRange, Witness};
+use lamport_seq::{IdRange, IdStatus};
 use serde_json::{Value, json};
 
-use super::missing::Finding;
-use super::time::{between, utc};
+use super::finding::Finding;
+use super::time::{between, rfc3339, utc};
 
-/// Of one id: a sentence.
+/// Formats the report for a single ID.
 pub(super) fn sentences(findings: &[Finding]) -> String {
     let line = |found: &Finding| {
-        let has_time = !matches!(found.part.fate, Fate::NotReserved | Fate::Unrecorded(None));
+        let has_time =
+            !matches!(found.part.fate, IdStatus::NotReserved | IdStatus::Unrecorded(None));
         let zone = if has_time { " (UTC)" } else { "" };
         format!("{}: {}{zone}", ids(found.part.ids), why(found))
     };
     findings.iter().map(line).collect::<Vec<_>>().join("\n")
 }
 
-/// Of a range: a table, and a verdict below it.
+/// Formats the report for a range: a table and a summary line.
 pub(super) fn table(findings: &[Finding], count: u64, has_list: bool) -> String {
     let ranges: Vec<_> = findings.iter().map(|finding| ids(finding.part.ids)).collect();
     let width = ranges.iter().map(String::len).max().unwrap_or(0).max(3);
     let mut lines = String::new();
     // Writing to a string does not fail.
     if !findings.is_empty() {
-        let _ = writeln!(lines, "{:<width$} {:>9}  WHAT BECAME OF THEM (UTC)", "IDS", "COUNT");
+        let _ = writeln!(lines, "{:<width$} {:>9}  STATUS (UTC)", "IDS", "COUNT");
     }
     for (range, finding) in ranges.iter().zip(findings) {
         let _ = writeln!(lines, "{range:<width$} {:>9}  {}", finding.part.ids.len(), why(finding));
@@ -39,24 +40,24 @@ fn verdict(findings: &[Finding], count: u64, has_list: bool) -> String {
     let sum = |wanted: &dyn Fn(&Finding) -> bool| {
         findings.iter().filter(|found| wanted(found)).map(|found| found.part.ids.len()).sum::<u64>()
     };
-    let twice = sum(&|found| matches!(found.part.fate, Fate::Twice(_)));
+    let twice = sum(&|found| matches!(found.part.fate, IdStatus::Twice(_)));
     let unexplained = sum(&|found| !found.is_explained()) - twice;
     let missing =
-        sum(&|found| found.is_used != Some(true) && !matches!(found.part.fate, Fate::Twice(_)));
+        sum(&|found| found.is_used != Some(true) && !matches!(found.part.fate, IdStatus::Twice(_)));
     let missing = match (has_list, missing) {
-        (true, 0) => "none is missing".to_owned(),
+        (true, 0) => "none missing".to_owned(),
         (true, some) => format!("{some} missing"),
-        (false, 0) => "all were given".to_owned(),
-        (false, some) => format!("{some} not given, or not known to be"),
+        (false, 0) => "all issued".to_owned(),
+        (false, some) => format!("{some} not known to be issued"),
     };
-    let mut text = format!("{count} {}, {missing}", if count == 1 { "id" } else { "ids" });
+    let mut text = format!("{count} {}, {missing}", if count == 1 { "ID" } else { "IDs" });
     if twice > 0 {
-        let _ = write!(text, "; {twice} GIVEN TWICE");
+        let _ = write!(text, "; {twice} ISSUED TWICE");
     }
     if unexplained > 0 {
-        let _ = write!(text, "; {unexplained} without a reason");
+        let _ = write!(text, "; {unexplained} unexplained");
     } else if twice == 0 && !findings.is_empty() {
-        text.push_str(": each has a reason");
+        text.push_str("; all explained");
     }
     text
 }
@@ -72,84 +73,80 @@ fn ids(ids: IdRange) -> String {
 fn why(finding: &Finding) -> String {
     let fate = fate(&finding.part.fate);
     match finding.is_used {
-        Some(true) if finding.part.fate == Fate::NotReserved => {
-            "IN USE, and not reserved yet: they will come again, unless `lseq advance --above` skips them"
+        Some(true) if finding.part.fate == IdStatus::NotReserved => {
+            "IN USE but not reserved yet: run `lseq advance --above` to prevent duplicates"
                 .to_owned()
         }
-        Some(true) if finding.is_strange() => format!("in use, though never given: {fate}"),
-        Some(false) if matches!(finding.part.fate, Fate::Given { .. } | Fate::GivenAmong(_)) => {
-            format!("{fate}: the application has not kept it")
+        Some(true) if finding.is_unexpected() => format!("in use but never issued: {fate}"),
+        Some(false)
+            if matches!(finding.part.fate, IdStatus::Given { .. } | IdStatus::GivenAmong(_)) =>
+        {
+            format!("{fate}: not stored by the application")
         }
         _ => fate,
     }
 }
 
-fn fate(fate: &Fate) -> String {
+fn fate(fate: &IdStatus) -> String {
     match fate {
-        Fate::Twice(by) => {
+        IdStatus::Twice(by) => {
             let by = by.iter().map(|by| format!("by {}, {}", by.client, utc(by.at)));
-            format!("GIVEN TWICE: {}", by.collect::<Vec<_>>().join("; "))
+            format!("ISSUED TWICE: {}", by.collect::<Vec<_>>().join("; "))
         }
-        Fate::Given { by, until } => format!("given by {}, {}", by.client, between(by.at, *until)),
-        Fate::GivenAmong(by) => {
+        IdStatus::Given { by, until } => {
+            format!("issued by {}, {}", by.client, between(by.at, *until))
+        }
+        IdStatus::GivenAmong(by) => {
             let mut clients: Vec<_> = by.iter().map(|by| by.client.as_str()).collect();
             clients.dedup();
             let at = |time: Option<Duration>| time.unwrap_or_default();
             let times = || by.iter().map(|by| by.at);
             let when = between(at(times().min()), at(times().max()));
-            format!("given by {}, about {when}", clients.join(" or "))
+            format!("issued by {}, about {when}", clients.join(" or "))
         }
-        Fate::Silent(by) => {
-            let (client, at) = told(by);
-            format!("{client} was not heard of after {at}: given or unused, not known")
+        IdStatus::Silent(by) => {
+            format!("possibly issued: no record from {} after {}", by.client, utc(by.at))
         }
-        Fate::Unused { by, why } => {
-            let (client, at) = told(by);
-            match why {
-                RecordKind::Closed => format!("unused when {client} closed, {at}"),
-                RecordKind::Stopped => format!("unused when {client} stopped, {at}"),
-                _ => format!("unused: {client} went on beyond them, {at}"),
-            }
+        IdStatus::Unused { by, why } => {
+            let event = match why {
+                RecordKind::Closed => "closed",
+                RecordKind::Stopped => "stopped",
+                _ => "moved on to later IDs",
+            };
+            format!("unused when {} {event}, {}", by.client, utc(by.at))
         }
-        Fate::Passed(by) => {
-            let (client, at) = told(by);
-            format!("skipped: {client} was told to go on beyond them, {at}")
+        IdStatus::Passed(by) => {
+            format!("skipped: {} advanced the sequence, {}", by.client, utc(by.at))
         }
-        Fate::Doubt(by) => {
-            let (client, at) = told(by);
-            format!("{client} got no clear answer at {at}, and dropped them")
+        IdStatus::Doubt(by) => {
+            format!("burned by {} after an unknown outcome, {}", by.client, utc(by.at))
         }
-        Fate::Unrecorded(None) => {
-            "no record: lost, too old, or taken by another program".to_owned()
+        IdStatus::Unrecorded(None) => {
+            "no record: lost, expired, or reserved by another program".to_owned()
         }
-        Fate::Unrecorded(Some(by)) => {
-            let (client, at) = told(by);
-            format!("no record; the last writer before the gap ends was {client}, heard of at {at}")
+        IdStatus::Unrecorded(Some(by)) => {
+            format!("no record; the last writer in this gap was {}, seen {}", by.client, utc(by.at))
         }
-        Fate::NotReserved => "not reserved yet".to_owned(),
-        _ => "a later version knows more".to_owned(),
+        IdStatus::NotReserved => "not reserved yet".to_owned(),
+        _ => "status not recognized by this version of lseq".to_owned(),
     }
 }
 
-fn told(by: &Witness) -> (&str, String) {
-    (&by.client, utc(by.at))
-}
-
-/// With `--json`.
+/// Converts a finding to JSON.
 pub(super) fn object(finding: &Finding) -> Value {
     let (word, by, until) = match &finding.part.fate {
-        Fate::Twice(by) => ("twice", by.as_slice(), None),
-        Fate::Given { by, until } => ("given", std::slice::from_ref(by), Some(*until)),
-        Fate::GivenAmong(by) => ("given-among", by.as_slice(), None),
-        Fate::Silent(by) => ("silent", std::slice::from_ref(by), None),
-        Fate::Unused { by, why } => (why.as_str(), std::slice::from_ref(by), None),
-        Fate::Passed(by) => ("passed", std::slice::from_ref(by), None),
-        Fate::Doubt(by) => ("doubt", std::slice::from_ref(by), None),
-        Fate::Unrecorded(by) => ("unrecorded", by.as_slice(), None),
-        Fate::NotReserved => ("not-reserved", &[][..], None),
+        IdStatus::Twice(by) => ("twice", by.as_slice(), None),
+        IdStatus::Given { by, until } => ("given", std::slice::from_ref(by), Some(*until)),
+        IdStatus::GivenAmong(by) => ("given-among", by.as_slice(), None),
+        IdStatus::Silent(by) => ("silent", std::slice::from_ref(by), None),
+        IdStatus::Unused { by, why } => (why.as_str(), std::slice::from_ref(by), None),
+        IdStatus::Passed(by) => ("passed", std::slice::from_ref(by), None),
+        IdStatus::Doubt(by) => ("doubt", std::slice::from_ref(by), None),
+        IdStatus::Unrecorded(by) => ("unrecorded", by.as_slice(), None),
+        IdStatus::NotReserved => ("not-reserved", &[][..], None),
         _ => ("unknown", &[][..], None),
     };
-    let clients = by.iter().map(|by| json!({ "client": by.client, "at": iso(by.at) }));
+    let clients = by.iter().map(|by| json!({ "client": by.client, "at": rfc3339(by.at) }));
     let ids = finding.part.ids;
     json!({
         "first": ids.first(),
@@ -159,11 +156,6 @@ pub(super) fn object(finding: &Finding) -> Value {
         "fate": word,
         "used": finding.is_used,
         "clients": clients.collect::<Vec<_>>(),
-        "until": until.map(iso),
+        "until": until.map(rfc3339),
     })
-}
-
-/// As programs read it.
-fn iso(at: Duration) -> String {
-    utc(at).replace(' ', "T") + "Z"
 }

@@ -1,18 +1,21 @@
-//! Times for people, in UTC.
+//! UTC timestamp formatting.
 
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
-const DAY: u64 = 24 * 3600;
+/// The end of year 9999, the latest time that RFC 3339 can represent.
+const MAX_TIME: Duration = Duration::from_secs(253_402_300_799);
 
-/// A time since the beginning of 1970, as `2026-12-20 10:02:11`.
-pub(super) fn utc(at: Duration) -> String {
-    let seconds = at.as_secs();
-    let (year, month, day) = date(seconds / DAY);
-    let (hour, minute, second) = (seconds / 3600 % 24, seconds / 60 % 60, seconds % 60);
-    format!("{year:04}-{month:02}-{day:02} {hour:02}:{minute:02}:{second:02}")
+/// Formats a Unix time as `2026-12-20T10:02:11Z`.
+pub(super) fn rfc3339(at: Duration) -> String {
+    humantime::format_rfc3339_seconds(UNIX_EPOCH + at.min(MAX_TIME)).to_string()
 }
 
-/// A time from one to another, without what both share.
+/// Formats a Unix time as `2026-12-20 10:02:11`.
+pub(super) fn utc(at: Duration) -> String {
+    rfc3339(at).trim_end_matches('Z').replace('T', " ")
+}
+
+/// Formats an interval, omitting the second date if it equals the first.
 pub(super) fn between(from: Duration, until: Duration) -> String {
     let (from, until) = (utc(from), utc(until));
     if from == until {
@@ -25,29 +28,18 @@ pub(super) fn between(from: Duration, until: Duration) -> String {
     format!("{from} to {until}")
 }
 
-/// Year, month and day of a day counted from 1970-01-01. Years begin in March here, so that a leap day is the last one.
-fn date(day: u64) -> (u64, u64, u64) {
-    const YEARS_400: u64 = 146_097;
-    let day = day + 719_468;
-    let (era, day) = (day / YEARS_400, day % YEARS_400);
-    let year = (day - day / 1460 + day / 36_524 - day / 146_096) / 365;
-    let day = day - (365 * year + year / 4 - year / 100);
-    let month = (5 * day + 2) / 153;
-    let day = day - (153 * month + 2) / 5 + 1;
-    let (month, next) = if month < 10 { (month + 3, 0) } else { (month - 9, 1) };
-    (era * 400 + year + next, month, day)
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    const DAY: u64 = 24 * 3600;
 
     fn of(seconds: u64) -> String {
         utc(Duration::from_secs(seconds))
     }
 
     #[test]
-    fn a_time_is_what_date_says() {
+    fn formats_known_timestamps() {
         for (seconds, expected) in [
             (0, "1970-01-01 00:00:00"),
             (951_782_400, "2000-02-29 00:00:00"),
@@ -55,13 +47,14 @@ mod tests {
             (1_709_251_200, "2024-03-01 00:00:00"),
             (1_797_760_931, "2026-12-20 10:02:11"),
             (4_107_542_400, "2100-03-01 00:00:00"),
+            (u64::MAX, "9999-12-31 23:59:59"),
         ] {
             assert_eq!(of(seconds), expected);
         }
     }
 
     #[test]
-    fn days_follow_each_other() {
+    fn consecutive_days_sort_in_order() {
         let mut last = String::new();
         for day in 0..200_000 {
             let this = of(day * DAY);
@@ -72,7 +65,7 @@ mod tests {
     }
 
     #[test]
-    fn what_both_ends_share_is_said_once() {
+    fn interval_omits_a_repeated_date() {
         let at = |seconds| Duration::from_secs(1_797_760_931 + seconds);
         assert_eq!(between(at(0), at(0)), "2026-12-20 10:02:11");
         assert_eq!(between(at(0), at(10)), "2026-12-20 10:02:11 to 10:02:21");

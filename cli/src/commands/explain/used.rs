@@ -1,47 +1,48 @@
-//! The ids that an application has, as database clients write them and people save them.
+//! Reads the `--used` list and compares it with the reservation records.
 
 use std::collections::BTreeSet;
 use std::io::{self, Read as _};
 use std::path::Path;
 
 use lamport_seq::text::{self, visible};
-use lamport_seq::{Explained, Fate, IdRange};
+use lamport_seq::{Explained, IdRange, IdStatus};
 
-use super::missing::{Finding, was_never_given};
+use super::finding::{Finding, was_never_issued};
 use crate::context::Context;
 use crate::failure::Failure;
 
-/// Room for some 25 million ids.
-const LARGEST: u64 = 256 << 20;
+/// Enough for about 25 million IDs.
+const MAX_FILE_SIZE: u64 = 256 << 20;
 
-/// The ids of a range that are used.
+/// The IDs in the requested range that the application uses.
 #[derive(Debug)]
 pub(super) struct Used(BTreeSet<i64>);
 
 impl Used {
-    /// Reads a file, or standard input to its end.
+    /// Reads the list from `file`, or from standard input if `file` is `-`.
     pub(super) fn read(file: &Path, range: [i64; 2], context: &Context) -> Result<Self, Failure> {
         let is_input = file.as_os_str() == "-";
         let name = if is_input { "standard input".into() } else { file.display().to_string() };
         let text = if is_input {
             let mut bytes = Vec::new();
-            let read = io::stdin().lock().take(LARGEST + 1).read_to_end(&mut bytes);
+            let read = io::stdin().lock().take(MAX_FILE_SIZE + 1).read_to_end(&mut bytes);
             read.and_then(|_| Ok(text::saved(&bytes)?))
         } else {
-            text::read(file, LARGEST, context.timeout()?)
+            text::read(file, MAX_FILE_SIZE, context.timeout()?)
         };
-        let refused = |problem: &str| Failure::usage(format!("{name}: {problem}")).hint(FORM);
-        let text = text.map_err(|error| refused("it can't be read").source(error))?;
-        if text.len() as u64 > LARGEST {
-            return Err(refused("it is too large: ask for one part of the ids after the other"));
+        let refused =
+            |problem: &str| Failure::usage(format!("{name}: {problem}")).hint(FORMAT_HINT);
+        let text = text.map_err(|error| refused("cannot read the list").source(error))?;
+        if text.len() as u64 > MAX_FILE_SIZE {
+            return Err(refused("the list exceeds 256 MiB; check one part of the range at a time"));
         }
         parse(&text, range).map(Self).map_err(|problem| refused(&problem))
     }
 
-    /// The ids of `part` that are missing, and those that are used and should not be.
+    /// Returns the IDs in `part` that are missing, duplicated, or used without being issued.
     pub(super) fn compare(&self, part: &Explained) -> Vec<Finding> {
         let is_wanted = |is_used: bool| {
-            !is_used || matches!(part.fate, Fate::Twice(_)) || was_never_given(&part.fate)
+            !is_used || matches!(part.fate, IdStatus::Twice(_)) || was_never_issued(&part.fate)
         };
         let pieces = self.pieces(part.ids).into_iter().filter(|(_, is_used)| is_wanted(*is_used));
         let finding = |(ids, is_used)| {
@@ -52,7 +53,7 @@ impl Used {
         pieces.map(finding).collect()
     }
 
-    /// A range in pieces, each of which is used or is not.
+    /// Splits `ids` into alternating runs of used and unused IDs.
     fn pieces(&self, ids: IdRange) -> Vec<(IdRange, bool)> {
         let (low, high) = (ids.first().min(ids.last()), ids.first().max(ids.last()));
         let used = self.0.range(low..=high).copied().filter(|id| ids.contains(*id));
@@ -79,11 +80,11 @@ impl Used {
     }
 }
 
-const FORM: &str =
-    "write one id a line and nothing else, as `psql -Atc 'SELECT number FROM invoices'` does";
+const FORMAT_HINT: &str =
+    "provide one ID per line, as printed by `psql -Atc 'SELECT number FROM invoices'`";
 
-/// The ids of `range`. Headings above the first id and the count below the last one are passed over, as psql and
-/// spreadsheets write them.
+/// The ids of `range`. Headings above the first id and the count below the last one are passed
+/// over, as psql and spreadsheets write them.
 fn parse(text: &str, range: [i64; 2]) -> Result<BTreeSet<i64>, String> {
     let (low, high) = (range[0].min(range[1]), range[0].max(range[1]));
     let mut ids = BTreeSet::new();
@@ -101,13 +102,14 @@ fn parse(text: &str, range: [i64; 2]) -> Result<BTreeSet<i64>, String> {
             Err(_) if line.is_empty() || is_heading && is_words(line) || is_count(line) => {}
             Err(_) => {
                 let shown: String = line.chars().take(40).collect();
-                return Err(format!("line {}: `{}` is no id", number + 1, visible(&shown)));
+                return Err(format!("line {}: `{}` is not an ID", number + 1, visible(&shown)));
             }
         }
     }
-    // An export that has failed leaves such a list, and the application would seem to have lost all.
+    // An export that has failed leaves such a list, and the application would seem to have lost
+    // all.
     if is_heading {
-        return Err("no id is in it".to_owned());
+        return Err("the list contains no IDs".to_owned());
     }
     Ok(ids)
 }
@@ -135,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_is_read_however_it_was_saved() {
+    fn accepts_common_export_formats() {
         for list in [
             "5\n7\n",
             "5\n7",
@@ -153,26 +155,25 @@ mod tests {
     }
 
     #[test]
-    fn what_may_be_misread_is_refused_with_its_line() {
+    fn rejects_ambiguous_lines() {
         for (list, expected) in [
-            ("5\nnumber\n7", "line 2: `number` is no id"),
-            ("5,2026-12-20", "line 1: `5,2026-12-20` is no id"),
-            ("5\n\n1.234", "line 3: `1.234` is no id"),
-            ("5E+03", "line 1: `5E+03` is no id"),
-            ("99999999999999999999", "line 1: `99999999999999999999` is no id"),
-            ("5\u{200b}", r"line 1: `5\u{200b}` is no id"),
-            ("", "no id is in it"),
-            ("number\n\n", "no id is in it"),
-            ("ERROR:  relation \"invoices\" does not exist\n", "no id is in it"),
+            ("5\nnumber\n7", "line 2: `number` is not an ID"),
+            ("5,2026-12-20", "line 1: `5,2026-12-20` is not an ID"),
+            ("5\n\n1.234", "line 3: `1.234` is not an ID"),
+            ("5E+03", "line 1: `5E+03` is not an ID"),
+            ("99999999999999999999", "line 1: `99999999999999999999` is not an ID"),
+            ("5\u{200b}", r"line 1: `5\u{200b}` is not an ID"),
+            ("", "the list contains no IDs"),
+            ("number\n\n", "the list contains no IDs"),
+            ("ERROR:  relation \"invoices\" does not exist\n", "the list contains no IDs"),
         ] {
             assert_eq!(read(list.as_bytes()), Err(expected.to_owned()), "{list:?}");
         }
     }
 
     proptest! {
-        /// Against the ids one by one.
         #[test]
-        fn pieces_are_the_range_and_each_is_of_one_kind(
+        fn pieces_partition_the_range(
             used in prop::collection::btree_set(-20..20i64, 0..30), first in -15..15i64, count in 1..12i64,
             increment in prop_oneof![Just(1), Just(-1), Just(3), Just(-2)],
         ) {
@@ -187,9 +188,9 @@ mod tests {
         }
 
         #[test]
-        fn any_text_is_a_list_or_is_refused(text in "[0-9a-z\"(),. \n-]{0,60}") {
+        fn arbitrary_text_parses_or_fails_clearly(text in "[0-9a-z\"(),. \n-]{0,60}") {
             if let Err(problem) = parse(&text, [0, 9]) {
-                prop_assert!(problem.starts_with("line ") || problem == "no id is in it", "{}", problem);
+                prop_assert!(problem.starts_with("line ") || problem == "the list contains no IDs", "{}", problem);
             }
         }
     }

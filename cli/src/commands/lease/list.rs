@@ -4,19 +4,20 @@ use lamport_seq::text::visible;
 use lamport_seq::{Catalog, Error, LeaseInfo, SequenceName};
 use serde_json::Value;
 
-use super::{Context, status};
+use super::status;
+use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::listing::{self, Listed, Row};
 
-/// List the leases
+/// List leases
 ///
-/// In the store's own order. A lease that is free is listed for 30 days.
+/// Leases appear in store order. A released lease remains listed for 30 days.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: one object per lease, as `lseq lease status` prints, or {\"lease\":..,\"corrupt\":..}.")]
 pub(crate) struct Args {
-    /// Only leases whose name begins like this
+    /// List only leases whose names start with this prefix
     #[arg(long, value_name = "TEXT")]
     prefix: Option<String>,
 }
@@ -28,8 +29,8 @@ impl Args {
         if corrupt == 0 {
             return Ok(Exit::Done);
         }
-        let hint = "something else has written them: find out what, then delete those rows";
-        Err(Failure::refused(format!("corrupt rows of leases: {corrupt}")).hint(hint).into())
+        let hint = "find out which program modified these rows, then delete them";
+        Err(Failure::refused(format!("corrupt lease rows: {corrupt}")).hint(hint).into())
     }
 }
 

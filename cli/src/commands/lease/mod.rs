@@ -1,6 +1,6 @@
-//! `lseq lease`: one at a time, over all hosts.
+//! `lseq lease`: mutual exclusion across hosts.
 
-mod free;
+mod break_lease;
 mod job;
 mod list;
 mod run;
@@ -8,22 +8,23 @@ mod status;
 
 use clap::Subcommand;
 
-use super::Context;
+use crate::context::Context;
 use crate::exit::Exit;
 
-/// Let one host at a time run a command: cron jobs, migrations, a leader
+/// Run a command on one host at a time, for cron jobs, migrations or leader election
 ///
-/// A lease has one holder, and ends by itself when that dies. docs/leases.md says what is promised and what is not.
+/// A lease has one holder and expires if that holder crashes. See docs/leases.md for the guarantees
+/// and their limits.
 #[derive(Debug, Subcommand)]
 #[command(disable_help_subcommand = true)]
 pub(crate) enum Command {
     Run(run::Args),
     Status(status::Args),
     List(list::Args),
-    Break(free::Args),
+    Break(break_lease::Args),
     #[command(hide = true)]
     Start(job::start::Args),
-    /// Kill the command of `lseq lease run` if that can't
+    /// Kill the command if `lseq lease run` dies or stalls (internal)
     #[command(hide = true)]
     Guard,
 }

@@ -14,57 +14,59 @@ use crate::failure::Failure;
 use crate::signals::Signals;
 use crate::{duration, report};
 
-/// As `timeout` and `flock` have them.
+/// Exit codes that follow `timeout(1)`.
 const LOST: Exit = Exit::Command(124);
 const FAILED: Exit = Exit::Command(125);
-/// The shortest and the longest ttl.
-const TTLS: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(600));
-/// Whoever waits longer is told for what.
-const SOON: Duration = Duration::from_secs(1);
-/// What the time between SIGTERM and SIGKILL leaves for a renewal that is late: a renewal comes every third of the ttl.
-const KILL_AFTER_SHARE: u32 = 2;
+const TTL_RANGE: (Duration, Duration) = (Duration::from_secs(3), Duration::from_secs(600));
+/// How long to wait for the lease before printing a note.
+const WAIT_NOTE_DELAY: Duration = Duration::from_secs(1);
+/// Limits `--kill-after` to half the TTL. Renewals are due every third of the TTL, so this leaves
+/// time for a late one before SIGTERM.
+const KILL_AFTER_DIVISOR: u32 = 2;
 
-/// Run a command while holding a lease: one at a time, over all hosts
+/// Run a command while holding a lease, on one host at a time
 ///
-/// The command finds the lease's fencing token in LSEQ_FENCING_TOKEN. When the lease is lost it is told to end, and it
-/// is dead when another host can have the lease. The lease is free again when the command and all that it has started
-/// have ended.
-#[expect(clippy::doc_markdown, reason = "the comments are help texts")]
+/// The fencing token is passed in LSEQ_FENCING_TOKEN. If the lease cannot be renewed, the command
+/// receives SIGTERM, then SIGKILL before another host can acquire the lease. The lease is released
+/// once the command's whole process group has exited.
+#[expect(clippy::doc_markdown, reason = "doc comments are help text")]
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-cron, on every host:  lseq -q lease run nightly-report --no-wait --at-least 1m -- report --all
-one active server:    lseq lease run leader -- server --port 8080
+Examples:
+  lseq -q lease run nightly-report --no-wait --at-least 1m -- report --all
+  lseq lease run leader -- server --port 8080
 
-Exit codes, beside those of the command (128 + n if signal n has killed it):
-  2         bad arguments, environment or configuration
-  75        another one holds the lease: --conflict-exit-code changes it
-  124       the lease was lost before the command had ended
-  125       lseq failed, and the command was not started
-  126, 127  the command can't be run, or isn't there
+Exits with the command's exit code (128 + N if it was killed by signal N), or:
+  2         Invalid arguments, environment or configuration
+  75        The lease is held by another client; see --conflict-exit-code
+  124       The lease was lost before the command finished
+  125       lseq failed before starting the command
+  126, 127  The command is not executable, or was not found
 
-Standard output is the command's own, also with --json.")]
+The command's output is passed through unchanged, even with --json.")]
 pub(crate) struct Args {
-    /// The lease
+    /// Lease name
     name: String,
-    /// Don't wait for a holder that lives; one that has died is waited for, up to 1.1 times its ttl
+    /// Fail if the holder is alive; a crashed holder is still awaited for up to 1.1 times its TTL
     #[arg(long, conflicts_with = "wait")]
     no_wait: bool,
-    /// Wait for the lease at most so long [default: until it is free]
+    /// Maximum time to wait for the lease, up to 1h [default: no limit]
     #[arg(long, value_name = "TIME", value_parser = duration::parse)]
     wait: Option<Duration>,
-    /// How long the lease outlives a host that dies, 3s to 10m; the command may take as long as it likes
+    /// How long the lease outlives a crashed holder, 3s to 10m; does not limit the command's run
+    /// time
     #[arg(long, value_name = "TIME", default_value = "30s", value_parser = ttl)]
     ttl: Duration,
-    /// How long the command has to end when the lease is being lost, up to half the ttl [default: a third of it]
+    /// Grace period between SIGTERM and SIGKILL, up to half the TTL [default: a third of the TTL]
     #[arg(long, value_name = "TIME", value_parser = duration::parse)]
     kill_after: Option<Duration>,
-    /// Keep the lease at least so long, even if the command ends earlier: longer than the hosts' clocks are apart
+    /// Minimum time to hold the lease, up to 1h; should exceed the clock skew between hosts
     #[arg(long, value_name = "TIME", value_parser = duration::parse)]
     at_least: Option<Duration>,
-    /// The exit code if another one holds the lease
+    /// Exit code to use if another client holds the lease
     #[arg(long, value_name = "N", default_value_t = 75)]
     conflict_exit_code: u8,
-    /// The command, with its arguments
+    /// Command to run, and its arguments
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
 }
@@ -83,21 +85,24 @@ impl Args {
     fn hold(&self, context: &Context) -> anyhow::Result<Exit> {
         let name = crate::commands::name(&self.name)?;
         let kill_after = self.kill_after()?;
-        // cron does not see what a shell exports. Each host would have a lease, and a file, of its own.
+        // cron does not inherit shell exports. With the default store, every host would acquire its
+        // own local lease.
         if context.store_url()?.is_none() {
             let message =
-                "no store is given, and a lease in a file of this host keeps no other host away";
-            let hint = "write LSEQ_STORE=cassandra://HOST/KEYSPACE above the line in the crontab; for one host, LSEQ_STORE=sqlite:FILE";
+                "no store is configured, and the default local file cannot exclude other hosts";
+            let hint = "set LSEQ_STORE=cassandra://HOST/KEYSPACE (for cron, in the crontab); for \
+                a single host, set LSEQ_STORE=sqlite:FILE and run `lseq init`";
             return Err(Failure::usage(message).hint(hint).into());
         }
-        // While it connects, a signal still ends this process.
+        // Install the handlers after connecting, so that signals can interrupt a slow connection.
         let client = context.connect()?;
-        let mut signals = job::signals().map_err(|error| {
-            Failure::refused("can't wait for signals, and couldn't pass them on").source(error)
-        })?;
+        let mut signals = job::signals()
+            .map_err(|error| Failure::refused("cannot install signal handlers").source(error))?;
         let lease = match client.wait(self.acquire(&client, &name, &mut signals, context)) {
             Ok(Acquired::Lease(lease)) => lease,
-            Ok(Acquired::Signal(signal)) => return Ok(Exit::Command(job::code_of(signal))),
+            Ok(Acquired::Signal(signal)) => {
+                return Ok(Exit::Command(job::signal_exit_code(signal)));
+            }
             Err(error @ Error::Held { .. }) => {
                 context.printer.note(&format!("{error}; the command was not started"));
                 return Ok(Exit::Command(self.conflict_exit_code));
@@ -111,32 +116,32 @@ impl Args {
             Err(error) => Err(error),
         };
         if let Ok(ended) = &outcome
-            && !ended.is_late
-            && !ended.is_told
+            && !ended.timed_out
+            && !ended.interrupted
         {
             let until = granted + self.at_least.unwrap_or_default();
-            client.wait(keep(&lease, until, &mut signals));
+            client.wait(hold_until(&lease, until, &mut signals));
         }
         release(lease, &client, context);
         let ended = outcome.map_err(|error| {
-            Failure::refused("can't start a process")
+            Failure::refused("cannot start a process")
                 .source(error)
-                .hint("is the limit of processes reached? `ulimit -u` shows it")
+                .hint("check the process limit with `ulimit -u`")
         })?;
-        if ended.is_late {
+        if ended.timed_out {
             return Err(lost(&name).into());
         }
         Ok(Exit::Command(ended.code()))
     }
 
     fn kill_after(&self) -> Result<Duration, Failure> {
-        let most = self.ttl / KILL_AFTER_SHARE;
+        let limit = self.ttl / KILL_AFTER_DIVISOR;
         match self.kill_after {
             None => Ok(self.ttl / 3),
-            Some(time) if time <= most => Ok(time),
+            Some(time) if time <= limit => Ok(time),
             Some(_) => {
-                let message = format!("--kill-after is at most half the ttl, here {most:?}");
-                let hint = "a longer --ttl gives the command more time to end";
+                let message = format!("--kill-after exceeds half the TTL, which is {limit:?}");
+                let hint = "increase --ttl to allow a longer grace period";
                 Err(Failure::usage(message).hint(hint))
             }
         }
@@ -156,66 +161,67 @@ impl Args {
         if let Some(wait) = self.wait {
             lease = lease.wait(wait);
         }
-        let told = async {
-            tokio::time::sleep(SOON).await;
+        let note = async {
+            tokio::time::sleep(WAIT_NOTE_DELAY).await;
             let name = name.shell_argument();
             let message =
-                format!("waiting for the lease; `lseq lease status {name}` shows who has it");
+                format!("waiting for the lease; `lseq lease status {name}` shows the holder");
             context.printer.note(&message);
             std::future::pending().await
         };
         tokio::select! {
             lease = lease.into_future() => Ok(Acquired::Lease(lease?)),
-            signal = job::told_to_end(signals) => Ok(Acquired::Signal(signal)),
-            never = told => never,
+            signal = job::termination_signal(signals) => Ok(Acquired::Signal(signal)),
+            never = note => never,
         }
     }
 }
 
-/// The library has the same bounds, and says so only when it has connected.
+/// Parses a TTL. The library checks the same bounds, but only after connecting.
 fn ttl(text: &str) -> Result<Duration, String> {
     match duration::parse(text) {
-        Ok(ttl) if (TTLS.0..=TTLS.1).contains(&ttl) => Ok(ttl),
-        _ => Err("write a time from 3s to 10m".to_owned()),
+        Ok(ttl) if (TTL_RANGE.0..=TTL_RANGE.1).contains(&ttl) => Ok(ttl),
+        _ => Err("expected a duration from 3s to 10m".to_owned()),
     }
 }
 
-/// What came first.
+/// The result of waiting for the lease.
 enum Acquired {
     Lease(Lease),
     Signal(i32),
 }
 
-/// Keeps the lease until `until`, unless it is lost or a signal comes.
-async fn keep(lease: &Lease, until: Duration, signals: &mut Signals) {
-    let is_over = async {
+/// Holds the lease until `until`, unless it is lost or a termination signal arrives.
+async fn hold_until(lease: &Lease, until: Duration, signals: &mut Signals) {
+    let elapsed = async {
         while since_boot() < until && !lease.remaining().is_zero() {
             tokio::time::sleep(job::TICK).await;
         }
     };
     tokio::select! {
-        () = is_over => {}
-        _ = job::told_to_end(signals) => {}
+        () = elapsed => {}
+        _ = job::termination_signal(signals) => {}
     }
 }
 
-/// Frees the lease for others. The command has ended, and what it has done stays done.
+/// Releases the lease. A failure is only a warning, because the command has already run.
 fn release(lease: Lease, client: &Client, context: &Context) {
     let released =
         client.wait(async { tokio::time::timeout(client.timeout(), lease.release()).await });
     let why = match released {
         Ok(Ok(()) | Err(Error::LeaseLost { .. })) => return,
         Ok(Err(error)) => error.to_string(),
-        Err(_) => "the store has not answered".to_owned(),
+        Err(_) => "the request timed out".to_owned(),
     };
-    let message = format!("the lease is not released, and ends by itself within its ttl: {why}");
+    let message = format!("cannot release the lease, which will expire after its TTL: {why}");
     context.printer.warning(&message);
 }
 
 fn lost(name: &SequenceName) -> Failure {
-    let message = format!("the lease `{name}` was lost before the command had ended");
+    let message = format!("the lease `{name}` was lost before the command finished");
     let hint = format!(
-        "was the store away, or did this host stand still? `lseq lease status {}` shows who holds it now",
+        "check for a store outage or a pause of this host; `lseq lease status {}` shows the \
+         current holder",
         name.shell_argument()
     );
     Failure::new(LOST, message).hint(hint)

@@ -6,19 +6,20 @@ use lamport_seq::LeaseInfo;
 use lamport_seq::text::{visible, visible_name};
 use serde_json::{Value, json};
 
-use super::Context;
+use crate::context::Context;
 use crate::exit::Exit;
 
 /// Show who holds a lease
 ///
-/// A holder that has died is shown until another one takes over: its last renewal is older than the ttl.
+/// A crashed holder is shown, with the state `expired` once its TTL has passed, until another
+/// client takes over.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: {\"lease\":..,\"state\":..,\"holder\":..,\"fencing_token\":..,\"ttl_ms\":..,\"renewed_ms\":..}.
-state is held, expired or free. renewed_ms is the holder's time of day in milliseconds since 1970.
-Where nobody has held the lease for 30 days, all after state is null.")]
+state is held, expired or free. renewed_ms is Unix time in milliseconds, from the holder's clock.
+If the lease has not been held for 30 days, all fields after state are null.")]
 pub(crate) struct Args {
-    /// The lease
+    /// Lease name
     name: String,
 }
 
@@ -41,7 +42,7 @@ impl Args {
     }
 }
 
-/// What is to be said in one word. By the clocks of two machines: nothing but a person goes by it.
+/// Returns the state for display only: it compares the wall clocks of two machines.
 pub(super) fn state(info: &LeaseInfo) -> &'static str {
     match info.ttl {
         None => "free",
@@ -50,7 +51,7 @@ pub(super) fn state(info: &LeaseInfo) -> &'static str {
     }
 }
 
-/// How long ago the last write was.
+/// Returns the time since the last renewal or release.
 fn age(info: &LeaseInfo) -> Duration {
     SystemTime::now().duration_since(info.renewed).unwrap_or_default()
 }
@@ -66,12 +67,12 @@ fn text(info: &LeaseInfo) -> String {
     let ttl = info.ttl.map(|ttl| format!("\nttl            {ttl:?}")).unwrap_or_default();
     let age = age(info).as_secs();
     format!(
-        "lease          {name}\nstate          {state}\n{by} {holder}\nfencing token  {fencing_token}{ttl}\n\
-         {when} {age} s ago"
+        "lease          {name}\nstate          {state}\n{by} {holder}\nfencing token  \
+         {fencing_token}{ttl}\n{when} {age} s ago"
     )
 }
 
-/// What is known of a lease, as an object.
+/// Converts a lease's status to JSON.
 pub(super) fn object(info: &LeaseInfo) -> Value {
     let millis = |time: Duration| u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     let renewed = info.renewed.duration_since(UNIX_EPOCH).unwrap_or_default();

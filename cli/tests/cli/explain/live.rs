@@ -1,19 +1,19 @@
-//! On a real cluster.
+//! `lseq explain` against a Cassandra cluster.
 
 use super::{explained, fates};
 use crate::live::{Live, plain};
 
-#[cfg(unix)]
+#[cfg(all(unix, feature = "serve"))]
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_explain_has_a_reason_for_each_missing_id() {
-    super::life::ends_of_clients(&Live::ready().env);
+    super::reports::check_client_exits(&Live::ready().env);
 }
 
-/// An installation of an earlier version.
+/// Simulates a keyspace created by an earlier version.
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_explain_without_its_table_ids_come_as_before() {
+fn live_explain_table_is_optional_for_allocation() {
     let live = Live::ready();
     live.env.done(&["create", "orders"]);
     plain(&[format!("DROP TABLE \"{}\".reservations", live.keyspace())]).unwrap();

@@ -1,9 +1,9 @@
-//! `lseq explain`: who took an id, and why one is missing.
+//! Tests of `lseq explain`.
 
+mod duplicates;
 mod input;
-mod life;
 mod live;
-mod node;
+mod reports;
 
 use std::io::Write as _;
 use std::process::Stdio;
@@ -12,10 +12,10 @@ use serde_json::Value;
 
 use crate::env::{TestEnv, finish};
 
-/// What a run prints, without clients and times.
+/// Runs `lseq` and replaces client names and timestamps with placeholders.
 fn shown(env: &TestEnv, arguments: &[&str]) -> String {
     let text = env.run(arguments);
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
+    let host = rustix::system::uname().nodename().to_string_lossy().into_owned();
     let mut shown = String::new();
     for (index, piece) in text.split(&format!("{} (process ", host.trim())).enumerate() {
         if index == 0 {
@@ -29,7 +29,7 @@ fn shown(env: &TestEnv, arguments: &[&str]) -> String {
     without_times(&shown)
 }
 
-/// `2026-12-20 10:02:11` becomes `[AT]`, and so does a span that begins with it.
+/// Replaces timestamps and intervals with `[AT]`.
 fn without_times(text: &str) -> String {
     let is_like = |text: &str, form: &str| {
         text.len() >= form.len()
@@ -54,13 +54,14 @@ fn without_times(text: &str) -> String {
     shown
 }
 
-/// The lines of `--json`, the verdict last, and the exit code. `used` is what standard input holds.
+/// Runs `lseq explain --json` with `used` on standard input. Returns the output objects and the
+/// exit code.
 fn explained(env: &TestEnv, arguments: &[&str], used: &[i64]) -> (Vec<Value>, Option<i32>) {
     let mut command = env.command(&[&["explain", "--json"], arguments].concat());
     let command = command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
     let mut child = command.spawn().unwrap();
     let lines = used.iter().map(|id| format!("{id}\n")).collect::<Vec<_>>().concat();
-    // Without `--used -` nobody reads it.
+    // The write can fail, because only `--used -` reads standard input.
     drop(child.stdin.take().unwrap().write_all(lines.as_bytes()));
     let output = finish(child);
     let text = String::from_utf8(output.stdout).unwrap();
@@ -70,7 +71,7 @@ fn explained(env: &TestEnv, arguments: &[&str], used: &[i64]) -> (Vec<Value>, Op
     (lines, output.status.code())
 }
 
-/// First and last id of each part, and its fate.
+/// Returns the first ID, last ID and status of each reported range.
 fn fates(lines: &[Value]) -> Vec<(i64, i64, &str)> {
     let parts = lines.iter().filter(|line| line.get("fate").is_some());
     let id = |part: &Value, end: &str| part[end].as_i64().unwrap();

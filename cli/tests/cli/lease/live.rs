@@ -1,11 +1,12 @@
-//! On three real nodes. Times are those of the design: these tests have the cluster for themselves.
+//! Leases on a three-node cluster. These tests check the documented time bounds, so they need
+//! exclusive use of the cluster.
 
 use std::time::{Duration, Instant};
 
 use rustix::process::Signal;
 use test_support::Fault;
 
-use super::{Host, WORK, runs, signal_all};
+use super::{Host, WORK, is_running, signal_all};
 use crate::env::wait_until;
 use crate::live::Live;
 
@@ -13,8 +14,8 @@ const TTL: Duration = Duration::from_secs(10);
 const OPTIONS: [&str; 2] = ["--ttl", "10s"];
 const HANGS: &str = "echo $$ > $0; sleep 600";
 
-/// When another client may take over a lease.
-fn take_over() -> Duration {
+/// Returns the delay after which another client may take over a lease.
+fn takeover_delay() -> Duration {
     TTL + TTL / 10
 }
 
@@ -25,7 +26,7 @@ fn assert_within(limit: Duration, since: Instant) {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_long_the_next_host_takes_over_from_one_that_stands_still() {
+fn live_long_takeover_from_a_paused_host() {
     let live = Live::ready();
     let env = &live.env;
     let first = Host::started(env, "a", &OPTIONS, WORK);
@@ -35,30 +36,30 @@ fn live_long_the_next_host_takes_over_from_one_that_stands_still() {
     let stopped = Instant::now();
     signal_all(&all, Signal::STOP);
     second.wait_for_command(env);
-    assert_within(take_over() + Duration::from_secs(2), stopped);
+    assert_within(takeover_delay() + Duration::from_secs(2), stopped);
     std::thread::sleep((2 * TTL).saturating_sub(stopped.elapsed()));
     let continued = Instant::now();
     signal_all(&all, Signal::CONT);
-    assert_eq!(first.ended().0, Some(124));
-    // As a rule within a second. This machine may have more to do.
+    assert_eq!(first.wait().0, Some(124));
+    // Usually under a second; the margin allows for a loaded machine.
     assert_within(Duration::from_secs(5), continued);
-    assert!(!runs(command));
+    assert!(!is_running(command));
     second.signal(Signal::TERM);
-    assert_eq!(second.ended().0, Some(143));
+    assert_eq!(second.wait().0, Some(143));
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_long_the_command_of_a_stopped_lseq_is_dead_before_the_next_begins() {
-    super::failures::a_stopped_lseq(&Live::ready().env, &OPTIONS);
+fn live_long_stopped_lseq_loses_its_job_before_takeover() {
+    super::takeover::check_stopped_lseq(&Live::ready().env, &OPTIONS);
 }
 
-/// As many leases as it takes for each node to be the first replica of some.
+/// Enough leases for each node to be the primary replica of at least one.
 const HOSTS: [&str; 6] = ["a", "b", "c", "d", "e", "f"];
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_long_one_paused_node_costs_no_lease_and_two_cost_all_in_time() {
+fn live_long_leases_survive_one_paused_node_but_not_two() {
     let live = Live::ready();
     let env = &live.env;
     let start = |name: &&'static str| {
@@ -72,16 +73,16 @@ fn live_long_one_paused_node_costs_no_lease_and_two_cost_all_in_time() {
     for node in 1..=3 {
         let _paused = Fault::pause(node);
         std::thread::sleep(Duration::from_secs(60));
-        assert!(hosts.iter().all(|host| runs(host.command(env))), "node {node}");
+        assert!(hosts.iter().all(|host| is_running(host.command(env))), "node {node}");
     }
     let commands: Vec<i32> = hosts.iter().map(|host| host.command(env)).collect();
     let paused = Instant::now();
     let nodes = [2, 3].map(Fault::pause);
-    wait_until("the commands are dead", || !commands.iter().any(|id| runs(*id)));
-    // The last renewal was sent before the pause: that is when the ttl began.
+    wait_until("the commands are dead", || !commands.iter().any(|id| is_running(*id)));
+    // The TTL runs from the last renewal, which was sent before the pause.
     assert_within(Duration::from_secs(30), paused);
     for host in hosts {
-        let (code, errors) = host.ended();
+        let (code, errors) = host.wait();
         assert_eq!(code, Some(124), "{errors}");
     }
     drop(nodes);
@@ -90,7 +91,7 @@ fn live_long_one_paused_node_costs_no_lease_and_two_cost_all_in_time() {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_long_who_doesnt_wait_gets_the_lease_of_a_dead_holder_and_no_other() {
+fn live_long_no_wait_takes_over_only_from_a_dead_holder() {
     let live = Live::ready();
     let env = &live.env;
     let next = ["-q", "lease", "run", "job", "--no-wait", "--", "true"];
@@ -99,10 +100,10 @@ fn live_long_who_doesnt_wait_gets_the_lease_of_a_dead_holder_and_no_other() {
     assert_eq!(env.run(&next), "--- exit 75\n");
     assert_within(Duration::from_secs(1), asked);
     holder.signal(Signal::KILL);
-    holder.ended();
-    // Within half a ttl after its last sign of life, nobody can tell that it has died.
+    holder.wait();
+    // A holder is presumed alive for half a TTL after its last renewal.
     std::thread::sleep(TTL / 2);
     let asked = Instant::now();
     assert_eq!(env.run(&next), "");
-    assert_within(take_over() + Duration::from_secs(1), asked);
+    assert_within(takeover_delay() + Duration::from_secs(1), asked);
 }

@@ -1,11 +1,11 @@
 //! `lseq lease`, with real processes and real signals.
 
-mod ends;
-mod failures;
-mod life;
+mod admin;
+mod docs;
 mod live;
-mod page;
 mod run;
+mod takeover;
+mod termination;
 
 use std::process::{Child, Output};
 
@@ -13,36 +13,36 @@ use rustix::process::Signal;
 
 use crate::env::{TestEnv, finish, signal, wait_until};
 
-/// The shortest lease that there is, where a test has to wait for its end.
-const SHORT: [&str; 2] = ["--ttl", "3s"];
-/// One that never ends while a test runs, where the end would hide something.
-const LONG: [&str; 2] = ["--ttl", "10m"];
+/// The minimum TTL, for tests that wait for expiry.
+const SHORT_TTL: [&str; 2] = ["--ttl", "3s"];
+/// A TTL that outlasts the test, for cases where expiry could mask a bug.
+const LONG_TTL: [&str; 2] = ["--ttl", "10m"];
 
-/// A store that all hosts of a test reach.
+/// Creates an initialized store shared by all simulated hosts.
 fn ready() -> TestEnv {
     let env = TestEnv::embedded();
     env.done(&["init"]);
     env
 }
 
-/// A host: `lseq lease run` with a script as its command.
+/// A simulated host: `lseq lease run` executing a shell script.
 struct Host {
     lseq: Child,
     name: &'static str,
 }
 
-/// Says in the file `log`, again and again, which token its holder has, and in the file NAME that it runs.
+/// Writes its PID to the file `$0`, then repeatedly appends its fencing token to `log`.
 const WORK: &str = "echo $$ > $0; while :; do echo $LSEQ_FENCING_TOKEN >> log; sleep 0.02; done";
 
 impl Host {
-    /// Runs `script` under the lease `job`; `$0` is `name` in it.
+    /// Runs `script` under the lease `job`, with `name` as `$0`.
     fn start(env: &TestEnv, name: &'static str, options: &[&str], script: &str) -> Self {
         let run =
             [&["-q", "lease", "run", "job"], options, &["--", "sh", "-c", script, name]].concat();
         Self { lseq: env.spawn(&run), name }
     }
 
-    /// The same, and waits until the script has written its process id into the file `name`.
+    /// Starts a host and waits until the script has written its PID to the file `name`.
     fn started(env: &TestEnv, name: &'static str, options: &[&str], script: &str) -> Self {
         let host = Self::start(env, name, options, script);
         host.wait_for_command(env);
@@ -50,19 +50,19 @@ impl Host {
     }
 
     fn wait_for_command(&self, env: &TestEnv) {
-        wait_until("the command has started", || self.written(env).is_some());
+        wait_until("the command has started", || self.pid(env).is_some());
     }
 
-    fn written(&self, env: &TestEnv) -> Option<i32> {
+    fn pid(&self, env: &TestEnv) -> Option<i32> {
         number(env, self.name)
     }
 
-    /// The process id of the script.
+    /// Returns the script's PID.
     fn command(&self, env: &TestEnv) -> i32 {
-        self.written(env).unwrap()
+        self.pid(env).unwrap()
     }
 
-    /// All that runs there: `lseq`, its guard, and the group of the command, with what its shell has just started.
+    /// Returns signal targets for the whole host: the guard, the job's process group and `lseq`.
     fn processes(&self, env: &TestEnv) -> Vec<i32> {
         let command = self.command(env);
         let mut all = children(self.lseq.id());
@@ -75,14 +75,14 @@ impl Host {
         signal(self.lseq.id().try_into().unwrap(), number);
     }
 
-    /// The exit code and what stands on standard error.
-    fn ended(self) -> (Option<i32>, String) {
+    /// Waits for `lseq` and returns its exit code and standard error.
+    fn wait(self) -> (Option<i32>, String) {
         let Output { status, stderr, .. } = finish(self.lseq);
         (status.code(), String::from_utf8(stderr).unwrap())
     }
 }
 
-/// The number that stands in a file, once its line is whole.
+/// Reads a number from `file`, or `None` until a complete line has been written.
 fn number(env: &TestEnv, file: &str) -> Option<i32> {
     let text = std::fs::read_to_string(env.path(file)).ok()?;
     text.strip_suffix('\n')?.parse().ok()
@@ -94,38 +94,39 @@ fn signal_all(ids: &[i32], number: Signal) {
     }
 }
 
-/// Whether a process runs: neither gone nor only an exit status.
-fn runs(id: i32) -> bool {
+/// Returns whether a process exists and is not a zombie.
+fn is_running(id: i32) -> bool {
     let stat = std::fs::read_to_string(format!("/proc/{id}/stat")).unwrap_or_default();
     let state = stat.rsplit_once(") ").and_then(|(_, fields)| fields.chars().next());
     state.is_some_and(|state| !matches!(state, 'Z' | 'X'))
 }
 
-/// Whether a process has a handler for SIGTERM: `lseq lease run` has one before it asks for the lease.
+/// Returns whether a process handles SIGTERM. `lseq lease run` installs its handler just before
+/// acquiring the lease.
 fn catches_signals(id: u32) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{id}/status")).unwrap();
     let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).unwrap();
     u64::from_str_radix(caught.trim(), 16).unwrap() & (1 << 14) != 0
 }
 
-/// The processes that `id` has started, and that still run.
+/// Returns the PIDs of the children of `id`.
 fn children(id: u32) -> Vec<i32> {
     let path = format!("/proc/{id}/task/{id}/children");
     let text = std::fs::read_to_string(path).unwrap();
     text.split_whitespace().map(|id| id.parse().unwrap()).collect()
 }
 
-/// The tokens that stand in `log`, in the order in which they were written, each once for all its lines in a row.
-fn turns(env: &TestEnv) -> Vec<i64> {
+/// Returns the fencing tokens in `log`, with consecutive repeats removed.
+fn logged_tokens(env: &TestEnv) -> Vec<i64> {
     let text = std::fs::read_to_string(env.path("log")).unwrap();
     let mut tokens: Vec<i64> = text.lines().map(|line| line.parse().unwrap()).collect();
     tokens.dedup();
     tokens
 }
 
-/// Panics unless each holder wrote only before the next one began.
-fn assert_one_after_the_other(env: &TestEnv, holders: usize) {
-    let turns = turns(env);
-    assert_eq!(turns.len(), holders, "{turns:?}");
-    assert!(turns.is_sorted(), "{turns:?}");
+/// Asserts that each holder stopped writing before the next one started.
+fn assert_no_overlap(env: &TestEnv, holders: usize) {
+    let logged_tokens = logged_tokens(env);
+    assert_eq!(logged_tokens.len(), holders, "{logged_tokens:?}");
+    assert!(logged_tokens.is_sorted(), "{logged_tokens:?}");
 }

@@ -1,4 +1,4 @@
-//! What `lseq lease run` gives its command, and what it tells its caller.
+//! The options, streams and exit codes of `lseq lease run`.
 
 use std::io::Write as _;
 use std::process::Stdio;
@@ -6,7 +6,7 @@ use std::process::Stdio;
 use insta::assert_snapshot;
 use rustix::process::Signal;
 
-use super::{Host, LONG, ready};
+use super::{Host, LONG_TTL, ready};
 use crate::env::TestEnv;
 
 fn run<'a>(options: &[&'a str], command: &[&'a str]) -> Vec<&'a str> {
@@ -14,7 +14,7 @@ fn run<'a>(options: &[&'a str], command: &[&'a str]) -> Vec<&'a str> {
 }
 
 #[test]
-fn the_exit_code_is_that_of_the_command() {
+fn passes_the_exit_code_through() {
     let env = ready();
     assert_eq!(env.run(&run(&[], &["true"])), "");
     assert_eq!(env.run(&run(&[], &["sh", "-c", "exit 7"])), "--- exit 7\n");
@@ -22,29 +22,29 @@ fn the_exit_code_is_that_of_the_command() {
     assert_eq!(env.run(&run(&["--json"], &["echo", "a  b", "--json"])), "a  b --json\n");
 }
 
-/// Two hosts without `LSEQ_STORE` in their crontabs ran the job at the same time, each under a lease of its own.
+/// Regression: two hosts without `LSEQ_STORE` in their crontabs each acquired a local lease.
 #[test]
-fn a_lease_in_a_file_that_nobody_named_is_none() {
+fn rejects_the_default_store() {
     let env = ready().without("LSEQ_STORE");
-    let message = "no store is given, and a lease in a file of this host keeps no other host away";
+    let message = "no store is configured, and the default local file cannot exclude other hosts";
     env.refuses(2, message, &run(&["--no-wait"], &["touch", "ran"]));
     assert!(!env.path("ran").exists());
 }
 
 #[test]
-fn a_command_that_cant_run_is_told_from_one_that_isnt_there() {
+fn distinguishes_not_executable_from_not_found() {
     let env = ready();
     env.write("report", "no program");
     assert_snapshot!(env.run(&run(&[], &["no-such-command"])), @"
     --- exit 127
-    error: there is no command `no-such-command`
+    error: command not found: `no-such-command`
     caused by: No such file or directory (os error 2)
 
-    hint: cron and services have a short PATH: write the whole path
+    hint: use an absolute path; cron and service managers set a minimal PATH
     ");
     assert_snapshot!(env.run(&run(&["--json"], &["./report"])), @r#"
     --- exit 126
-    {"error":"the command `./report` can't be run","causes":["Permission denied (os error 13)"],"hint":"is it a program, or a script with `#!`, and may this user execute it? `sh -c '...'` runs a line of shell","exit":126}
+    {"error":"the command `./report` can't be run","causes":["Permission denied (os error 13)"],"hint":"check the execute permission and the `#!` line; use `sh -c '...'` for shell syntax","exit":126}
     "#);
 }
 
@@ -67,9 +67,9 @@ fn the_command_gets_the_token_and_all_streams() {
     }
 }
 
-/// Pipes end quietly: the command has the signals that a shell would give it.
+/// Rust ignores SIGPIPE, but the command must not inherit that.
 #[test]
-fn the_command_ends_when_its_reader_has_gone() {
+fn sigpipe_has_its_default_action() {
     let env = ready();
     let output = env.done(&run(&[], &["sh", "-c", "yes | head -n 1; kill -l 13"]));
     assert_eq!(output, "y\nPIPE\n");
@@ -77,14 +77,14 @@ fn the_command_ends_when_its_reader_has_gone() {
 }
 
 #[test]
-fn who_doesnt_wait_is_refused_beside_a_holder_that_lives() {
+fn no_wait_fails_while_the_holder_is_alive() {
     let env = ready();
-    // Had it to watch for the whole ttl, this test would take ten minutes.
-    let holder = Host::started(&env, "a", &LONG, "echo $$ > $0; sleep 600");
+    // If `--no-wait` observed the lease for a full TTL, this test would take ten minutes.
+    let holder = Host::started(&env, "a", &LONG_TTL, "echo $$ > $0; sleep 600");
     let refused = run(&["--no-wait"], &["touch", "ran"]);
-    let told = env.run(&refused);
-    assert!(told.starts_with("--- exit 75\nnote: lease `job` is held by "), "{told}");
-    assert!(told.ends_with("; the command was not started\n"), "{told}");
+    let message = env.run(&refused);
+    assert!(message.starts_with("--- exit 75\nnote: lease `job` is held by "), "{message}");
+    assert!(message.ends_with("; the command was not started\n"), "{message}");
     assert_eq!(env.run(&[&["-q"], &refused[..]].concat()), "--- exit 75\n");
     let own = run(&["--no-wait", "--conflict-exit-code", "0"], &["touch", "ran"]);
     assert_eq!(env.run(&[&["-q"], &own[..]].concat()), "");
@@ -92,14 +92,14 @@ fn who_doesnt_wait_is_refused_beside_a_holder_that_lives() {
     assert_eq!(env.run(&[&["-q"], &brief[..]].concat()), "--- exit 75\n");
     assert!(!env.path("ran").exists());
     holder.signal(Signal::TERM);
-    assert_eq!(holder.ended(), (Some(143), String::new()));
+    assert_eq!(holder.wait(), (Some(143), String::new()));
     assert_eq!(env.run(&run(&["--no-wait"], &["touch", "ran"])), "");
     assert!(env.path("ran").exists());
 }
 
-/// Two crontabs go off a moment apart, and the first job is over before the second one begins.
+/// With clock skew, one host's cron job can finish before another's starts.
 #[test]
-fn a_short_job_runs_once_where_clocks_differ() {
+fn at_least_prevents_a_second_run() {
     let env = ready();
     let once = ["--no-wait", "--at-least", "1h"];
     let first = Host::start(&env, "a", &once, "echo $$ > $0");
@@ -107,9 +107,9 @@ fn a_short_job_runs_once_where_clocks_differ() {
     let second = run(&once, &["touch", "ran"]);
     assert_eq!(env.run(&[&["-q"], &second[..]].concat()), "--- exit 75\n");
     assert!(!env.path("ran").exists());
-    // Who ends it while it only keeps the lease, frees the lease.
+    // A termination signal cuts `--at-least` short and releases the lease.
     first.signal(Signal::TERM);
-    assert_eq!(first.ended(), (Some(0), String::new()));
+    assert_eq!(first.wait(), (Some(0), String::new()));
     assert_eq!(env.run(&run(&["--no-wait"], &["true"])), "");
 }
 
@@ -121,7 +121,7 @@ fn bad_arguments_are_refused_before_anything_is_sent() {
         (&["--ttl", "11m"], "from 3s to 10m"),
         (
             &["--ttl", "30s", "--kill-after", "16s"],
-            "--kill-after is at most half the ttl, here 15s",
+            "--kill-after exceeds half the TTL, which is 15s",
         ),
         (&["--no-wait", "--wait", "1s"], "cannot be used with"),
         (&["--conflict-exit-code", "256"], "256"),
@@ -132,9 +132,9 @@ fn bad_arguments_are_refused_before_anything_is_sent() {
     }
 }
 
-/// Else a cron job would be reported as run.
+/// The failure must be visible, or cron would report the job as successful.
 #[test]
-fn without_a_store_nothing_runs() {
+fn unreachable_store_runs_nothing() {
     let env = TestEnv::bare().with("LSEQ_STORE", "cassandra://127.0.0.1:1/shop");
     let touch = [&["--timeout", "300ms"], &run(&[], &["touch", "ran"])[..]].concat();
     env.refuses(125, "error: cassandra://127.0.0.1:1", &touch);

@@ -6,7 +6,7 @@ use crate::live::{Live, plain};
 
 /// Creates a SQLite source with `tables` tables and writes its plan.
 fn planned(live: &Live, tables: usize) -> TestEnv {
-    let env = live.another_world().with("LSEQ_SOURCE", "sqlite:shop.db");
+    let env = live.new_env().with("LSEQ_SOURCE", "sqlite:shop.db");
     let tables = (0..tables).map(|table| {
         format!(
             "CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT);

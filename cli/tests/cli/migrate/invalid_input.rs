@@ -150,13 +150,13 @@ fn invalid_option_points_to_the_subcommand_help() {
     --- exit 2
     error: invalid value '-1' for '--head-room <N>': invalid digit found in string
 
-    hint: `lseq migrate discover --help` says more
+    hint: `lseq migrate discover --help` shows details
     ");
     assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--days", "-1"]), @"
     --- exit 2
     error: invalid value '-1' for '--days <N>': -1 is not in 0..=4294967295
 
-    hint: `lseq migrate watch --help` says more
+    hint: `lseq migrate watch --help` shows details
     ");
 }
 

@@ -46,7 +46,7 @@ fn a_step_on_a_full_disk_is_done_to_its_end_and_says_so() {
     for step in EXECUTE {
         let Ok(full) = full_disk() else { return };
         let shown = run(&env, step, full);
-        let expected = "--- exit 3\nerror: what was asked for is done, but ";
+        let expected = "--- exit 3\nerror: the operation succeeded, but ";
         assert!(shown.starts_with(expected), "{step:?}: {shown}");
         assert!(is_done(&env, step), "{step:?}");
     }

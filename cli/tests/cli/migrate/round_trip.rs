@@ -141,12 +141,12 @@ fn sorted(mut ids: Vec<i64>) -> Vec<i64> {
 #[ignore = "live: needs a Cassandra cluster and PostgreSQL"]
 fn live_postgresql_round_trip_has_no_duplicates() {
     let live = Live::ready();
-    round_trip(&live, &Database::postgres_in(live.another_world()), "serial", "bigint");
+    round_trip(&live, &Database::postgres_in(live.new_env()), "serial", "bigint");
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster and MariaDB"]
 fn live_mariadb_round_trip_has_no_duplicates() {
     let live = Live::ready();
-    round_trip(&live, &Database::mariadb_in(live.another_world()), "int AUTO_INCREMENT", "SIGNED");
+    round_trip(&live, &Database::mariadb_in(live.new_env()), "int AUTO_INCREMENT", "SIGNED");
 }

@@ -22,7 +22,7 @@ fn what_it_can_not_use_is_refused_before_anything_listens() {
     error: the password file absent can't be read
     caused by: No such file or directory (os error 2)
 
-    hint: it holds the password and nothing else
+    hint: the file must contain only the password
     ");
     assert_snapshot!(env.run(&["serve", "--view", "orders=orders:50"]), @"
     --- exit 2
@@ -100,7 +100,7 @@ fn a_password_comes_from_an_option_the_environment_or_the_file() {
     --- exit 2
     error: both LSEQ_SERVE_PASSWORD and LSEQ_SERVE_PASSWORD_FILE are set
 
-    hint: unset the one that is not meant
+    hint: unset one of them
     ");
 }
 
@@ -121,11 +121,11 @@ fn the_table_serve_has_the_options_of_the_command() {
     error: the password file absent can't be read
     caused by: No such file or directory (os error 2)
 
-    hint: it holds the password and nothing else
+    hint: the file must contain only the password
     ");
     assert_snapshot!(start("only = [['orders']]\n"), @r#"
     --- exit 2
-    error: lseq.toml, line 3: `only` must be a text in quotes, or a list of them
+    error: lseq.toml, line 3: `only` must be a string, integer or boolean, or an array of those
 
     hint: its keys are store, password, password_file and timeout, all with a text as value: timeout = "10s"; the tables [serve] and [doctor] are for the commands of these names
     "#);

@@ -1,11 +1,11 @@
-//! The processes of a command: the one that was started, and those that it has started in turn.
+//! The process group of a job: the command and its descendants.
 
 use rustix::io::Errno;
 use rustix::process::{
     Pid, Signal, WaitOptions, kill_process, kill_process_group, test_kill_process_group, waitpgid,
 };
 
-/// A process group, named by the id of its first process.
+/// A process group, identified by the PID of its leader.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Group(Pid);
 
@@ -18,35 +18,36 @@ impl Group {
         self.0.as_raw_nonzero().get()
     }
 
-    /// Sends a signal to all of them.
+    /// Signals every process in the group.
     pub(super) fn signal(self, signal: Signal) {
         report(kill_process_group(self.0, signal));
     }
 
-    /// Sends a signal to the first of them. While any of them is left, no other process gets its id.
-    pub(super) fn signal_first(self, signal: Signal) {
+    /// Signals only the leader. Its PID cannot be reused while the group has members.
+    pub(super) fn signal_leader(self, signal: Signal) {
         report(kill_process(self.0, signal));
     }
 
-    /// Asks all of them to end by `signal`. Stopped processes hear it too, as one that has asked a terminal for a password.
-    pub(super) fn ask_to_end(self, signal: Signal) {
+    /// Sends `signal` followed by SIGCONT, so that stopped processes handle it too, such as one
+    /// that tried to prompt for a password.
+    pub(super) fn signal_and_resume(self, signal: Signal) {
         self.signal(signal);
         self.signal(Signal::CONT);
     }
 
-    /// Whether none of them is left. To be asked when the first one has been waited for.
-    pub(super) fn is_over(self) -> bool {
-        // The first process of a container inherits them, and has to wait for them.
+    /// Returns whether the group is empty. Call this only after reaping the leader.
+    pub(super) fn is_empty(self) -> bool {
+        // As PID 1 in a container, this process inherits orphans and must reap them.
         while let Ok(Some(_)) = waitpgid(self.0, WaitOptions::NOHANG) {}
         test_kill_process_group(self.0) == Err(Errno::SRCH)
     }
 }
 
-/// That nobody is left to be signalled is no error.
+/// Logs a failure to send a signal, unless the target has already exited.
 fn report(signalled: Result<(), Errno>) {
     if let Err(error) = signalled
         && error != Errno::SRCH
     {
-        tracing::error!(%error, "the command can't be signalled");
+        tracing::error!(%error, "cannot signal the command");
     }
 }

@@ -1,4 +1,4 @@
-//! A second process that kills the command if `lseq lease run` can't: when it was killed, or stands still at the deadline.
+//! A watchdog process that kills the job if `lseq lease run` dies or misses the deadline.
 
 use std::fs;
 use std::io::{self, Write as _};
@@ -17,11 +17,11 @@ use super::TICK;
 use super::group::Group;
 use crate::exit::Exit;
 
-/// The guard, as `lseq lease run` sees it. Dropping it ends it, and leaves the command alone.
+/// A handle to the guard process. Dropping it kills the guard but not the job.
 pub(super) struct Guard {
     process: Child,
-    orders: ChildStdin,
-    /// The deadline that it knows.
+    updates: ChildStdin,
+    /// The last deadline sent to the guard.
     deadline: Duration,
 }
 
@@ -29,57 +29,57 @@ impl Guard {
     pub(super) fn start() -> io::Result<Self> {
         let mut process = super::lseq()?
             .args(["lease", "guard"])
-            // What a terminal sends to `lseq` isn't meant for it.
+            // Isolate the guard from terminal signals such as Ctrl-Z.
             .process_group(0)
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::null())
             .spawn()?;
-        let orders = process.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
-        // A guard that was stopped reads nothing, and must not stop `lseq` too.
-        rustix::io::ioctl_fionbio(&orders, true)?;
-        Ok(Self { process, orders, deadline: Duration::ZERO })
+        let updates = process.stdin.take().ok_or(io::ErrorKind::BrokenPipe)?;
+        // A stopped guard does not drain the pipe, which must not block this process.
+        rustix::io::ioctl_fionbio(&updates, true)?;
+        Ok(Self { process, updates, deadline: Duration::ZERO })
     }
 
-    /// Tells when the command must be dead. An earlier deadline than before is no news: `lseq` sees to that itself.
-    pub(super) fn prolong(&mut self, group: Group, deadline: Duration) {
+    /// Extends the guard's deadline. Earlier deadlines are not sent: `lseq` enforces those itself.
+    pub(super) fn extend(&mut self, group: Group, deadline: Duration) {
         if deadline < self.deadline + TICK {
             return;
         }
-        let order = format!("{} {}\n", group.id(), deadline.as_nanos());
-        match self.orders.write_all(order.as_bytes()) {
+        let update = format!("{} {}\n", group.id(), deadline.as_nanos());
+        match self.updates.write_all(update.as_bytes()) {
             Ok(()) => self.deadline = deadline,
-            Err(error) => tracing::warn!(%error, "the guard of the command doesn't listen"),
+            Err(error) => tracing::warn!(%error, "cannot send the deadline to the guard process"),
         }
     }
 }
 
 impl Drop for Guard {
     fn drop(&mut self) {
-        // It may have ended.
+        // The guard may have exited already.
         drop(self.process.kill());
         drop(self.process.wait());
     }
 }
 
-/// `lseq lease guard`: what the second process does.
+/// Runs the guard process, `lseq lease guard`.
 pub(in super::super) fn run() -> anyhow::Result<Exit> {
-    // On Linux it would be called `exe` in lists of processes. Elsewhere there is no such file, and no need.
+    // Linux would otherwise list the process as `exe`. Fails harmlessly on other systems.
     drop(fs::write("/proc/self/comm", "lseq-guard"));
-    // Service managers and `pkill lseq` signal this process too. It ends last.
+    // Service managers and `pkill lseq` signal the guard too, but it must outlive the job.
     for signal in [SIGALRM, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2] {
         signal_hook::flag::register(signal, Arc::default())?;
     }
-    let (sender, orders) = mpsc::channel();
+    let (sender, updates) = mpsc::channel();
     thread::spawn(move || {
         let lines = io::stdin().lines().map_while(Result::ok);
-        lines.filter_map(|line| parse(&line)).try_for_each(|order| sender.send(order))
+        lines.filter_map(|line| parse(&line)).try_for_each(|update| sender.send(update))
     });
     let mut known: Option<(Group, Duration)> = None;
     loop {
         let left = known.map_or(TICK, |(_, deadline)| deadline.saturating_sub(since_boot()));
-        match orders.recv_timeout(left.min(TICK)) {
-            Ok(order) => known = Some(order),
+        match updates.recv_timeout(left.min(TICK)) {
+            Ok(update) => known = Some(update),
             Err(RecvTimeoutError::Timeout) if !left.is_zero() => {}
             Err(_) => break,
         }
@@ -90,7 +90,7 @@ pub(in super::super) fn run() -> anyhow::Result<Exit> {
     Ok(Exit::Done)
 }
 
-fn parse(order: &str) -> Option<(Group, Duration)> {
-    let (group, deadline) = order.split_once(' ')?;
+fn parse(update: &str) -> Option<(Group, Duration)> {
+    let (group, deadline) = update.split_once(' ')?;
     Some((Group::new(group.parse().ok()?)?, Duration::from_nanos(deadline.parse().ok()?)))
 }

@@ -1,10 +1,10 @@
-//! A command that must be dead at a deadline, which moves. This knows nothing of leases.
+//! Supervises a command that must not outlive a moving deadline.
 //!
-//! | who fails | who ends the command |
+//! | Failure | Response |
 //! |---|---|
-//! | the lease | `lseq lease run`: SIGTERM in time, SIGKILL at the deadline |
-//! | `lseq lease run`, killed or stopped | the [`guard`]: SIGKILL, at once or at the deadline |
-//! | both, killed at once | Linux: SIGKILL for the first process of the command, as [asked for](start) |
+//! | The deadline is not extended | `lseq lease run` sends SIGTERM, then SIGKILL at the deadline |
+//! | `lseq lease run` is killed or stopped | The [`guard`] sends SIGKILL, at once or at the deadline |
+//! | Both are killed | Linux kills the group leader; see [`start`] |
 
 mod group;
 pub(super) mod guard;
@@ -25,40 +25,40 @@ use self::group::Group;
 use self::guard::Guard;
 use crate::signals::Signals;
 
-/// How often the deadline is compared with the clock: no timer wakes anybody while a machine sleeps.
+/// How often to check the deadline. Polling is needed because timers pause during suspend.
 pub(super) const TICK: Duration = Duration::from_millis(200);
-/// How often it is looked whether the processes of a command are gone.
+/// How often to check whether the process group is empty.
 const POLL: Duration = Duration::from_millis(10);
-/// What ends no `lseq` that has a command, but is passed on. SIGCHLD says that the command has ended.
+/// Signals that are forwarded to the job, and SIGCHLD, which reports its exit.
 const SIGNALS: [i32; 7] = [SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 
-/// A command that runs.
+/// A running command.
 pub(super) struct Job {
-    first: Child,
+    leader: Child,
     group: Group,
     guard: Guard,
-    /// How long the command has between SIGTERM and SIGKILL.
+    /// The grace period between SIGTERM and SIGKILL.
     kill_after: Duration,
-    /// It was told to end.
-    told: bool,
+    sigterm_sent: bool,
 }
 
-/// How it has ended.
+/// The outcome of a job.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Ended {
+pub(super) struct Outcome {
     status: ExitStatus,
-    /// It was ended because of the deadline.
-    pub(super) is_late: bool,
-    /// It was told to end by whoever runs `lseq`.
-    pub(super) is_told: bool,
+    /// The job was terminated because of the deadline.
+    pub(super) timed_out: bool,
+    /// `lseq` received a termination signal and forwarded it.
+    pub(super) interrupted: bool,
 }
 
-/// The signals that [`Job::wait`] passes on.
+/// Installs handlers for the signals that [`Job::wait`] forwards.
 pub(super) fn signals() -> io::Result<Signals> {
     Signals::new(&SIGNALS)
 }
 
-/// This very program, even if an upgrade has replaced its file while it was waiting for the lease.
+/// Returns a command that runs this executable. On Linux this works even if an upgrade has replaced
+/// the file.
 fn lseq() -> io::Result<Command> {
     let program =
         if cfg!(target_os = "linux") { "/proc/self/exe".into() } else { env::current_exe()? };
@@ -67,8 +67,8 @@ fn lseq() -> io::Result<Command> {
     Ok(lseq)
 }
 
-/// Returns when this process is told to end, and by which signal. For times without a command.
-pub(super) async fn told_to_end(signals: &mut Signals) -> i32 {
+/// Waits for a termination signal and returns it. Used while no job is running.
+pub(super) async fn termination_signal(signals: &mut Signals) -> i32 {
     loop {
         let signal = signals.next().await;
         if matches!(signal, SIGHUP | SIGINT | SIGQUIT | SIGTERM) {
@@ -78,8 +78,8 @@ pub(super) async fn told_to_end(signals: &mut Signals) -> i32 {
 }
 
 impl Job {
-    /// Starts `command` with `token` in its environment. To be called by the main thread: the command ends with the
-    /// thread that has started it.
+    /// Starts `command` with `token` in its environment. Call this on the main thread: Linux kills
+    /// the command when the spawning thread exits.
     pub(super) fn start(
         command: &[OsString],
         token: i64,
@@ -88,95 +88,96 @@ impl Job {
     ) -> io::Result<Self> {
         let guard = Guard::start()?;
         let mut start = start::command(command, json)?;
-        let first = start.env("LSEQ_FENCING_TOKEN", token.to_string()).spawn()?;
-        let group = Group::new(first.id()).ok_or(io::ErrorKind::InvalidData)?;
-        Ok(Self { first, group, guard, kill_after, told: false })
+        let leader = start.env("LSEQ_FENCING_TOKEN", token.to_string()).spawn()?;
+        let group = Group::new(leader.id()).ok_or(io::ErrorKind::InvalidData)?;
+        Ok(Self { leader, group, guard, kill_after, sigterm_sent: false })
     }
 
-    /// Waits until nothing of the command is left. `remaining`: the time until the deadline, asked again and again.
+    /// Waits until all of the job's processes have exited. `remaining` is polled for the time until
+    /// the deadline.
     pub(super) async fn wait(
         mut self,
         signals: &mut Signals,
         remaining: impl Fn() -> Duration,
-    ) -> io::Result<Ended> {
-        let mut is_late = false;
-        let mut is_told = false;
+    ) -> io::Result<Outcome> {
+        let mut timed_out = false;
+        let mut interrupted = false;
         let mut ended: Option<(ExitStatus, Duration)> = None;
         loop {
-            // First the clock: if this process is stopped in between, the deadline is too early, not too late.
+            // Read the clock first, so that a pause between these lines shortens the deadline.
             let now = since_boot();
             let deadline = now + remaining();
-            self.guard.prolong(self.group, deadline);
+            self.guard.extend(self.group, deadline);
             if ended.is_none()
-                && let Some(status) = self.first.try_wait()?
+                && let Some(status) = self.leader.try_wait()?
             {
-                // If this process has stood still, the guard has ended the command.
-                is_late |= deadline <= now;
+                // The guard may have killed the job while this process was stopped.
+                timed_out |= deadline <= now;
                 ended = Some((status, now));
             }
             let mut limit = deadline;
             if let Some((status, at)) = ended {
-                if self.group.is_over() {
-                    return Ok(Ended { status, is_late, is_told });
+                if self.group.is_empty() {
+                    return Ok(Outcome { status, timed_out, interrupted });
                 }
-                // What the command has left running is not left alone without a lease.
+                // Background processes must not outlive the lease either.
                 limit = limit.min(at + self.kill_after);
             }
             let warning = limit.saturating_sub(self.kill_after);
             if now >= warning {
-                is_late |= ended.is_none();
-                self.end(now >= limit);
+                timed_out |= ended.is_none();
+                self.terminate(now >= limit);
             }
             let next = if now < warning { warning } else { limit };
             let pause = next.saturating_sub(now).min(TICK);
             let pause = if ended.is_some() { POLL } else { pause.max(POLL) };
             tokio::select! {
-                signal = signals.next() => is_told |= self.pass_on(signal),
+                signal = signals.next() => interrupted |= self.forward(signal),
                 () = tokio::time::sleep(pause) => {}
             }
         }
     }
 
-    /// Tells all processes to end, once, or ends them.
-    fn end(&mut self, now: bool) {
-        if now {
+    /// Sends the group SIGKILL if `force` is set, otherwise SIGTERM at most once.
+    fn terminate(&mut self, force: bool) {
+        if force {
             self.group.signal(Signal::KILL);
-        } else if !self.told {
-            self.told = true;
-            self.group.ask_to_end(Signal::TERM);
+        } else if !self.sigterm_sent {
+            self.sigterm_sent = true;
+            self.group.signal_and_resume(Signal::TERM);
         }
     }
 
-    /// Passes a signal on, and says whether it means the end.
-    fn pass_on(&mut self, signal: i32) -> bool {
+    /// Forwards a signal and returns whether it requests termination.
+    fn forward(&mut self, signal: i32) -> bool {
         match signal {
             SIGTERM => {
-                self.told = true;
-                self.group.ask_to_end(Signal::TERM);
+                self.sigterm_sent = true;
+                self.group.signal_and_resume(Signal::TERM);
             }
-            SIGINT => self.group.ask_to_end(Signal::INT),
-            SIGQUIT => self.group.ask_to_end(Signal::QUIT),
-            // What the command makes of these is its own affair. They would end most of what it has started.
-            SIGHUP => self.group.signal_first(Signal::HUP),
-            SIGUSR1 => self.group.signal_first(Signal::USR1),
-            SIGUSR2 => self.group.signal_first(Signal::USR2),
+            SIGINT => self.group.signal_and_resume(Signal::INT),
+            SIGQUIT => self.group.signal_and_resume(Signal::QUIT),
+            // These have application-defined meanings and would kill most child processes.
+            SIGHUP => self.group.signal_leader(Signal::HUP),
+            SIGUSR1 => self.group.signal_leader(Signal::USR1),
+            SIGUSR2 => self.group.signal_leader(Signal::USR2),
             _ => {}
         }
         matches!(signal, SIGINT | SIGQUIT | SIGTERM)
     }
 }
 
-impl Ended {
-    /// The exit code, as shells tell it.
+impl Outcome {
+    /// Returns the exit code, following shell conventions.
     pub(super) fn code(self) -> u8 {
         match (self.status.code(), self.status.signal()) {
             (Some(code), _) => u8::try_from(code).unwrap_or(u8::MAX),
-            (None, signal) => code_of(signal.unwrap_or_default()),
+            (None, signal) => signal_exit_code(signal.unwrap_or_default()),
         }
     }
 }
 
-/// The exit code of a process that `signal` has ended.
-pub(super) fn code_of(signal: i32) -> u8 {
+/// Returns the shell exit code for a process killed by `signal`.
+pub(super) fn signal_exit_code(signal: i32) -> u8 {
     u8::try_from(128 + signal).unwrap_or(u8::MAX)
 }

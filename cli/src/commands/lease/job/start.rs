@@ -1,7 +1,7 @@
-//! `lseq lease start`: the process that becomes the command.
+//! `lseq lease start`: sets the parent-death signal, then executes the command.
 //!
-//! It asks the operating system to kill it when `lseq lease run` has gone, and the command keeps that wish. To ask
-//! between `fork` and `exec` would need unsafe code.
+//! The setting survives `exec`. Applying it between `fork` and `exec` instead would require unsafe
+//! code.
 
 use std::ffi::OsString;
 use std::io::{self, IsTerminal as _};
@@ -11,21 +11,21 @@ use std::process::{Command, Stdio};
 use crate::exit::Exit;
 use crate::failure::Failure;
 
-/// What shells say of a command that can't be run, and of one that isn't there.
-const NOT_RUN: u8 = 126;
+/// Shell exit codes for a command that is not executable or not found.
+const NOT_EXECUTABLE: u8 = 126;
 const NOT_FOUND: u8 = 127;
 
-/// Become the command that `lseq lease run` was given
+/// Execute the command of `lseq lease run` (internal)
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// The process to end with
+    /// PID of the supervising process
     #[arg(long)]
     parent: u32,
     #[arg(last = true, required = true)]
     command: Vec<OsString>,
 }
 
-/// The process that becomes `command`, in a group of its own.
+/// Builds the process that executes `command` in a new process group.
 pub(super) fn command(command: &[OsString], json: bool) -> io::Result<Command> {
     let mut start = super::lseq()?;
     if json {
@@ -34,7 +34,7 @@ pub(super) fn command(command: &[OsString], json: bool) -> io::Result<Command> {
     start.args(["lease", "start", "--parent", &std::process::id().to_string(), "--"]).args(command);
     start.process_group(0);
     if io::stdin().is_terminal() {
-        // Only one group at a time may read from a terminal. The command would be stopped, for as long as the lease.
+        // A background group that reads the terminal is stopped, and would hold the lease forever.
         start.stdin(Stdio::null());
     }
     Ok(start)
@@ -42,7 +42,7 @@ pub(super) fn command(command: &[OsString], json: bool) -> io::Result<Command> {
 
 impl Args {
     pub(in super::super) fn run(&self) -> anyhow::Result<Exit> {
-        end_with(self.parent)?;
+        die_with_parent(self.parent)?;
         let Some((program, arguments)) = self.command.split_first() else {
             return Ok(Exit::Command(NOT_FOUND));
         };
@@ -51,32 +51,33 @@ impl Args {
         let (code, message, hint) = match error.kind() {
             io::ErrorKind::NotFound => (
                 NOT_FOUND,
-                format!("there is no command `{program}`"),
-                "cron and services have a short PATH: write the whole path",
+                format!("command not found: `{program}`"),
+                "use an absolute path; cron and service managers set a minimal PATH",
             ),
             _ => (
-                NOT_RUN,
-                format!("the command `{program}` can't be run"),
-                "is it a program, or a script with `#!`, and may this user execute it? `sh -c '...'` runs a line of shell",
+                NOT_EXECUTABLE,
+                format!("cannot execute `{program}`"),
+                "check the execute permission and the `#!` line; use `sh -c '...'` for shell \
+                 syntax",
             ),
         };
         Err(Failure::new(Exit::Command(code), message).source(error).hint(hint).into())
     }
 }
 
-/// From here on this process, and what it becomes, is killed when the parent ends.
+/// Asks the kernel to kill this process when its parent exits.
 #[cfg(target_os = "linux")]
-fn end_with(parent: u32) -> io::Result<()> {
+fn die_with_parent(parent: u32) -> io::Result<()> {
     use rustix::process::{Signal, getppid, set_parent_process_death_signal};
 
     set_parent_process_death_signal(Some(Signal::KILL))?;
-    // It may have ended before that.
-    let is_there = getppid().is_some_and(|id| id.as_raw_nonzero().get().unsigned_abs() == parent);
-    if is_there { Ok(()) } else { Err(io::Error::other("`lseq lease run` has gone")) }
+    // The parent may have exited before the signal was set.
+    let is_alive = getppid().is_some_and(|id| id.as_raw_nonzero().get().unsigned_abs() == parent);
+    if is_alive { Ok(()) } else { Err(io::Error::other("`lseq lease run` has exited")) }
 }
 
-/// Elsewhere there is no such signal, and the guard has to do.
+/// Does nothing: other systems rely on the guard alone.
 #[cfg(not(target_os = "linux"))]
-fn end_with(_parent: u32) -> io::Result<()> {
+fn die_with_parent(_parent: u32) -> io::Result<()> {
     Ok(())
 }

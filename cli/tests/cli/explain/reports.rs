@@ -1,4 +1,4 @@
-//! Ids of a file, from their reservation to the question where they are.
+//! Allocates IDs from a SQLite store and checks the resulting reports.
 
 use insta::assert_snapshot;
 use rustix::process::Signal;
@@ -7,7 +7,7 @@ use super::{explained, fates, shown};
 use crate::env::TestEnv;
 
 #[test]
-fn an_id_is_told_with_its_client_and_its_time() {
+fn reports_client_and_time() {
     let env = TestEnv::embedded();
     env.done(&["alloc", "orders", "--create", "--count", "3"]);
     assert_snapshot!(shown(&env, &["explain", "orders", "2"]), @"2: given by [CLIENT], [AT] (UTC)");
@@ -16,38 +16,38 @@ fn an_id_is_told_with_its_client_and_its_time() {
     --- exit 1
     error: 0 is no id of orders
 
-    hint: `lseq status orders` shows where it starts and how it counts
+    hint: `lseq status orders` shows its bounds and increment
     ");
     assert_snapshot!(shown(&env, &["explain", "orders", "-5", "0"]), @"
     --- exit 1
     error: no id of orders lies between -5 and 0
 
-    hint: `lseq status orders` shows where it starts and how it counts
+    hint: `lseq status orders` shows its bounds and increment
     ");
     assert_snapshot!(shown(&env, &["explain", "orders", "1", "3"]), @"3 ids, all were given");
     env.refuses(1, "sequence `invoices` does not exist", &["explain", "invoices", "1"]);
 }
 
 #[test]
-fn a_falling_sequence_is_told_in_its_direction() {
+fn descending_sequences_are_reported_in_order() {
     let env = TestEnv::embedded();
     env.done(&["create", "down", "--increment", "-5"]);
     env.done(&["alloc", "down", "--count", "4"]);
     let (lines, code) = explained(&env, &["down", "-3", "-30", "--used", "-"], &[-1, -11]);
     assert_eq!(fates(&lines), [(-6, -6, "given"), (-16, -16, "given"), (-21, -26, "not-reserved")]);
-    assert_eq!(code, Some(0), "the last ones are still to come");
+    assert_eq!(code, Some(0), "unreserved IDs count as explained");
 }
 
-/// Somebody has numbered by hand.
+/// Simulates an ID that was assigned manually.
 #[test]
-fn ids_in_use_that_are_still_to_come_are_told_first() {
+fn used_but_unreserved_ids_are_listed_first() {
     let env = TestEnv::embedded();
     env.done(&["alloc", "orders", "--create", "--count", "3"]);
     env.write("used", "1\n3\n5\n");
     assert_snapshot!(shown(&env, &["explain", "orders", "1", "6", "--used", "used"]), @"
-    IDS     COUNT  WHAT BECAME OF THEM (UTC)
-    5           1  IN USE, and not reserved yet: they will come again, unless `lseq advance --above` skips them
-    2           1  given by [CLIENT], [AT]: the application has not kept it
+    IDS     COUNT  STATUS (UTC)
+    5           1  IN USE but not reserved yet: run `lseq advance --above` to prevent duplicates
+    2           1  given by [CLIENT], [AT]: not stored by the application
     4           1  not reserved yet
     6           1  not reserved yet
     6 ids, 3 missing; 1 without a reason
@@ -57,7 +57,7 @@ fn ids_in_use_that_are_still_to_come_are_told_first() {
 
 /// wpovernight/woocommerce-pdf-invoices-packing-slips#1131: credit notes use the same sequence.
 #[test]
-fn what_another_program_took_is_no_gap() {
+fn ids_issued_to_another_program_are_explained() {
     let env = TestEnv::embedded();
     env.done(&["alloc", "invoices", "--create", "--count", "5"]);
     env.done(&["alloc", "invoices", "--count", "2"]);
@@ -66,15 +66,15 @@ fn what_another_program_took_is_no_gap() {
     env.write("used", "\u{feff}number\r\n1\r\n2\r\n3\r\n4\r\n5\r\n11\r\n12\r\n");
     let shown = shown(&env, &["explain", "invoices", "1", "12", "--used", "used"]);
     assert_snapshot!(shown, @"
-    IDS       COUNT  WHAT BECAME OF THEM (UTC)
-    6..7          2  given by [CLIENT], [AT]: the application has not kept it
+    IDS       COUNT  STATUS (UTC)
+    6..7          2  given by [CLIENT], [AT]: not stored by the application
     8..10         3  skipped: [CLIENT] was told to go on beyond them, [AT]
-    12 ids, 5 missing: each has a reason
+    12 ids, 5 missing; all explained
     ");
 }
 
 #[test]
-fn an_application_that_has_what_was_never_given_is_told_so() {
+fn used_but_never_issued_ids_fail() {
     let env = TestEnv::embedded();
     env.done(&["alloc", "orders", "--create", "--count", "3"]);
     env.done(&["advance", "orders", "--above", "10"]);
@@ -84,9 +84,9 @@ fn an_application_that_has_what_was_never_given_is_told_so() {
     assert_eq!(lines[3]["unexplained"], 1);
 }
 
-/// A file of the first release has no table of records, and gives ids as before.
+/// Files from the first release have no `reservations` table.
 #[test]
-fn an_older_file_has_records_from_now_on() {
+fn older_files_start_recording() {
     let env = TestEnv::embedded();
     std::fs::write(env.path("ids.db"), include_bytes!("../released/ids.db")).unwrap();
     let listed = env.done(&["list", "--json"]);
@@ -99,9 +99,8 @@ fn an_older_file_has_records_from_now_on() {
     assert_eq!(fates(&explained(&env, &[name, &id.to_string()], &[]).0), [(id, id, "given")]);
 }
 
-/// Records that can't be written hold up no id.
 #[test]
-fn ids_come_though_the_table_of_records_is_another_one() {
+fn record_failures_do_not_block_allocation() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
@@ -110,10 +109,10 @@ fn ids_come_though_the_table_of_records_is_another_one() {
     assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "1\n2\n");
 }
 
-/// One client is killed in the middle of its block, another one ends cleanly, and a third one gives ids that the
-/// application does not keep. Each missing id has one reason, and the counts add up.
-#[cfg(unix)]
-pub(super) fn ends_of_clients(env: &TestEnv) {
+/// Kills one client mid-block, stops another gracefully, and discards IDs from a third. Checks that
+/// every missing ID has exactly one explanation.
+#[cfg(all(unix, feature = "serve"))]
+pub(super) fn check_client_exits(env: &TestEnv) {
     use crate::serve::Served;
 
     let [killed, ended] = [(); 2].map(|()| Served::start(env, &["--linger", "1ms"]));
@@ -143,16 +142,16 @@ pub(super) fn ends_of_clients(env: &TestEnv) {
         let client = part["clients"][0]["client"].as_str().unwrap();
         client.contains(&format!("(process {process}, lseq)"))
     };
-    let (silent, closed, given) = (of("silent"), of("closed"), of("given"));
+    let (silent, closed, issued) = (of("silent"), of("closed"), of("given"));
     assert!(!silent.is_empty() && silent.iter().all(|part| is_by(part, first)), "{lines:#?}");
     assert!(!closed.is_empty() && closed.iter().all(|part| is_by(part, second)), "{lines:#?}");
-    assert_eq!(given.iter().map(|part| count(part)).sum::<i64>(), 3, "{lines:#?}");
-    assert_eq!(silent.len() + closed.len() + given.len(), parts.len(), "{lines:#?}");
+    assert_eq!(issued.iter().map(|part| count(part)).sum::<i64>(), 3, "{lines:#?}");
+    assert_eq!(silent.len() + closed.len() + issued.len(), parts.len(), "{lines:#?}");
 }
 
-/// pingcap/tidb#5264, dotnet/efcore#8252: ids jump after a restart.
-#[cfg(unix)]
+/// pingcap/tidb#5264, dotnet/efcore#8252: IDs jump after a restart.
+#[cfg(all(unix, feature = "serve"))]
 #[test]
 fn each_missing_id_has_one_reason_and_the_counts_add_up() {
-    ends_of_clients(&TestEnv::embedded());
+    check_client_exits(&TestEnv::embedded());
 }

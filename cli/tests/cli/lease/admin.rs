@@ -4,10 +4,10 @@ use insta::assert_snapshot;
 use rustix::process::Signal;
 use serde_json::Value;
 
-use super::{Host, LONG, ready};
+use super::{Host, LONG_TTL, ready};
 use crate::env::TestEnv;
 
-/// Without what differs from run to run: who and when.
+/// Runs `lseq` and replaces host names, PIDs, tokens and times with placeholders.
 fn shown(env: &TestEnv, arguments: &[&str]) -> String {
     let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap();
     let text = env.run(arguments).replace(&format!("{}, ", host.trim()), "[HOST], ");
@@ -23,7 +23,7 @@ fn shown(env: &TestEnv, arguments: &[&str]) -> String {
         None => format!("{line}\n"),
     });
     let mut shown: String = lines.collect();
-    // Columns are as wide as what stands in them.
+    // Column padding depends on the replaced values.
     while shown.contains("   ") {
         shown = shown.replace("   ", "  ");
     }
@@ -31,7 +31,7 @@ fn shown(env: &TestEnv, arguments: &[&str]) -> String {
 }
 
 #[test]
-fn a_lease_is_shown_while_it_is_held_and_after_it() {
+fn shows_held_and_released_leases() {
     let env = ready();
     assert_snapshot!(shown(&env, &["lease", "status", "job"]), @"
     lease  job
@@ -39,7 +39,7 @@ fn a_lease_is_shown_while_it_is_held_and_after_it() {
     ");
     assert_snapshot!(shown(&env, &["lease", "status", "job", "--json"]), @r#"{"lease":"job","state":"free","holder":null,"fencing_token":null,"ttl_ms":null,"renewed_ms":null}"#);
     assert_snapshot!(shown(&env, &["lease", "list"]), @"");
-    let holder = Host::started(&env, "a", &LONG, "echo $$ > $0; sleep 600");
+    let holder = Host::started(&env, "a", &LONG_TTL, "echo $$ > $0; sleep 600");
     assert_snapshot!(shown(&env, &["lease", "status", "job"]), @"
     lease  job
     state  held
@@ -60,7 +60,7 @@ fn a_lease_is_shown_while_it_is_held_and_after_it() {
     free  [N]  -  other/1
     ");
     holder.signal(Signal::TERM);
-    holder.ended();
+    holder.wait();
     assert_snapshot!(shown(&env, &["lease", "status", "job"]), @"
     lease  job
     state  free
@@ -77,17 +77,17 @@ fn a_lease_is_shown_while_it_is_held_and_after_it() {
 }
 
 #[test]
-fn only_a_lease_that_is_held_can_be_broken_and_only_with_consent() {
+fn break_requires_a_holder_and_confirmation() {
     let env = ready();
     assert_snapshot!(shown(&env, &["lease", "break", "job"]), @"
     --- exit 0
-    note: nobody holds it: nothing was changed
+    note: the lease is not held; nothing was changed
     ");
     assert_snapshot!(shown(&env, &["lease", "break", "job", "--yes"]), @"
     --- exit 0
-    note: nobody holds it any more: nothing was changed
+    note: the lease is no longer held; nothing was changed
     ");
-    let holder = Host::started(&env, "a", &LONG, "echo $$ > $0; sleep 600");
+    let holder = Host::started(&env, "a", &LONG_TTL, "echo $$ > $0; sleep 600");
     assert_snapshot!(shown(&env, &["lease", "break", "job"]), @"
     --- exit 1
     error: breaking lease `job` lets another one begin while [HOST], process [N] may still work
@@ -95,15 +95,14 @@ fn only_a_lease_that_is_held_can_be_broken_and_only_with_consent() {
     hint: `lseq lease break --yes job` does it
     ");
     assert_snapshot!(shown(&env, &["lease", "break", "job", "--yes"]), @"freed job, which [HOST], process [N] held");
-    // The next one needn't wait for the old holder to notice.
+    // The next client does not wait for the old holder to notice.
     assert_eq!(env.run(&["lease", "run", "job", "--no-wait", "--", "true"]), "");
     holder.signal(Signal::TERM);
-    holder.ended();
+    holder.wait();
 }
 
-/// A lease and a sequence of one name don't meet.
 #[test]
-fn a_sequence_of_the_same_name_is_another_thing() {
+fn leases_and_sequences_have_separate_namespaces() {
     let env = ready();
     assert_eq!(env.done(&["alloc", "job", "--create"]), "1\n");
     env.done(&["lease", "run", "job", "--", "true"]);

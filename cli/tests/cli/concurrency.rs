@@ -1,4 +1,4 @@
-//! Many processes on one file, some of which are killed, and a file that is moved or taken away.
+//! Concurrent processes on one SQLite file, with crashes and with the file moved or deleted.
 
 use std::io::Read;
 use std::process::Child;
@@ -10,7 +10,7 @@ use std::time::Duration;
 use crate::env::{TestEnv, assert_distinct, exists, finish, ids, wait_until};
 
 #[test]
-fn eight_processes_open_one_new_file_at_once() {
+fn concurrent_allocations_from_a_new_file() {
     let env = TestEnv::embedded();
     let arguments = ["alloc", "orders", "--create", "--count", "125000", "--block", "2500"];
     let children: Vec<Child> = (0..8).map(|_| env.spawn(&arguments)).collect();
@@ -24,11 +24,11 @@ fn eight_processes_open_one_new_file_at_once() {
         all.extend(ids(&output.stdout));
     }
     all.sort_unstable();
-    assert!(all.into_iter().eq(1..=1_000_000), "no id twice, and none left out");
+    assert!(all.into_iter().eq(1..=1_000_000), "expected no duplicates and no gaps");
 }
 
 #[test]
-fn eight_processes_make_one_new_file_at_once() {
+fn concurrent_creation_of_a_new_file() {
     let env = TestEnv::embedded();
     let children: Vec<Child> = (0..8).map(|n| env.spawn(&["create", &format!("s{n}")])).collect();
     for child in children {
@@ -40,13 +40,13 @@ fn eight_processes_make_one_new_file_at_once() {
 }
 
 #[test]
-fn processes_that_are_killed_take_no_id_from_the_others() {
+fn killed_processes_cause_no_duplicates() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     let arguments = ["alloc", "orders", "--count", "40000", "--block", "1000"];
     let mut readers: Vec<Reader> = (0..8).map(|_| Reader::of(env.spawn(&arguments))).collect();
     for (index, reader) in readers.iter_mut().enumerate().filter(|(index, _)| index % 2 == 0) {
-        // One after the other, each at some other point of its work.
+        // Kill each process at a different point in its work.
         reader.wait_for(1 + index * 10_000);
         reader.kill();
     }
@@ -62,26 +62,26 @@ fn processes_that_are_killed_take_no_id_from_the_others() {
 }
 
 #[test]
-fn a_file_that_is_removed_stops_its_clients() {
+fn deleting_the_file_stops_clients() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
-    let reader = slow(&env);
+    let reader = start_long_allocation(&env);
     for file in ["ids.db", "ids.db-wal", "ids.db-shm"] {
         std::fs::remove_file(env.path(file)).unwrap();
     }
     let (code, _, errors) = reader.finish();
     assert_eq!(code, Some(1), "{errors}");
     assert!(errors.contains("has stopped"), "{errors}");
-    assert!(!exists(&env.path("ids.db")), "it is not made anew");
+    assert!(!exists(&env.path("ids.db")), "the file must not be recreated");
     env.refuses(1, "", &["alloc", "orders"]);
 }
 
-/// After a crash, the log shows that there was a file. A new one would give its ids again.
+/// A leftover WAL proves that a store existed. A new file would reissue its IDs.
 #[test]
-fn a_file_that_was_taken_away_is_not_made_anew_beside_its_log() {
+fn orphaned_wal_prevents_recreation() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
-    let mut reader = slow(&env);
+    let mut reader = start_long_allocation(&env);
     reader.kill();
     reader.finish();
     std::fs::rename(env.path("ids.db"), env.path("elsewhere.db")).unwrap();
@@ -94,21 +94,21 @@ fn a_file_that_was_taken_away_is_not_made_anew_beside_its_log() {
 }
 
 #[test]
-fn a_command_that_has_ended_leaves_only_the_file() {
+fn clean_exit_leaves_no_wal() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     for _ in 0..20 {
         env.done(&["alloc", "orders"]);
-        assert!(!exists(&env.path("ids.db-wal")), "whoever moves the file leaves that behind");
+        assert!(!exists(&env.path("ids.db-wal")), "the WAL must be removed on exit");
     }
 }
 
 #[test]
-fn a_file_that_is_replaced_stops_its_clients() {
+fn replacing_the_file_stops_clients() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     env.done(&["create", "orders", "--store", "sqlite:other.db"]);
-    let reader = slow(&env);
+    let reader = start_long_allocation(&env);
     std::fs::rename(env.path("other.db"), env.path("ids.db")).unwrap();
     let (code, ids, errors) = reader.finish();
     assert_eq!(code, Some(1), "{errors}");
@@ -116,30 +116,30 @@ fn a_file_that_is_replaced_stops_its_clients() {
     assert_distinct(ids);
 }
 
-/// What was given is in the file itself, and not only in the log that a process leaves beside it.
+/// Reservations must reach the main database file, not just the WAL.
 #[test]
-fn a_store_that_is_moved_without_its_log_gives_no_id_again() {
+fn moving_the_file_without_its_wal_reissues_nothing() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
-    let mut killed = slow(&env);
+    let mut killed = start_long_allocation(&env);
     killed.kill();
-    let (_, given, _) = killed.finish();
-    assert!(!given.is_empty());
-    assert!(exists(&env.path("ids.db-wal")), "nobody has tidied up");
+    let (_, issued, _) = killed.finish();
+    assert!(!issued.is_empty());
+    assert!(exists(&env.path("ids.db-wal")), "the crash should leave a WAL");
     std::fs::rename(env.path("ids.db"), env.path("moved.db")).unwrap();
     let next = ids(env.done(&["alloc", "orders", "--store", "sqlite:moved.db"]).as_bytes());
-    let last = given[given.len() - 1];
+    let last = issued[issued.len() - 1];
     assert!(next[0] > last, "{next:?} after {last}");
 }
 
-/// A client that has begun, and goes on for a long time.
-fn slow(env: &TestEnv) -> Reader {
+/// Starts a long-running allocation and waits for its first IDs.
+fn start_long_allocation(env: &TestEnv) -> Reader {
     let reader = Reader::of(env.spawn(&["alloc", "orders", "--count", "1000000", "--block", "10"]));
     reader.wait_for(1000);
     reader
 }
 
-/// A process whose output is read as it comes.
+/// A process whose output is read continuously.
 struct Reader {
     child: Child,
     read: Arc<AtomicUsize>,
@@ -164,13 +164,12 @@ impl Reader {
         Self { child, read, stdout }
     }
 
-    /// Waits until it has printed that many bytes.
+    /// Waits until the process has printed `bytes` bytes.
     fn wait_for(&self, bytes: usize) {
         wait_until("output", || self.read.load(Ordering::Relaxed) >= bytes);
         std::thread::sleep(Duration::from_millis(3));
     }
 
-    /// SIGKILL.
     fn kill(&mut self) {
         self.child.kill().unwrap();
     }

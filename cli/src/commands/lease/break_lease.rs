@@ -1,19 +1,21 @@
 //! `lseq lease break`
 
-use super::{Context, status};
+use super::status;
+use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 
-/// Free a lease whose holder lives and hangs
+/// Forcibly release a lease whose holder is hung
 ///
-/// The old holder's command is killed at its next renewal. Another one may begin before that, and only the fencing
-/// token keeps the two apart. A holder that has died needs no break: its lease ends by itself.
+/// The old holder kills its command at its next renewal. A new holder may start before then, so
+/// only the fencing token protects shared resources. A crashed holder's lease expires without this
+/// command.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "With --json: what `lseq lease status` prints, of the holder that was.")]
+#[command(after_help = "With --json: the `lseq lease status` object for the previous holder.")]
 pub(crate) struct Args {
-    /// The lease
+    /// Lease name
     name: String,
-    /// Consent to two holders for a moment
+    /// Confirm that two holders may briefly overlap
     #[arg(long)]
     yes: bool,
 }
@@ -26,14 +28,15 @@ impl Args {
         if !self.yes {
             let held = client.wait(catalog.lease(&name))?.filter(|info| info.ttl.is_some());
             let Some(info) = held else {
-                context.printer.note("nobody holds it: nothing was changed");
+                context.printer.note("the lease is not held; nothing was changed");
                 return Ok(Exit::Done);
             };
             let message = format!(
-                "breaking lease `{name}` lets another one begin while {} may still work",
+                "breaking lease `{name}` lets a new holder start while {} may still be running",
                 info.holder
             );
-            let hint = format!("`lseq lease break --yes {}` does it", name.shell_argument());
+            let hint =
+                format!("to confirm, run `lseq lease break --yes {}`", name.shell_argument());
             return Err(Failure::refused(message).hint(hint).into());
         }
         match client.wait(catalog.break_lease(&name))? {
@@ -44,7 +47,7 @@ impl Args {
                     true,
                 )?;
             }
-            None => context.printer.note("nobody holds it any more: nothing was changed"),
+            None => context.printer.note("the lease is no longer held; nothing was changed"),
         }
         Ok(Exit::Done)
     }

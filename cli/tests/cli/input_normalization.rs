@@ -1,10 +1,11 @@
-//! Values as shells, editors and files of variables hand them over: taken where their meaning is plain, or refused.
+//! Values mangled by shells, editors and environment files are accepted if unambiguous and rejected
+//! otherwise.
 
 use insta::assert_snapshot;
 
 use crate::env::{TestEnv, exists};
 
-/// What lies in the test's folder, but for what SQLite keeps beside a file.
+/// Lists the test directory, excluding SQLite's WAL and shared-memory files.
 fn files(env: &TestEnv) -> Vec<String> {
     let entries = std::fs::read_dir(env.path("")).unwrap();
     let names = entries.map(|entry| entry.unwrap().file_name().into_string().unwrap());
@@ -14,9 +15,9 @@ fn files(env: &TestEnv) -> Vec<String> {
     names
 }
 
-/// `sqlite:ids.db<CR>`, from a file of variables with the line ends of Windows, was a new file that began at 1.
+/// Regression: `sqlite:ids.db<CR>` from a CRLF environment file created a new store starting at 1.
 #[test]
-fn a_tail_that_nobody_sees_makes_no_new_store() {
+fn invisible_url_suffix_never_creates_a_store() {
     let alloc = ["alloc", "orders", "--create"];
     let mut env = TestEnv::embedded();
     env.done(&alloc);
@@ -47,19 +48,19 @@ fn a_tail_that_nobody_sees_makes_no_new_store() {
     --- exit 2
     error: the store's URL contains the invisible character `\u{200b}` at position 14; remove it
 
-    hint: it comes from --store, LSEQ_STORE or the configuration file; --help shows how it is written
+    hint: check the URL in --store, LSEQ_STORE or the configuration file; see --help for the syntax
     ");
     assert_snapshot!(env.run(&[&alloc[..], &["--store", "sqlite:my%20ids.db"]].concat()), @"
     --- exit 2
     error:  does not exist and was not created: percent-encoding is not supported; use sqlite:FILE with a plain path
 
-    hint: it comes from --store, LSEQ_STORE or the configuration file; --help shows how it is written
+    hint: check the URL in --store, LSEQ_STORE or the configuration file; see --help for the syntax
     ");
 }
 
-/// An earlier version made them, and the ids in them were given.
+/// Earlier versions created such files and issued IDs from them.
 #[test]
-fn a_file_that_is_there_opens_under_whatever_name_it_has() {
+fn existing_files_open_despite_unusual_names() {
     let env = TestEnv::embedded();
     env.done(&["alloc", "orders", "--create"]);
     for name in ["old.db\r", "old db ", "old.db?mode=rwc", "old%20ids.db", "$IDS", "old\u{200b}"] {
@@ -67,18 +68,18 @@ fn a_file_that_is_there_opens_under_whatever_name_it_has() {
         let url = format!("sqlite:{name}");
         assert_eq!(env.done(&["alloc", "orders", "--create", "--store", &url]), "2\n", "{name:?}");
     }
-    // Nobody can tell from the address which of these two holds the ids that were given.
+    // The URL is now ambiguous between two existing stores.
     env.copy("ids.db", "old.db");
     assert_snapshot!(env.run(&["alloc", "orders", "--store", "sqlite:old.db\r"]), @r"
     --- exit 2
     error: the store URL names the file old.db\r, but old.db also exists; move one of them away, and advance the remaining file's sequences past the IDs issued from both
 
-    hint: it comes from --store, LSEQ_STORE or the configuration file; --help shows how it is written
+    hint: check the URL in --store, LSEQ_STORE or the configuration file; see --help for the syntax
     ");
 }
 
 #[test]
-fn a_sequence_is_not_created_under_a_name_that_looks_like_another() {
+fn lookalike_sequence_names_are_rejected() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     for name in ["orders ", " orders", "orders\u{a0}", "orders\u{200b}", "or\u{ad}ders"] {
@@ -101,9 +102,9 @@ fn a_sequence_is_not_created_under_a_name_that_looks_like_another() {
     ");
 }
 
-/// An earlier version created them: their ids were given.
+/// Earlier versions accepted these names and issued IDs under them.
 #[test]
-fn a_sequence_that_has_such_a_name_can_be_seen_and_used() {
+fn existing_lookalike_names_remain_usable() {
     for (name, shown) in [("orders ", r"orders\u{20}"), ("orders\u{200b}", r"orders\u{200b}")] {
         let env = TestEnv::embedded();
         env.done(&["alloc", "orders", "--create"]);
@@ -120,9 +121,9 @@ fn a_sequence_that_has_such_a_name_can_be_seen_and_used() {
     }
 }
 
-/// Ids came from a file in the home folder, and nobody was told.
+/// Regression: IDs were silently issued from the default store.
 #[test]
-fn a_configuration_that_names_no_store_is_an_error() {
+fn configuration_without_a_store_is_an_error() {
     let env = TestEnv::bare();
     for text in ["", "\u{feff}\r\n", "# store = 'cassandra://db1/ids'\n", "timeout = '5s'\n"] {
         env.write("lseq.toml", text);
@@ -130,24 +131,24 @@ fn a_configuration_that_names_no_store_is_an_error() {
     }
     assert_snapshot!(env.run(&["alloc", "orders", "--create", "--config", "lseq.toml"]), @r#"
     --- exit 2
-    error: the configuration file lseq.toml names no store
+    error: the configuration file lseq.toml does not set `store`
 
-    hint: write `store = "URL"` into it: a store is sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
+    hint: write `store = "URL"` into it: use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
     "#);
     let with_password = TestEnv::bare().with("LSEQ_PASSWORD", "s3cret");
     assert_snapshot!(with_password.run(&["alloc", "orders", "--create"]), @"
     --- exit 2
-    error: LSEQ_PASSWORD is set, and no store is given
+    error: LSEQ_PASSWORD is set, but no store is configured
 
-    hint: set LSEQ_STORE: a store is sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
+    hint: set LSEQ_STORE: use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
     ");
     assert!(!exists(&env.path("data")) && !exists(&with_password.path("data")));
-    // Who names the store elsewhere may have the rest in the file.
+    // The file may omit `store` if a flag provides it.
     env.done(&["create", "orders", "--config", "lseq.toml", "--store", "sqlite:ids.db"]);
 }
 
 #[test]
-fn a_configuration_is_read_however_it_was_saved() {
+fn configuration_accepts_bom_crlf_and_utf16() {
     let text = "# Größe\nStore = 'sqlite:ids.db '\n\nTIMEOUT = '5S'\n";
     let wide = |unit: fn(u16) -> [u8; 2]| -> Vec<u8> {
         format!("\u{feff}{text}").encode_utf16().flat_map(unit).collect()
@@ -170,24 +171,24 @@ fn a_configuration_is_read_however_it_was_saved() {
     std::fs::write(env.path("lseq.toml"), b"store = 'sqlite:ids.db'\n# Gr\xf6\xdfe\n").unwrap();
     assert_snapshot!(env.run(&["alloc", "orders"]), @"
     --- exit 2
-    error: can't read the configuration file lseq.toml
+    error: cannot read the configuration file lseq.toml
     caused by: line 2 is not UTF-8: save the file as UTF-8
 
-    hint: --config and LSEQ_CONFIG name a TOML file; leave them out to use none
+    hint: set --config or LSEQ_CONFIG to a TOML file, or omit both
     ");
 }
 
 #[test]
-fn what_can_not_be_seen_is_named_where_a_file_is_refused() {
+fn configuration_errors_show_invisible_characters() {
     let env = TestEnv::bare();
     env.write("lseq.toml", "# no-break space\nstore =\u{a0}'sqlite:ids.db'\n");
-    let why = r"lseq.toml, line 2, which contains `\u{a0}`: not TOML: ";
+    let why = r"lseq.toml, line 2, which contains `\u{a0}`: invalid TOML: ";
     env.refuses(2, why, &["list", "--config", "lseq.toml"]);
 }
 
-/// Each was refused for a reason that it did not have, or for none.
+/// Regression: these URLs were rejected with misleading errors.
 #[test]
-fn the_address_of_a_cluster_is_taken_as_people_write_it() {
+fn cluster_urls_accept_common_variations() {
     for url in [
         "\"cassandra://127.0.0.1:1/shop\"",
         "'cassandra://127.0.0.1:1/shop'\r",

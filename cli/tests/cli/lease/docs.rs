@@ -1,4 +1,4 @@
-//! The examples of docs/leases.md, taken from there. Those in Rust are run by the library's own tests.
+//! Runs the examples in docs/leases.md. The Rust examples are doctests of the library.
 
 use std::process::{Command, Stdio};
 
@@ -10,13 +10,13 @@ use crate::live::{Live, plain, query};
 
 const PAGE: &str = include_str!("../../../../docs/leases.md");
 
-/// The lines of the first block in `language`.
+/// Returns the lines of the first code block in `language`.
 fn lines(language: &str) -> Vec<&'static str> {
     let (_, rest) = PAGE.split_once(&format!("```{language}\n")).unwrap();
     rest.split("```").next().unwrap().lines().collect()
 }
 
-/// What cron starts when the lines of the page are due.
+/// Builds the command that cron would run for the documented crontab.
 fn crontab(env: &TestEnv) -> Command {
     let lines = lines("text");
     let [path, store, job] = lines[..] else { panic!("{lines:?}") };
@@ -26,14 +26,14 @@ fn crontab(env: &TestEnv) -> Command {
     let mut shell = Command::new("/bin/sh");
     shell.args(["-c", &command]);
     let mut shell = env.isolate(shell);
-    let folder = std::path::Path::new(crate::env::LSEQ).parent().unwrap();
-    shell.env("PATH", format!("{}:/usr/bin:/bin", folder.display()));
+    let dir = std::path::Path::new(crate::env::LSEQ).parent().unwrap();
+    shell.env("PATH", format!("{}:/usr/bin:/bin", dir.display()));
     shell.stdout(Stdio::piped()).stderr(Stdio::piped());
     shell
 }
 
 #[test]
-fn one_of_all_hosts_runs_the_job_and_the_others_say_nothing() {
+fn crontab_runs_the_job_on_exactly_one_host() {
     let env = ready();
     env.write("report", "#!/bin/sh\necho \"$@\" >> reports\n");
     let made = Command::new("chmod").args(["+x", "report"]).current_dir(env.path("")).status();
@@ -52,18 +52,18 @@ fn one_of_all_hosts_runs_the_job_and_the_others_say_nothing() {
 }
 
 #[test]
-fn the_commands_of_the_page_are_there() {
+fn documented_commands_succeed() {
     let env = ready();
     let commands = PAGE.lines().map(|line| line.strip_prefix("$ ").unwrap_or(line));
     let commands = commands.filter_map(|line| line.strip_prefix("lseq lease ")).map(|line| {
         let words = line.split_whitespace();
         words.map(|word| if word == "server" { "true" } else { word }).collect::<Vec<_>>()
     });
-    let runs = commands.map(|words| env.done(&[&["lease"], &words[..]].concat()));
-    assert_eq!(runs.count(), 3);
+    let outputs = commands.map(|words| env.done(&[&["lease"], &words[..]].concat()));
+    assert_eq!(outputs.count(), 3);
 }
 
-/// Whether a conditional write was applied.
+/// Executes a conditional write and returns whether it was applied.
 fn is_applied(statement: &str) -> bool {
     let result = query(&[statement.to_owned()]).unwrap().into_rows_result().unwrap();
     let row = result.first_row::<Row>().unwrap();
@@ -72,7 +72,7 @@ fn is_applied(statement: &str) -> bool {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_a_row_of_cassandra_refuses_a_lower_token() {
+fn live_cassandra_fence_rejects_stale_tokens() {
     let live = Live::ready();
     let table = format!("\"{}\".invoices", live.keyspace());
     let [first, raise, read, write] = &lines("cql")[..] else { panic!() };
@@ -86,34 +86,35 @@ fn live_a_row_of_cassandra_refuses_a_lower_token() {
         format!("INSERT INTO {table} (id, total) VALUES (1, 10)"),
     ])
     .unwrap();
-    let by_the_last_holder = |statement: &str| statement.replace("34", "33");
-    assert!(!is_applied(&first.replace("id = 1", "id = 2")), "no row is made");
-    assert!(is_applied(&by_the_last_holder(&first)));
+    let with_stale_token = |statement: &str| statement.replace("34", "33");
+    assert!(!is_applied(&first.replace("id = 1", "id = 2")), "must not create a row");
+    assert!(is_applied(&with_stale_token(&first)));
     assert!(!is_applied(&first), "only for a row without a fence");
     assert!(is_applied(&raise));
-    assert!(!is_applied(&raise), "done before");
-    assert!(!is_applied(&by_the_last_holder(&raise)));
-    assert!(!is_applied(&by_the_last_holder(&write)), "it has woken up");
+    assert!(!is_applied(&raise), "already raised");
+    assert!(!is_applied(&with_stale_token(&raise)));
+    assert!(!is_applied(&with_stale_token(&write)), "stale holder");
     assert!(is_applied(&write) && is_applied(&write));
     let total = query(&[read]).unwrap().into_rows_result().unwrap().single_row::<(i32,)>().unwrap();
     assert_eq!(total, (20,));
 }
 
+#[cfg(feature = "migrate")]
 #[test]
 #[ignore = "live: needs a PostgreSQL server"]
-fn live_a_row_of_postgresql_refuses_a_lower_token() {
+fn live_postgresql_fence_rejects_stale_tokens() {
     let database = crate::migrate::server::Database::postgres();
     database.run("CREATE TABLE invoices (id bigint PRIMARY KEY, total bigint)");
     database.run("INSERT INTO invoices VALUES (1, 10)");
     let [add, raise, write] = lines("sql")[..] else { panic!() };
     database.run(add);
-    let by_the_last_holder = |statement: &str| statement.replace("34", "33");
+    let with_stale_token = |statement: &str| statement.replace("34", "33");
     let answer = |sql: &str| database.session().ids(sql);
-    let written = write.replace(';', " RETURNING total");
-    assert_eq!(answer(&by_the_last_holder(raise)), [10]);
+    let write_returning = write.replace(';', " RETURNING total");
+    assert_eq!(answer(&with_stale_token(raise)), [10]);
     assert_eq!(answer(raise), [10]);
     assert_eq!(answer(raise), [10], "an equal token is fine");
-    assert_eq!(answer(&by_the_last_holder(raise)), [0_i64; 0]);
-    assert_eq!(answer(&by_the_last_holder(&written)), [0_i64; 0], "it has woken up");
-    assert_eq!(answer(&written), [20]);
+    assert_eq!(answer(&with_stale_token(raise)), [0_i64; 0]);
+    assert_eq!(answer(&with_stale_token(&write_returning)), [0_i64; 0], "stale holder");
+    assert_eq!(answer(&write_returning), [20]);
 }

@@ -1,4 +1,4 @@
-//! A replica that forgets what it has acknowledged, and the question who has the ids that came twice.
+//! Reporting of duplicates after a replica loses acknowledged writes.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,10 +13,10 @@ fn copy(from: &Path, to: &Path) {
     assert!(status.success(), "{status}");
 }
 
-/// A machine comes back with the disk that it had before, as from a snapshot.
+/// Restores a node from an old disk snapshot.
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_long_files_explain_names_both_clients_of_ids_that_came_twice() {
+fn live_long_files_explain_names_both_clients_of_duplicates() {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let data = workspace.join("target/cassandra/n3/data");
     let live = Live::ready();
@@ -27,16 +27,16 @@ fn live_long_files_explain_names_both_clients_of_ids_that_came_twice() {
     drop(node);
 
     let allocate = || live.env.done(&["alloc", "orders", "--count", "100", "--range"]);
-    let away = Fault::kill(1);
+    let first_down = Fault::kill(1);
     assert_eq!(allocate(), "21 120\n");
     let restored = Fault::kill(3);
     std::fs::remove_dir_all(&data).unwrap();
     copy(&snapshot, &data);
     drop(restored);
-    let away_too = Fault::kill(2);
-    drop(away);
-    assert_eq!(allocate(), "21 120\n", "nobody left remembers");
-    drop(away_too);
+    let second_down = Fault::kill(2);
+    drop(first_down);
+    assert_eq!(allocate(), "21 120\n", "no live replica has the reservation");
+    drop(second_down);
 
     let repair = ["nodetool", "1", "repair", "--full", live.keyspace()];
     assert!(cluster().args(repair).status().unwrap().success());
