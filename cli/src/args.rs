@@ -78,7 +78,7 @@ pub(crate) struct Global {
     /// Increase log verbosity (-v, -vv or -vvv)
     #[arg(short, long, action = ArgAction::Count, global = true)]
     verbose: u8,
-    /// Suppress warnings and notes, except the note that the default store is in use
+    /// Suppress warnings and notes, except about the default store and terminated processes
     #[arg(short, long, global = true, conflicts_with = "verbose")]
     quiet: bool,
 }

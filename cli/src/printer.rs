@@ -109,6 +109,12 @@ impl Printer {
         self.diagnostic(YELLOW, "warning", text);
     }
 
+    /// Prints a warning even if `--quiet` is set.
+    #[cfg(unix)]
+    pub(crate) fn important_warning(self, text: &str) {
+        Self { quiet: false, ..self }.warning(text);
+    }
+
     fn diagnostic(self, color: &str, kind: &str, text: &str) {
         if self.quiet {
             return;

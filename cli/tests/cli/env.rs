@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::PipeWriter;
 use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Output, Stdio};
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, Once, PoisonError};
 use std::time::Duration;
 
 use rustix::process::{Pid, Signal, kill_process, kill_process_group};
@@ -21,6 +21,19 @@ pub(crate) fn lock_schema() -> MutexGuard<'static, ()> {
     SCHEMA.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
+/// Gives child processes the default action for SIGINT even if the test runner inherited it as
+/// ignored, as shell background jobs do. `exec` resets a handled signal, but not an ignored one.
+fn reset_sigint() {
+    static ONCE: Once = Once::new();
+    ONCE.call_once(|| {
+        signal_hook::flag::register_conditional_default(
+            Signal::INT.as_raw(),
+            Arc::new(true.into()),
+        )
+        .unwrap();
+    });
+}
+
 /// The working directory and environment variables of one test.
 pub(crate) struct TestEnv {
     dir: tempfile::TempDir,
@@ -35,6 +48,7 @@ impl TestEnv {
 
     /// Creates an environment with no store configured.
     pub(crate) fn bare() -> Self {
+        reset_sigint();
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().join("data").display().to_string();
         let environment = Vec::new();

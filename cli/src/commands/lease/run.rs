@@ -28,7 +28,8 @@ const KILL_AFTER_DIVISOR: u32 = 2;
 ///
 /// The fencing token is passed in LSEQ_FENCING_TOKEN. If the lease cannot be renewed, the command
 /// receives SIGTERM, then SIGKILL before another host can acquire the lease. The lease is released
-/// once the command's whole process group has exited.
+/// once the command's whole process group has exited. Signals that are ignored at startup, as under
+/// nohup, stay ignored.
 #[expect(clippy::doc_markdown, reason = "doc comments are help text")]
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
@@ -60,6 +61,9 @@ pub(crate) struct Args {
     /// Grace period between SIGTERM and SIGKILL, up to half the TTL [default: a third of the TTL]
     #[arg(long, value_name = "TIME", value_parser = duration::parse)]
     kill_after: Option<Duration>,
+    /// How long background processes may run after the command exits, up to 1h
+    #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
+    drain_timeout: Duration,
     /// Minimum time to hold the lease, up to 1h; should exceed the clock skew between hosts
     #[arg(long, value_name = "TIME", value_parser = duration::parse)]
     at_least: Option<Duration>,
@@ -112,9 +116,16 @@ impl Args {
         let granted = since_boot();
         let json = context.printer.is_json();
         let outcome = match Job::start(&self.command, lease.fencing_token(), kill_after, json) {
-            Ok(job) => client.wait(job.wait(&mut signals, || lease.remaining())),
+            Ok(job) => {
+                client.wait(job.wait(&mut signals, self.drain_timeout, || lease.remaining()))
+            }
             Err(error) => Err(error),
         };
+        if outcome.as_ref().is_ok_and(|ended| ended.drain_expired) {
+            context.printer.important_warning(&format!(
+"terminated background processes that were still running {:?} after the command exited; their \
+ output may be incomplete (see --drain-timeout)", self.drain_timeout));
+        }
         if let Ok(ended) = &outcome
             && !ended.timed_out
             && !ended.interrupted

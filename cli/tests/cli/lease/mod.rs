@@ -1,6 +1,7 @@
 //! `lseq lease`, with real processes and real signals.
 
 mod admin;
+mod background;
 mod docs;
 mod live;
 mod run;

@@ -140,7 +140,7 @@ fn background_processes_are_killed_before_release() {
     let env = ready();
     let script = "sh -c 'echo $$ > program; while :; do sleep 1; done' & \
                   while [ ! -s program ]; do sleep 0.01; done; echo $$ > $0; exit 5";
-    let host = Host::started(&env, "a", &LONG_TTL, script);
+    let host = Host::started(&env, "a", &["--ttl", "10m", "--drain-timeout", "1ms"], script);
     let program = number(&env, "program").unwrap();
     assert_eq!(host.wait().0, Some(5));
     assert!(!is_running(program));

@@ -8,6 +8,7 @@
 
 mod group;
 pub(super) mod guard;
+mod ignored;
 pub(super) mod start;
 
 use std::env;
@@ -29,8 +30,8 @@ use crate::signals::Signals;
 pub(super) const TICK: Duration = Duration::from_millis(200);
 /// How often to check whether the process group is empty.
 const POLL: Duration = Duration::from_millis(10);
-/// Signals that are forwarded to the job, and SIGCHLD, which reports its exit.
-const SIGNALS: [i32; 7] = [SIGCHLD, SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
+/// Signals that are forwarded to the job.
+const FORWARDED: [i32; 6] = [SIGHUP, SIGINT, SIGQUIT, SIGTERM, SIGUSR1, SIGUSR2];
 
 /// A running command.
 pub(super) struct Job {
@@ -50,11 +51,17 @@ pub(super) struct Outcome {
     pub(super) timed_out: bool,
     /// `lseq` received a termination signal and forwarded it.
     pub(super) interrupted: bool,
+    /// Background processes were terminated because they exceeded the drain timeout.
+    pub(super) drain_expired: bool,
 }
 
-/// Installs handlers for the signals that [`Job::wait`] forwards.
+/// Installs handlers for the signals that [`Job::wait`] forwards, and for SIGCHLD.
+///
+/// A signal that was inherited as ignored gets no handler, so the job inherits it as ignored too.
+/// SIGCHLD is always handled, because ignoring it would discard the job's exit status.
 pub(super) fn signals() -> io::Result<Signals> {
-    Signals::new(&SIGNALS)
+    let forwarded = FORWARDED.into_iter().filter(|signal| !ignored::is_ignored(*signal));
+    Signals::new(&forwarded.chain([SIGCHLD]).collect::<Vec<_>>())
 }
 
 /// Returns a command that runs this executable. On Linux this works even if an upgrade has replaced
@@ -95,42 +102,47 @@ impl Job {
 
     /// Waits until all of the job's processes have exited. `remaining` is polled for the time until
     /// the deadline.
+    ///
+    /// After the leader exits, background processes get `drain_timeout` to finish, for example to
+    /// flush output. The deadline applies to them too.
     pub(super) async fn wait(
         mut self,
         signals: &mut Signals,
+        drain_timeout: Duration,
         remaining: impl Fn() -> Duration,
     ) -> io::Result<Outcome> {
         let mut timed_out = false;
         let mut interrupted = false;
-        let mut ended: Option<(ExitStatus, Duration)> = None;
+        let mut drain_expired = false;
+        let mut status = None;
+        let mut drain_until = Duration::MAX;
         loop {
             // Read the clock first, so that a pause between these lines shortens the deadline.
             let now = since_boot();
             let deadline = now + remaining();
             self.guard.extend(self.group, deadline);
-            if ended.is_none()
-                && let Some(status) = self.leader.try_wait()?
-            {
-                // The guard may have killed the job while this process was stopped.
-                timed_out |= deadline <= now;
-                ended = Some((status, now));
+            // The guard may have killed the job while this process was stopped.
+            timed_out |= !drain_expired && deadline <= now;
+            if status.is_none() {
+                status = self.leader.try_wait()?;
             }
-            let mut limit = deadline;
-            if let Some((status, at)) = ended {
+            if let Some(status) = status {
                 if self.group.is_empty() {
-                    return Ok(Outcome { status, timed_out, interrupted });
+                    return Ok(Outcome { status, timed_out, interrupted, drain_expired });
                 }
-                // Background processes must not outlive the lease either.
-                limit = limit.min(at + self.kill_after);
+                let is_draining = !interrupted && !timed_out;
+                drain_until = drain_until.min(if is_draining { now + drain_timeout } else { now });
+                drain_expired |= is_draining && now >= drain_until;
             }
-            let warning = limit.saturating_sub(self.kill_after);
-            if now >= warning {
-                timed_out |= ended.is_none();
-                self.terminate(now >= limit);
+            let sigkill_at = deadline.min(drain_until.saturating_add(self.kill_after));
+            let sigterm_at = sigkill_at.saturating_sub(self.kill_after);
+            if now >= sigterm_at {
+                timed_out |= now < drain_until;
+                self.terminate(now >= sigkill_at);
             }
-            let next = if now < warning { warning } else { limit };
+            let next = if now < sigterm_at { sigterm_at } else { sigkill_at };
             let pause = next.saturating_sub(now).min(TICK);
-            let pause = if ended.is_some() { POLL } else { pause.max(POLL) };
+            let pause = if status.is_some() { POLL } else { pause.max(POLL) };
             tokio::select! {
                 signal = signals.next() => interrupted |= self.forward(signal),
                 () = tokio::time::sleep(pause) => {}
