@@ -29,6 +29,11 @@ pub(crate) trait Listed: Sized {
         limit: u32,
     ) -> Result<Vec<Row<Self>>, Error>;
 
+    /// Returns the names that should have a row but do not. They are listed last, as corrupt.
+    async fn missing(_catalog: &Catalog) -> Result<Vec<SequenceName>, Error> {
+        Ok(Vec::new())
+    }
+
     fn columns(&self) -> String;
 
     fn object(&self) -> Value;
@@ -41,9 +46,16 @@ pub(crate) fn print<L: Listed>(context: &Context, prefix: &str, limit: u64) -> a
     let mut catalog = client.catalog();
     let mut after: Option<SequenceName> = None;
     let (mut printed, mut corrupt) = (0, 0);
+    let mut has_more_rows = true;
     loop {
-        let page = client.wait(L::page(&catalog, after.as_ref(), PAGE_SIZE))?;
-        let is_last = page.len() < PAGE_SIZE as usize;
+        let is_last = !has_more_rows;
+        let page = if has_more_rows {
+            client.wait(L::page(&catalog, after.as_ref(), PAGE_SIZE))?
+        } else {
+            let missing = client.wait(L::missing(&catalog))?.into_iter();
+            missing.map(|name| (name, Err("its row is missing".to_owned()))).collect()
+        };
+        has_more_rows = page.len() >= PAGE_SIZE as usize;
         after = page.last().map(|(name, _)| name.clone());
         let mut lines = String::new();
         for (name, row) in page.iter().filter(|(name, _)| name.as_str().starts_with(prefix)) {

@@ -11,8 +11,8 @@ use crate::listing::{self, Listed, Row};
 
 /// List sequences
 ///
-/// Lists all sequences, including dropped ones, in store order. Invalid rows are shown as corrupt
-/// and cause exit code 1.
+/// Lists all sequences, including dropped ones, in store order. See `lseq status --help` for USED
+/// and FULL. Sequences whose row is invalid or missing are shown as corrupt and cause exit code 1.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: one object per sequence, as `lseq status` prints, or {\"sequence\":..,\"corrupt\":..}.")]
@@ -34,15 +34,16 @@ impl Args {
             1 => "1 sequence is corrupt".to_owned(),
             corrupt => format!("{corrupt} sequences are corrupt"),
         };
-        let hint = "find out which program modified these rows, and see docs/operations.md";
+        let hint = "run `lseq status NAME` for recovery steps, and see docs/operations.md";
         Err(Failure::refused(message).hint(hint).into())
     }
 }
 
 impl Listed for SequenceInfo {
     const KIND: &str = "sequence";
-    const HEADING: &str = "               VALUE            REMAINING      USED  STATE    NAME";
-    const CORRUPT: &str = "                   -                    -         -  corrupt";
+    const HEADING: &str =
+        "               VALUE            REMAINING      USED      FULL  STATE    NAME";
+    const CORRUPT: &str = "                   -                    -         -         -  corrupt";
 
     async fn page(
         catalog: &Catalog,
@@ -56,11 +57,15 @@ impl Listed for SequenceInfo {
         Ok(page.collect())
     }
 
+    async fn missing(catalog: &Catalog) -> Result<Vec<SequenceName>, Error> {
+        catalog.list_missing().await
+    }
+
     fn columns(&self) -> String {
         let (value, remaining, used) =
             (self.timestamp.value, self.remaining(), status::usage(self));
         let state = if self.retired { "dropped" } else { "-" };
-        format!("{value:>20} {remaining:>20} {used:>9}  {state:<7}")
+        format!("{value:>20} {remaining:>20} {used:>9} {:>9}  {state:<7}", status::fullness(self))
     }
 
     fn object(&self) -> Value {

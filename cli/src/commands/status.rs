@@ -9,18 +9,19 @@ use crate::definition;
 use crate::exit::Exit;
 use crate::failure::Failure;
 
-/// The usage at which `lseq status` warns of exhaustion.
+/// The fullness at which `lseq status` warns of exhaustion.
 const WARN_PERCENT: f64 = 90.0;
 
 /// Show the current value, definition and usage of a sequence
 ///
-/// Warns at 90% usage. The last writer is shown as a tag, which each generator picks at random when
-/// it opens.
+/// `used` is the share of the sequence's own IDs that is reserved. `full` also counts the values
+/// before its start, so it shows how full a migrated column is. Warns at 90% full. The last writer
+/// is shown as a tag, which each generator picks at random when it opens.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: {\"sequence\":..,\"value\":..,\"node\":..,\"tag\":..,\"start_value\":..,\"increment_by\":..,
 \"min_value\":..,\"max_value\":..,\"strict\":..,\"defined\":..,\"retired\":..,\"remaining\":..,
-\"used_percent\":..}.
+\"used_percent\":..,\"full_percent\":..}.
 tag is null until the first reservation; defined is false in an adopted table.")]
 pub(crate) struct Args {
     /// Sequence name
@@ -28,6 +29,9 @@ pub(crate) struct Args {
     /// Exit with 1 if more than this percentage of the sequence's IDs is used
     #[arg(long, value_name = "PERCENT", value_parser = percent, allow_negative_numbers = true)]
     fail_above: Option<f64>,
+    /// Exit with 1 if the column is fuller than this percentage; recommended for alerts
+    #[arg(long, value_name = "PERCENT", value_parser = percent, allow_negative_numbers = true)]
+    fail_full_above: Option<f64>,
 }
 
 impl Args {
@@ -36,17 +40,19 @@ impl Args {
         let client = context.connect()?;
         let info = client.wait(client.catalog().get(&name))?;
         let shown = context.printer.answer(text(&info), &object(&info));
-        let used = info.used_percent();
-        let (usage, remaining) = (usage(&info), info.remaining());
-        let message = format!("sequence `{name}` has used {usage} of its IDs; {remaining} remain");
-        match self.fail_above {
-            Some(limit) if used > limit => {
-                let (end, left) = (info.definition.end(), info.remaining());
-                let soon = Error::Exhausted { sequence: name, end, left, wanted: left };
-                return Err(Failure::refused(message).hint(soon.hint().unwrap_or_default()).into());
-            }
-            _ if used >= WARN_PERCENT => context.printer.warning(&message),
-            _ => {}
+        let (used, full, left) = (usage(&info), fullness(&info), info.remaining());
+        let message = format!(
+            "sequence `{name}` is {full} full and has used {used} of its IDs; {left} remain"
+        );
+        if self.fail_above.is_some_and(|limit| info.used_percent() > limit)
+            || self.fail_full_above.is_some_and(|limit| info.full_percent() > limit)
+        {
+            let end = info.definition.end();
+            let hint = Error::Exhausted { sequence: name, end, left, wanted: left }.hint();
+            return Err(Failure::refused(message).hint(hint.unwrap_or_default()).into());
+        }
+        if info.full_percent() >= WARN_PERCENT {
+            context.printer.warning(&message);
         }
         // Checked last, so that a closed pipe cannot mask an exceeded threshold.
         shown?;
@@ -72,10 +78,12 @@ fn text(info: &SequenceInfo) -> String {
     let name = visible_name(name.as_str());
     let origin = if info.defined { "" } else { " (not stored: an adopted table)" };
     let state = if info.retired { "\nstate        dropped" } else { "" };
+    let full = fullness(info);
     let (value, remaining, used) = (timestamp.value, info.remaining(), usage(info));
     format!(
         "sequence     {name}\nvalue        {value}\nlast writer  {writer}\n\
-         definition   {definition}{origin}\nremaining    {remaining}\nused         {used}{state}"
+         definition   {definition}{origin}\nremaining    {remaining}\nused         {used}\n\
+         full         {full}{state}"
     )
 }
 
@@ -83,6 +91,11 @@ fn text(info: &SequenceInfo) -> String {
 pub(super) fn usage(info: &SequenceInfo) -> String {
     let unused = info.remaining() == info.definition.capacity();
     percent_text(info.used_percent(), unused, info.remaining() == 0)
+}
+
+/// Formats the column fullness. Never rounds to 0% or 100%.
+pub(super) fn fullness(info: &SequenceInfo) -> String {
+    percent_text(info.full_percent(), info.full_percent() <= 0.0, info.remaining() == 0)
 }
 
 fn percent_text(used: f64, unused: bool, used_up: bool) -> String {
@@ -108,6 +121,7 @@ pub(super) fn object(info: &SequenceInfo) -> Value {
         "retired": info.retired,
         "remaining": info.remaining(),
         "used_percent": info.used_percent(),
+        "full_percent": info.full_percent(),
     });
     definition::merge([row, definition::object(&info.definition), rest])
 }

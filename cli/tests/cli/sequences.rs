@@ -213,9 +213,9 @@ fn status_warns_of_exhaustion() {
     --- exit 0
     {"warning":"sequence `few` has used 90.00 % of its ids, 1 are left"}
     "#);
-    assert!(env.run(&["status", "few", "--quiet"]).ends_with("\nused         90.00 %\n"));
+    assert!(env.run(&["status", "few", "--quiet"]).ends_with("\nfull         90.00 %\n"));
     env.done(&["alloc", "few"]);
-    let used_up = "error: sequence `few` has used 100 % of its IDs; 0 remain";
+    let used_up = "error: sequence `few` is 100 % full and has used 100 % of its IDs; 0 remain";
     env.refuses(1, used_up, &["status", "few", "--fail-above", "99"]);
 }
 
@@ -430,4 +430,30 @@ fn dropping_twice_suggests_recreate() {
     ");
     env.done(&["advance", "--above", "7", "--recreate", "orders"]);
     assert_eq!(env.done(&["alloc", "orders"]), "8\n");
+}
+
+#[test]
+fn migrated_column_is_reported_as_nearly_full() {
+    let env = TestEnv::embedded();
+    for (name, start, increment) in [("up", "2000000000", "1"), ("down", "-2000000000", "-1")] {
+        env.done(&["create", name, "--type", "int", "--start", start, "--increment", increment]);
+        let status = env.run(&["status", name, "--fail-above", "1", "--fail-full-above", "94"]);
+        assert!(status.contains("0 %\nfull         93.13 %\n--- exit 0\nwarning: "), "{status}");
+        env.refuses(1, "is 93.13 % full", &["status", name, "--fail-full-above", "93"]);
+        assert!(env.done(&["list", "--prefix", name]).contains("0 %   93.13 %"));
+        let json = env.done(&["list", "--prefix", name, "--json"]);
+        assert!(json.contains(r#""used_percent":0.0,"full_percent":93.13"#), "{json}");
+    }
+}
+
+#[test]
+fn list_applies_prefix_and_limit_to_missing_rows() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "kept"]);
+    env.done(&["create", "lost"]);
+    let store = rusqlite::Connection::open(env.path("ids.db")).unwrap();
+    store.execute("DELETE FROM counters WHERE name = 'lost'", ()).unwrap();
+    env.refuses(1, "corrupt  lost: its row is missing", &["list", "--prefix", "l"]);
+    assert!(!env.done(&["list", "--prefix", "k"]).contains("lost"));
+    assert!(!env.done(&["list", "--limit", "1"]).contains("lost"));
 }
