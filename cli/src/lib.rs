@@ -11,6 +11,7 @@ mod duration;
 mod exit;
 mod failure;
 mod history;
+mod id_list;
 mod ids;
 mod input;
 mod listing;
@@ -35,6 +36,12 @@ use crate::exit::Exit;
 #[cfg(fuzzing)]
 pub fn fuzz_configuration(text: &str) {
     drop(config::Config::parse(text));
+}
+
+/// Parses a list for `lseq explain --used` and discards the result.
+#[cfg(fuzzing)]
+pub fn fuzz_id_list(text: &str) {
+    drop(id_list::parse(text, [i64::MIN, i64::MAX]));
 }
 
 /// Runs `lseq` with the arguments of the current process.

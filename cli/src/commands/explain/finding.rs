@@ -6,20 +6,25 @@ use lamport_seq::{Explained, IdStatus};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) struct Finding {
     pub(super) part: Explained,
-    /// `None` without `--used`.
-    pub(super) is_used: Option<bool>,
+    /// How often each ID occurs in the list. `None` without `--used`.
+    pub(super) uses: Option<u32>,
 }
 
 impl Finding {
     /// Returns whether the IDs are accounted for and need no investigation.
     pub(super) fn is_explained(&self) -> bool {
         let is_unreserved = self.part.fate == IdStatus::NotReserved;
-        (self.part.fate.is_known() || is_unreserved) && !self.is_unexpected()
+        (self.part.fate.is_known() || is_unreserved) && !self.is_unexpected() && !self.is_repeated()
+    }
+
+    /// Returns whether the application uses each of the IDs more than once.
+    pub(super) fn is_repeated(&self) -> bool {
+        self.uses > Some(1)
     }
 
     /// Returns whether the application uses IDs that the sequence never issued.
     pub(super) fn is_unexpected(&self) -> bool {
-        self.is_used == Some(true) && was_never_issued(&self.part.fate)
+        self.uses > Some(0) && was_never_issued(&self.part.fate)
     }
 }
 

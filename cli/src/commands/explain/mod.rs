@@ -31,10 +31,10 @@ Duplicates are listed first, followed by IDs that are in use but were never issu
 
 With --json, one line per range and a summary line:
   {\"first\":..,\"last\":..,\"increment\":..,\"count\":..,\"fate\":..,\"used\":..,
-   \"clients\":[{\"client\":..,\"at\":..}],\"until\":..}
+   \"clients\":[{\"client\":..,\"at\":..}],\"until\":..,\"uses\":..}
   {\"ids\":..,\"listed\":..,\"unexplained\":..}
 fate is twice, given, given-among, silent, closed, stopped, skipped, passed, doubt, unrecorded or
-not-reserved.")]
+not-reserved. uses is how often each ID occurs in the --used list.")]
 pub(crate) struct Args {
     /// Sequence name
     name: String,
@@ -69,8 +69,9 @@ impl Args {
         // Actual and imminent duplicates matter more than gaps.
         findings.sort_by_key(|finding| match finding.part.fate {
             IdStatus::Twice(_) => 0,
-            _ if finding.is_unexpected() => 1,
-            _ => 2,
+            _ if finding.is_repeated() => 1,
+            _ if finding.is_unexpected() => 2,
+            _ => 3,
         });
         let is_explained = findings.iter().all(Finding::is_explained);
         match print(&findings, count, self.last.is_none(), used.is_some(), context) {
@@ -87,7 +88,7 @@ fn is_listed(part: &Explained) -> bool {
 }
 
 fn all(part: &Explained) -> Finding {
-    Finding { part: part.clone(), is_used: None }
+    Finding { part: part.clone(), uses: None }
 }
 
 fn print(

@@ -43,7 +43,7 @@ fn verdict(findings: &[Finding], count: u64, has_list: bool) -> String {
     let twice = sum(&|found| matches!(found.part.fate, IdStatus::Twice(_)));
     let unexplained = sum(&|found| !found.is_explained()) - twice;
     let missing =
-        sum(&|found| found.is_used != Some(true) && !matches!(found.part.fate, IdStatus::Twice(_)));
+        sum(&|found| found.uses <= Some(0) && !matches!(found.part.fate, IdStatus::Twice(_)));
     let missing = match (has_list, missing) {
         (true, 0) => "none missing".to_owned(),
         (true, some) => format!("{some} missing"),
@@ -53,6 +53,10 @@ fn verdict(findings: &[Finding], count: u64, has_list: bool) -> String {
     let mut text = format!("{count} {}, {missing}", if count == 1 { "ID" } else { "IDs" });
     if twice > 0 {
         let _ = write!(text, "; {twice} ISSUED TWICE");
+    }
+    let repeated = sum(&Finding::is_repeated);
+    if repeated > 0 {
+        let _ = write!(text, "; {repeated} USED MORE THAN ONCE");
     }
     if unexplained > 0 {
         let _ = write!(text, "; {unexplained} unexplained");
@@ -72,13 +76,14 @@ fn ids(ids: IdRange) -> String {
 
 fn why(finding: &Finding) -> String {
     let fate = fate(&finding.part.fate);
-    match finding.is_used {
-        Some(true) if finding.part.fate == IdStatus::NotReserved => {
+    match finding.uses {
+        Some(uses @ 2..) => format!("USED {uses} TIMES: {fate}"),
+        Some(1) if finding.part.fate == IdStatus::NotReserved => {
             "IN USE but not reserved yet: run `lseq advance --above` to prevent duplicates"
                 .to_owned()
         }
-        Some(true) if finding.is_unexpected() => format!("in use but never issued: {fate}"),
-        Some(false)
+        Some(1) if finding.is_unexpected() => format!("in use but never issued: {fate}"),
+        Some(0)
             if matches!(finding.part.fate, IdStatus::Given { .. } | IdStatus::GivenAmong(_)) =>
         {
             format!("{fate}: not stored by the application")
@@ -154,8 +159,9 @@ pub(super) fn object(finding: &Finding) -> Value {
         "increment": ids.increment(),
         "count": ids.len(),
         "fate": word,
-        "used": finding.is_used,
+        "used": finding.uses.map(|uses| uses > 0),
         "clients": clients.collect::<Vec<_>>(),
         "until": until.map(rfc3339),
+        "uses": finding.uses,
     })
 }

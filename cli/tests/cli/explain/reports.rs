@@ -155,3 +155,18 @@ pub(super) fn check_client_exits(env: &TestEnv) {
 fn each_missing_id_has_one_reason_and_the_counts_add_up() {
     check_client_exits(&TestEnv::embedded());
 }
+
+#[test]
+fn ids_used_more_than_once_fail_and_are_listed_first() {
+    let env = TestEnv::embedded();
+    env.done(&["alloc", "orders", "--create", "--count", "4"]);
+    let (lines, code) = explained(&env, &["orders", "1", "4", "--used", "-"], &[3, 2, 3, 4]);
+    assert_eq!((fates(&lines), code), (vec![(3, 3, "given"), (1, 1, "given")], Some(1)));
+    assert_eq!((&lines[0]["used"], &lines[0]["uses"]), (&true.into(), &2.into()));
+    env.write("used", "1\n1\n2\n");
+    env.refuses(
+        1,
+        "1  USED 2 TIMES: issued by",
+        &["explain", "orders", "1", "2", "--used", "used"],
+    );
+}
