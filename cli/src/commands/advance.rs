@@ -13,10 +13,10 @@ use crate::failure::Failure;
 /// Moves the sequence forward only, aligned to its increment, and prints the old and new values.
 /// Running clients may still issue earlier IDs from their buffers; restart them to prevent that.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-With --json: {\"sequence\":..,\"before\":..,\"after\":..,\"next\":..,\"changed\":..,\"recreated\":..,
-\"dry_run\":..,\"start_value\":..,\"increment_by\":..,\"min_value\":..,\"max_value\":..,\"strict\":..}.
-before is null if there was no row, next is null if no IDs remain.")]
+#[command(after_help = r#"With --json:
+  {"sequence":..,"before":..,"after":..,"next":..,"changed":..,"recreated":..,
+  "dry_run":..,"start_value":..,"increment_by":..,"min_value":..,"max_value":..,"strict":..}.
+before is null if there was no row, next is null if no IDs remain."#)]
 pub(crate) struct Args {
     /// Sequence name
     name: String,

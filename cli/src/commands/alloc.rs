@@ -28,9 +28,9 @@ const RECORD_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 /// valid, even if an error follows. If too few IDs remain, prints those and exits with 1. If the
 /// reader closes the pipe, as `head` does, exits with 0 and burns at most one block.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-With --json: {\"id\":N} for each ID, or with --range
-{\"sequence\":..,\"first\":..,\"last\":..,\"increment\":..,\"count\":..}.")]
+#[command(after_help = r#"With --json:
+  {"id":N} for each ID, or with --range
+  {"sequence":..,"first":..,"last":..,"increment":..,"count":..}."#)]
 pub(crate) struct Args {
     /// Sequence name
     name: String,

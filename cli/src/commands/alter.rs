@@ -12,9 +12,9 @@ use crate::exit::Exit;
 /// Bounds can only be widened; the rest of a definition is immutable. Prints the old and new
 /// definitions. Restart any clients that expect the old one.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-With --json: {\"sequence\":..,\"before\":DEFINITION,\"after\":DEFINITION,\"changed\":..} with DEFINITION
-{\"start_value\":..,\"increment_by\":..,\"min_value\":..,\"max_value\":..,\"strict\":..}.")]
+#[command(after_help = r#"With --json:
+  {"sequence":..,"before":DEFINITION,"after":DEFINITION,"changed":..} with DEFINITION
+  {"start_value":..,"increment_by":..,"min_value":..,"max_value":..,"strict":..}."#)]
 #[command(group = clap::ArgGroup::new("bound").required(true).multiple(true))]
 pub(crate) struct Args {
     /// Sequence name

@@ -12,9 +12,9 @@ use crate::exit::Exit;
 /// a descending one at -1. The definition is immutable, except that `lseq alter` can widen the
 /// bounds.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-With --json: {\"sequence\":..,\"created\":true,\"start_value\":..,\"increment_by\":..,\"min_value\":..,
-\"max_value\":..,\"strict\":..}")]
+#[command(after_help = r#"With --json:
+  {"sequence":..,"created":true,"start_value":..,"increment_by":..,"min_value":..,
+  "max_value":..,"strict":..}"#)]
 pub(crate) struct Args {
     /// Sequence name
     name: String,

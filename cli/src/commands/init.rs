@@ -27,9 +27,9 @@ const REPLICATION_HINT: &str =
 /// Prints each CQL statement that it runs. Safe to repeat: existing objects are left unchanged. The
 /// default timeout is two minutes.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-With --json: {\"statement\":\"CQL\",\"dry_run\":..} for each statement.
-For SQLite: {\"file\":..,\"created\":..}.")]
+#[command(after_help = r#"With --json:
+  {"statement":"CQL","dry_run":..} for each statement.
+For SQLite: {"file":..,"created":..}."#)]
 pub(crate) struct Args {
     /// Replication factor in every datacenter of a new keyspace; 3 tolerates one node failure
     #[arg(long, value_name = "N", conflicts_with = "replication", allow_negative_numbers = true)]

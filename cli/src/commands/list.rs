@@ -14,8 +14,8 @@ use crate::listing::{self, Listed, Row};
 /// Lists all sequences, including dropped ones, in store order. See `lseq status --help` for USED
 /// and FULL. Sequences whose row is invalid or missing are shown as corrupt and cause exit code 1.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-With --json: one object per sequence, as `lseq status` prints, or {\"sequence\":..,\"corrupt\":..}.")]
+#[command(after_help = r#"With --json:
+One object per sequence, as `lseq status` prints, or {"sequence":..,"corrupt":..}."#)]
 pub(crate) struct Args {
     /// List only sequences whose names start with this prefix
     #[arg(long, value_name = "TEXT")]

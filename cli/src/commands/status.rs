@@ -18,11 +18,11 @@ const WARN_PERCENT: f64 = 90.0;
 /// before its start, so it shows how full a migrated column is. Warns at 90% full. The last writer
 /// is shown as a tag, which each generator picks at random when it opens.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-With --json: {\"sequence\":..,\"value\":..,\"node\":..,\"tag\":..,\"start_value\":..,\"increment_by\":..,
-\"min_value\":..,\"max_value\":..,\"strict\":..,\"defined\":..,\"retired\":..,\"remaining\":..,
-\"used_percent\":..,\"full_percent\":..}.
-tag is null until the first reservation; defined is false in an adopted table.")]
+#[command(after_help = r#"With --json:
+  {"sequence":..,"value":..,"node":..,"tag":..,"start_value":..,"increment_by":..,
+  "min_value":..,"max_value":..,"strict":..,"defined":..,"retired":..,"remaining":..,
+  "used_percent":..,"full_percent":..}.
+tag is null until the first reservation; defined is false in an adopted table."#)]
 pub(crate) struct Args {
     /// Sequence name
     name: String,

@@ -14,8 +14,8 @@ use crate::listing::{self, Listed, Row};
 ///
 /// Leases appear in store order. A released lease remains listed for 30 days.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-With --json: one object per lease, as `lseq lease status` prints, or {\"lease\":..,\"corrupt\":..}.")]
+#[command(after_help = r#"With --json:
+One object per lease, as `lseq lease status` prints, or {"lease":..,"corrupt":..}."#)]
 pub(crate) struct Args {
     /// List only leases whose names start with this prefix
     #[arg(long, value_name = "TEXT")]

@@ -14,10 +14,10 @@ use crate::exit::Exit;
 /// A crashed holder is shown, with the state `expired` once its TTL has passed, until another
 /// client takes over.
 #[derive(Debug, clap::Args)]
-#[command(after_help = "\
-With --json: {\"lease\":..,\"state\":..,\"holder\":..,\"fencing_token\":..,\"ttl_ms\":..,\"renewed_ms\":..}.
+#[command(after_help = r#"With --json:
+  {"lease":..,"state":..,"holder":..,"fencing_token":..,"ttl_ms":..,"renewed_ms":..}.
 state is held, expired or free. renewed_ms is Unix time in milliseconds, from the holder's clock.
-If the lease has not been held for 30 days, all fields after state are null.")]
+If the lease has not been held for 30 days, all fields after state are null."#)]
 pub(crate) struct Args {
     /// Lease name
     name: String,

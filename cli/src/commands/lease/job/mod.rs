@@ -3,7 +3,7 @@
 //! | Failure | Response |
 //! |---|---|
 //! | The deadline is not extended | `lseq lease run` sends SIGTERM, then SIGKILL at the deadline |
-//! | `lseq lease run` is killed or stopped | The [`guard`] sends SIGKILL, at once or at the deadline |
+//! | `lseq lease run` is killed or stopped | The [`guard`] sends SIGKILL by the deadline |
 //! | Both are killed | Linux kills the group leader; see [`start`] |
 
 mod group;
