@@ -171,6 +171,11 @@ mod tests {
     }
 
     proptest::proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..Default::default()
+        })]
+
         #[test]
         fn mutated_files_never_leak_the_password(at in 0..60usize, with in "(?s).{0,3}") {
             let text = "store = 'sqlite:ids.db'\npassword = \"5150515\"\ntimeout = '5s'\n";

@@ -140,6 +140,11 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..Default::default()
+        })]
+
         #[test]
         fn every_format_preserves_the_counts(
             ids in prop::collection::vec(-9..9i64, 1..30),

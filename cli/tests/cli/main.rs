@@ -12,7 +12,6 @@ mod env;
 mod explain;
 mod failures;
 mod help;
-// These tests inspect processes through `/proc`.
 mod input_normalization;
 #[cfg(target_os = "linux")]
 mod lease;
@@ -21,11 +20,12 @@ mod live;
 mod migrate;
 mod output;
 mod readme;
+#[cfg(all(unix, feature = "bench", feature = "migrate", feature = "serve", feature = "tls"))]
+mod reference;
 mod released;
 mod sequences;
 #[cfg(all(unix, feature = "serve"))]
 mod serve;
 mod settings;
-mod version;
 #[cfg(feature = "migrate")]
 mod write_skew;

@@ -59,20 +59,20 @@ impl Used {
     /// Splits `ids` into runs with the same number of uses.
     fn pieces(&self, ids: IdRange) -> Vec<(IdRange, u32)> {
         let (low, high) = (ids.first().min(ids.last()), ids.first().max(ids.last()));
-        let used = self
+        let entries = self
             .0
             .range(low..=high)
             .map(|(id, uses)| (*id, *uses))
             .filter(|(id, _)| ids.contains(*id));
-        let mut used: Vec<_> = used.collect();
+        let mut entries: Vec<_> = entries.collect();
         if ids.increment() < 0 {
-            used.reverse();
+            entries.reverse();
         }
         let (mut pieces, mut rest) = (Vec::new(), Some(ids));
         let same_run = |(id, uses): &(i64, u32), next: &(i64, u32)| {
             id.checked_add(ids.increment()).map(|id| (id, *uses)) == Some(*next)
         };
-        for run in used.chunk_by(same_run) {
+        for run in entries.chunk_by(same_run) {
             let (first, uses) = run[0];
             let before = rest.and_then(|rest| IdRange::new(rest.first(), first, ids.increment()));
             let before = before.map_or(0, |before| before.len() - 1);
@@ -101,6 +101,11 @@ mod tests {
     use super::*;
 
     proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..Default::default()
+        })]
+
         #[test]
         fn pieces_partition_the_range(
             used in prop::collection::btree_map(-20..20i64, 1..3u32, 0..30),

@@ -1,4 +1,6 @@
 //! `lseq lease`, with real processes and real signals.
+//!
+//! Linux only, because these tests inspect processes through `/proc`.
 
 mod admin;
 mod background;
