@@ -1,33 +1,31 @@
-//! docs/counterexamples.md: what goes wrong without each rule, as a page to read.
+//! Generates `docs/counterexamples.md`.
 
-use crate::cases::{CHAPTERS, Case, Chapter, Outcome};
-use crate::explored::Explored;
-use crate::leases;
-use crate::run::Violated;
+use crate::checker::explore::Counterexample;
+use crate::checker::suite::{Case, Outcome, Scenario, Section};
+use crate::{lease, sequence};
 
-/// The page; fails with the name of a case that doesn't violate what it has to.
-pub fn write() -> Result<String, &'static str> {
-    let mut parts = vec![include_str!("preface.md").to_owned()];
-    chapters(&CHAPTERS, &mut parts)?;
-    parts.push(include_str!("leases/preface.md").to_owned());
-    chapters(&leases::CHAPTERS, &mut parts)?;
-    chapters(&leases::quorum::CHAPTERS, &mut parts)?;
+/// Renders the page. Fails with the name of a case whose expected violation was not found.
+pub fn render() -> Result<String, &'static str> {
+    let mut parts = vec![include_str!("sequence/preface.md").to_owned()];
+    sections(sequence::SUITE.sections, &mut parts)?;
+    parts.push(include_str!("lease/preface.md").to_owned());
+    sections(lease::SUITE.sections, &mut parts)?;
+    sections(lease::quorum::SUITE.sections, &mut parts)?;
     Ok(parts.join("\n"))
 }
 
-fn chapters<S: Explored>(
-    chapters: &[Chapter<S>],
+fn sections<S: Scenario>(
+    sections: &[Section<S>],
     parts: &mut Vec<String>,
 ) -> Result<(), &'static str> {
-    for (title, cases) in chapters {
+    for (title, cases) in sections {
         parts.push(format!("## {title}\n"));
         for case in *cases {
-            let Case { name, rule, says, setup, .. } = case;
-            let setup = setup.text();
-            parts.push(format!("### {name}\n\n**{rule}:** {says}.\n\nExplored: {setup}.\n"));
+            let Case { name, rule, description, setup, .. } = case;
+            parts.push(format!("### {name}\n\n**{rule}:** {description}.\n\nSetup: {setup}.\n"));
             match case.outcome {
                 Outcome::Holds(reason) => {
-                    parts.push(format!("Everything holds, since {reason}.\n"));
+                    parts.push(format!("All invariants hold because {reason}.\n"));
                 }
                 Outcome::Violates(_) => {
                     let found = case.run();
@@ -40,8 +38,8 @@ fn chapters<S: Explored>(
     Ok(())
 }
 
-fn counterexample(violated: &Violated) -> String {
-    let Violated { property, steps, history } = violated;
-    let history = history.join("\n");
-    format!("Violates `{property}` in {steps} steps:\n\n```text\n{history}\n```\n")
+fn counterexample(violated: &Counterexample) -> String {
+    let Counterexample { property, steps, trace } = violated;
+    let trace = trace.join("\n");
+    format!("Violates `{property}` in {steps} steps:\n\n```text\n{trace}\n```\n")
 }

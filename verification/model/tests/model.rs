@@ -1,73 +1,96 @@
-//! The rules hold where they are explored, each broken one does harm, and docs/counterexamples.md shows how.
+//! Runs the quick model checks and verifies that the documentation matches the models.
 
 use std::collections::BTreeSet;
 use std::process::Command;
 
-use lamport_seq_model::cases::{Case, Outcome};
-use lamport_seq_model::explored::Explored;
-use lamport_seq_model::rules::Rules;
-use lamport_seq_model::setup::Setup;
-use lamport_seq_model::suite::{LEASES, QUORUM, SEQUENCES, Suite};
-use lamport_seq_model::{document, report};
+use lamport_seq_model::checker::report::{check_case, check_setup};
+use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
+use lamport_seq_model::lease::{self, quorum};
+use lamport_seq_model::sequence::setup::Setup;
+use lamport_seq_model::{document, sequence};
 
-/// Tests run in the folder of their package.
+/// Relative to the package root, where Cargo runs tests.
 const DOCS: &str = "../../docs";
 
-/// The rules as they are, and those that are not needed, in small models.
-fn holds<S: Explored>(suite: &Suite<S>) {
-    for setup in suite.quick {
-        let (lines, good) = report::exhaustive(setup, &setup.exhaust(S::PUBLISHED));
-        assert!(good, "{}", lines.join("\n"));
-    }
+fn assert_passes((report, passed): (String, bool)) {
+    assert!(passed, "{report}");
+}
+
+/// Checks the unmodified rules and every variant that is expected to be safe.
+fn assert_holds<S: Scenario>(suite: &Suite<S>) {
+    suite.quick.iter().map(check_setup).for_each(assert_passes);
     for case in suite.cases().filter(|case| matches!(case.outcome, Outcome::Holds(_))) {
-        let case = case.smaller();
-        let (lines, good) = report::case(&case, &case.run());
-        assert!(good, "{}", lines.join("\n"));
+        assert_passes(check_case(&case.smaller()));
     }
 }
 
 #[test]
-fn the_rules_hold_and_nothing_that_must_be_possible_is_impossible() {
-    holds(&SEQUENCES);
+fn all_properties_hold_in_small_setups() {
+    assert_passes(check_setup(&Setup::processes(2, 2).faults(1)));
+    assert_passes(check_setup(&lease::SUITE.quick[0]));
+    assert_passes(check_setup(&quorum::SUITE.quick[0]));
 }
 
 #[test]
-fn the_rules_of_leases_hold() {
-    holds(&LEASES);
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn sequence_properties_hold() {
+    assert_holds(&sequence::SUITE);
 }
 
 #[test]
-fn the_rules_of_leases_hold_over_independent_stores() {
-    holds(&QUORUM);
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn lease_properties_hold() {
+    assert_holds(&lease::SUITE);
 }
 
 #[test]
-fn a_model_in_which_nothing_can_happen_does_not_pass() {
-    let alone = Setup::processes(1, 1);
-    let (lines, good) = report::exhaustive(&alone, &alone.exhaust(Rules::PUBLISHED));
-    assert!(!good, "{}", lines.join("\n"));
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn quorum_lease_properties_hold() {
+    assert_holds(&quorum::SUITE);
 }
 
 #[test]
-fn every_broken_rule_does_the_harm_that_the_document_shows() {
-    let shown = std::fs::read_to_string(format!("{DOCS}/counterexamples.md")).unwrap();
-    let written = document::write().expect("a broken rule violates something");
-    let different = shown.lines().zip(written.lines()).find(|(shown, written)| shown != written);
-    let hint = "write it anew: cargo run --release -p lamport-seq-model -- --document";
-    assert!(shown == written, "docs/counterexamples.md is old at {different:?}; {hint}");
+fn a_vacuous_setup_fails() {
+    let (report, passed) = check_setup(&Setup::processes(1, 1));
+    assert!(!passed, "{report}");
 }
 
-/// The names of all cases, and of those that break no rule.
-fn names<S: Explored>(suite: &Suite<S>) -> (Vec<&'static str>, Vec<&'static str>) {
+#[test]
+fn the_command_finds_counterexamples_and_rejects_invalid_arguments() {
+    for (args, code) in [
+        ("--rule claim-false", 0),
+        ("--leases --rule uuid-per-host", 0),
+        ("--leases --rule claim-false", 2),
+        ("--leases --document", 2),
+        ("--quick --list", 2),
+    ] {
+        let mut command = Command::new(env!("CARGO_BIN_EXE_lamport-seq-model"));
+        let output = command.args(args.split(' ')).output().unwrap();
+        assert_eq!(output.status.code(), Some(code), "{args}: {output:?}");
+    }
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn the_documented_counterexamples_are_current() {
+    let actual = std::fs::read_to_string(format!("{DOCS}/counterexamples.md")).unwrap();
+    let expected = document::render().expect("every expected counterexample should be found");
+    let difference = actual.lines().zip(expected.lines()).find(|(a, b)| a != b);
+    let hint = "regenerate it with `cargo run --release -p lamport-seq-model -- --document`";
+    assert!(actual == expected, "docs/counterexamples.md differs at {difference:?}; {hint}");
+}
+
+/// Returns the names of all cases, and the names of the cases that use the unmodified rules.
+fn names<S: Scenario>(suite: &Suite<S>) -> (Vec<&'static str>, Vec<&'static str>) {
     let name = |case: &Case<S>| case.name;
-    let unbroken = suite.cases().filter(|case| case.rules == S::PUBLISHED);
+    let unbroken = suite.cases().filter(|case| case.rules == S::DESIGN);
     (suite.cases().map(name).collect(), unbroken.map(name).collect())
 }
 
 #[test]
-fn every_case_has_a_name_of_its_own_and_breaks_a_rule_unless_it_shows_a_shortfall() {
+fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
     let (names, unbroken): (Vec<_>, Vec<_>) =
-        [names(&SEQUENCES), names(&LEASES), names(&QUORUM)].into_iter().unzip();
+        [names(&sequence::SUITE), names(&lease::SUITE), names(&quorum::SUITE)].into_iter().unzip();
     let names = names.concat();
     assert_eq!(names.iter().collect::<BTreeSet<_>>().len(), names.len());
     assert_eq!(unbroken.concat(), ["further-on", "late-insertion", "renewals-shadowed"]);
@@ -76,7 +99,7 @@ fn every_case_has_a_name_of_its_own_and_breaks_a_rule_unless_it_shows_a_shortfal
 #[test]
 fn the_design_links_to_every_case() {
     let design = std::fs::read_to_string(format!("{DOCS}/design.md")).unwrap();
-    for case in SEQUENCES.cases() {
+    for case in sequence::SUITE.cases() {
         let name = case.name;
         let target = format!("\n[{name}]: counterexamples.md#{name}\n");
         let mentioned = design.matches(&format!("[{name}]")).count() > 1;
@@ -84,9 +107,8 @@ fn the_design_links_to_every_case() {
     }
 }
 
-/// The hot path of the library, under loom.
 #[test]
-fn no_order_of_atomic_operations_gives_an_id_twice() {
+fn no_interleaving_of_the_hot_path_issues_a_duplicate() {
     let status = Command::new(env!("CARGO_BIN_EXE_interleavings")).status().unwrap();
     assert!(status.success());
 }

@@ -1,17 +1,17 @@
-//! Every order in which the operations on the hot path's atomics can take effect, as loom finds them.
+//! Uses loom to check the interleavings of the hot path's atomic operations.
 //!
 //!     cargo run --release -p lamport-seq-model --bin interleavings
 //!
-//! The library's own source is compiled here with loom's atomics in the place of the standard library's. It panics
-//! with the order that goes wrong, if there is one.
+//! The library's source files are compiled here against loom's atomics. The program panics if an
+//! interleaving violates an assertion.
 
-#![expect(clippy::unwrap_used, clippy::print_stdout, reason = "its result is what it prints")]
+#![expect(clippy::unwrap_used, clippy::print_stdout, reason = "a test program")]
 
 #[path = "../../../../src/sequence/buffer/dispenser.rs"]
 mod dispenser;
 #[path = "../../../../src/values/range.rs"]
-#[expect(dead_code, unreachable_pub, reason = "the library uses and exports all of it")]
-#[allow(unfulfilled_lint_expectations, reason = "what it expects is of exported types")]
+#[expect(dead_code, unreachable_pub, reason = "only part of the library's API is used here")]
+#[allow(unfulfilled_lint_expectations, reason = "some lints only apply to exported types")]
 mod range;
 
 mod values {
@@ -19,7 +19,7 @@ mod values {
 }
 
 mod runtime {
-    /// In the place of src/runtime/atomic.rs.
+    /// Replaces the library's `runtime::atomic` module.
     pub(crate) mod atomic {
         pub(crate) use loom::sync::atomic::{AtomicI64, AtomicU64, Ordering};
 
@@ -36,12 +36,12 @@ use self::range::IdRange;
 use self::runtime::atomic::{AtomicU64, Ordering};
 
 fn main() {
-    check(no_id_comes_twice_and_none_that_was_taken_back);
-    check(s5_a_caller_that_knows_of_a_new_generation_gets_nothing_of_the_old);
-    println!("no order of operations gives an id twice, or one of a generation that has ended");
+    check(no_duplicate_or_retracted_id_is_issued);
+    check(s5_stale_generations_issue_no_ids);
+    println!("no interleaving issues a duplicate ID or an ID from a stale generation");
 }
 
-/// All orders in which a thread is interrupted at most three times.
+/// Explores every interleaving with at most three preemptions.
 fn check(model: impl Fn() + Sync + Send + 'static) {
     let mut builder = loom::model::Builder::new();
     builder.preemption_bound = Some(3);
@@ -52,8 +52,8 @@ fn range(first: i64, last: i64) -> IdRange {
     IdRange::new(first, last, 1).unwrap()
 }
 
-/// Callers take ids while the range is taken back and another is published.
-fn no_id_comes_twice_and_none_that_was_taken_back() {
+/// Two callers take IDs while the range is retracted and another one is published.
+fn no_duplicate_or_retracted_id_is_issued() {
     let dispenser = Arc::new(Dispenser::new(1));
     dispenser.publish(range(1, 2), 1);
     let call = |_| {
@@ -63,21 +63,21 @@ fn no_id_comes_twice_and_none_that_was_taken_back() {
     let callers: Vec<_> = (0..2).map(call).collect();
     let first = dispenser.retract();
     assert!(dispenser.publish(range(11, 12), 1));
-    let mut given: Vec<_> =
+    let mut issued: Vec<_> =
         callers.into_iter().filter_map(|caller| caller.join().unwrap()).collect();
     let second = dispenser.retract();
-    given.sort_unstable();
-    assert!(given.is_sorted_by(|a, b| a < b), "{given:?}");
+    issued.sort_unstable();
+    assert!(issued.is_sorted_by(|a, b| a < b), "{issued:?}");
     let taken = |retracted: Retracted| 2 - i64::try_from(retracted.left).unwrap();
     let allowed = |id: &i64| *id <= taken(first) || (11..=10 + taken(second)).contains(id);
-    assert!(given.iter().all(allowed), "{given:?} {first:?} {second:?}");
+    assert!(issued.iter().all(allowed), "{issued:?} {first:?} {second:?}");
     let lost = usize::try_from(first.lost + second.lost).unwrap();
-    let gone = usize::try_from(taken(first) + taken(second)).unwrap();
-    assert_eq!(given.len() + lost, gone, "{given:?} {first:?} {second:?}");
+    let consumed = usize::try_from(taken(first) + taken(second)).unwrap();
+    assert_eq!(issued.len() + lost, consumed, "{issued:?} {first:?} {second:?}");
 }
 
-/// S5: a call that begins after the end of a generation gets nothing that was published before.
-fn s5_a_caller_that_knows_of_a_new_generation_gets_nothing_of_the_old() {
+/// S5: a call that starts after a generation ends gets no ID from that generation.
+fn s5_stale_generations_issue_no_ids() {
     let dispenser = Arc::new(Dispenser::new(1));
     let generation = Arc::new(AtomicU64::new(1));
     dispenser.publish(range(1, 1), 1);

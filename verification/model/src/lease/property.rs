@@ -1,0 +1,64 @@
+//! Invariants and reachability properties of the lease model.
+
+use stateright::Property;
+
+use super::event::Event;
+use super::model::LeaseModel;
+use super::setup::{Drift, Setup};
+use super::state::{State, Violation};
+use crate::checker::fault_kind::{Kind, Kinds};
+
+/// Holds while clock drift is bounded and only clients write the row.
+pub(crate) const ONE_HOLDER: &str = "no two clients hold the lease";
+/// Holds regardless of clocks.
+pub(crate) const FENCED: &str = "no update is lost";
+pub(crate) const NO_SELF_FENCING: &str = "no holder fences itself out";
+pub(crate) const FREE: &str = "a free lease stays free until it is acquired";
+
+/// A reachability property: whether the setup requires it, its name and its condition.
+type Reachable = (bool, &'static str, fn(&LeaseModel, &State) -> bool);
+
+pub(crate) fn all(setup: &Setup) -> Vec<Property<LeaseModel>> {
+    let mut all = vec![
+        Property::always(ONE_HOLDER, |_, state: &State| {
+            state.violation != Some(Violation::TwoHolders)
+        }),
+        Property::always(FENCED, |_, state: &State| state.violation != Some(Violation::LostUpdate)),
+        Property::always(NO_SELF_FENCING, |_, state: &State| {
+            state.violation != Some(Violation::SelfFenced)
+        }),
+        Property::always(FREE, |_, state: &State| state.violation != Some(Violation::Resurrected)),
+    ];
+    let (timed, works) = (setup.drift != Drift::Unbounded, setup.operations > 1);
+    let is_tampered = setup.kinds.intersects(Kinds::of(&[Kind::Lose, Kind::Restore, Kind::Break]));
+    let reachable: [Reachable; 8] = [
+        (true, "a client takes over an unreleased lease", |m, _| {
+            m.coverage.contains(Event::TookOver)
+        }),
+        (true, "a grant is applied after timing out", |m, _| {
+            m.coverage.contains(Event::AppliedAfterTimeout)
+        }),
+        (timed, "a client recognizes its own delayed grant", |m, _| {
+            m.coverage.contains(Event::RecognizedOwnGrant)
+        }),
+        (timed && setup.renewals > 0, "a renewal extends the deadline", |m, _| {
+            m.coverage.contains(Event::Renewed)
+        }),
+        // With reliable clocks and an intact row, a lease cannot be lost before its deadline.
+        (
+            setup.renewals > 0 && (!timed || is_tampered),
+            "a renewal reveals that the lease is lost",
+            |m, _| m.coverage.contains(Event::LostByRenewal),
+        ),
+        (works, "the resource rejects a stale token", |m, _| m.coverage.contains(Event::Refused)),
+        (works, "the resource is written by a later holder", |m, _| {
+            m.coverage.contains(Event::WrittenLater)
+        }),
+        (is_tampered, "two clients hold the lease for a moment", |m, _| {
+            m.coverage.contains(Event::HeldTwice)
+        }),
+    ];
+    let reachable = reachable.into_iter().filter(|(needed, _, _)| *needed);
+    all.extend(reachable.map(|(_, name, condition)| Property::sometimes(name, condition)));
+    all
+}
