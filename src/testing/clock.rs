@@ -1,13 +1,16 @@
-//! The clock of a machine that is simulated.
+//! A controllable clock for lease tests.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use crate::runtime::Clock;
+use crate::runtime::{Clock, lock};
 
-/// The clocks of one simulated machine: they follow tokio's, which a test can pause, and go wrong as a test says.
+/// The monotonic and wall clocks of a simulated machine.
+///
+/// Both follow Tokio's clock, which a test can pause. Tests can also inject drift, wall clock jumps
+/// and system suspends.
 ///
 /// ```
 /// use std::sync::Arc;
@@ -21,28 +24,28 @@ use crate::runtime::Clock;
 /// let store = StoreHandle::with_clock(MemoryStore::new(), clock.clone());
 /// let lease = Lease::acquire(&store, "nightly-report").await?;
 /// clock.sleep_machine(std::time::Duration::from_secs(60));
-/// assert!(lease.remaining().is_zero(), "the machine has slept for too long");
+/// assert!(lease.remaining().is_zero(), "the lease expires during a long suspend");
 /// # Ok(())
 /// # }
 /// ```
 #[derive(Debug)]
 pub struct SimulatedClock {
-    began: Instant,
-    hands: Mutex<Hands>,
+    start: Instant,
+    state: Mutex<ClockState>,
 }
 
 #[derive(Debug)]
-struct Hands {
-    /// When the rate was last set, and what the clock showed then.
+struct ClockState {
+    /// When the rate last changed. `elapsed` is the monotonic reading at that instant.
     set_at: Instant,
     elapsed: Duration,
     rate: f64,
-    /// The time of day when the clock began, and the time for which the machine has slept since.
-    day: Duration,
+    /// The Unix time at `start`, adjusted for later jumps and suspends.
+    wall_offset: Duration,
 }
 
-/// 2026-12-01, in seconds since the beginning of 1970.
-const TODAY: Duration = Duration::from_secs(1_796_083_200);
+/// 2026-12-01 as Unix time.
+const INITIAL_TIME: Duration = Duration::from_secs(1_796_083_200);
 
 impl Default for SimulatedClock {
     fn default() -> Self {
@@ -51,51 +54,52 @@ impl Default for SimulatedClock {
 }
 
 impl SimulatedClock {
-    /// A clock that is right. Its first day is 2026-12-01.
+    /// Creates a clock without drift whose wall time starts on 2026-12-01.
     pub fn new() -> Self {
-        let (began, elapsed) = (Instant::now(), Duration::ZERO);
-        let hands = Hands { set_at: began, elapsed, rate: 1.0, day: TODAY };
-        Self { began, hands: Mutex::new(hands) }
+        let (start, elapsed) = (Instant::now(), Duration::ZERO);
+        let state = ClockState { set_at: start, elapsed, rate: 1.0, wall_offset: INITIAL_TIME };
+        Self { start, state: Mutex::new(state) }
     }
 
-    fn hands(&self) -> MutexGuard<'_, Hands> {
-        self.hands.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, ClockState> {
+        lock(&self.state)
     }
 
-    /// From now on the clock goes `rate` times as fast as it should, 0.5 to 2. The time of day does not: machines set it
-    /// right again and again.
+    /// Makes the monotonic clock run at `rate` times normal speed, clamped to the range 0.5 to 2.
+    ///
+    /// The wall clock does not drift, as on a machine that synchronizes its time.
     pub fn set_rate(&self, rate: f64) {
         let elapsed = self.elapsed();
-        let mut hands = self.hands();
-        hands.elapsed = elapsed;
-        hands.set_at = Instant::now();
-        hands.rate = rate.clamp(0.5, 2.0);
+        let mut state = self.state();
+        state.elapsed = elapsed;
+        state.set_at = Instant::now();
+        state.rate = rate.clamp(0.5, 2.0);
     }
 
-    /// Somebody sets the time of day, since the beginning of 1970. Leases don't end by it.
+    /// Sets the wall clock to `time` since the Unix epoch. This does not affect lease expiry.
     pub fn set_time_of_day(&self, time: Duration) {
-        self.hands().day = time.saturating_sub(self.began.elapsed());
+        self.state().wall_offset = time.saturating_sub(self.start.elapsed());
     }
 
-    /// The machine sleeps for so long: tokio's timers stand still meanwhile.
+    /// Simulates a system suspend: both clocks advance by `time`, but Tokio's timers do not.
     pub fn sleep_machine(&self, time: Duration) {
-        let mut hands = self.hands();
-        hands.elapsed += time;
-        hands.day += time;
+        let mut state = self.state();
+        state.elapsed += time;
+        state.wall_offset += time;
     }
 }
 
 impl Clock for SimulatedClock {
     fn elapsed(&self) -> Duration {
-        let hands = self.hands();
-        hands.elapsed + hands.set_at.elapsed().mul_f64(hands.rate)
+        let state = self.state();
+        state.elapsed + state.set_at.elapsed().mul_f64(state.rate)
     }
 
     fn time_of_day(&self) -> Duration {
-        self.hands().day + self.began.elapsed()
+        self.state().wall_offset + self.start.elapsed()
     }
 
     fn timer(&self, time: Duration) -> Duration {
-        time.div_f64(self.hands().rate)
+        time.div_f64(self.state().rate)
     }
 }

@@ -1,20 +1,21 @@
-//! A store in the memory of one process.
+//! An in-memory store.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::ops::Bound;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use tokio::time::Instant;
 use uuid::Uuid;
 
+use crate::runtime::lock;
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Record, RecordPage, Records, Row, Store,
     StoreFuture, Swapped, day,
 };
 use crate::values::SequenceName;
 
-/// Sequences in the memory of this process, gone with it: for tests only, and so it has no URL (S16).
+/// An in-memory store for tests. It is not durable, so no store URL selects it (S16).
 ///
 /// Clones share their contents, as two connections to one server do.
 #[derive(Clone, Debug, Default)]
@@ -22,19 +23,19 @@ pub struct MemoryStore(Arc<Mutex<Tables>>);
 
 #[derive(Debug, Default)]
 struct Tables {
-    births: BTreeMap<SequenceName, Uuid>,
+    creations: BTreeMap<SequenceName, Uuid>,
     counters: BTreeMap<SequenceName, Row>,
     leases: BTreeMap<SequenceName, LeaseRow>,
     records: Vec<(SequenceName, Record)>,
 }
 
 impl MemoryStore {
-    /// An empty store.
+    /// Creates an empty store.
     pub fn new() -> Self {
         Self::default()
     }
 
-    /// The row as it is, for tests that tamper with it. `None` takes it away, which no client ever does.
+    /// Overwrites a sequence's row, or deletes it if `row` is `None`, bypassing the protocol.
     pub fn tamper(&self, name: &SequenceName, row: Option<Row>) {
         let mut tables = self.lock();
         match row {
@@ -43,7 +44,7 @@ impl MemoryStore {
         };
     }
 
-    /// The row of a lease as it is, for tests that tamper with it. `None` takes it away.
+    /// Overwrites a lease's row, or deletes it if `row` is `None`, bypassing the protocol.
     pub fn tamper_lease(&self, name: &SequenceName, row: Option<LeaseRow>) {
         let mut tables = self.lock();
         match row {
@@ -52,20 +53,21 @@ impl MemoryStore {
         };
     }
 
-    /// The records that were written, in order, for tests that tamper with them.
+    /// Calls `tamper` with mutable access to the reservation records, in the order they were
+    /// written.
     pub fn tamper_records(&self, tamper: impl FnOnce(&mut Vec<(SequenceName, Record)>)) {
         tamper(&mut self.lock().records);
     }
 
     fn lock(&self) -> MutexGuard<'_, Tables> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0)
     }
 
-    fn answer<'a, T>(
+    fn with_tables<'a, T>(
         &'a self,
-        ask: impl FnOnce(&mut Tables) -> T + Send + 'a,
+        operation: impl FnOnce(&mut Tables) -> T + Send + 'a,
     ) -> StoreFuture<'a, T> {
-        Box::pin(async move { Ok(ask(&mut self.lock())) })
+        Box::pin(async move { Ok(operation(&mut self.lock())) })
     }
 }
 
@@ -75,11 +77,11 @@ impl Store for MemoryStore {
     }
 
     fn check(&self, _deadline: Instant) -> StoreFuture<'_, ()> {
-        self.answer(|_| ())
+        self.with_tables(|_| ())
     }
 
     fn read<'a>(&'a self, name: &'a SequenceName, _: Instant) -> StoreFuture<'a, Option<Row>> {
-        self.answer(move |tables| tables.counters.get(name).copied())
+        self.with_tables(move |tables| tables.counters.get(name).copied())
     }
 
     fn read_birth<'a>(
@@ -87,12 +89,12 @@ impl Store for MemoryStore {
         name: &'a SequenceName,
         _: Instant,
     ) -> StoreFuture<'a, Option<Uuid>> {
-        self.answer(move |tables| tables.births.get(name).copied())
+        self.with_tables(move |tables| tables.creations.get(name).copied())
     }
 
     fn confirm_absent<'a>(&'a self, name: &'a SequenceName, _: Instant) -> StoreFuture<'a, bool> {
-        self.answer(move |tables| {
-            !tables.counters.contains_key(name) && !tables.births.contains_key(name)
+        self.with_tables(move |tables| {
+            !tables.counters.contains_key(name) && !tables.creations.contains_key(name)
         })
     }
 
@@ -103,11 +105,11 @@ impl Store for MemoryStore {
         replaces: Option<Uuid>,
         _: Instant,
     ) -> StoreFuture<'a, Swapped> {
-        self.answer(move |tables| {
-            if tables.births.get(name).copied() != replaces {
+        self.with_tables(move |tables| {
+            if tables.creations.get(name).copied() != replaces {
                 return Swapped::NotApplied { found: None };
             }
-            tables.births.insert(name.clone(), created);
+            tables.creations.insert(name.clone(), created);
             Swapped::Applied
         })
     }
@@ -118,10 +120,12 @@ impl Store for MemoryStore {
         row: &'a Row,
         _: Instant,
     ) -> StoreFuture<'a, Swapped> {
-        self.answer(move |tables| match tables.counters.entry(name.clone()) {
-            Entry::Occupied(there) => Swapped::NotApplied { found: Some(there.get().timestamp) },
-            Entry::Vacant(place) => {
-                place.insert(*row);
+        self.with_tables(move |tables| match tables.counters.entry(name.clone()) {
+            Entry::Occupied(existing) => {
+                Swapped::NotApplied { found: Some(existing.get().timestamp) }
+            }
+            Entry::Vacant(entry) => {
+                entry.insert(*row);
                 Swapped::Applied
             }
         })
@@ -134,7 +138,7 @@ impl Store for MemoryStore {
         change: Change,
         _: Instant,
     ) -> StoreFuture<'a, Swapped> {
-        self.answer(move |tables| match tables.counters.get_mut(name) {
+        self.with_tables(move |tables| match tables.counters.get_mut(name) {
             Some(row) if row.admits(change, expected) => {
                 *row = row.changed(change);
                 Swapped::Applied
@@ -149,10 +153,21 @@ impl Store for MemoryStore {
         limit: u32,
         _: Instant,
     ) -> StoreFuture<'a, Vec<Listed>> {
-        self.answer(move |tables| {
+        self.with_tables(move |tables| {
             page(&tables.counters, after, limit)
                 .map(|(name, row)| Listed { name: name.clone(), row: Ok(*row) })
                 .collect()
+        })
+    }
+
+    fn list_creations<'a>(
+        &'a self,
+        after: Option<&'a SequenceName>,
+        limit: u32,
+        _: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        self.with_tables(move |tables| {
+            page(&tables.creations, after, limit).map(|(name, _)| name.clone()).collect()
         })
     }
 
@@ -165,7 +180,7 @@ impl Store for MemoryStore {
         name: &'a SequenceName,
         _: Instant,
     ) -> StoreFuture<'a, Option<LeaseRow>> {
-        self.answer(move |tables| tables.leases.get(name).cloned())
+        self.with_tables(move |tables| tables.leases.get(name).cloned())
     }
 
     fn swap_lease<'a>(
@@ -174,7 +189,7 @@ impl Store for MemoryStore {
         change: &'a LeaseChange,
         _: Instant,
     ) -> StoreFuture<'a, Swapped> {
-        self.answer(move |tables| match change.of(tables.leases.get(name)) {
+        self.with_tables(move |tables| match change.of(tables.leases.get(name)) {
             Some(row) => {
                 tables.leases.insert(name.clone(), row);
                 Swapped::Applied
@@ -189,7 +204,7 @@ impl Store for MemoryStore {
         limit: u32,
         _: Instant,
     ) -> StoreFuture<'a, Vec<ListedLease>> {
-        self.answer(move |tables| {
+        self.with_tables(move |tables| {
             page(&tables.leases, after, limit)
                 .map(|(name, row)| ListedLease { name: name.clone(), row: Ok(row.clone()) })
                 .collect()
@@ -204,13 +219,13 @@ impl Records for MemoryStore {
         record: &'a Record,
         _: Instant,
     ) -> StoreFuture<'a, ()> {
-        self.answer(move |tables| tables.records.push((name.clone(), record.clone())))
+        self.with_tables(move |tables| tables.records.push((name.clone(), record.clone())))
     }
 
     fn first_day<'a>(&'a self, name: &'a SequenceName, _: Instant) -> StoreFuture<'a, u32> {
-        self.answer(move |tables| {
-            let own = tables.records.iter().filter(|(of, _)| of == name);
-            own.map(|(_, record)| day(record.at)).min().unwrap_or(u32::MAX)
+        self.with_tables(move |tables| {
+            let matching = tables.records.iter().filter(|(owner, _)| owner == name);
+            matching.map(|(_, record)| day(record.at)).min().unwrap_or(u32::MAX)
         })
     }
 
@@ -221,11 +236,13 @@ impl Records for MemoryStore {
         _: Instant,
     ) -> StoreFuture<'a, Vec<Record>> {
         let RecordPage { day: wanted, from, is_rising, limit } = page;
-        self.answer(move |tables| {
+        self.with_tables(move |tables| {
             let is_beyond = |id| if is_rising { id >= from } else { id <= from };
-            let own = tables.records.iter().filter(|(of, _)| of == name).map(|(_, record)| record);
-            let own = own.filter(|record| day(record.at) == wanted && is_beyond(record.last));
-            let mut found: Vec<_> = own.cloned().collect();
+            let matching =
+                tables.records.iter().filter(|(owner, _)| owner == name).map(|(_, record)| record);
+            let matching =
+                matching.filter(|record| day(record.at) == wanted && is_beyond(record.last));
+            let mut found: Vec<_> = matching.cloned().collect();
             found.sort_by_key(|record| record.last);
             if !is_rising {
                 found.reverse();
@@ -236,7 +253,7 @@ impl Records for MemoryStore {
     }
 }
 
-/// Up to `limit` rows in the order of their names, from the one after `after` on.
+/// Returns up to `limit` rows that follow `after` in name order.
 fn page<'a, T>(
     rows: &'a BTreeMap<SequenceName, T>,
     after: Option<&'a SequenceName>,

@@ -1,4 +1,5 @@
-//! For tests of your own: a store in memory, the suite that every store must pass, and simulated worlds.
+//! Test utilities: an in-memory store, a conformance suite for store implementations, and
+//! deterministic simulation.
 
 mod clock;
 pub mod conformance;

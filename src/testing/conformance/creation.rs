@@ -1,65 +1,66 @@
-//! Clauses on births, and on being absent (S6).
+//! Conformance cases for creation records and the absence check (S6).
 
-use super::calls::{
+use super::support::{
     assert_not_applied, confirm_absent, fresh_name, fresh_row, fresh_uuid, inserted, read,
     read_birth, write_birth,
 };
 use crate::store::{Store, Swapped};
 
-/// S6: before a creation, a name that was never used is confirmed to be absent.
+/// Checks that an unused name is confirmed absent (S6).
 pub async fn absence_is_confirmed(store: &dyn Store) {
     assert!(confirm_absent(store, &fresh_name("absence")).await);
 }
 
-/// S6: a birth without a register is a register that was lost, and forbids a new start.
+/// Checks that a name with only a creation record is not absent, since its row may be lost (S6).
 pub async fn a_birth_denies_absence(store: &dyn Store) {
-    let name = fresh_name("birth");
+    let name = fresh_name("creation record");
     write_birth(store, &name, fresh_uuid(), None).await;
-    assert!(!confirm_absent(store, &name).await, "there is a birth");
+    assert!(!confirm_absent(store, &name).await, "reported absent despite a creation record");
 }
 
-/// S6: a register without a birth was made by hand, and forbids a new start.
+/// Checks that a name with only a row, such as one inserted manually, is not absent (S6).
 pub async fn a_register_denies_absence(store: &dyn Store) {
-    let name = inserted(store, "register", fresh_row()).await;
-    assert!(!confirm_absent(store, &name).await, "there is a register");
+    let name = inserted(store, "row", fresh_row()).await;
+    assert!(!confirm_absent(store, &name).await, "reported absent despite a row");
 }
 
-/// "Writes a birth: if there is none (`replaces` is `None`)" (S6).
+/// Checks that an existing creation record is kept when `replaces` is `None` (S6).
 pub async fn the_first_birth_stays(store: &dyn Store) {
-    let (name, first) = (fresh_name("first birth"), fresh_uuid());
+    let (name, first) = (fresh_name("first creation record"), fresh_uuid());
     assert_eq!(write_birth(store, &name, first, None).await, Swapped::Applied);
     assert_not_applied(write_birth(store, &name, fresh_uuid(), None).await, None);
-    assert_eq!(read_birth(store, &name).await, Some(first), "the first birth");
+    assert_eq!(read_birth(store, &name).await, Some(first), "creation record was overwritten");
 }
 
-/// "or in place of exactly `replaces`": so a sequence is created anew on purpose (S6).
+/// Checks that a creation record is replaced when `replaces` matches, as recreation requires (S6).
 pub async fn a_birth_is_replaced_by_who_knows_it(store: &dyn Store) {
-    let (name, first, second) = (fresh_name("replaced birth"), fresh_uuid(), fresh_uuid());
+    let (name, first, second) =
+        (fresh_name("replaced creation record"), fresh_uuid(), fresh_uuid());
     assert_eq!(write_birth(store, &name, first, None).await, Swapped::Applied);
     assert_eq!(write_birth(store, &name, second, Some(first)).await, Swapped::Applied);
-    assert_eq!(read_birth(store, &name).await, Some(second), "the birth that replaces");
+    assert_eq!(read_birth(store, &name).await, Some(second), "creation record was not replaced");
 }
 
-/// "or in place of exactly `replaces`", and of no other.
+/// Checks that a creation record is kept when `replaces` does not match.
 pub async fn a_birth_is_not_replaced_by_who_knows_another(store: &dyn Store) {
-    let (name, first) = (fresh_name("kept birth"), fresh_uuid());
+    let (name, first) = (fresh_name("kept creation record"), fresh_uuid());
     assert_eq!(write_birth(store, &name, first, None).await, Swapped::Applied);
     assert_not_applied(write_birth(store, &name, fresh_uuid(), Some(fresh_uuid())).await, None);
-    assert_eq!(read_birth(store, &name).await, Some(first), "the birth that was there");
+    assert_eq!(read_birth(store, &name).await, Some(first), "creation record was overwritten");
 }
 
-/// "in place of exactly `replaces`": where there is none, nothing is replaced and none is written.
+/// Checks that replacing a missing creation record writes nothing.
 pub async fn a_missing_birth_is_not_replaced(store: &dyn Store) {
-    let name = fresh_name("missing birth");
+    let name = fresh_name("missing creation record");
     assert_not_applied(write_birth(store, &name, fresh_uuid(), Some(fresh_uuid())).await, None);
-    assert_eq!(read_birth(store, &name).await, None, "no birth was there");
+    assert_eq!(read_birth(store, &name).await, None, "rejected write left a creation record");
 }
 
-/// S6: a birth is written first, and is no register; a register is no birth.
+/// Checks that writing a creation record does not create a row, and vice versa (S6).
 pub async fn births_and_registers_are_written_apart(store: &dyn Store) {
-    let name = fresh_name("birth alone");
+    let name = fresh_name("creation record alone");
     write_birth(store, &name, fresh_uuid(), None).await;
-    assert_eq!(read(store, &name).await, None, "only a birth was written");
-    let name = inserted(store, "register alone", fresh_row()).await;
-    assert_eq!(read_birth(store, &name).await, None, "only a register was written");
+    assert_eq!(read(store, &name).await, None, "writing a creation record created a row");
+    let name = inserted(store, "row alone", fresh_row()).await;
+    assert_eq!(read_birth(store, &name).await, None, "inserting a row wrote a creation record");
 }

@@ -1,4 +1,4 @@
-//! Clauses on calls that are cut short: by a deadline (S13), or by a caller that goes away (S11).
+//! Conformance cases for deadlines (S13) and cancellation (S11).
 
 use std::future::poll_fn;
 use std::task::Poll;
@@ -6,91 +6,93 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::calls::{
-    answer, assert_not_applied, at, deadline, fresh_name, fresh_row, fresh_uuid, inserted, read,
+use super::support::{
+    assert_not_applied, at, deadline, fresh_name, fresh_row, fresh_uuid, inserted, read,
     read_birth, swap,
 };
 use crate::store::{Change, Row, Store, StoreError, StoreErrorKind, Swapped};
 use crate::values::SequenceName;
 
-/// "or soon after".
-const SOON: Duration = Duration::from_secs(2);
+/// How long a call may overrun its deadline.
+const GRACE_PERIOD: Duration = Duration::from_secs(2);
 
-fn passed() -> Instant {
+fn expired() -> Instant {
     let now = Instant::now();
     now.checked_sub(Duration::from_millis(10)).unwrap_or(now)
 }
 
-/// "Every call ends by its deadline, or soon after".
-async fn soon<T>(call: &str, calling: impl Future<Output = T>) -> T {
-    let Ok(answer) = tokio::time::timeout(SOON, calling).await else {
-        panic!("{call} goes on for {SOON:?} after its deadline");
+/// Awaits a call whose deadline has expired, and panics if it exceeds the grace period.
+async fn within_grace<T>(call: &str, future: impl Future<Output = T>) -> T {
+    let Ok(result) = tokio::time::timeout(GRACE_PERIOD, future).await else {
+        panic!("{call} was still running {GRACE_PERIOD:?} after its deadline");
     };
-    answer
+    result
 }
 
-/// Whether a write says that it was applied. With its deadline passed it knows, because it need not begin.
-fn applied(call: &str, answer: Result<Swapped, StoreError>) -> bool {
-    match answer {
-        Ok(answer) => answer == Swapped::Applied,
+/// Returns whether a write was applied. An unknown outcome fails the case, because a store need not
+/// start a write whose deadline has expired.
+fn applied(call: &str, result: Result<Swapped, StoreError>) -> bool {
+    match result {
+        Ok(result) => result == Swapped::Applied,
         Err(error) if error.kind() == StoreErrorKind::NotApplied => false,
         Err(error) => panic!("{call} after its deadline is {:?}: {error}", error.kind()),
     }
 }
 
-/// A write whose deadline has passed is not begun, or is carried out: it changes something only if it says so (S3).
+/// Checks that a write with an expired deadline only takes effect if it reports `Applied` (S3).
 pub async fn a_passed_deadline_changes_nothing_unsaid(store: &dyn Store) {
     let (name, row) = (fresh_name("late insertion"), fresh_row());
-    let answer = soon("insert", store.insert(&name, &row, passed())).await;
-    let wanted = applied("insert", answer).then_some(row);
+    let result = within_grace("insert", store.insert(&name, &row, expired())).await;
+    let expected = applied("insert", result).then_some(row);
     assert_eq!(
         read(store, &name).await,
-        wanted,
-        "the register after an insertion past its deadline"
+        expected,
+        "row contradicts the result of an expired insert"
     );
 
-    let (name, created) = (fresh_name("late birth"), fresh_uuid());
-    let answer = soon("write_birth", store.write_birth(&name, created, None, passed())).await;
-    let wanted = applied("write_birth", answer).then_some(created);
-    assert_eq!(read_birth(store, &name).await, wanted, "the birth past its deadline");
+    let (name, created) = (fresh_name("late creation record"), fresh_uuid());
+    let result =
+        within_grace("write_birth", store.write_birth(&name, created, None, expired())).await;
+    let expected = applied("write_birth", result).then_some(created);
+    assert_eq!(read_birth(store, &name).await, expected, "creation record contradicts the result");
 
     let name = inserted(store, "late swaps", row).await;
-    let mut holds = row;
+    let mut stored = row;
     for change in
         [Change::Move { to: at(10) }, Change::Retire, Change::Revive { to: at(20), created }]
     {
-        let answer = soon("swap", store.swap(&name, &holds, change, passed())).await;
-        if applied("swap", answer) {
-            holds = holds.changed(change);
+        let result = within_grace("swap", store.swap(&name, &stored, change, expired())).await;
+        if applied("swap", result) {
+            stored = stored.changed(change);
         }
         assert_eq!(
             read(store, &name).await,
-            Some(holds),
-            "the register after {change:?} past its deadline"
+            Some(stored),
+            "row contradicts the result of an expired {change:?}"
         );
     }
 }
 
-/// A read whose deadline has passed ends: with its answer, or without one.
+/// Checks that a read with an expired deadline promptly returns a result or a transient error.
 pub async fn a_read_ends_by_its_deadline(store: &dyn Store) {
-    fn allowed<T>(call: &str, answer: Result<T, StoreError>) {
-        if let Err(error) = answer {
+    fn allowed<T>(call: &str, result: Result<T, StoreError>) {
+        if let Err(error) = result {
             let kind = error.kind();
             assert!(error.is_transient(), "{call} after its deadline is {kind:?}: {error}");
         }
     }
     let name = inserted(store, "late reads", fresh_row()).await;
-    allowed("read", soon("read", store.read(&name, passed())).await);
-    allowed("read_birth", soon("read_birth", store.read_birth(&name, passed())).await);
-    allowed("list", soon("list", store.list(None, 10, passed())).await);
-    allowed("check", soon("check", store.check(passed())).await);
-    match soon("confirm_absent", store.confirm_absent(&name, passed())).await {
-        Ok(absent) => assert!(!absent, "there is a register"),
+    allowed("read", within_grace("read", store.read(&name, expired())).await);
+    allowed("read_birth", within_grace("read_birth", store.read_birth(&name, expired())).await);
+    allowed("list", within_grace("list", store.list(None, 10, expired())).await);
+    allowed("check", within_grace("check", store.check(expired())).await);
+    match within_grace("confirm_absent", store.confirm_absent(&name, expired())).await {
+        Ok(absent) => assert!(!absent, "reported absent despite a row"),
         error => allowed("confirm_absent", error),
     }
 }
 
-/// A caller may go away in the middle of a swap (S11): it is applied or not, as a whole, and the store goes on.
+/// Checks that a canceled swap is atomic and leaves the store usable (S11).
 pub async fn a_dropped_swap_happens_or_does_not(store: &dyn Store) {
     let mut row = fresh_row();
     let name = inserted(store, "dropped", row).await;
@@ -105,24 +107,21 @@ pub async fn a_dropped_swap_happens_or_does_not(store: &dyn Store) {
     }
 }
 
-/// Moves the register on from whichever of the two it holds.
+/// Asserts that the row is `old` or `new`, then advances it so the canceled swap cannot apply.
 async fn settled(store: &dyn Store, name: &SequenceName, old: Row, new: Row) -> Row {
     for _ in 0..100 {
-        let found = answer(store.read(name, deadline()).await, "read")
-            .map(|row| Row { written: None, ..row });
+        let found = read(store, name).await;
         let Some(found) = found.filter(|found| *found == old || *found == new) else {
-            panic!(
-                "a swap was dropped, and the register holds {found:?}, neither {old:?} nor {new:?}"
-            );
+            panic!("row is {found:?} after a canceled swap, expected {old:?} or {new:?}");
         };
         let change = Change::Move { to: at(new.timestamp.value + 1) };
         match swap(store, name, &found, change).await {
             Swapped::Applied => return found.changed(change),
-            // The dropped swap has come in between.
-            answer @ Swapped::NotApplied { .. } => {
-                assert_not_applied(answer, Some(new.timestamp));
+            // The canceled swap was applied after the read.
+            result @ Swapped::NotApplied { .. } => {
+                assert_not_applied(result, Some(new.timestamp));
             }
         }
     }
-    panic!("a swap was dropped, and the register does not settle");
+    panic!("row cannot be advanced after a canceled swap");
 }

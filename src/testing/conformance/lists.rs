@@ -1,30 +1,30 @@
-//! Clauses on listings. What else is in the store, and comes into it meanwhile, is left out of account.
+//! Conformance cases for listing. They ignore unrelated rows, including ones added concurrently.
 
 use std::collections::BTreeMap;
 
-use super::calls::{answer, apply, deadline, fresh_row, inserted, move_to};
+use super::support::{apply, deadline, expect_ok, fresh_row, inserted, move_to};
 use crate::store::{Listed, Row, Store};
 use crate::values::SequenceName;
 
 const NAMES: u32 = 7;
 
-/// Registers that a listing must show.
-async fn registers(store: &dyn Store, about: &str) -> BTreeMap<SequenceName, Row> {
-    let mut registers = BTreeMap::new();
+/// Inserts the rows that a listing must return.
+async fn insert_rows(store: &dyn Store, label: &str) -> BTreeMap<SequenceName, Row> {
+    let mut rows = BTreeMap::new();
     for value in 1..=i64::from(NAMES) {
         let row = fresh_row();
-        let name = inserted(store, about, row).await;
+        let name = inserted(store, label, row).await;
         let row = apply(store, &name, &row, move_to(value)).await;
-        registers.insert(name, row);
+        rows.insert(name, row);
     }
-    registers
+    rows
 }
 
 async fn page(store: &dyn Store, after: Option<&SequenceName>, limit: u32) -> Vec<Listed> {
-    answer(store.list(after, limit, deadline()).await, "list")
+    expect_ok(store.list(after, limit, deadline()).await, "list")
 }
 
-/// All rows of all pages, if they are in `among`.
+/// Reads every page and returns the rows whose names are in `among`.
 async fn walk(store: &dyn Store, limit: u32, among: &BTreeMap<SequenceName, Row>) -> Vec<Listed> {
     let (mut listed, mut after) = (Vec::new(), None);
     loop {
@@ -33,74 +33,67 @@ async fn walk(store: &dyn Store, limit: u32, among: &BTreeMap<SequenceName, Row>
             return listed;
         };
         let last = last.name.clone();
-        assert_ne!(
-            after.as_ref(),
-            Some(&last),
-            "a page ends with the name that it was to come after"
-        );
+        assert_ne!(after.as_ref(), Some(&last), "pagination did not advance past its cursor");
         after = Some(last);
-        listed.extend(page.into_iter().filter(|line| among.contains_key(&line.name)));
+        listed.extend(page.into_iter().filter(|entry| among.contains_key(&entry.name)));
     }
 }
 
-/// Page by page, a listing shows every row once, as it is, whatever the size of a page.
+/// Checks that pagination returns every row exactly once, for any page size.
 pub async fn a_listing_shows_every_register(store: &dyn Store) {
-    let registers = registers(store, "listed").await;
+    let rows = insert_rows(store, "listed").await;
     for limit in [1, 3, NAMES, 1000] {
         let mut shown = BTreeMap::new();
-        for Listed { name, row } in walk(store, limit, &registers).await {
+        for Listed { name, row } in walk(store, limit, &rows).await {
             let row = row.map(|row| Row { written: None, ..row });
             let again = shown.insert(name.clone(), row);
             assert_eq!(again, None, "`{name}` is listed twice in pages of {limit}");
         }
-        let wanted: BTreeMap<_, _> =
-            registers.iter().map(|(name, row)| (name.clone(), Ok(*row))).collect();
-        assert_eq!(shown, wanted, "a walk in pages of {limit}");
+        let expected: BTreeMap<_, _> =
+            rows.iter().map(|(name, row)| (name.clone(), Ok(*row))).collect();
+        assert_eq!(shown, expected, "wrong rows with page size {limit}");
     }
 }
 
-/// "in the store's own order", which is the same for every walk and every size of page.
+/// Checks that the order is the same across listings and page sizes.
 pub async fn a_listing_keeps_its_order(store: &dyn Store) {
-    let registers = registers(store, "ordered").await;
+    let rows = insert_rows(store, "ordered").await;
     let order = async |limit| -> Vec<_> {
-        walk(store, limit, &registers).await.into_iter().map(|line| line.name).collect()
+        walk(store, limit, &rows).await.into_iter().map(|entry| entry.name).collect()
     };
     let first = order(1000).await;
     for limit in [1000, 2] {
-        assert_eq!(order(limit).await, first, "the order of a second walk, in pages of {limit}");
+        assert_eq!(order(limit).await, first, "order changed with page size {limit}");
     }
 }
 
-/// "from the one after `after` on": the page before ended with `after`, and this one does not begin with it.
+/// Checks that a page starts with the row that follows `after`.
 pub async fn a_page_follows_the_one_before(store: &dyn Store) {
-    let registers = registers(store, "paged").await;
-    let order = walk(store, 1000, &registers).await;
-    for (index, line) in order.iter().enumerate() {
-        let rest = page(store, Some(&line.name), 1000).await;
+    let rows = insert_rows(store, "paged").await;
+    let order = walk(store, 1000, &rows).await;
+    for (index, entry) in order.iter().enumerate() {
+        let rest = page(store, Some(&entry.name), 1000).await;
         assert!(
-            rest.iter().all(|other| other.name != line.name),
-            "the page after `{}` shows it",
-            line.name
+            rest.iter().all(|other| other.name != entry.name),
+            "the page after `{}` includes its cursor",
+            entry.name
         );
         let next =
-            rest.iter().find(|other| registers.contains_key(&other.name)).map(|other| &other.name);
-        // A page of a thousand may end before the next of these in a store that holds many more.
+            rest.iter().find(|other| rows.contains_key(&other.name)).map(|other| &other.name);
+        // In a large store, a full page may end before this case's next row.
         assert!(
-            next == order.get(index + 1).map(|line| &line.name) || rest.len() == 1000,
-            "the page after `{}` goes on with {next:?}",
-            line.name
+            next == order.get(index + 1).map(|entry| &entry.name) || rest.len() == 1000,
+            "the page after `{}` unexpectedly continues with {next:?}",
+            entry.name
         );
     }
 }
 
-/// "Up to `limit` sequences", and not one when there are some.
+/// Checks that the first page of a non-empty store has between 1 and `limit` rows.
 pub async fn a_page_keeps_its_limit(store: &dyn Store) {
-    registers(store, "limited").await;
+    insert_rows(store, "limited").await;
     for limit in [1, 2, NAMES] {
         let length = page(store, None, limit).await.len();
-        assert!(
-            (1..=limit as usize).contains(&length),
-            "a page of up to {limit} has {length} lines"
-        );
+        assert!((1..=limit as usize).contains(&length), "got {length} rows, expected 1 to {limit}");
     }
 }

@@ -1,42 +1,42 @@
-//! The suite that every store must pass: one clause per sentence of the contract of [`Store`].
+//! A conformance suite for [`Store`] implementations, with one case per clause of the contract.
 //!
-//! [`conformance_tests!`](crate::conformance_tests) makes a `#[test]` of each clause, on a store of its own. Where
-//! making a store is costly, run [`CLAUSES`] one after the other on a single one: every clause uses names that were
-//! never used before, leaves its registers behind, and assumes nothing of what else is in the store.
+//! [`conformance_tests!`](crate::conformance_tests) generates a `#[test]` for each case, each with
+//! a new store. If stores are expensive to create, run [`CLAUSES`] sequentially on one store
+//! instead. Every case uses unique names and ignores other rows, but does not delete its own.
 //!
-//! A clause panics with what it has found. It must be called on tokio's multi-threaded runtime, because some of
-//! them call the store from several threads at once.
-#![expect(
-    clippy::missing_panics_doc,
-    reason = "panicking is how a clause says that a store breaks it"
-)]
+//! A case panics if the store violates the contract. Cases require Tokio's multi-threaded runtime
+//! because some call the store from several threads.
+//!
+//! In case names, a *register* is a sequence's row and a *birth* is its creation record.
+#![expect(clippy::missing_panics_doc, reason = "every case reports failure by panicking")]
 
-mod births;
-mod calls;
+mod creation;
+mod deadlines;
 mod leases;
-mod limits;
 mod lists;
 mod names;
 mod races;
-mod registers;
+mod rows;
+mod support;
 mod swaps;
 
-use std::pin::Pin;
-
-pub use self::births::*;
+pub use self::creation::*;
+pub use self::deadlines::*;
 pub use self::leases::*;
-pub use self::limits::*;
 pub use self::lists::*;
 pub use self::names::*;
 pub use self::races::*;
-pub use self::registers::*;
+pub use self::rows::*;
 pub use self::swaps::*;
+use crate::runtime::BoxFuture;
 use crate::store::Store;
 
-/// Makes a `#[test]` of every clause of the suite in [`testing::conformance`](crate::testing::conformance).
+/// Generates a `#[test]` for every sequence case in
+/// [`testing::conformance`](crate::testing::conformance).
 ///
-/// The argument is an async function or closure that makes an empty store and gives it together with a guard,
-/// which is dropped after the store: a temporary folder, a process, or `()`. It is called once for each test.
+/// The argument is an async function or closure that is called once per test and returns
+/// `(guard, store)`. The store should be empty. The guard is dropped after the store and can own a
+/// temporary directory or a process; use `()` if none is needed.
 ///
 /// # Example
 ///
@@ -113,7 +113,10 @@ macro_rules! conformance_tests {
         $(
             #[test]
             fn $clause() {
-                $crate::testing::conformance::run($make_store, $crate::testing::conformance::$clause);
+                $crate::testing::conformance::run(
+                    $make_store,
+                    $crate::testing::conformance::$clause,
+                );
             }
         )*
     };
@@ -122,7 +125,7 @@ macro_rules! conformance_tests {
     };
 }
 
-/// Makes a `#[test]` of every clause on leases, for a store that keeps them. The argument is that of
+/// Generates a `#[test]` for every lease case. Takes the same argument as
 /// [`conformance_tests!`](crate::conformance_tests).
 ///
 /// # Example
@@ -141,50 +144,44 @@ macro_rules! lease_conformance_tests {
     };
 }
 
-/// One clause, for authors who run the suite in their own way.
+/// A conformance case, for use with a custom test runner.
 #[derive(Clone, Copy, Debug)]
 pub struct Clause {
-    /// The name of its function in this module, whose documentation says what it demands and why.
+    /// The name of the function in this module that implements and documents the case.
     pub name: &'static str,
-    check: fn(&dyn Store) -> Checking<'_>,
+    check: fn(&dyn Store) -> BoxFuture<'_, ()>,
 }
 
-type Checking<'a> = Pin<Box<dyn Future<Output = ()> + Send + 'a>>;
-
 impl Clause {
-    /// Checks that `store` keeps this clause.
+    /// Runs the case against `store`.
     ///
     /// # Panics
     ///
-    /// If it does not.
+    /// Panics if the store violates the contract.
     pub async fn check(&self, store: &dyn Store) {
         (self.check)(store).await;
     }
 }
 
-/// All clauses on sequences.
+/// All sequence cases.
 pub const CLAUSES: &[Clause] = crate::conformance_tests! { @clauses catalogue };
 
-/// All clauses on leases, for stores that keep them.
+/// All lease cases, for stores that support leases.
 pub const LEASE_CLAUSES: &[Clause] = crate::conformance_tests! { @leases catalogue };
 
-/// Checks one clause on a store of its own, on a runtime of its own: what each test of
-/// [`conformance_tests!`](crate::conformance_tests) does.
+/// Runs one case with a new store and runtime. The tests generated by
+/// [`conformance_tests!`](crate::conformance_tests) call this function.
 ///
 /// # Panics
 ///
-/// If the store does not keep the clause, or there is no runtime to be had.
+/// Panics if the store violates the contract or the runtime cannot be created.
 pub fn run<Guard, S: Store>(
     make_store: impl AsyncFnOnce() -> (Guard, S),
     clause: impl AsyncFnOnce(&dyn Store),
 ) {
     let runtime =
         tokio::runtime::Builder::new_multi_thread().worker_threads(4).enable_all().build();
-    let runtime = match runtime {
-        Ok(runtime) => runtime,
-        Err(error) => panic!("no runtime to check a clause on: {error}"),
-    };
-    runtime.block_on(async {
+    runtime.expect("failed to create a Tokio runtime").block_on(async {
         let (_guard, store) = make_store().await;
         clause(&store).await;
     });

@@ -1,11 +1,12 @@
-//! The clause on names: each is a register of its own.
+//! The conformance case for sequence names.
 
-use super::calls::{
+use super::support::{
     apply, fresh_row, fresh_uuid, insert, move_to, name, read, read_birth, write_birth,
 };
 use crate::store::{Store, Swapped};
 
-/// Names are compared byte by byte and are always data: case, quotes, blanks, patterns, other scripts, and 255 bytes.
+/// Checks that names are compared bytewise and never interpreted. Covers case, quotes, whitespace,
+/// wildcards, non-ASCII text and the 255-byte limit.
 pub async fn names_are_registers_of_their_own(store: &dyn Store) {
     let unique = &fresh_uuid().simple().to_string();
     let mut names = Vec::new();
@@ -53,19 +54,19 @@ pub async fn names_are_registers_of_their_own(store: &dyn Store) {
     names.push(name(format!("{unique}{}y", "x".repeat(room - 1))));
     names.push(name(format!("{unique}{}", "x".repeat(room - 1))));
 
-    let mut wanted = Vec::new();
+    let mut expected = Vec::new();
     for (value, name) in (1..).zip(&names) {
-        let (row, birth) = (fresh_row(), fresh_uuid());
+        let (row, created) = (fresh_row(), fresh_uuid());
         assert_eq!(
-            write_birth(store, name, birth, None).await,
+            write_birth(store, name, created, None).await,
             Swapped::Applied,
-            "the birth of `{name}`"
+            "the creation record of `{name}`"
         );
-        assert_eq!(insert(store, name, &row).await, Swapped::Applied, "the register of `{name}`");
-        wanted.push((birth, apply(store, name, &row, move_to(value)).await));
+        assert_eq!(insert(store, name, &row).await, Swapped::Applied, "the row of `{name}`");
+        expected.push((created, apply(store, name, &row, move_to(value)).await));
     }
-    for (name, (birth, row)) in names.iter().zip(wanted) {
-        assert_eq!(read_birth(store, name).await, Some(birth), "the birth of `{name}`");
-        assert_eq!(read(store, name).await, Some(row), "the register of `{name}`");
+    for (name, (created, row)) in names.iter().zip(expected) {
+        assert_eq!(read_birth(store, name).await, Some(created), "the creation record of `{name}`");
+        assert_eq!(read(store, name).await, Some(row), "the row of `{name}`");
     }
 }

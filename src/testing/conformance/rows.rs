@@ -1,26 +1,26 @@
-//! Clauses on registers at rest: what was inserted is what is read.
+//! Conformance cases for inserting and reading rows.
 
-use super::calls::{
-    answer, assert_not_applied, at, deadline, defined, fresh_name, fresh_row, fresh_uuid, insert,
-    inserted, read, read_birth,
+use super::support::{
+    assert_not_applied, at, deadline, defined, expect_ok, fresh_name, fresh_row, fresh_uuid,
+    insert, inserted, read, read_birth,
 };
 use crate::store::{Row, Store};
 use crate::values::Definition;
 
-/// "Checks once that the store is there", and a store that keeps its promises has a place.
+/// Checks that a healthy store passes [`Store::check`] and reports its location.
 pub async fn a_sound_store_passes_its_check(store: &dyn Store) {
-    answer(store.check(deadline()).await, "check");
-    assert!(!store.location().is_empty(), "people are told where the store is");
+    expect_ok(store.check(deadline()).await, "check");
+    assert!(!store.location().is_empty(), "the store's location is empty");
 }
 
-/// A name that was never written has neither register nor birth.
+/// Checks that an unused name has neither a row nor a creation record.
 pub async fn an_absent_name_has_nothing(store: &dyn Store) {
     let name = fresh_name("absent");
     assert_eq!(read(store, &name).await, None);
     assert_eq!(read_birth(store, &name).await, None);
 }
 
-/// Reads give exactly what was inserted: every part of a definition, both directions, both ends of a bigint.
+/// Checks that rows round-trip, including every definition field and the extremes of `i64`.
 pub async fn an_inserted_register_is_read_back(store: &dyn Store) {
     let definitions = [
         Definition::builder(),
@@ -34,20 +34,20 @@ pub async fn an_inserted_register_is_read_back(store: &dyn Store) {
     for definition in definitions.map(defined) {
         let row = Row::unused(definition, fresh_uuid());
         let name = inserted(store, "definition", row).await;
-        assert_eq!(read(store, &name).await, Some(row), "the register of {definition}");
+        assert_eq!(read(store, &name).await, Some(row), "the row of {definition}");
     }
     for value in [i64::MIN, i64::MIN + 1, -1, 0, i64::MAX - 1, i64::MAX] {
         let row = Row { timestamp: at(value), ..fresh_row() };
         let name = inserted(store, "value", row).await;
-        assert_eq!(read(store, &name).await, Some(row), "the register that holds {value}");
+        assert_eq!(read(store, &name).await, Some(row), "the row that holds {value}");
     }
 }
 
-/// "Inserts a register if there is none": the second insertion is not applied and changes nothing (S6).
+/// Checks that an insert does not overwrite an existing row (S6).
 pub async fn the_first_register_stays(store: &dyn Store) {
     let first = Row { timestamp: at(7), ..fresh_row() };
-    let name = inserted(store, "first register", first).await;
+    let name = inserted(store, "first row", first).await;
     let second = Row { timestamp: at(8), ..fresh_row() };
     assert_not_applied(insert(store, &name, &second).await, Some(first.timestamp));
-    assert_eq!(read(store, &name).await, Some(first), "the first register");
+    assert_eq!(read(store, &name).await, Some(first), "the row was overwritten");
 }

@@ -1,6 +1,5 @@
-//! What clauses are made of: names and rows of their own, and calls that must have an answer.
+//! Fixtures, and wrappers around store calls that panic on failure.
 
-use std::fmt::Debug;
 use std::panic::resume_unwind;
 use std::sync::Barrier;
 use std::thread;
@@ -20,60 +19,58 @@ pub(super) fn deadline() -> Instant {
     Instant::now() + TIMEOUT
 }
 
-/// A name that was never used before; `about` tells a reader of the table which clause left it.
-pub(super) fn fresh_name(about: &str) -> SequenceName {
-    name(format!("conformance {about} {}", fresh_uuid().simple()))
+/// Returns an unused name. `label` identifies the case that left the row in the store.
+pub(super) fn fresh_name(label: &str) -> SequenceName {
+    name(format!("conformance {label} {}", fresh_uuid().simple()))
 }
 
 pub(super) fn name(text: impl Into<Box<str>>) -> SequenceName {
-    must(SequenceName::new(text), "a name of the suite")
+    SequenceName::new(text).expect("test name should be valid")
 }
 
 pub(super) fn fresh_uuid() -> Uuid {
     let mut bytes = [0; 16];
-    must(getrandom::fill(&mut bytes), "randomness");
+    getrandom::fill(&mut bytes).expect("failed to generate a UUID");
     uuid::Builder::from_custom_bytes(bytes).into_uuid()
 }
 
-/// The row of a sequence that nothing was reserved from.
+/// Returns the row of an unused sequence.
 pub(super) fn fresh_row() -> Row {
     Row::unused(Definition::default(), fresh_uuid())
 }
 
-/// A timestamp as an attempt of its own writes it.
+/// Returns a timestamp with `value` and a new attempt UUID.
 pub(super) fn at(value: i64) -> LamportTimestamp {
     LamportTimestamp::new(value, fresh_uuid())
 }
 
-/// A move to `value` by an attempt of its own.
 pub(super) fn move_to(value: i64) -> Change {
     Change::Move { to: at(value) }
 }
 
 pub(super) fn defined(builder: DefinitionBuilder) -> Definition {
-    must(builder.build(), "a definition of the suite")
+    builder.build().expect("test definition should be valid")
 }
 
-/// A new register of a name of its own.
-pub(super) async fn inserted(store: &dyn Store, about: &str, row: Row) -> SequenceName {
-    let name = fresh_name(about);
-    let answer = insert(store, &name, &row).await;
-    assert_eq!(answer, Swapped::Applied, "inserting the register of a new name");
+/// Inserts `row` under an unused name and returns the name.
+pub(super) async fn inserted(store: &dyn Store, label: &str, row: Row) -> SequenceName {
+    let name = fresh_name(label);
+    assert_eq!(insert(store, &name, &row).await, Swapped::Applied, "insert under an unused name");
     name
 }
 
-/// What the store holds, without the times of writing, which not every store knows.
+/// Reads a row and discards its write times, which not every store provides.
 pub(super) async fn read(store: &dyn Store, name: &SequenceName) -> Option<Row> {
-    let row = answer(store.read(name, deadline()).await, "read")?;
+    let row = expect_ok(store.read(name, deadline()).await, "read")?;
     Some(Row { written: None, ..row })
 }
 
 pub(super) async fn read_birth(store: &dyn Store, name: &SequenceName) -> Option<Uuid> {
-    answer(store.read_birth(name, deadline()).await, "read_birth")
+    expect_ok(store.read_birth(name, deadline()).await, "read_birth")
 }
 
 pub(super) async fn confirm_absent(store: &dyn Store, name: &SequenceName) -> bool {
-    answer(store.confirm_absent(name, deadline()).await, "confirm_absent")
+    expect_ok(store.confirm_absent(name, deadline()).await, "confirm_absent")
 }
 
 pub(super) async fn write_birth(
@@ -82,11 +79,11 @@ pub(super) async fn write_birth(
     created: Uuid,
     replaces: Option<Uuid>,
 ) -> Swapped {
-    answer(store.write_birth(name, created, replaces, deadline()).await, "write_birth")
+    expect_ok(store.write_birth(name, created, replaces, deadline()).await, "write_birth")
 }
 
 pub(super) async fn insert(store: &dyn Store, name: &SequenceName, row: &Row) -> Swapped {
-    answer(store.insert(name, row, deadline()).await, "insert")
+    expect_ok(store.insert(name, row, deadline()).await, "insert")
 }
 
 pub(super) async fn swap(
@@ -95,10 +92,10 @@ pub(super) async fn swap(
     expected: &Row,
     change: Change,
 ) -> Swapped {
-    answer(store.swap(name, expected, change, deadline()).await, "swap")
+    expect_ok(store.swap(name, expected, change, deadline()).await, "swap")
 }
 
-/// A swap that must be applied, and what it must leave behind.
+/// Asserts that a swap is applied and visible, and returns the new row.
 pub(super) async fn apply(
     store: &dyn Store,
     name: &SequenceName,
@@ -111,53 +108,39 @@ pub(super) async fn apply(
         "{change:?} of {expected:?}"
     );
     let changed = expected.changed(change);
-    assert_eq!(read(store, name).await, Some(changed), "what is read after {change:?} was applied");
+    assert_eq!(read(store, name).await, Some(changed), "wrong row after applying {change:?}");
     changed
 }
 
-/// A swap that must not be applied, and must leave `holds` as it is.
+/// Asserts that a swap is rejected and that the row still equals `stored`.
 pub(super) async fn reject(
     store: &dyn Store,
     name: &SequenceName,
     expected: &Row,
     change: Change,
-    holds: &Row,
+    stored: &Row,
 ) {
-    assert_not_applied(swap(store, name, expected, change).await, Some(holds.timestamp));
-    assert_eq!(
-        read(store, name).await,
-        Some(*holds),
-        "what is read after {change:?} was not applied"
-    );
+    assert_not_applied(swap(store, name, expected, change).await, Some(stored.timestamp));
+    assert_eq!(read(store, name).await, Some(*stored), "rejected {change:?} changed the row");
 }
 
 /// Asserts that a write was not applied, and that its hint, if there is one, is `current`.
-pub(super) fn assert_not_applied(answer: Swapped, current: Option<LamportTimestamp>) {
-    let Swapped::NotApplied { found: hint } = answer else {
-        panic!("{answer:?}, where nothing may be applied");
+pub(super) fn assert_not_applied(result: Swapped, current: Option<LamportTimestamp>) {
+    let Swapped::NotApplied { found: hint } = result else {
+        panic!("expected the write to be rejected, got {result:?}");
     };
     assert!(
         hint.is_none() || hint == current,
-        "the hint is {hint:?}, the current timestamp {current:?}"
+        "hint {hint:?} differs from the current timestamp {current:?}"
     );
 }
 
-pub(super) fn answer<T>(answer: Result<T, StoreError>, call: &str) -> T {
-    match answer {
-        Ok(answer) => answer,
-        Err(error) => panic!("{call} failed, {:?}: {error} ({error:?})", error.kind()),
-    }
+pub(super) fn expect_ok<T>(result: Result<T, StoreError>, call: &str) -> T {
+    result.unwrap_or_else(|error| panic!("{call} failed, {:?}: {error} ({error:?})", error.kind()))
 }
 
-fn must<T, E: Debug>(result: Result<T, E>, what: &str) -> T {
-    match result {
-        Ok(value) => value,
-        Err(error) => panic!("{what}: {error:?}"),
-    }
-}
-
-/// Calls `call` with 0, 1 and so on below `callers`, all at once, each on a thread of its own.
-pub(super) fn at_once<T: Send, F: Future<Output = T>>(
+/// Runs `call` for each index in `0..callers` on separate threads that start together.
+pub(super) fn concurrently<T: Send, F: Future<Output = T>>(
     callers: u32,
     call: impl Fn(u32) -> F + Sync,
 ) -> Vec<T> {

@@ -1,13 +1,13 @@
-//! Clauses on swaps: each change is applied to what it expects, changes what it says, and else nothing.
+//! Conformance cases for the conditions and effects of each [`Change`].
 
-use super::calls::{
-    answer, apply, assert_not_applied, at, deadline, defined, fresh_name, fresh_row, fresh_uuid,
+use super::support::{
+    apply, assert_not_applied, at, deadline, defined, expect_ok, fresh_name, fresh_row, fresh_uuid,
     insert, inserted, move_to, read, read_birth, reject, swap,
 };
 use crate::store::{Change, Row, Store};
 use crate::values::Definition;
 
-/// `a` definition of 1 to 1000, which can be widened to both sides.
+/// Returns a definition from 1 to 1000, which can be widened in both directions.
 fn narrow() -> Definition {
     defined(Definition::builder().max_value(1000))
 }
@@ -25,7 +25,7 @@ fn revival() -> Change {
     Change::Revive { to: at(900), created: fresh_uuid() }
 }
 
-/// "Applies `change` if the register still holds what `expected` holds": reservations in a row.
+/// Checks that consecutive moves are applied when the expected row matches.
 pub async fn a_move_is_applied(store: &dyn Store) {
     let mut row = fresh_row();
     let name = inserted(store, "move", row).await;
@@ -34,7 +34,7 @@ pub async fn a_move_is_applied(store: &dyn Store) {
     }
 }
 
-/// A register holds any bigint as its value: the last id of a sequence can be the last bigint (S12).
+/// Checks that a row can hold any `i64`, since a sequence may end at either extreme (S12).
 pub async fn a_move_reaches_both_ends(store: &dyn Store) {
     let mut row = fresh_row();
     let name = inserted(store, "ends", row).await;
@@ -43,7 +43,7 @@ pub async fn a_move_reaches_both_ends(store: &dyn Store) {
     }
 }
 
-/// "its timestamp": a client that knows an old one changes nothing (S1).
+/// Checks that a move is rejected if the expected value differs (S1).
 pub async fn a_move_from_another_value_is_not_applied(store: &dyn Store) {
     let row = fresh_row();
     let name = inserted(store, "other value", row).await;
@@ -53,17 +53,17 @@ pub async fn a_move_from_another_value_is_not_applied(store: &dyn Store) {
     reject(store, &name, &ahead, move_to(200), &moved).await;
 }
 
-/// "and its `created`": a client of an earlier life of the sequence changes nothing (S4).
+/// Checks that a move is rejected if `created` differs, as it does after recreation (S4).
 pub async fn a_move_under_another_identity_is_not_applied(store: &dyn Store) {
     let row = fresh_row();
     let name = inserted(store, "other identity", row).await;
     let other = Row { created: Some(fresh_uuid()), ..row };
     reject(store, &name, &other, move_to(100), &row).await;
-    let unborn = Row { created: None, ..row };
-    reject(store, &name, &unborn, move_to(100), &row).await;
+    let without_identity = Row { created: None, ..row };
+    reject(store, &name, &without_identity, move_to(100), &row).await;
 }
 
-/// "its timestamp": the node is half of it, and the same value with another node is another register (S4).
+/// Checks that a move is rejected if the value matches but the node differs (S4).
 pub async fn a_move_from_another_node_is_not_applied(store: &dyn Store) {
     let row = fresh_row();
     let name = inserted(store, "other node", row).await;
@@ -72,7 +72,8 @@ pub async fn a_move_from_another_node_is_not_applied(store: &dyn Store) {
     reject(store, &name, &by_another, move_to(200), &moved).await;
 }
 
-/// The definition is not compared, so that a widening disturbs no client; and a move does not write it back (S10).
+/// Checks that a move neither compares nor overwrites the definition, so that widening the bounds
+/// does not disturb running clients (S10).
 pub async fn a_move_does_not_compare_the_definition(store: &dyn Store) {
     let row = narrow_row();
     let name = inserted(store, "stale knowledge", row).await;
@@ -82,49 +83,49 @@ pub async fn a_move_does_not_compare_the_definition(store: &dyn Store) {
     assert_eq!(
         read(store, &name).await,
         Some(widened.changed(change)),
-        "the wider definition, moved on"
+        "a move must apply and keep the widened definition"
     );
 }
 
-/// "On a missing register it is not applied" (S6).
+/// Checks that a swap of a missing row is rejected and creates nothing (S6).
 pub async fn a_swap_of_a_missing_register_creates_nothing(store: &dyn Store) {
     for change in [move_to(100), widening(), Change::Retire, revival()] {
         let name = fresh_name("missing");
         assert_not_applied(swap(store, &name, &narrow_row(), change).await, None);
-        assert_eq!(read(store, &name).await, None, "no register was there for {change:?}");
-        assert_eq!(read_birth(store, &name).await, None, "no birth was there for {change:?}");
+        assert_eq!(read(store, &name).await, None, "{change:?} created a row");
+        assert_eq!(read_birth(store, &name).await, None, "{change:?} wrote a creation record");
     }
 }
 
-/// "What stood in the way, where the store says so": a hint that is given is the current timestamp.
+/// Checks that the optional hint of a rejected write is the row's current timestamp.
 pub async fn a_hint_is_the_current_timestamp(store: &dyn Store) {
     let row = fresh_row();
     let name = inserted(store, "hint", row).await;
-    let mut holds = row;
+    let mut stored = row;
     for value in [3, 500, i64::MAX] {
-        holds = apply(store, &name, &holds, move_to(value)).await;
-        let current = Some(holds.timestamp);
+        stored = apply(store, &name, &stored, move_to(value)).await;
+        let current = Some(stored.timestamp);
         assert_not_applied(swap(store, &name, &row, move_to(9)).await, current);
         assert_not_applied(insert(store, &name, &row).await, current);
     }
 }
 
-/// "Reads a register's timestamp ... perhaps an old one": but one that the register has held (S4).
+/// Checks that a peek returns the current or an earlier timestamp of the row (S4).
 pub async fn a_peek_shows_what_was_there(store: &dyn Store) {
-    let mut holds = fresh_row();
-    let name = inserted(store, "peek", holds).await;
-    let mut held = vec![holds.timestamp];
+    let mut stored = fresh_row();
+    let name = inserted(store, "peek", stored).await;
+    let mut held = vec![stored.timestamp];
     for value in [3, 500, i64::MAX] {
-        holds = apply(store, &name, &holds, move_to(value)).await;
-        held.push(holds.timestamp);
+        stored = apply(store, &name, &stored, move_to(value)).await;
+        held.push(stored.timestamp);
         let Some(peek) = store.peek(&name, deadline()) else { return };
-        if let Some(found) = answer(peek.await, "peek") {
-            assert!(held.contains(&found), "a peek shows {found}, which was never there: {held:?}");
+        if let Some(found) = expect_ok(peek.await, "peek") {
+            assert!(held.contains(&found), "peek returned {found}, expected one of {held:?}");
         }
     }
 }
 
-/// "Widens the bounds. Touches neither value nor node" (S4), and so does not mind that the value has moved.
+/// Checks that widening the bounds neither compares nor changes the value and node (S4).
 pub async fn a_widening_changes_the_definition_only(store: &dyn Store) {
     let row = narrow_row();
     let name = inserted(store, "widening", row).await;
@@ -134,11 +135,11 @@ pub async fn a_widening_changes_the_definition_only(store: &dyn Store) {
     assert_eq!(
         read(store, &name).await,
         Some(moved.changed(change)),
-        "value and node of before, wider bounds"
+        "widening must apply and keep the value and node"
     );
 }
 
-/// "and for `Change::Widen` its definition instead of its timestamp": of two that widen, the second is told (S10).
+/// Checks that widening is rejected if the expected definition is stale (S10).
 pub async fn a_widening_of_another_definition_is_not_applied(store: &dyn Store) {
     let row = narrow_row();
     let name = inserted(store, "other definition", row).await;
@@ -147,7 +148,7 @@ pub async fn a_widening_of_another_definition_is_not_applied(store: &dyn Store) 
     reject(store, &name, &row, Change::Widen { definition }, &widened).await;
 }
 
-/// A widening, like every change, is meant for one life of the sequence (S4).
+/// Checks that widening is rejected if `created` differs (S4).
 pub async fn a_widening_under_another_identity_is_not_applied(store: &dyn Store) {
     let row = narrow_row();
     let name = inserted(store, "widening another", row).await;
@@ -155,7 +156,7 @@ pub async fn a_widening_under_another_identity_is_not_applied(store: &dyn Store)
     reject(store, &name, &other, widening(), &row).await;
 }
 
-/// "Marks the sequence as dropped. Touches neither value nor node" (S4, S6).
+/// Checks that dropping a sequence keeps its value and node (S4, S6).
 pub async fn a_retirement_leaves_the_timestamp(store: &dyn Store) {
     let row = narrow_row();
     let name = inserted(store, "retirement", row).await;
@@ -164,7 +165,7 @@ pub async fn a_retirement_leaves_the_timestamp(store: &dyn Store) {
     assert!(retired.retired && retired.timestamp == moved.timestamp);
 }
 
-/// A retirement is meant for what its client has seen.
+/// Checks that a drop is rejected if the expected value or identity differs.
 pub async fn a_retirement_from_another_value_is_not_applied(store: &dyn Store) {
     let row = fresh_row();
     let name = inserted(store, "no retirement", row).await;
@@ -174,19 +175,19 @@ pub async fn a_retirement_from_another_value_is_not_applied(store: &dyn Store) {
     reject(store, &name, &other, Change::Retire, &moved).await;
 }
 
-/// "Brings a retired sequence back under a new identity, beyond its old value" (S6), with its definition.
+/// Checks that recreating a dropped sequence changes its identity and keeps its definition (S6).
 pub async fn a_revival_changes_the_identity(store: &dyn Store) {
     let row = narrow_row();
     let name = inserted(store, "revival", row).await;
     let retired = apply(store, &name, &row, Change::Retire).await;
     let revived = apply(store, &name, &retired, revival()).await;
-    // A client that knew the sequence before is shut out, even if the value is the same.
+    // A client with the old identity is rejected even if its value matches.
     let before = Row { created: row.created, ..revived };
     reject(store, &name, &before, move_to(950), &revived).await;
     apply(store, &name, &revived, move_to(950)).await;
 }
 
-/// A revival is meant for the life that its client has seen end.
+/// Checks that recreation is rejected if the expected identity or value differs.
 pub async fn a_revival_under_another_identity_is_not_applied(store: &dyn Store) {
     let row = fresh_row();
     let name = inserted(store, "no revival", row).await;

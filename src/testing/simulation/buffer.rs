@@ -1,42 +1,48 @@
-//! Histories in memory, of one clock that counts.
+//! In-memory histories, ordered by a logical clock.
 
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 
 use uuid::Uuid;
 
 use crate::history::Recorder;
 use crate::history::event::{FORMAT, Process};
+use crate::runtime::lock;
 
-/// The clock of a simulated world: it tells which of two events was first, and nothing else.
+/// A counter that totally orders the events of a simulation.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Ticks(Arc<AtomicU64>);
+pub(super) struct LogicalClock(Arc<AtomicU64>);
 
-impl Ticks {
+impl LogicalClock {
     fn next(&self) -> u64 {
         self.0.fetch_add(1, Ordering::Relaxed) + 1
     }
 }
 
-/// What one process after another writes down in one place, as restarts of a client do in one file.
+/// A client's history. Each restart appends to it, as it would to a history file.
 #[derive(Clone, Debug, Default)]
-pub(super) struct SharedBuffer(Arc<Mutex<Sheet>>);
+pub(super) struct SharedBuffer(Arc<Mutex<Contents>>);
 
 #[derive(Debug, Default)]
-struct Sheet {
+struct Contents {
     text: Vec<u8>,
-    /// How many processes have ended.
+    /// Number of processes that have crashed so far.
     ended: u64,
 }
 
 impl SharedBuffer {
-    fn sheet(&self) -> MutexGuard<'_, Sheet> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    fn contents(&self) -> MutexGuard<'_, Contents> {
+        lock(&self.0)
     }
 
-    /// A recorder for a process that begins.
-    pub(super) fn recorder(&self, client: &str, run: Uuid, ticks: &Ticks) -> io::Result<Recorder> {
+    /// Creates the recorder for a new process.
+    pub(super) fn recorder(
+        &self,
+        client: &str,
+        run: Uuid,
+        clock: &LogicalClock,
+    ) -> io::Result<Recorder> {
         let process = Process {
             format: FORMAT,
             client: client.to_owned().into(),
@@ -44,31 +50,32 @@ impl SharedBuffer {
             boot_id: "simulated".into(),
             time_namespace: "simulated".into(),
         };
-        let (ticks, pen) = (ticks.clone(), Pen { paper: self.clone(), of: self.sheet().ended });
-        Recorder::to_writer(pen, process, move || ticks.next())
+        let (clock, writer) =
+            (clock.clone(), BufferWriter { buffer: self.clone(), process: self.contents().ended });
+        Recorder::to_writer(writer, process, move || clock.next())
     }
 
-    /// The process ends, and writes nothing any more.
+    /// Discards all further output of the current process.
     pub(super) fn end(&self) {
-        self.sheet().ended += 1;
+        self.contents().ended += 1;
     }
 
     pub(super) fn text(&self) -> Vec<u8> {
-        self.sheet().text.clone()
+        self.contents().text.clone()
     }
 }
 
-/// What one process writes with.
-struct Pen {
-    paper: SharedBuffer,
-    of: u64,
+/// Appends to the buffer until its process crashes.
+struct BufferWriter {
+    buffer: SharedBuffer,
+    process: u64,
 }
 
-impl io::Write for Pen {
+impl io::Write for BufferWriter {
     fn write(&mut self, bytes: &[u8]) -> io::Result<usize> {
-        let mut sheet = self.paper.sheet();
-        if sheet.ended == self.of {
-            sheet.text.extend_from_slice(bytes);
+        let mut contents = self.buffer.contents();
+        if contents.ended == self.process {
+            contents.text.extend_from_slice(bytes);
         }
         Ok(bytes.len())
     }

@@ -1,4 +1,4 @@
-//! A client process: it opens generators, calls them at random, is killed, and starts again.
+//! A simulated client process that opens generators, calls them at random, crashes and restarts.
 
 use std::future::Future;
 use std::pin::pin;
@@ -9,86 +9,86 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
+use super::buffer::SharedBuffer;
 use super::connection::SimulatedConnection;
-use super::paper::SharedBuffer;
-use super::world::World;
+use super::context::Simulation;
 use crate::error::Error;
 use crate::history::Recorder;
 use crate::sequence::Sequence;
 use crate::store::StoreHandle;
 
-/// Within this time after everything has healed, every client that has not stopped gives an id. The longest timeout of a
-/// generator, what a late write may take, and twice the largest window of waits.
-const GIVES_AGAIN: Duration = Duration::from_secs(30);
+/// How soon after faults end every running generator must issue an ID. Covers the longest generator
+/// timeout, the longest write delay and twice the largest backoff window.
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(30);
 
-/// A generator, and which of the world's sequences it is of.
+/// A generator and the index of its sequence in [`Simulation::sequences`].
 #[derive(Clone)]
-struct Opened {
+struct Generator {
     number: usize,
     sequence: Sequence,
 }
 
-/// Lives of one client, one after the other, until the world has healed.
-pub(super) async fn live(world: Arc<World>, name: String, paper: SharedBuffer) {
+/// Restarts a client repeatedly until faults end, then checks that it makes progress.
+pub(super) async fn run_client(sim: Arc<Simulation>, name: String, buffer: SharedBuffer) {
     loop {
-        let recorder = match paper.recorder(&name, world.chance.uuid(), &world.ticks) {
+        let recorder = match buffer.recorder(&name, sim.rng.uuid(), &sim.clock) {
             Ok(recorder) => recorder,
-            Err(error) => return world.is_stuck(format!("{name} can't record: {error}")),
+            Err(error) => return sim.report_stuck(format!("{name} cannot record: {error}")),
         };
-        let connection = world.store.connect();
+        let connection = sim.store.connect();
         let handle = StoreHandle::new(connection.clone());
-        let generators = open(&world, &handle, &recorder).await;
-        if world.chance.happens(150) {
+        let generators = open(&sim, &handle, &recorder).await;
+        if sim.rng.happens(150) {
             connection.panic(100);
         }
-        if !world.is_healed() {
-            run(&world, &connection, &generators).await;
+        if !sim.is_healed() {
+            run(&sim, &connection, &generators).await;
         }
         connection.panic(0);
-        if world.is_healed() {
+        if sim.is_healed() {
             for generator in &generators {
-                gives_again(&world, &name, generator).await;
+                check_progress(&sim, &name, generator).await;
             }
             return;
         }
-        if world.chance.happens(400) {
+        if sim.rng.happens(400) {
             for generator in &generators {
                 generator.sequence.close();
             }
         }
-        // The process ends in the middle of its work.
+        // Crash with requests still in flight.
         connection.kill();
-        paper.end();
+        buffer.end();
         drop(generators);
-        tokio::time::sleep(world.chance.millis(0..=3000)).await;
+        tokio::time::sleep(sim.rng.millis(0..=3000)).await;
     }
 }
 
-/// Opens one to three generators on one handle; those that can't be opened are left out.
-async fn open(world: &Arc<World>, handle: &StoreHandle, recorder: &Recorder) -> Vec<Opened> {
-    let last = u64::try_from(world.sequences.len()).unwrap_or(1) - 1;
+/// Opens one to three generators on one handle, skipping any that fail to open.
+async fn open(sim: &Arc<Simulation>, handle: &StoreHandle, recorder: &Recorder) -> Vec<Generator> {
+    let last = u64::try_from(sim.sequences.len()).unwrap_or(1) - 1;
     let mut generators = Vec::new();
-    for _ in 0..world.chance.number(1..=3) {
-        let number = usize::try_from(world.chance.number(0..=last)).unwrap_or_default();
-        let (name, definition) = &world.sequences[number];
+    for _ in 0..sim.rng.number(1..=3) {
+        let number = usize::try_from(sim.rng.number(0..=last)).unwrap_or_default();
+        let (name, definition) = &sim.sequences[number];
         let builder = Sequence::open(handle, name.clone());
-        let builder = match world.chance.number(0..=2) {
+        let builder = match sim.rng.number(0..=2) {
             _ if definition.is_strict() => builder,
-            0 => builder.block_size(world.chance.number(1..=20)),
-            1 => builder.block_sizes(1..=world.chance.number(1..=200)),
-            _ => builder.block_size(world.chance.number(1..=20)).prefetch(false),
+            0 => builder.block_size(sim.rng.number(1..=20)),
+            1 => builder.block_sizes(1..=sim.rng.number(1..=200)),
+            _ => builder.block_size(sim.rng.number(1..=20)).prefetch(false),
         };
         let builder = builder
-            .timeout(world.chance.millis(300..=10_000))
-            .entropy(Arc::new(world.chance.clone()))
+            .timeout(sim.rng.millis(300..=10_000))
+            .entropy(Arc::new(sim.rng.clone()))
             .record(recorder);
         loop {
             match builder.clone().await {
-                Ok(sequence) => break generators.push(Opened { number, sequence }),
-                // Nothing is opened under faults, or of a sequence that has gone.
-                Err(error) if !world.is_healed() || is_final(&error) => break,
-                Err(error) if Instant::now() > world.heals + GIVES_AGAIN => {
-                    break world.is_stuck(format!("`{name}` can't be opened: {error:?}"));
+                Ok(sequence) => break generators.push(Generator { number, sequence }),
+                // Opening may fail while faults are active or if the sequence is gone.
+                Err(error) if !sim.is_healed() || is_final(&error) => break,
+                Err(error) if Instant::now() > sim.heals_at + RECOVERY_TIMEOUT => {
+                    break sim.report_stuck(format!("cannot open `{name}`: {error:?}"));
                 }
                 Err(_) => {}
             }
@@ -97,30 +97,30 @@ async fn open(world: &Arc<World>, handle: &StoreHandle, recorder: &Recorder) -> 
     generators
 }
 
-/// Calls the generators from a few tasks, for a while.
-async fn run(world: &Arc<World>, connection: &SimulatedConnection, generators: &[Opened]) {
+/// Calls the generators from several tasks for a random duration.
+async fn run(sim: &Arc<Simulation>, connection: &SimulatedConnection, generators: &[Generator]) {
     let mut callers = JoinSet::new();
     for generator in generators {
-        for _ in 0..world.chance.number(1..=2) {
-            callers.spawn(call(world.clone(), generator.clone()));
+        for _ in 0..sim.rng.number(1..=2) {
+            callers.spawn(call(sim.clone(), generator.clone()));
         }
     }
-    let until = (Instant::now() + world.chance.millis(200..=15_000)).min(world.heals);
-    if world.chance.happens(200) {
-        connection.pause(Instant::now() + world.chance.millis(10..=12_000));
+    let until = (Instant::now() + sim.rng.millis(200..=15_000)).min(sim.heals_at);
+    if sim.rng.happens(200) {
+        connection.pause(Instant::now() + sim.rng.millis(10..=12_000));
     }
     let all = async { while callers.join_next().await.is_some() {} };
-    // A client that is late is cut off.
+    // Callers that are still running at the deadline are aborted.
     drop(tokio::time::timeout_at(until, all).await);
 }
 
-/// Calls of one task, until the world heals or the sequence gives no more.
-async fn call(world: Arc<World>, generator: Opened) {
-    let Opened { number, sequence } = generator;
+/// Makes random calls until faults end or the generator fails permanently.
+async fn call(sim: Arc<Simulation>, generator: Generator) {
+    let Generator { number, sequence } = generator;
     let mut local = sequence.local();
-    let chance = &world.chance;
-    while !world.is_healed() {
-        let called = match chance.number(0..=99) {
+    let rng = &sim.rng;
+    while !sim.is_healed() {
+        let called = match rng.number(0..=99) {
             0..30 => sequence.next_id().await.map(drop),
             30..45 => local.next_id().await.map(drop),
             45..50 => {
@@ -135,16 +135,16 @@ async fn call(world: Arc<World>, generator: Opened) {
                 drop(sequence.try_next_id());
                 Ok(())
             }
-            65..73 => sequence.next_ids(chance.number(0..=12)).await.map(drop),
-            73..79 => sequence.reserve(chance.number(1..=12)).await.map(drop),
+            65..73 => sequence.next_ids(rng.number(0..=12)).await.map(drop),
+            73..79 => sequence.reserve(rng.number(1..=12)).await.map(drop),
             79..85 => {
-                world.tell(number, sequence.timestamp());
-                world.hear(number).map_or(Ok(()), |seen| sequence.observe(seen))
+                sim.broadcast(number, sequence.timestamp());
+                sim.receive(number).map_or(Ok(()), |seen| sequence.observe(seen))
             }
             85..88 => sequence.warm_up().await,
             88..95 => {
-                // Dropped in the middle.
-                drop(timeout(chance.millis(0..=15), sequence.next_id()).await);
+                // Cancel the call while it may be in progress.
+                drop(timeout(rng.millis(0..=15), sequence.next_id()).await);
                 Ok(())
             }
             95 => {
@@ -152,20 +152,20 @@ async fn call(world: Arc<World>, generator: Opened) {
                 Ok(())
             }
             _ => {
-                tokio::time::sleep(chance.millis(0..=2000)).await;
+                tokio::time::sleep(rng.millis(0..=2000)).await;
                 Ok(())
             }
         };
         match called {
             Err(error) if is_final(&error) => return,
-            Ok(()) if chance.happens(300) => tokio::time::sleep(chance.millis(0..=50)).await,
+            Ok(()) if rng.happens(300) => tokio::time::sleep(rng.millis(0..=50)).await,
             Ok(()) | Err(_) => {}
         }
         tokio::task::yield_now().await;
     }
 }
 
-/// A reservation is begun on a runtime that goes away before anything of it is done.
+/// Starts a reservation on a runtime that shuts down before running it.
 fn lose_runtime(sequence: &Sequence) {
     let Ok(other) = tokio::runtime::Builder::new_current_thread().enable_time().build() else {
         return;
@@ -178,7 +178,7 @@ fn lose_runtime(sequence: &Sequence) {
     other.shutdown_background();
 }
 
-/// Nothing that this generator is asked ever succeeds again.
+/// Returns whether the generator is not expected to recover from `error`.
 fn is_final(error: &Error) -> bool {
     matches!(
         error,
@@ -186,8 +186,8 @@ fn is_final(error: &Error) -> bool {
     )
 }
 
-async fn gives_again(world: &World, client: &str, generator: &Opened) {
-    let until = world.heals.max(Instant::now()) + GIVES_AGAIN;
+async fn check_progress(sim: &Simulation, client: &str, generator: &Generator) {
+    let until = sim.heals_at.max(Instant::now()) + RECOVERY_TIMEOUT;
     let mut last = None;
     while Instant::now() < until {
         match generator.sequence.next_id().await {
@@ -197,7 +197,7 @@ async fn gives_again(world: &World, client: &str, generator: &Opened) {
         }
     }
     let name = generator.sequence.name();
-    world.is_stuck(format!(
-        "{client} gets no id of `{name}` {GIVES_AGAIN:?} after all is well: {last:?}"
+    sim.report_stuck(format!(
+        "{client} got no ID from `{name}` within {RECOVERY_TIMEOUT:?} after faults ended: {last:?}"
     ));
 }

@@ -1,15 +1,15 @@
-//! One client's connection to simulated servers: what it sends may be lost, and the client may stand still.
+//! A client's unreliable connection to the simulated store.
 
 use std::future::Future;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::store::{Fate, REQUEST_TIMEOUT, Servers};
-use crate::runtime::{self, BoxFuture};
+use super::store::{Delivery, REQUEST_TIMEOUT, Servers};
+use crate::runtime::{self, BoxFuture, lock};
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Row, Store, StoreError, StoreErrorKind,
     StoreFuture, Swapped, WriteTimes,
@@ -30,8 +30,8 @@ struct Client {
 struct State {
     is_dead: bool,
     paused_until: Option<Instant>,
-    cut_off_until: Option<Instant>,
-    /// How many of a thousand conditional writes panic.
+    partitioned_until: Option<Instant>,
+    /// The probability that a swap panics, in thousandths.
     panics: u32,
 }
 
@@ -41,82 +41,82 @@ impl SimulatedConnection {
     }
 
     fn state(&self) -> MutexGuard<'_, State> {
-        self.0.state.lock().unwrap_or_else(PoisonError::into_inner)
+        lock(&self.0.state)
     }
 
-    /// So many of a thousand conditional writes panic, as a store with a bug does.
-    pub fn panic(&self, in_a_thousand: u32) {
-        self.state().panics = in_a_thousand;
+    /// Makes swaps panic with a probability of `per_mille` / 1000, simulating a buggy store.
+    pub fn panic(&self, per_mille: u32) {
+        self.state().panics = per_mille;
     }
 
-    /// The client is killed: nothing that it was doing ever goes on. What it has sent still arrives.
+    /// Simulates a crash. Calls never return, but requests that were already sent still arrive.
     pub fn kill(&self) {
         self.state().is_dead = true;
         self.0.servers.count("crash");
     }
 
-    /// Pauses the client: no answer reaches it before `until`, not even after its deadlines.
+    /// Pauses the client. No call returns before `until`, even if its deadline expires.
     pub fn pause(&self, until: Instant) {
         self.state().paused_until = Some(until);
         self.0.servers.count("pause");
     }
 
-    /// Cuts the client off: nothing that it sends before `until` arrives.
+    /// Partitions the client from the store. Requests sent before `until` are lost.
     pub fn cut_off(&self, until: Instant) {
-        self.state().cut_off_until = Some(until);
+        self.state().partitioned_until = Some(until);
         self.0.servers.count("cut off");
     }
 
-    /// Sends one request, at most once, and waits for its answer.
+    /// Sends a request at most once and waits for the response.
     fn call<T, F>(
         &self,
         deadline: Instant,
-        carry_out: impl FnOnce(Arc<Servers>) -> F,
+        execute: impl FnOnce(Arc<Servers>) -> F,
     ) -> StoreFuture<'_, T>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, StoreError>> + Send + 'static,
     {
-        let work: BoxFuture<'static, _> = Box::pin(carry_out(self.0.servers.clone()));
+        let work: BoxFuture<'static, _> = Box::pin(execute(self.0.servers.clone()));
         Box::pin(async move {
-            let answer = self.sent(deadline, work).await;
+            let response = self.send(deadline, work).await;
             let paused_until = self.state().paused_until;
             if let Some(until) = paused_until.filter(|until| Instant::now() < *until) {
                 tokio::time::sleep_until(until).await;
             }
-            self.stand_if_dead().await;
-            answer
+            self.hang_if_dead().await;
+            response
         })
     }
 
-    async fn stand_if_dead(&self) {
+    async fn hang_if_dead(&self) {
         let is_dead = self.state().is_dead;
         if is_dead {
             std::future::pending::<()>().await;
         }
     }
 
-    async fn sent<T: Send + 'static>(
+    async fn send<T: Send + 'static>(
         &self,
         deadline: Instant,
         work: BoxFuture<'static, Result<T, StoreError>>,
     ) -> Result<T, StoreError> {
-        self.stand_if_dead().await;
-        let Fate { request, answer, refused } = self.0.servers.fate();
+        self.hang_if_dead().await;
+        let Delivery { request, response, refused } = self.0.servers.delivery();
         if refused {
             tokio::time::sleep(Duration::from_millis(1)).await;
-            return Err(StoreError::new(StoreErrorKind::NotApplied, "no server took it"));
+            return Err(StoreError::new(StoreErrorKind::NotApplied, "request rejected"));
         }
         let (sender, receiver) = oneshot::channel();
-        let cut_off_until = self.state().cut_off_until;
-        if let Some(request) = request.filter(|_| cut_off_until <= Some(Instant::now())) {
-            // A task of its own: a request that was sent arrives, even if its client is gone.
+        let partitioned_until = self.state().partitioned_until;
+        if let Some(request) = request.filter(|_| partitioned_until <= Some(Instant::now())) {
+            // Use a separate task so that the request arrives even if the caller is dropped.
             runtime::spawn(async move {
                 tokio::time::sleep(request).await;
                 let done = work.await;
-                if let Some(answer) = answer {
-                    tokio::time::sleep(answer).await;
-                    // A client that has gone hears nothing.
+                if let Some(response) = response {
+                    tokio::time::sleep(response).await;
+                    // The caller may have stopped waiting.
                     drop(sender.send(done));
                 }
             });
@@ -124,8 +124,8 @@ impl SimulatedConnection {
         let until = deadline.min(Instant::now() + REQUEST_TIMEOUT);
         match tokio::time::timeout_at(until, receiver).await {
             Ok(Ok(done)) => done,
-            // A connection that is cut is noticed at once, one that is silent in time.
-            Ok(Err(_)) | Err(_) => Err(StoreError::new(StoreErrorKind::Unknown, "no answer came")),
+            // A closed connection fails immediately; a silent one times out.
+            Ok(Err(_)) | Err(_) => Err(StoreError::new(StoreErrorKind::Unknown, "no response")),
         }
     }
 }
@@ -164,7 +164,7 @@ impl Store for SimulatedConnection {
         })
     }
 
-    /// One of the rows that were there, or none: it asks a replica that may lag.
+    /// Reads from a replica that may lag, so the result may be stale or missing.
     fn peek<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -211,7 +211,7 @@ impl Store for SimulatedConnection {
         self.call(deadline, move |servers| async move {
             let inserted = servers.memory.insert(&name, &row, Instant::now()).await?;
             if inserted == Swapped::Applied {
-                servers.remember(&name).await;
+                servers.save_version(&name).await;
             }
             Ok(inserted)
         })
@@ -226,10 +226,10 @@ impl Store for SimulatedConnection {
     ) -> StoreFuture<'a, Swapped> {
         let servers = &self.0.servers;
         let panics = self.state().panics;
-        if panics > 0 && servers.chance.happens(panics) {
+        if panics > 0 && servers.rng.happens(panics) {
             servers.count("panic");
-            // No hook prints it: it is meant.
-            std::panic::resume_unwind(Box::new("the store panics, as it was told"));
+            // `resume_unwind` skips the panic hook, so injected panics are not printed.
+            std::panic::resume_unwind(Box::new("injected store panic"));
         }
         let (name, expected) = (name.clone(), *expected);
         self.call(
@@ -261,7 +261,7 @@ impl Store for SimulatedConnection {
         })
     }
 
-    /// One of the rows that were there: it asks a replica that may lag.
+    /// Reads from a replica that may lag, so the result may be stale or missing.
     fn peek_lease<'a>(
         &'a self,
         name: &'a SequenceName,

@@ -1,78 +1,82 @@
-//! What the clients and the operator of one simulation share.
+//! State shared by the clients and the operator of a simulation.
 
-use std::sync::{Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::chance::Chance;
-use super::paper::Ticks;
+use super::buffer::LogicalClock;
+use super::rng::Chance;
 use super::store::SimulatedStore;
+use crate::runtime::lock;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
-/// One simulated world.
 #[derive(Debug)]
-pub(super) struct World {
-    pub(super) chance: Chance,
+pub(super) struct Simulation {
+    pub(super) rng: Chance,
     pub(super) store: SimulatedStore,
-    pub(super) ticks: Ticks,
+    pub(super) clock: LogicalClock,
     pub(super) sequences: Vec<(SequenceName, Definition)>,
-    /// Until when things go wrong.
-    pub(super) heals: Instant,
-    notes: Mutex<Notes>,
+    /// When fault injection ends.
+    pub(super) heals_at: Instant,
+    state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
-struct Notes {
-    /// Timestamps that clients have told each other, by sequence.
-    told: Vec<(usize, LamportTimestamp)>,
+struct State {
+    /// Recently broadcast timestamps, each with the index of its sequence.
+    timestamps: Vec<(usize, LamportTimestamp)>,
     stuck: Vec<String>,
 }
 
-/// How many timestamps are remembered.
-const TOLD: usize = 16;
+const MAX_TIMESTAMPS: usize = 16;
 
-impl World {
+impl Simulation {
     pub(super) fn new(
-        chance: Chance,
+        rng: Chance,
         store: SimulatedStore,
         sequences: Vec<(SequenceName, Definition)>,
-        lasts: Duration,
+        duration: Duration,
     ) -> Self {
-        let (ticks, notes) = (Ticks::default(), Mutex::default());
-        Self { chance, store, ticks, sequences, heals: Instant::now() + lasts, notes }
+        let (clock, state) = (LogicalClock::default(), Mutex::default());
+        Self { rng, store, clock, sequences, heals_at: Instant::now() + duration, state }
     }
 
     pub(super) fn is_healed(&self) -> bool {
-        Instant::now() >= self.heals
+        Instant::now() >= self.heals_at
     }
 
-    fn notes(&self) -> MutexGuard<'_, Notes> {
-        self.notes.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
     }
 
-    /// A client sends its timestamp to all others.
-    pub(super) fn tell(&self, sequence: usize, timestamp: LamportTimestamp) {
-        let mut notes = self.notes();
-        if notes.told.len() == TOLD {
-            notes.told.remove(0);
+    /// Makes a timestamp available for other clients to observe.
+    pub(super) fn broadcast(&self, sequence: usize, timestamp: LamportTimestamp) {
+        let mut state = self.state();
+        if state.timestamps.len() == MAX_TIMESTAMPS {
+            state.timestamps.remove(0);
         }
-        notes.told.push((sequence, timestamp));
+        state.timestamps.push((sequence, timestamp));
     }
 
-    /// A timestamp that a client of this sequence has sent.
-    pub(super) fn hear(&self, sequence: usize) -> Option<LamportTimestamp> {
-        let told: Vec<_> =
-            self.notes().told.iter().filter(|(of, _)| *of == sequence).map(|(_, t)| *t).collect();
-        self.chance.of(&told).copied()
+    /// Returns a random recently broadcast timestamp of the sequence.
+    pub(super) fn receive(&self, sequence: usize) -> Option<LamportTimestamp> {
+        let timestamps: Vec<_> = self
+            .state()
+            .timestamps
+            .iter()
+            .filter(|(index, _)| *index == sequence)
+            .map(|(_, t)| *t)
+            .collect();
+        self.rng.choose(&timestamps).copied()
     }
 
-    /// Something does not go on that should.
-    pub(super) fn is_stuck(&self, what: String) {
-        self.notes().stuck.push(what);
+    /// Records a liveness failure.
+    pub(super) fn report_stuck(&self, message: String) {
+        self.state().stuck.push(message);
     }
 
     pub(super) fn stuck(&self) -> Vec<String> {
-        self.notes().stuck.clone()
+        self.state().stuck.clone()
     }
 }

@@ -1,12 +1,13 @@
-//! Whole worlds by chance: clients, an operator and a store that goes wrong, in virtual time.
+//! Deterministic simulation of clients, an operator and a faulty store in virtual time.
 //!
-//! [`run`] makes a world from a seed, lets it run with the library's real code, and judges its history by
-//! [`history::check`](crate::history::check()). The same seed gives the same world, to the byte. A seed that fails is
-//! run again alone: `cargo run --release -p lamport-seq-simulate -- --seed 42`.
+//! [`run`] derives a scenario from a seed, runs the real library code in it, and validates the
+//! recorded history with [`history::check`](crate::history::check()). The same seed produces a
+//! byte-identical history. To reproduce a failure, run
+//! `cargo run --release -p lamport-seq-simulate -- --seed 42`.
 //!
-//! Authors of stores and of clients can use the parts: [`SimulatedStore`] is a store with faults to order.
+//! You can also use [`SimulatedStore`] to inject faults into your own tests.
 //!
-//! # Example: an answer is lost
+//! # Example: lost responses
 //!
 //! ```
 //! use lamport_seq::testing::simulation::{Chance, Faults, SimulatedStore};
@@ -19,20 +20,20 @@
 //!     .create_if_missing(Definition::default())
 //!     .await?;
 //! store.set_faults(Faults { answer_lost: 500, ..Faults::default() });
-//! // Half of the answers never come. Ids do, though some of them may be burned.
+//! // Half of the responses are lost. The generator still issues IDs, but may burn some.
 //! assert!(sequence.next_id().await? >= 1);
 //! # Ok(())
 //! # }
 //! ```
 
-mod chance;
+mod buffer;
 mod client;
 mod connection;
+mod context;
 pub mod leases;
 mod operator;
-mod paper;
+mod rng;
 mod store;
-mod world;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -42,39 +43,39 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout_at};
 
-pub use self::chance::Chance;
+use self::buffer::SharedBuffer;
 pub use self::connection::SimulatedConnection;
+use self::context::Simulation;
 use self::operator::Operator;
-use self::paper::SharedBuffer;
+pub use self::rng::Chance;
 pub use self::store::{Faults, SimulatedStore};
-use self::world::World;
 use crate::history::{Options, Report, Source, check};
 use crate::values::{Definition, SequenceName};
 
-/// A world that has ended.
+/// The result of a sequence simulation.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Run {
-    /// The seed that it was made from.
+    /// The seed that reproduces this run.
     pub seed: u64,
-    /// What was written down, by client.
+    /// Each client's name and recorded history.
     pub histories: Vec<(String, Vec<u8>)>,
-    /// What the checkers say.
+    /// The result of checking the histories.
     pub report: Report,
-    /// Clients that got no id although everything had healed, and everything else that did not go on.
+    /// Liveness failures, such as a client that issued no ID after faults ended.
     pub stuck: Vec<String>,
-    /// How often what has gone wrong.
+    /// The number of times each fault was injected.
     pub happened: BTreeMap<&'static str, u64>,
 }
 
 impl Run {
-    /// Whether everything was as it must be.
+    /// Returns `true` if there was no safety violation or liveness failure.
     pub fn is_clean(&self) -> bool {
         self.report.is_clean() && self.stuck.is_empty()
     }
 }
 
-/// What is wrong, one thing a line.
+/// Lists the failures, one per line.
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         for violation in &self.report.violations {
@@ -87,87 +88,92 @@ impl fmt::Display for Run {
     }
 }
 
-/// Runs the world of a seed. It takes some milliseconds, and about a minute of virtual time.
+/// Runs the simulation for `seed`, covering about a minute of virtual time in milliseconds.
 ///
 /// # Panics
 ///
-/// If no runtime can be made.
+/// Panics if a Tokio runtime cannot be created.
 pub fn run(seed: u64) -> Run {
-    let (papers, mut stuck, happened) = in_virtual_time(simulate(seed));
-    let histories: Vec<_> = papers.into_iter().map(|(name, paper)| (name, paper.text())).collect();
+    let (buffers, mut stuck, happened) = in_virtual_time(simulate(seed));
+    let histories: Vec<_> =
+        buffers.into_iter().map(|(name, buffer)| (name, buffer.text())).collect();
     let source = |(name, text): &(String, Vec<u8>)| Source::bytes(name.clone(), text.clone());
     let sources: Vec<_> = histories.iter().map(source).collect();
     let report = check(&sources, Options::default()).unwrap_or_else(|error| {
-        stuck.push(format!("the history can't be judged: {error}"));
+        stuck.push(format!("cannot check the history: {error}"));
         Report::default()
     });
     Run { seed, histories, report, stuck, happened }
 }
 
-/// Runs a world on a clock of its own, which goes on when there is nothing else to do.
-fn in_virtual_time<T>(world: impl Future<Output = T>) -> T {
+/// Runs a future on a paused clock that advances whenever all tasks are idle.
+fn in_virtual_time<T>(sim: impl Future<Output = T>) -> T {
     let runtime =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    let Ok(runtime) = runtime else { panic!("no runtime can be made") };
-    runtime.block_on(world)
+    runtime.expect("failed to create a Tokio runtime").block_on(sim)
 }
 
-/// Waits until all tasks of a world have ended, and tells what they did not do.
-async fn finish(mut tasks: JoinSet<()>, end: Instant, tell: impl Fn(String)) {
+/// Waits for all tasks until `end`, and reports panics and hangs.
+async fn finish(mut tasks: JoinSet<()>, end: Instant, report: impl Fn(String)) {
     let all = async {
         while let Some(ended) = tasks.join_next().await {
             if let Err(error) = ended {
-                tell(format!("a task has panicked: {error}"));
+                report(format!("a task panicked: {error}"));
             }
         }
     };
     if timeout_at(end, all).await.is_err() {
-        tell("the world does not end".to_owned());
+        report("the simulation did not terminate".to_owned());
     }
 }
 
 async fn simulate(
     seed: u64,
 ) -> (Vec<(String, SharedBuffer)>, Vec<String>, BTreeMap<&'static str, u64>) {
-    let chance = Chance::new(seed);
-    let store = SimulatedStore::new(chance.clone());
-    let sequences = (0..chance.number(1..=2)).map(|number| sequence(&chance, number)).collect();
-    let lasts = chance.millis(5_000..=40_000);
-    let world = Arc::new(World::new(chance.clone(), store, sequences, lasts));
+    let rng = Chance::new(seed);
+    let store = SimulatedStore::new(rng.clone());
+    let sequences = (0..rng.number(1..=2)).map(|number| sequence(&rng, number)).collect();
+    let duration = rng.millis(5_000..=40_000);
+    let sim = Arc::new(Simulation::new(rng.clone(), store, sequences, duration));
 
-    let mut papers = vec![("operator".to_owned(), SharedBuffer::default())];
-    let recorder = papers[0].1.recorder("operator", chance.uuid(), &world.ticks);
+    let mut buffers = vec![("operator".to_owned(), SharedBuffer::default())];
+    let recorder = buffers[0].1.recorder("operator", rng.uuid(), &sim.clock);
     let recorder = match recorder {
         Ok(recorder) => recorder,
         Err(error) => {
-            return (papers, vec![format!("the operator can't record: {error}")], BTreeMap::new());
+            return (
+                buffers,
+                vec![format!("the operator cannot record: {error}")],
+                BTreeMap::new(),
+            );
         }
     };
-    let operator = Operator::new(world.clone(), recorder);
+    let operator = Operator::new(sim.clone(), recorder);
     if let Err(error) = operator.create().await {
-        world.is_stuck(format!("no sequence can be created: {error}"));
+        sim.report_stuck(format!("cannot create a sequence: {error}"));
     }
     let mut tasks = JoinSet::new();
-    tasks.spawn(operator::weather(world.clone()));
+    tasks.spawn(operator::inject_network_faults(sim.clone()));
     tasks.spawn(operator.work());
-    for number in 1..=chance.number(1..=4) {
-        let (name, paper) = (format!("client{number}"), SharedBuffer::default());
-        papers.push((name.clone(), paper.clone()));
-        tasks.spawn(client::live(world.clone(), name, paper));
+    for number in 1..=rng.number(1..=4) {
+        let (name, buffer) = (format!("client{number}"), SharedBuffer::default());
+        buffers.push((name.clone(), buffer.clone()));
+        tasks.spawn(client::run_client(sim.clone(), name, buffer));
     }
-    // Far beyond all bounds of the world.
-    finish(tasks, world.heals + Duration::from_secs(600), |what| world.is_stuck(what)).await;
-    (papers, world.stuck(), world.store.happened())
+    // This limit exceeds every timeout in the simulation, so only a hang reaches it.
+    finish(tasks, sim.heals_at + Duration::from_secs(600), |message| sim.report_stuck(message))
+        .await;
+    (buffers, sim.stuck(), sim.store.happened())
 }
 
-/// A sequence of any direction, stride and size.
-fn sequence(chance: &Chance, number: u64) -> (SequenceName, Definition) {
+/// Returns a sequence with a random direction, increment and size.
+fn sequence(rng: &Chance, number: u64) -> (SequenceName, Definition) {
     let strides = [1, 1, 1, 3, -1, -2, 10];
-    let stride = chance.of(&strides).copied().unwrap_or(1);
-    let mut builder = Definition::builder().increment_by(stride).strict(chance.happens(200));
-    // Some are so small that they come to their end.
-    if chance.happens(250) {
-        let ids = i64::try_from(chance.number(5..=300)).unwrap_or(5);
+    let stride = rng.choose(&strides).copied().unwrap_or(1);
+    let mut builder = Definition::builder().increment_by(stride).strict(rng.happens(200));
+    // Make some sequences small enough to be exhausted.
+    if rng.happens(250) {
+        let ids = i64::try_from(rng.number(5..=300)).unwrap_or(5);
         builder = if stride > 0 {
             builder.max_value(ids * stride)
         } else {
@@ -176,6 +182,5 @@ fn sequence(chance: &Chance, number: u64) -> (SequenceName, Definition) {
     }
     let definition = builder.build().unwrap_or_default();
     let name = SequenceName::try_from(format!("s{number}"));
-    let Ok(name) = name else { panic!("s{number} is a name") };
-    (name, definition)
+    (name.expect("the name is valid"), definition)
 }

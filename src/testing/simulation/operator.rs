@@ -1,75 +1,76 @@
-//! Changes of sequences while clients run: by an operator, and by accidents.
+//! Operator actions and fault injection for the sequence simulation.
 
 use std::sync::Arc;
 
 use tokio::time::Instant;
 
+use super::context::Simulation;
 use super::store::Faults;
-use super::world::World;
 use crate::catalog::{Advance, Catalog};
 use crate::error::Error;
 use crate::history::{Fault, Operation, Recorder};
 use crate::store::{Row, StoreHandle};
 use crate::values::{LamportTimestamp, SequenceName};
 
-/// Accidents that happen to rows. Nothing is promised of ids across the first two.
+/// An event that disrupts a row. Uniqueness is not guaranteed across a restore or plain write.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Accident {
+pub(super) enum Disaster {
     Restore,
     PlainWrite,
     Deletion,
     Drop,
 }
 
-const ACCIDENTS: [Accident; 4] =
-    [Accident::Restore, Accident::PlainWrite, Accident::Deletion, Accident::Drop];
+const DISASTERS: [Disaster; 4] =
+    [Disaster::Restore, Disaster::PlainWrite, Disaster::Deletion, Disaster::Drop];
 
 pub(super) struct Operator {
-    world: Arc<World>,
+    sim: Arc<Simulation>,
     recorder: Recorder,
     catalog: Catalog,
 }
 
 impl Operator {
-    pub(super) fn new(world: Arc<World>, recorder: Recorder) -> Self {
-        let catalog = catalog(&world, &recorder);
-        Self { world, recorder, catalog }
+    pub(super) fn new(sim: Arc<Simulation>, recorder: Recorder) -> Self {
+        let catalog = catalog(&sim, &recorder);
+        Self { sim, recorder, catalog }
     }
 
-    /// A catalog on a new handle: one that has stopped stays so.
+    /// Returns a catalog on a new store handle, since a stop is permanent for its handle.
     fn fresh_catalog(&self) -> Catalog {
-        catalog(&self.world, &self.recorder)
+        catalog(&self.sim, &self.recorder)
     }
 
-    /// Every sequence is created while nothing goes wrong yet.
+    /// Creates all sequences. Runs before fault injection starts.
     pub(super) async fn create(&self) -> Result<(), Error> {
-        for (name, definition) in &self.world.sequences {
+        for (name, definition) in &self.sim.sequences {
             self.catalog.create(name.clone(), *definition).await?;
         }
         Ok(())
     }
 
-    /// Advances, widens and has accidents now and then, until the world heals.
+    /// Advances, widens or disrupts sequences at random intervals until faults end.
     pub(super) async fn work(self) {
-        let world = self.world.clone();
-        let chance = &world.chance;
-        // In most worlds, nothing happens that a client has to stop for.
-        let mut accidents = [0, 0, 0, 1, 1, 2][usize::try_from(chance.number(0..=5)).unwrap_or(0)];
+        let sim = self.sim.clone();
+        let rng = &sim.rng;
+        // Half of the runs have no disasters, so that no client has a reason to stop.
+        let mut disasters = [0, 0, 0, 1, 1, 2][usize::try_from(rng.number(0..=5)).unwrap_or(0)];
         let mut deleted = false;
         loop {
-            tokio::time::sleep(chance.millis(500..=8000)).await;
-            if world.is_healed() {
+            tokio::time::sleep(rng.millis(500..=8000)).await;
+            if sim.is_healed() {
                 return;
             }
-            let Some((name, _)) = chance.of(&world.sequences) else { return };
-            if accidents > 0 && chance.happens(400) {
-                accidents -= 1;
-                let Some(accident) = chance.of(&ACCIDENTS) else { return };
-                // A row that is lost while an insertion of it is under way comes back (docs/design.md, S6).
-                if *accident != Accident::Deletion || !std::mem::replace(&mut deleted, true) {
-                    self.have(*accident, name).await;
+            let Some((name, _)) = rng.choose(&sim.sequences) else { return };
+            if disasters > 0 && rng.happens(400) {
+                disasters -= 1;
+                let Some(disaster) = rng.choose(&DISASTERS) else { return };
+                // Delete at most once. A delayed insert from recreation could undo a second
+                // deletion, which is a known limitation of S6.
+                if *disaster != Disaster::Deletion || !std::mem::replace(&mut deleted, true) {
+                    self.inject(*disaster, name).await;
                 }
-            } else if chance.happens(700) {
+            } else if rng.happens(700) {
                 self.advance(name).await;
             } else {
                 self.widen(name).await;
@@ -81,58 +82,58 @@ impl Operator {
         self.recorder.nemesis(fault, Some(name.as_str()), None)
     }
 
-    async fn have(&self, accident: Accident, name: &SequenceName) {
-        let store = &self.world.store;
+    async fn inject(&self, disaster: Disaster, name: &SequenceName) {
+        let store = &self.sim.store;
         let past = store.past(name);
         let Some(last) = past.last() else { return };
-        match accident {
-            Accident::Restore => {
-                let Some(row) = self.world.chance.of(&past) else { return };
+        match disaster {
+            Disaster::Restore => {
+                let Some(row) = self.sim.rng.choose(&past) else { return };
                 let fault = self.fault(&Fault::Restore, name);
                 store.restore(name, *row);
                 fault.ok();
             }
-            Accident::PlainWrite => {
+            Disaster::PlainWrite => {
                 // Later writes are shadowed.
                 let fault = self.fault(&Fault::PlainWrite, name);
-                store.write_plainly(name, self.another(last));
+                store.write_plainly(name, self.perturb(last));
                 fault.ok();
             }
-            Accident::Deletion => {
+            Disaster::Deletion => {
                 let fault = self.fault(&Fault::RowDeleted, name);
                 store.delete(name);
                 fault.ok();
-                self.bring_back(name, &past).await;
+                self.recreate(name, &past).await;
             }
-            Accident::Drop => {
+            Disaster::Drop => {
                 let fault = self.fault(&Fault::Drop, name);
                 match self.fresh_catalog().drop(name.clone()).await {
                     Ok(_) => fault.ok(),
-                    // It may yet come.
-                    Err(_) => fault.info("no answer"),
+                    // The drop may still be applied.
+                    Err(_) => fault.info("no response"),
                 }
-                self.bring_back(name, &past).await;
+                self.recreate(name, &past).await;
             }
         }
     }
 
-    /// The same row, a little further on or back, or in other hands.
-    fn another(&self, row: &Row) -> Row {
+    /// Returns `row` with a new node and a slightly lower, equal or higher value.
+    fn perturb(&self, row: &Row) -> Row {
         let moved = row.timestamp.value
-            + [-7, 0, 9][usize::try_from(self.world.chance.number(0..=2)).unwrap_or(0)];
-        Row { timestamp: LamportTimestamp::new(moved, self.world.chance.uuid()), ..*row }
+            + [-7, 0, 9][usize::try_from(self.sim.rng.number(0..=2)).unwrap_or(0)];
+        Row { timestamp: LamportTimestamp::new(moved, self.sim.rng.uuid()), ..*row }
     }
 
-    /// Perhaps the sequence is brought back, beyond all that was ever reserved.
-    async fn bring_back(&self, name: &SequenceName, past: &[Row]) {
-        tokio::time::sleep(self.world.chance.millis(0..=10_000)).await;
-        let Some(furthest) = past.last() else { return };
-        let definition = furthest.definition();
+    /// With 70% probability, recreates the sequence beyond every ID that was ever reserved.
+    async fn recreate(&self, name: &SequenceName, past: &[Row]) {
+        tokio::time::sleep(self.sim.rng.millis(0..=10_000)).await;
+        let Some(latest) = past.last() else { return };
+        let definition = latest.definition();
         let reserved =
-            self.world.store.past(name).iter().fold(furthest.timestamp.value, |all, row| {
+            self.sim.store.past(name).iter().fold(latest.timestamp.value, |all, row| {
                 definition.furthest(all, row.timestamp.value)
             });
-        if self.world.chance.happens(300) || definition.remaining(reserved) < 2 {
+        if self.sim.rng.happens(300) || definition.remaining(reserved) < 2 {
             return;
         }
         let advance = Advance::above(reserved).recreate(definition).max_jump(u64::MAX);
@@ -140,23 +141,23 @@ impl Operator {
             let fault = self.fault(&Fault::Recreate, name);
             match self.fresh_catalog().advance(name.clone(), advance).await {
                 Ok(_) => return fault.ok(),
-                Err(_) => fault.info("no answer"),
+                Err(_) => fault.info("no response"),
             }
         }
     }
 
     async fn advance(&self, name: &SequenceName) {
-        let Some(row) = self.world.store.past(name).last().copied() else { return };
+        let Some(row) = self.sim.store.past(name).last().copied() else { return };
         let definition = row.definition();
-        let ids = self.world.chance.number(1..=40).min(definition.remaining(row.timestamp.value));
+        let ids = self.sim.rng.number(1..=40).min(definition.remaining(row.timestamp.value));
         let Some(range) = definition.ids_after(row.timestamp.value, ids) else { return };
         let advance = Advance::above(range.last()).max_jump(u64::MAX);
-        // Under faults it may fail; the recorder has what it did.
+        // Failures are expected under faults; the history records the outcome.
         drop(self.catalog.advance(name.clone(), advance).await);
     }
 
     async fn widen(&self, name: &SequenceName) {
-        let Some(row) = self.world.store.past(name).last().copied() else { return };
+        let Some(row) = self.sim.store.past(name).last().copied() else { return };
         let definition = row.definition();
         let (min, max) = (definition.min_value(), definition.max_value());
         let wider = (min.saturating_sub(50), max.saturating_add(50));
@@ -164,41 +165,40 @@ impl Operator {
     }
 }
 
-/// A catalog on a handle of its own.
-fn catalog(world: &World, recorder: &Recorder) -> Catalog {
-    let handle = StoreHandle::new(world.store.connect());
-    Catalog::new(&handle).record(recorder).entropy(Arc::new(world.chance.clone()))
+fn catalog(sim: &Simulation, recorder: &Recorder) -> Catalog {
+    let handle = StoreHandle::new(sim.store.connect());
+    Catalog::new(&handle).record(recorder).entropy(Arc::new(sim.rng.clone()))
 }
 
-/// Weather: what goes wrong with calls, for a while each.
-pub(super) async fn weather(world: Arc<World>) {
-    let chance = &world.chance;
+/// Varies the rates of lost, delayed and rejected calls until faults end.
+pub(super) async fn inject_network_faults(sim: Arc<Simulation>) {
+    let rng = &sim.rng;
     loop {
-        let often = u32::try_from(chance.number(5..=200)).unwrap_or_default();
-        let calm = Faults::default();
-        let faults = match chance.number(0..=6) {
-            0 => calm,
-            1 => Faults { request_lost: often, ..calm },
-            2 => Faults { answer_lost: often, ..calm },
-            3 => Faults { late: often, answer_lost: often, ..calm },
-            4 => Faults { slow: often * 2, ..calm },
-            5 => Faults { refused: often * 2, ..calm },
+        let rate = u32::try_from(rng.number(5..=200)).unwrap_or_default();
+        let none = Faults::default();
+        let faults = match rng.number(0..=6) {
+            0 => none,
+            1 => Faults { request_lost: rate, ..none },
+            2 => Faults { answer_lost: rate, ..none },
+            3 => Faults { late: rate, answer_lost: rate, ..none },
+            4 => Faults { slow: rate * 2, ..none },
+            5 => Faults { refused: rate * 2, ..none },
             _ => Faults {
-                request_lost: often / 4,
-                answer_lost: often / 4,
-                late: often / 4,
-                slow: often / 4,
-                refused: often / 4,
+                request_lost: rate / 4,
+                answer_lost: rate / 4,
+                late: rate / 4,
+                slow: rate / 4,
+                refused: rate / 4,
             },
         };
-        world.store.set_faults(faults);
-        if chance.happens(150) {
-            world.store.go_away(Instant::now() + chance.millis(100..=15_000));
+        sim.store.set_faults(faults);
+        if rng.happens(150) {
+            sim.store.go_away(Instant::now() + rng.millis(100..=15_000));
         }
-        let until = Instant::now() + chance.millis(200..=6000);
-        tokio::time::sleep_until(until.min(world.heals)).await;
-        if world.is_healed() {
-            world.store.heal();
+        let until = Instant::now() + rng.millis(200..=6000);
+        tokio::time::sleep_until(until.min(sim.heals_at)).await;
+        if sim.is_healed() {
+            sim.store.heal();
             return;
         }
     }

@@ -1,43 +1,42 @@
-//! Everything that is left to chance, from one seed.
+//! The single source of randomness in a simulation.
 
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use uuid::Uuid;
 
-use crate::runtime::Entropy;
+use crate::runtime::{Entropy, lock};
 
-/// A source of chance that gives the same for the same seed. Clones draw from one source.
+/// A seeded, deterministic random number generator. Clones share its state.
 #[derive(Clone, Debug)]
+#[doc(alias = "SeededRng")]
 pub struct Chance(Arc<Mutex<fastrand::Rng>>);
 
 impl Chance {
-    /// The chance of this seed.
+    /// Creates a generator from `seed`.
     pub fn new(seed: u64) -> Self {
         Self(Arc::new(Mutex::new(fastrand::Rng::with_seed(seed))))
     }
 
     fn draw<T>(&self, draw: impl FnOnce(&mut fastrand::Rng) -> T) -> T {
-        draw(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+        draw(&mut lock(&self.0))
     }
 
-    /// A number of the range.
+    /// Returns a uniformly distributed number in `range`.
     pub fn number(&self, range: RangeInclusive<u64>) -> u64 {
         self.draw(|rng| rng.u64(range))
     }
 
-    /// Whether something happens that happens so many times in a thousand.
-    pub fn happens(&self, in_a_thousand: u32) -> bool {
-        self.draw(|rng| rng.u32(0..1000)) < in_a_thousand
+    /// Returns `true` with a probability of `per_mille` / 1000.
+    pub fn happens(&self, per_mille: u32) -> bool {
+        self.draw(|rng| rng.u32(0..1000)) < per_mille
     }
 
-    /// One of the list.
-    pub(super) fn of<'a, T>(&self, list: &'a [T]) -> Option<&'a T> {
+    pub(super) fn choose<'a, T>(&self, list: &'a [T]) -> Option<&'a T> {
         self.draw(|rng| rng.choice(list))
     }
 
-    /// A time of so many milliseconds.
     pub(super) fn millis(&self, range: RangeInclusive<u64>) -> Duration {
         Duration::from_millis(self.number(range))
     }

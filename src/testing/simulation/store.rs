@@ -1,171 +1,172 @@
-//! Servers whose rows and network go wrong by chance, in virtual time.
+//! A store with seeded fault injection.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::chance::Chance;
 use super::connection::SimulatedConnection;
+use super::rng::Chance;
+use crate::runtime::lock;
 use crate::store::{Change, LeaseChange, LeaseRow, Row, Store as _, StoreError, Swapped};
 use crate::testing::MemoryStore;
 use crate::values::SequenceName;
 
-/// How long a connection waits for an answer, if the caller does not give up before.
+/// How long a connection waits for a response, unless the caller's deadline is earlier.
 pub(super) const REQUEST_TIMEOUT: Duration = Duration::from_secs(2);
 
-/// How often, in a thousand calls, something goes wrong with one.
+/// The probability of each fault, in occurrences per 1,000 calls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Faults {
     /// The request never arrives.
     pub request_lost: u32,
-    /// It is carried out, and the answer never arrives.
+    /// The request is executed, but the response is lost.
     pub answer_lost: u32,
-    /// It is carried out so late that the caller has given up and may have read the row meanwhile.
+    /// The request is executed after it has timed out, possibly after the caller has read the row.
     pub late: u32,
-    /// It takes long, and may come to the caller's deadline.
+    /// The request is slow and may exceed the caller's deadline.
     pub slow: u32,
-    /// A server says that it was not carried out, which is true.
+    /// The request is rejected without being executed.
     pub refused: u32,
 }
 
-/// A cluster of servers, simulated: what they hold, and what goes wrong. Clones share it.
+/// A simulated cluster with configurable faults. Clones share its state.
 ///
-/// It runs on one thread with tokio's paused clock, and is the same for the same seed. A client talks to it through a
-/// [`SimulatedConnection`] of its own.
+/// The store is deterministic for a given seed when it runs on one thread with Tokio's clock
+/// paused. Each client uses its own [`SimulatedConnection`].
 #[derive(Clone, Debug)]
 pub struct SimulatedStore(Arc<Servers>);
 
 #[derive(Debug)]
 pub(super) struct Servers {
     pub(super) memory: MemoryStore,
-    pub(super) chance: Chance,
-    weather: Mutex<Weather>,
+    pub(super) rng: Chance,
+    state: Mutex<FaultState>,
 }
 
 #[derive(Debug, Default)]
-struct Weather {
+struct FaultState {
     faults: Faults,
-    away_until: Option<Instant>,
-    /// Every row that was ever there: what a replica may show that lags, and what a backup may hold.
+    outage_until: Option<Instant>,
+    /// Every version of each row, used for stale reads and restores.
     past: BTreeMap<SequenceName, Vec<Row>>,
     past_leases: BTreeMap<SequenceName, Vec<LeaseRow>>,
-    /// Rows that a plain write from the future has shadowed: conditional writes are applied, and don't show.
+    /// Rows with a future timestamp. Swaps on them report `Applied` but have no visible effect.
     shadowed: BTreeSet<SequenceName>,
     happened: BTreeMap<&'static str, u64>,
-    /// Whether slow calls may be slow on their way back, too.
-    has_slow_answers: bool,
+    /// Whether a slow call may delay its response instead of its request.
+    slow_responses: bool,
 }
 
 impl SimulatedStore {
-    /// An empty store without faults.
-    pub fn new(chance: Chance) -> Self {
-        let (memory, weather) = (MemoryStore::new(), Mutex::default());
-        Self(Arc::new(Servers { memory, chance, weather }))
+    /// Creates an empty store without faults.
+    pub fn new(rng: Chance) -> Self {
+        let (memory, state) = (MemoryStore::new(), Mutex::default());
+        Self(Arc::new(Servers { memory, rng, state }))
     }
 
-    /// A connection for one client.
+    /// Creates a connection for one client.
     pub fn connect(&self) -> SimulatedConnection {
         SimulatedConnection::to(self.0.clone())
     }
 
-    /// What goes wrong from now on.
+    /// Sets the fault rates for subsequent calls.
     pub fn set_faults(&self, faults: Faults) {
-        self.0.weather().faults = faults;
+        self.0.state().faults = faults;
     }
 
-    /// From now on, half of the slow calls are carried out at once, and their answers are late.
-    pub(super) fn slow_answers(&self) {
-        self.0.weather().has_slow_answers = true;
+    /// Makes half of the slow calls execute promptly and delay their response instead.
+    pub(super) fn enable_slow_responses(&self) {
+        self.0.state().slow_responses = true;
     }
 
-    /// No server answers before `until`.
+    /// Simulates a total outage that lasts until `until`.
     pub fn go_away(&self, until: Instant) {
-        let mut weather = self.0.weather();
-        weather.away_until = Some(until);
-        weather.count("outage");
+        let mut state = self.0.state();
+        state.outage_until = Some(until);
+        state.count("outage");
     }
 
-    /// Nothing goes wrong any more. What was done to rows stays.
+    /// Ends all network faults and outages. Damaged rows are not repaired.
     pub fn heal(&self) {
-        let mut weather = self.0.weather();
-        weather.faults = Faults::default();
-        weather.away_until = None;
+        let mut state = self.0.state();
+        state.faults = Faults::default();
+        state.outage_until = None;
     }
 
-    /// The rows that there ever were of this name, in order; the last is the one that is there now.
+    /// Returns every version of a sequence's row, oldest first.
     pub fn past(&self, name: &SequenceName) -> Vec<Row> {
         self.0.past(name)
     }
 
-    /// Sets the row back to one that was there: a restore.
+    /// Replaces the row with an earlier version, simulating a restore from backup.
     pub fn restore(&self, name: &SequenceName, row: Row) {
         self.0.tamper(name, Some(row));
     }
 
-    /// Takes the row away: a `DELETE`, a `TRUNCATE`, a TTL.
+    /// Removes the row, simulating `DELETE`, `TRUNCATE` or an expired TTL.
     pub fn delete(&self, name: &SequenceName) {
         self.0.tamper(name, None);
     }
 
-    /// Writes the row without a condition and with a timestamp of the future, which shadows all later writes.
+    /// Simulates an unconditional write with a future timestamp, which shadows all later writes.
     pub fn write_plainly(&self, name: &SequenceName, row: Row) {
-        self.0.weather().shadowed.insert(name.clone());
+        self.0.state().shadowed.insert(name.clone());
         self.0.tamper(name, Some(row));
     }
 
-    /// The rows that there ever were of this lease, in order.
+    /// Returns every version of a lease's row, oldest first.
     pub fn past_leases(&self, name: &SequenceName) -> Vec<LeaseRow> {
         self.0.past_leases(name)
     }
 
-    /// Takes the row of a lease away, or sets it back to one that was there.
+    /// Replaces a lease's row with an earlier version, or deletes it if `row` is `None`.
     pub fn tamper_lease(&self, name: &SequenceName, row: Option<LeaseRow>) {
         self.0.count(if row.is_some() { "row of a lease restored" } else { "row of a lease lost" });
         self.0.memory.tamper_lease(name, row);
     }
 
-    /// How often what has gone wrong.
+    /// Returns the number of times each fault was injected.
     pub fn happened(&self) -> BTreeMap<&'static str, u64> {
-        self.0.weather().happened.clone()
+        self.0.state().happened.clone()
     }
 }
 
-impl Weather {
-    fn count(&mut self, what: &'static str) {
-        *self.happened.entry(what).or_default() += 1;
+impl FaultState {
+    fn count(&mut self, event: &'static str) {
+        *self.happened.entry(event).or_default() += 1;
     }
 }
 
 impl Servers {
-    fn weather(&self) -> MutexGuard<'_, Weather> {
-        self.weather.lock().unwrap_or_else(PoisonError::into_inner)
+    fn state(&self) -> MutexGuard<'_, FaultState> {
+        lock(&self.state)
     }
 
-    pub(super) fn count(&self, what: &'static str) {
-        self.weather().count(what);
+    pub(super) fn count(&self, event: &'static str) {
+        self.state().count(event);
     }
 
     pub(super) fn past(&self, name: &SequenceName) -> Vec<Row> {
-        self.weather().past.get(name).cloned().unwrap_or_default()
+        self.state().past.get(name).cloned().unwrap_or_default()
     }
 
     pub(super) fn past_leases(&self, name: &SequenceName) -> Vec<LeaseRow> {
-        self.weather().past_leases.get(name).cloned().unwrap_or_default()
+        self.state().past_leases.get(name).cloned().unwrap_or_default()
     }
 
     fn tamper(&self, name: &SequenceName, row: Option<Row>) {
         self.memory.tamper(name, row);
         if let Some(row) = row {
-            self.weather().past.entry(name.clone()).or_default().push(row);
+            self.state().past.entry(name.clone()).or_default().push(row);
         }
     }
 
-    /// Keeps what a write has made of a row.
-    pub(super) async fn remember(&self, name: &SequenceName) {
+    /// Appends the current row to its version history.
+    pub(super) async fn save_version(&self, name: &SequenceName) {
         if let Ok(Some(row)) = self.memory.read(name, Instant::now()).await {
-            self.weather().past.entry(name.clone()).or_default().push(row);
+            self.state().past.entry(name.clone()).or_default().push(row);
         }
     }
 
@@ -176,15 +177,15 @@ impl Servers {
         change: Change,
     ) -> Result<Swapped, StoreError> {
         let now = Instant::now();
-        if self.weather().shadowed.contains(name) {
+        if self.state().shadowed.contains(name) {
             let row = self.memory.read(name, now).await?;
             let admitted = row.is_some_and(|row| row.admits(change, expected));
-            let unless = Swapped::NotApplied { found: row.map(|row| row.timestamp) };
-            return Ok(if admitted { Swapped::Applied } else { unless });
+            let rejected = Swapped::NotApplied { found: row.map(|row| row.timestamp) };
+            return Ok(if admitted { Swapped::Applied } else { rejected });
         }
         let swapped = self.memory.swap(name, expected, change, now).await?;
         if swapped == Swapped::Applied {
-            self.remember(name).await;
+            self.save_version(name).await;
         }
         Ok(swapped)
     }
@@ -197,60 +198,62 @@ impl Servers {
         let now = Instant::now();
         let swapped = self.memory.swap_lease(name, change, now).await?;
         if let (Swapped::Applied, Some(row)) = (swapped, self.memory.read_lease(name, now).await?) {
-            self.weather().past_leases.entry(name.clone()).or_default().push(row);
+            self.state().past_leases.entry(name.clone()).or_default().push(row);
         }
         Ok(swapped)
     }
 
-    /// How many writes a replica lags behind that is asked alone.
+    /// Picks the number of writes by which a single replica lags.
     pub(super) fn lag(&self) -> usize {
-        let lag = if self.chance.happens(300) { self.chance.number(1..=5) } else { 0 };
+        let lag = if self.rng.happens(300) { self.rng.number(1..=5) } else { 0 };
         usize::try_from(lag).unwrap_or_default()
     }
 
-    /// What becomes of one call: how long the request is under way, and how long the answer, if it comes.
-    pub(super) fn fate(&self) -> Fate {
-        let mut weather = self.weather();
-        let Faults { request_lost, answer_lost, late, slow, refused } = weather.faults;
-        let short = || self.chance.millis(0..=5);
-        if weather.away_until.is_some_and(|until| Instant::now() < until) {
-            let lost = Fate { request: None, answer: None, refused: false };
-            return if self.chance.happens(500) { lost } else { Fate { refused: true, ..lost } };
+    /// Picks the delays and faults of one call.
+    pub(super) fn delivery(&self) -> Delivery {
+        let mut state = self.state();
+        let Faults { request_lost, answer_lost, late, slow, refused } = state.faults;
+        let short = || self.rng.millis(0..=5);
+        if state.outage_until.is_some_and(|until| Instant::now() < until) {
+            let lost = Delivery { request: None, response: None, refused: false };
+            return if self.rng.happens(500) { lost } else { Delivery { refused: true, ..lost } };
         }
-        let happens = |weather: &mut Weather, what, chance| {
-            let happens = chance > 0 && self.chance.happens(chance);
+        let happens = |state: &mut FaultState, event, rate| {
+            let happens = rate > 0 && self.rng.happens(rate);
             if happens {
-                weather.count(what);
+                state.count(event);
             }
             happens
         };
-        if happens(&mut weather, "refused", refused) {
-            return Fate { request: None, answer: None, refused: true };
+        if happens(&mut state, "refused", refused) {
+            return Delivery { request: None, response: None, refused: true };
         }
-        if happens(&mut weather, "request lost", request_lost) {
-            return Fate { request: None, answer: None, refused: false };
+        if happens(&mut state, "request lost", request_lost) {
+            return Delivery { request: None, response: None, refused: false };
         }
-        let mut fate = Fate { request: Some(short()), answer: Some(short()), refused: false };
-        if happens(&mut weather, "answer lost", answer_lost) {
-            fate.answer = None;
+        let mut delivery =
+            Delivery { request: Some(short()), response: Some(short()), refused: false };
+        if happens(&mut state, "answer lost", answer_lost) {
+            delivery.response = None;
         }
-        if happens(&mut weather, "late", late) {
-            fate.request = Some(REQUEST_TIMEOUT + self.chance.millis(0..=8000));
-        } else if happens(&mut weather, "slow", slow) {
-            let time = Some(self.chance.millis(20..=2500));
-            if weather.has_slow_answers && self.chance.happens(500) {
-                fate.answer = fate.answer.and(time);
+        if happens(&mut state, "late", late) {
+            delivery.request = Some(REQUEST_TIMEOUT + self.rng.millis(0..=8000));
+        } else if happens(&mut state, "slow", slow) {
+            let time = Some(self.rng.millis(20..=2500));
+            if state.slow_responses && self.rng.happens(500) {
+                delivery.response = delivery.response.and(time);
             } else {
-                fate.request = time;
+                delivery.request = time;
             }
         }
-        fate
+        delivery
     }
 }
 
+/// The delays of a request and its response. `None` means that the message is lost.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Fate {
+pub(super) struct Delivery {
     pub(super) request: Option<Duration>,
-    pub(super) answer: Option<Duration>,
+    pub(super) response: Option<Duration>,
     pub(super) refused: bool,
 }

@@ -1,4 +1,4 @@
-//! The file that `--config` names.
+//! Fuzzes the `--config` file parser.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

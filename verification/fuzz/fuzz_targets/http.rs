@@ -1,4 +1,4 @@
-//! The path, the query and the password of a request: what a client sends never panics.
+//! Fuzzes the parsing of HTTP paths, queries and `Authorization` headers.
 
 #![no_main]
 

@@ -1,4 +1,4 @@
-//! The list of columns that `csv:FILE` names.
+//! Fuzzes the column list parser of the `csv:FILE` migration source.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

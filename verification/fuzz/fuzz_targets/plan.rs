@@ -1,4 +1,4 @@
-//! The plan of a migration.
+//! Fuzzes the migration plan parser.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

@@ -1,7 +1,7 @@
-//! What PostgreSQL clients send.
+//! Fuzzes the PostgreSQL wire protocol decoder.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    // A message has a kind and a length.
+    // Every message takes at least five bytes: a type and a length.
     assert!(lamport_seq_serve::fuzzing::postgres(bytes) <= bytes.len() / 5);
 });

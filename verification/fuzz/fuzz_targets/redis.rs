@@ -1,4 +1,4 @@
-//! What Redis clients send to `lseq serve`.
+//! Fuzzes the Redis protocol decoder.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {

@@ -1,4 +1,4 @@
-//! SQL of PostgreSQL clients.
+//! Fuzzes the SQL parser of the PostgreSQL endpoint.
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|text: &str| {

@@ -1,13 +1,14 @@
-//! `--store` and `LSEQ_STORE`.
+//! Fuzzes the parsers for store URLs and durations.
 #![no_main]
 
 use lamport_seq::store::{address, cql::CqlOptions};
 use lamport_seq::text::is_hidden;
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    if let Ok(meant) = address(text) {
-        // No file has such a name where this runs, so that nothing is taken but what can be seen.
-        assert!(!meant.chars().any(is_hidden), "{meant:?}");
-        drop(CqlOptions::from_url(&meant));
+    drop(lamport_seq::text::duration(text));
+    if let Ok(url) = address(text) {
+        // Invisible characters are only accepted in the name of an existing file.
+        assert!(!url.chars().any(is_hidden), "{url:?}");
+        drop(CqlOptions::from_url(&url));
     }
 });

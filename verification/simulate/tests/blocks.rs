@@ -1,13 +1,12 @@
-//! The drawing in docs/performance.md is what the library does.
+//! Checks that `docs/blocks.svg` matches the library's block sizing.
 
 use std::process::Command;
 
 #[test]
-fn the_drawing_of_blocks_is_current() {
-    let drawn = Command::new(env!("CARGO_BIN_EXE_blocks")).output().expect("the program runs");
-    let kept = include_bytes!("../../../docs/blocks.svg");
+fn the_block_size_chart_is_current() {
+    let output = Command::new(env!("CARGO_BIN_EXE_blocks")).output().unwrap();
     assert!(
-        drawn.status.success() && drawn.stdout == kept,
-        "draw it again: cargo run --release -p lamport-seq-simulate --bin blocks > docs/blocks.svg"
+        output.status.success() && output.stdout == include_bytes!("../../../docs/blocks.svg"),
+        "regenerate: cargo run --release -p lamport-seq-simulate --bin blocks > docs/blocks.svg"
     );
 }

@@ -1,16 +1,17 @@
-//! Worlds with a lease: machines whose clocks drift, holders that stand still and wake up, rows that are lost.
+//! Deterministic simulation of a lease under clock drift, pauses, crashes and lost rows.
 //!
-//! [`run`] makes a world from a seed, lets it run with the library's real code, and judges it:
+//! [`run`] derives a scenario from a seed, runs the real lease code in it, and checks that:
 //!
-//! - The resource that the lease protects accepts no write of a holder of the past, and loses none. Always.
-//! - No token is given twice. Always.
-//! - No two clients hold the lease at one time, but for one ttl after its row was lost, restored or broken.
-//! - No lease is taken from a holder that has time left, but by such an accident.
-//! - When all is well again, every client gets the lease.
+//! - The protected resource never accepts a stale write or loses an update.
+//! - No fencing token is issued twice.
+//! - At most one client holds the lease, except for one TTL after its row is lost, restored or
+//!   forcibly released.
+//! - An unexpired lease is never taken over, except after one of those events.
+//! - Every client can acquire the lease once faults end.
 
 mod client;
-mod judge;
-mod operator;
+mod monitor;
+mod nemesis;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -20,99 +21,102 @@ use std::time::Duration;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use self::judge::Judge;
+use self::monitor::Monitor;
 use super::{Chance, SimulatedStore, finish, in_virtual_time};
 use crate::testing::{Clock, SimulatedClock};
 use crate::values::SequenceName;
 
-/// A world with a lease that has ended.
+/// The result of a lease simulation.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Run {
-    /// The seed that it was made from.
+    /// The seed that reproduces this run.
     pub seed: u64,
-    /// What must not be, in words.
+    /// A description of each invariant violation.
     pub violations: Vec<String>,
-    /// How often what has happened.
+    /// The number of occurrences of each fault and event.
     pub happened: BTreeMap<&'static str, u64>,
 }
 
 impl Run {
-    /// Whether everything was as it must be.
+    /// Returns `true` if no invariant was violated.
     pub fn is_clean(&self) -> bool {
         self.violations.is_empty()
     }
 }
 
-/// What is wrong, one thing a line.
+/// Lists the violations, one per line.
 impl fmt::Display for Run {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        self.violations.iter().try_for_each(|what| writeln!(f, "seed {}: {what}", self.seed))
+        self.violations.iter().try_for_each(|message| writeln!(f, "seed {}: {message}", self.seed))
     }
 }
 
-/// What the clients and the operator of one world share.
+/// State shared by the clients and the operator.
 #[derive(Debug)]
-struct World {
-    chance: Chance,
+struct Simulation {
+    rng: Chance,
     store: SimulatedStore,
     lease: SequenceName,
-    judge: Judge,
-    began: Instant,
-    /// Until when things go wrong.
-    heals: Instant,
-    /// Whether rows are lost. Then all clocks show the same time of day: tokens go by it.
-    has_accidents: bool,
+    monitor: Monitor,
+    start: Instant,
+    /// When fault injection ends.
+    heals_at: Instant,
+    /// Whether the row may be lost or restored. If so, wall clocks are kept in sync, because unique
+    /// tokens then depend on them (L8).
+    has_disasters: bool,
 }
 
-impl World {
+impl Simulation {
     fn is_healed(&self) -> bool {
-        Instant::now() >= self.heals
+        Instant::now() >= self.heals_at
     }
 
-    /// The clock of a new machine, which is right.
+    /// Returns an accurate clock for a new machine.
     fn clock(&self) -> Arc<SimulatedClock> {
         let clock = SimulatedClock::new();
-        clock.set_time_of_day(clock.time_of_day() + self.began.elapsed());
+        clock.set_time_of_day(clock.time_of_day() + self.start.elapsed());
         Arc::new(clock)
     }
 }
 
-/// Runs the world of a seed. It takes some milliseconds, and some minutes of virtual time.
+/// Runs the simulation for `seed`, covering minutes of virtual time in milliseconds.
 ///
 /// # Panics
 ///
-/// If no runtime can be made.
+/// Panics if a Tokio runtime cannot be created.
 pub fn run(seed: u64) -> Run {
-    let (violations, happened) = in_virtual_time(simulate(seed));
-    Run { seed, violations, happened }
+    in_virtual_time(simulate(seed))
 }
 
-async fn simulate(seed: u64) -> (Vec<String>, BTreeMap<&'static str, u64>) {
-    let chance = Chance::new(seed);
-    let Ok(lease) = SequenceName::new("job") else { unreachable!("`job` is a name") };
-    let began = Instant::now();
-    let world = Arc::new(World {
-        store: SimulatedStore::new(chance.clone()),
+async fn simulate(seed: u64) -> Run {
+    let rng = Chance::new(seed);
+    let lease = SequenceName::new("job").expect("the name is valid");
+    let start = Instant::now();
+    let sim = Arc::new(Simulation {
+        store: SimulatedStore::new(rng.clone()),
         lease,
-        judge: Judge::default(),
-        began,
-        heals: began + chance.millis(30_000..=300_000),
-        has_accidents: chance.happens(400),
-        chance,
+        monitor: Monitor::default(),
+        start,
+        heals_at: start + rng.millis(30_000..=300_000),
+        has_disasters: rng.happens(400),
+        rng,
     });
-    world.store.slow_answers();
+    sim.store.enable_slow_responses();
     let mut tasks = JoinSet::new();
-    tasks.spawn(operator::weather(world.clone()));
-    tasks.spawn(operator::accidents(world.clone()));
-    tasks.spawn(judge::watch(world.clone()));
-    for number in 1..=world.chance.number(2..=4) {
-        tasks.spawn(client::live(world.clone(), number));
+    tasks.spawn(nemesis::inject_network_faults(sim.clone()));
+    tasks.spawn(nemesis::inject_disasters(sim.clone()));
+    let watched = sim.clone();
+    tasks.spawn(async move { watched.monitor.watch(watched.heals_at).await });
+    for number in 1..=sim.rng.number(2..=4) {
+        tasks.spawn(client::run_client(sim.clone(), number));
     }
-    // Far beyond all bounds of the world.
-    finish(tasks, world.heals + Duration::from_secs(3600), |what| world.judge.violation(what))
-        .await;
-    let mut happened = world.store.happened();
-    happened.extend(world.judge.happened());
-    (world.judge.violations(), happened)
+    // This limit exceeds every timeout in the simulation, so only a hang reaches it.
+    finish(tasks, sim.heals_at + Duration::from_secs(3600), |message| {
+        sim.monitor.violation(message)
+    })
+    .await;
+    let mut happened = sim.store.happened();
+    happened.extend(sim.monitor.happened());
+    Run { seed, violations: sim.monitor.violations(), happened }
 }

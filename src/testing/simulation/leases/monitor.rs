@@ -1,98 +1,99 @@
-//! What must be true of a lease, and of what it protects.
+//! Checks the invariants of the lease and the resource that it protects.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep};
 
-use super::World;
 use crate::lease::{Fence, Lease};
+use crate::runtime::lock;
 
-/// Sees all leases at once, which no client can.
+/// A global observer of every client's lease.
 #[derive(Debug, Default)]
-pub(super) struct Judge {
+pub(super) struct Monitor {
     /// The resource that the lease protects: a counter.
     pub(super) counter: Fence<u64>,
-    notes: Mutex<Notes>,
+    state: Mutex<State>,
 }
 
 #[derive(Debug, Default)]
-struct Notes {
-    /// The leases that clients have, by client.
+struct State {
+    /// Each client's current lease.
     held: BTreeMap<u64, Arc<Lease>>,
     tokens: BTreeSet<i64>,
-    /// Until when two clients may hold the lease.
-    excused_until: Option<Instant>,
+    /// Overlapping holders are tolerated until this instant.
+    overlap_until: Option<Instant>,
     last_grant: Option<Instant>,
     violations: Vec<String>,
     happened: BTreeMap<&'static str, u64>,
 }
 
-impl Judge {
-    fn notes(&self) -> MutexGuard<'_, Notes> {
-        self.notes.lock().unwrap_or_else(PoisonError::into_inner)
+impl Monitor {
+    fn state(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
     }
 
-    pub(super) fn violation(&self, what: String) {
-        self.notes().violations.push(what);
+    pub(super) fn violation(&self, message: String) {
+        self.state().violations.push(message);
     }
 
     pub(super) fn violations(&self) -> Vec<String> {
-        self.notes().violations.clone()
+        self.state().violations.clone()
     }
 
     pub(super) fn happened(&self) -> BTreeMap<&'static str, u64> {
-        self.notes().happened.clone()
+        self.state().happened.clone()
     }
 
-    pub(super) fn count(&self, what: &'static str) {
-        *self.notes().happened.entry(what).or_default() += 1;
+    pub(super) fn count(&self, event: &'static str) {
+        *self.state().happened.entry(event).or_default() += 1;
     }
 
-    /// From now on, two clients may hold the lease for some time.
-    pub(super) fn excuse(&self, time: Duration) {
-        self.notes().excused_until = Some(Instant::now() + time);
+    /// Tolerates overlapping holders for the next `time`.
+    pub(super) fn allow_overlap(&self, time: Duration) {
+        self.state().overlap_until = Some(Instant::now() + time);
     }
 
-    /// How long ago the lease was last granted.
+    /// Returns the time since the last grant.
     pub(super) fn last_grant(&self) -> Option<Duration> {
-        self.notes().last_grant.map(|at| at.elapsed())
+        self.state().last_grant.map(|at| at.elapsed())
     }
 
-    /// A client has got the lease.
+    /// Records an acquisition and checks that its token is unique.
     pub(super) fn granted(&self, client: u64, lease: &Arc<Lease>) {
         self.count("grant");
-        let mut notes = self.notes();
-        notes.last_grant = Some(Instant::now());
-        if !notes.tokens.insert(lease.fencing_token()) {
-            let what = format!("token {} is given twice", lease.fencing_token());
-            notes.violations.push(what);
+        let mut state = self.state();
+        state.last_grant = Some(Instant::now());
+        if !state.tokens.insert(lease.fencing_token()) {
+            let message = format!("token {} was issued twice", lease.fencing_token());
+            state.violations.push(message);
         }
-        notes.held.insert(client, lease.clone());
-        drop(notes);
+        state.held.insert(client, lease.clone());
+        drop(state);
         self.check();
     }
 
-    /// A client gives the lease back, or is killed.
-    pub(super) fn gone(&self, client: u64) {
-        // Dropped outside of the lock: that may release it.
-        let lease = self.notes().held.remove(&client);
+    /// Records that a client has finished with its lease or crashed.
+    pub(super) fn released(&self, client: u64) {
+        // Dropping a lease may release it, so do that outside the lock.
+        let lease = self.state().held.remove(&client);
         drop(lease);
     }
 
-    /// No two clients count on the lease at one time.
+    /// Checks that at most one client has an unexpired lease.
     fn check(&self) {
-        let mut notes = self.notes();
+        let mut state = self.state();
         let holds = |(_, lease): &(&u64, &Arc<Lease>)| !lease.remaining().is_zero();
-        let holders: Vec<_> = notes.held.iter().filter(holds).collect();
-        if holders.len() > 1 && notes.excused_until.is_none_or(|until| until <= Instant::now()) {
-            let what = format!("two clients hold the lease: {holders:?}");
-            notes.violations.push(what);
+        let holders: Vec<_> = state.held.iter().filter(holds).collect();
+        if holders.len() > 1 && state.overlap_until.is_none_or(|until| until <= Instant::now()) {
+            let message = format!("two clients hold the lease: {holders:?}");
+            state.violations.push(message);
         }
     }
 
-    /// A write of what a client has read before: one more than that.
+    /// Writes `read + 1` and checks for a lost update. Returns whether the fence accepted the
+    /// write.
     pub(super) fn write(&self, fencing_token: i64, read: u64) -> bool {
         let Ok(mut counter) = self.counter.enter(fencing_token) else {
             self.count("write refused");
@@ -102,18 +103,17 @@ impl Judge {
         drop(counter);
         self.count("write accepted");
         if found != read {
-            let what =
-                format!("a write is lost: token {fencing_token} has read {read}, not {found}");
-            self.violation(what);
+            let message =
+                format!("lost update: token {fencing_token} read {read} but overwrote {found}");
+            self.violation(message);
         }
         true
     }
-}
-
-/// Looks again and again, until the world has healed.
-pub(super) async fn watch(world: Arc<World>) {
-    while !world.is_healed() {
-        world.judge.check();
-        sleep(Duration::from_millis(97)).await;
+    /// Checks mutual exclusion periodically until `end`.
+    pub(super) async fn watch(&self, end: Instant) {
+        while Instant::now() < end {
+            self.check();
+            sleep(Duration::from_millis(97)).await;
+        }
     }
 }

@@ -1,4 +1,4 @@
-//! What goes wrong with calls and with the row, for a while each.
+//! Fault injection for the lease simulation.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -6,65 +6,65 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep, sleep_until};
 
 use super::super::Faults;
-use super::World;
+use super::Simulation;
 use crate::catalog::Catalog;
 use crate::store::StoreHandle;
 
-/// For how long two may hold the lease after an accident: the largest ttl, by the slowest clock.
-const EXCUSED: Duration = Duration::from_secs(22);
+/// How long holders may overlap after a disaster: the longest TTL on the slowest clock.
+const MAX_OVERLAP: Duration = Duration::from_secs(22);
 
-/// Calls are lost, late, slow and refused, until the world heals.
-pub(super) async fn weather(world: Arc<World>) {
-    let chance = &world.chance;
-    while !world.is_healed() {
-        let often = || u32::try_from(chance.number(0..=150)).unwrap_or_default();
-        let storm = Faults {
-            request_lost: often(),
-            answer_lost: often(),
-            late: often(),
-            slow: often(),
-            refused: often(),
+/// Varies the rates of lost, delayed and rejected calls until faults end.
+pub(super) async fn inject_network_faults(sim: Arc<Simulation>) {
+    let rng = &sim.rng;
+    while !sim.is_healed() {
+        let rate = || u32::try_from(rng.number(0..=150)).unwrap_or_default();
+        let faults = Faults {
+            request_lost: rate(),
+            answer_lost: rate(),
+            late: rate(),
+            slow: rate(),
+            refused: rate(),
         };
-        world.store.set_faults(if chance.happens(400) { Faults::default() } else { storm });
-        if chance.happens(100) {
-            world.store.go_away(Instant::now() + chance.millis(100..=30_000));
+        sim.store.set_faults(if rng.happens(400) { Faults::default() } else { faults });
+        if rng.happens(100) {
+            sim.store.go_away(Instant::now() + rng.millis(100..=30_000));
         }
-        sleep_until((Instant::now() + chance.millis(500..=15_000)).min(world.heals)).await;
+        sleep_until((Instant::now() + rng.millis(500..=15_000)).min(sim.heals_at)).await;
     }
-    world.store.heal();
+    sim.store.heal();
 }
 
-/// The row is lost, restored, or broken by an operator.
-pub(super) async fn accidents(world: Arc<World>) {
-    let chance = &world.chance;
-    if !world.has_accidents {
+/// Deletes, restores or forcibly releases the lease's row at random intervals.
+pub(super) async fn inject_disasters(sim: Arc<Simulation>) {
+    let rng = &sim.rng;
+    if !sim.has_disasters {
         return;
     }
     loop {
-        sleep(chance.millis(1_000..=60_000)).await;
-        // A client that gets the lease now may not meet with any.
-        if world.is_healed() {
+        sleep(rng.millis(1_000..=60_000)).await;
+        // The final progress check must run without disasters.
+        if sim.is_healed() {
             break;
         }
-        // Two grants in one millisecond around a lost row could have one token.
-        if world.judge.last_grant().is_some_and(|ago| ago < Duration::from_millis(50)) {
+        // Two grants in the same millisecond could share a token if the row is lost between them.
+        if sim.monitor.last_grant().is_some_and(|ago| ago < Duration::from_millis(50)) {
             continue;
         }
-        world.judge.excuse(EXCUSED);
-        match chance.number(0..=2) {
-            0 => world.store.tamper_lease(&world.lease, None),
+        sim.monitor.allow_overlap(MAX_OVERLAP);
+        match rng.number(0..=2) {
+            0 => sim.store.tamper_lease(&sim.lease, None),
             1 => {
-                let past = world.store.past_leases(&world.lease);
-                if let Some(row) = chance.of(&past) {
-                    world.store.tamper_lease(&world.lease, Some(row.clone()));
+                let past = sim.store.past_leases(&sim.lease);
+                if let Some(row) = rng.choose(&past) {
+                    sim.store.tamper_lease(&sim.lease, Some(row.clone()));
                 }
             }
             _ => {
-                let store = StoreHandle::with_clock(world.store.connect(), world.clock());
-                let catalog = Catalog::new(&store).entropy(Arc::new(chance.clone()));
-                drop(catalog.break_lease(world.lease.clone()).await);
-                world.judge.excuse(EXCUSED);
-                world.judge.count("lease broken");
+                let store = StoreHandle::with_clock(sim.store.connect(), sim.clock());
+                let catalog = Catalog::new(&store).entropy(Arc::new(rng.clone()));
+                drop(catalog.break_lease(sim.lease.clone()).await);
+                sim.monitor.allow_overlap(MAX_OVERLAP);
+                sim.monitor.count("lease broken");
             }
         }
     }

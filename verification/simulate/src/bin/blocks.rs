@@ -1,8 +1,8 @@
-//! How blocks follow demand: a generator in virtual time, drawn.
+//! Plots how a generator's block size follows demand, using virtual time.
 //!
 //!     cargo run --release -p lamport-seq-simulate --bin blocks > docs/blocks.svg
 
-#![expect(clippy::print_stdout, reason = "its result is what it prints")]
+#![expect(clippy::print_stdout, reason = "prints the chart")]
 
 use std::fmt::Write as _;
 use std::time::Duration;
@@ -11,12 +11,12 @@ use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Definition, Error, Sequence, StoreHandle};
 use tokio::time::sleep;
 
-/// Ids a second, and for how many minutes.
+/// The load profile as pairs of IDs per second and duration in minutes.
 const DEMAND: [(u32, u32); 6] = [(100, 2), (10_000, 3), (1_000, 2), (50_000, 2), (20, 3), (0, 2)];
 const TICKS_PER_SECOND: u32 = 50;
 
-/// What was seen at the end of each second.
-struct Second {
+/// Statistics taken at the end of each second.
+struct Sample {
     demand: u32,
     block: u64,
     reservations: u64,
@@ -28,21 +28,21 @@ async fn main() -> Result<(), Error> {
     Ok(())
 }
 
-async fn run() -> Result<Vec<Second>, Error> {
+async fn run() -> Result<Vec<Sample>, Error> {
     let store = StoreHandle::new(MemoryStore::new());
     let sequence = Sequence::open(&store, "s").create_if_missing(Definition::default()).await?;
     let mut seconds = Vec::new();
     for (demand, minutes) in DEMAND {
         for _ in 0..minutes * 60 {
             for tick in 0..TICKS_PER_SECOND {
-                // As many as are due by now, so that small demands count too.
+                // Use cumulative counts so that low rates are not rounded down to zero.
                 let due = |tick| u64::from(demand * tick / TICKS_PER_SECOND);
                 sequence.next_ids(due(tick + 1) - due(tick)).await?;
                 sleep(Duration::from_secs(1) / TICKS_PER_SECOND).await;
             }
             let statistics = sequence.statistics();
             let (block, reservations) = (statistics.block_size, statistics.reservations);
-            seconds.push(Second { demand, block, reservations });
+            seconds.push(Sample { demand, block, reservations });
         }
     }
     Ok(seconds)
@@ -52,13 +52,13 @@ const WIDTH: f64 = 720.0;
 const HEIGHT: f64 = 200.0;
 const LEFT: f64 = 70.0;
 
-/// Two plots over one time: demand and block size on a logarithmic scale, and the reservations of each minute.
-fn draw(seconds: &[Second]) -> String {
+/// Plots demand and block size on a logarithmic scale, above the reservations per minute.
+fn draw(seconds: &[Sample]) -> String {
     let x = |second: usize| LEFT + WIDTH * count(second) / count(seconds.len());
     let log = |value: f64| 20.0 + HEIGHT * (1.0 - value.max(1.0).log10() / 6.0);
-    let line = |value: &dyn Fn(&Second) -> f64| {
+    let line = |value: &dyn Fn(&Sample) -> f64| {
         let point =
-            |(i, second): (usize, &Second)| format!("{:.0},{:.0}", x(i), log(value(second)));
+            |(i, second): (usize, &Sample)| format!("{:.0},{:.0}", x(i), log(value(second)));
         seconds.iter().enumerate().step_by(2).map(point).collect::<Vec<_>>().join(" ")
     };
     let mut svg = String::from(HEAD);
@@ -67,7 +67,8 @@ fn draw(seconds: &[Second]) -> String {
         let label = ["1", "100", "10,000", "1,000,000"][usize::try_from(power / 2).unwrap_or(0)];
         let _ = writeln!(
             svg,
-            "<path class='grid' d='M{LEFT} {y:.0}h{WIDTH}'/><text x='{:.0}' y='{:.0}' text-anchor='end'>{label}</text>",
+            "<path class='grid' d='M{LEFT} {y:.0}h{WIDTH}'/>\
+             <text x='{:.0}' y='{:.0}' text-anchor='end'>{label}</text>",
             LEFT - 6.0,
             y + 4.0
         );
@@ -83,7 +84,8 @@ fn draw(seconds: &[Second]) -> String {
         let width = x(60) - x(0) - 4.0;
         let _ = writeln!(
             svg,
-            "<rect class='reservations' x='{left:.0}' y='{:.0}' width='{width:.0}' height='{height:.0}'/>\
+            "<rect class='reservations' x='{left:.0}' y='{:.0}' width='{width:.0}' \
+             height='{height:.0}'/>\
              <text x='{:.0}' y='{:.0}' text-anchor='middle'>{made}</text>",
             330.0 - height,
             left + width / 2.0,
@@ -93,23 +95,27 @@ fn draw(seconds: &[Second]) -> String {
     svg + FOOT
 }
 
-#[expect(clippy::cast_precision_loss, reason = "places in a drawing")]
+#[expect(clippy::cast_precision_loss, reason = "chart coordinates need not be exact")]
 fn count(n: impl TryInto<u64>) -> f64 {
     n.try_into().unwrap_or(u64::MAX) as f64
 }
 
 const HEAD: &str = "\
-<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 800 350' font-family='system-ui, sans-serif' font-size='11'>
+<svg xmlns='http://www.w3.org/2000/svg' viewBox='0 0 800 350'
+  font-family='system-ui, sans-serif' font-size='11'>
 <style>
 svg { background: #fff; color: #24292f } text { fill: currentColor } polyline, path { fill: none }
-.grid { stroke: #8883 } .demand { stroke: #b35900; stroke-width: 2 } .block { stroke: #0a66c2; stroke-width: 2 }
-.reservations { fill: #0f8a5f } text.demand { fill: #b35900; stroke: none } text.block { fill: #0a66c2; stroke: none }
+.grid { stroke: #8883 } .reservations { fill: #0f8a5f }
+.demand { stroke: #b35900; stroke-width: 2 } .block { stroke: #0a66c2; stroke-width: 2 }
+text.demand { fill: #b35900; stroke: none } text.block { fill: #0a66c2; stroke: none }
 @media (prefers-color-scheme: dark) {
-  svg { background: #0d1117; color: #c9d1d9 } .demand { stroke: #f0883e } .block { stroke: #58a6ff }
+  svg { background: #0d1117; color: #c9d1d9 }
+  .demand { stroke: #f0883e } .block { stroke: #58a6ff }
   text.demand { fill: #f0883e } text.block { fill: #58a6ff } .reservations { fill: #3fc795 }
 }
 </style>
-<text class='demand' x='74' y='12'>ids taken a second</text><text class='block' x='190' y='12'>ids in a block</text>
+<text class='demand' x='74' y='12'>IDs per second</text>
+<text class='block' x='190' y='12'>Block size</text>
 ";
 
-const FOOT: &str = "<text x='74' y='345'>reservations in each minute</text>\n</svg>";
+const FOOT: &str = "<text x='74' y='345'>Reservations per minute</text>\n</svg>";
