@@ -1,8 +1,10 @@
-//! A store of your own: here one that counts what is sent to another. Run `conformance_tests!` on yours.
+//! Implements the `Store` trait with a wrapper that counts conditional writes.
+//!
+//! Use `conformance_tests!` to validate your own implementation.
 //!
 //!     cargo run --example custom_store
 
-#![expect(clippy::print_stdout, reason = "an example shows what it did")]
+#![expect(clippy::print_stdout, reason = "examples print their results")]
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
@@ -12,28 +14,88 @@ use lamport_seq::{Definition, Sequence, SequenceName, StoreHandle, testing::Memo
 use tokio::time::Instant;
 use uuid::Uuid;
 
-struct Counting(MemoryStore, Arc<AtomicU32>);
+struct CountingStore {
+    inner: MemoryStore,
+    swaps: Arc<AtomicU32>,
+}
 
-#[rustfmt::skip] // One line a method: each but one hands its call on.
-impl Store for Counting {
-    fn location(&self) -> String { "counting:".to_owned() }
-    fn check(&self, by: Instant) -> StoreFuture<'_, ()> { self.0.check(by) }
-    fn read<'a>(&'a self, name: &'a SequenceName, by: Instant) -> StoreFuture<'a, Option<Row>> { self.0.read(name, by) }
-    fn read_birth<'a>(&'a self, name: &'a SequenceName, by: Instant) -> StoreFuture<'a, Option<Uuid>> { self.0.read_birth(name, by) }
-    fn confirm_absent<'a>(&'a self, name: &'a SequenceName, by: Instant) -> StoreFuture<'a, bool> { self.0.confirm_absent(name, by) }
-    fn write_birth<'a>(&'a self, name: &'a SequenceName, created: Uuid, replaces: Option<Uuid>, by: Instant) -> StoreFuture<'a, Swapped> { self.0.write_birth(name, created, replaces, by) }
-    fn insert<'a>(&'a self, name: &'a SequenceName, row: &'a Row, by: Instant) -> StoreFuture<'a, Swapped> { self.0.insert(name, row, by) }
-    fn swap<'a>(&'a self, name: &'a SequenceName, expected: &'a Row, change: Change, by: Instant) -> StoreFuture<'a, Swapped> {
-        self.1.fetch_add(1, Ordering::Relaxed);
-        self.0.swap(name, expected, change, by)
+impl Store for CountingStore {
+    fn location(&self) -> String {
+        "counting:".to_owned()
     }
-    fn list<'a>(&'a self, after: Option<&'a SequenceName>, limit: u32, by: Instant) -> StoreFuture<'a, Vec<Listed>> { self.0.list(after, limit, by) }
+
+    fn swap<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        expected: &'a Row,
+        change: Change,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Swapped> {
+        self.swaps.fetch_add(1, Ordering::Relaxed);
+        self.inner.swap(name, expected, change, deadline)
+    }
+
+    fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
+        self.inner.check(deadline)
+    }
+
+    fn read<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Row>> {
+        self.inner.read(name, deadline)
+    }
+
+    fn read_birth<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Uuid>> {
+        self.inner.read_birth(name, deadline)
+    }
+
+    fn confirm_absent<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, bool> {
+        self.inner.confirm_absent(name, deadline)
+    }
+
+    fn write_birth<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        created: Uuid,
+        replaces: Option<Uuid>,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Swapped> {
+        self.inner.write_birth(name, created, replaces, deadline)
+    }
+
+    fn insert<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        row: &'a Row,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Swapped> {
+        self.inner.insert(name, row, deadline)
+    }
+
+    fn list<'a>(
+        &'a self,
+        after: Option<&'a SequenceName>,
+        limit: u32,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<Listed>> {
+        self.inner.list(after, limit, deadline)
+    }
 }
 
 #[tokio::main]
 async fn main() -> Result<(), lamport_seq::Error> {
     let swaps = Arc::new(AtomicU32::new(0));
-    let store = StoreHandle::new(Counting(MemoryStore::new(), swaps.clone()));
+    let store = StoreHandle::new(CountingStore { inner: MemoryStore::new(), swaps: swaps.clone() });
     let orders = Sequence::open(&store, "orders")
         .block_size(100)
         .prefetch(false)
@@ -42,6 +104,6 @@ async fn main() -> Result<(), lamport_seq::Error> {
     for _ in 0..1000 {
         orders.next_id().await?;
     }
-    println!("1000 ids, {} conditional writes", swaps.load(Ordering::Relaxed));
+    println!("1000 IDs, {} conditional writes", swaps.load(Ordering::Relaxed));
     Ok(())
 }

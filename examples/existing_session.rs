@@ -1,8 +1,8 @@
-//! Ids through the driver session that the application already has. It needs no change for this.
+//! Issues IDs through an application's existing driver session, without reconfiguring it.
 //!
 //!     cargo run --example existing_session
 
-#![expect(clippy::print_stdout, reason = "an example shows what it did")]
+#![expect(clippy::print_stdout, reason = "examples print their results")]
 
 use std::sync::Arc;
 
@@ -15,20 +15,15 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let keyspace = std::env::var("KEYSPACE").unwrap_or_else(|_| "shop".to_owned());
     let session = Arc::new(SessionBuilder::new().known_node(node).build().await?);
 
-    // Consistency, timeouts and routing are set on each statement, whatever the session's defaults are.
+    // The store sets consistency, timeouts and routing per statement, overriding session defaults.
     let store = StoreHandle::new(CqlStore::from_session(session.clone(), &keyspace)?);
     let orders = Sequence::open(&store, "orders").create_if_missing(Definition::default()).await?;
     let id = orders.next_id().await?;
 
-    session
-        .query_unpaged(
-            format!(
-                "CREATE TABLE IF NOT EXISTS {keyspace}.orders (id bigint PRIMARY KEY, what text)"
-            ),
-            (),
-        )
-        .await?;
-    let insert = format!("INSERT INTO {keyspace}.orders (id, what) VALUES (?, ?)");
+    let create =
+        format!("CREATE TABLE IF NOT EXISTS {keyspace}.orders (id bigint PRIMARY KEY, item text)");
+    session.query_unpaged(create, ()).await?;
+    let insert = format!("INSERT INTO {keyspace}.orders (id, item) VALUES (?, ?)");
     session.query_unpaged(insert, (id, "a table")).await?;
     println!("order {id}");
     Ok(())

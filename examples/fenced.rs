@@ -1,9 +1,9 @@
-//! A service that keeps a balance in memory for clients that hold a lease in turn. A client that was paused, and goes on
-//! after another one has taken over, is refused.
+//! Protects an in-memory balance with fencing tokens. A paused lease holder that resumes after
+//! another client has taken over is rejected.
 //!
 //!     cargo run --example fenced
 
-#![expect(clippy::print_stdout, reason = "an example shows what it did")]
+#![expect(clippy::print_stdout, reason = "examples print their results")]
 
 use lamport_seq::{Fence, Fenced};
 
@@ -12,9 +12,9 @@ struct Account {
 }
 
 impl Account {
-    /// One call of a client. The token of its lease comes with it: `Lease::fencing_token`.
+    /// Handles a deposit. The client obtains its token from `Lease::fencing_token`.
     fn deposit(&self, fencing_token: i64, amount: i64) -> Result<i64, Fenced> {
-        // Compares the token, keeps the larger one, and locks the balance, before anything is read.
+        // Check the token, raise the fence and lock the balance before reading it.
         let mut balance = self.balance.enter(fencing_token)?;
         *balance += amount;
         Ok(*balance)
@@ -25,12 +25,12 @@ fn main() -> Result<(), Fenced> {
     let account = Account { balance: Fence::new(100) };
     println!("33 deposits 10: {}", account.deposit(33, 10)?);
     println!("33 again: {}", account.deposit(33, 10)?);
-    // The lease before this one. Its holder has slept, and does not know that its time is over.
+    // The previous holder was paused and has not noticed that its lease expired.
     match account.deposit(32, 10) {
         Ok(balance) => println!("32: {balance}"),
-        Err(Fenced { highest, .. }) => println!("32 is refused: {highest} has been here"),
+        Err(Fenced { highest, .. }) => println!("32 is rejected: the fence is at {highest}"),
     }
     println!("34, the next holder: {}", account.deposit(34, 10)?);
-    println!("33 is refused too: {}", account.deposit(33, 10).is_err());
+    println!("33 is now rejected: {}", account.deposit(33, 10).is_err());
     Ok(())
 }

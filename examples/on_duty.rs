@@ -1,9 +1,11 @@
-//! A rule over several rows: of those on duty for an event, two must stay. One conditional write for each row breaks it, a
-//! decision inside the guarded partition keeps it. docs/consistency.md says why.
+//! Enforces a multi-row invariant: at least two people must stay on duty for an event.
+//!
+//! One conditional write per row allows write skew. A conditional batch on a versioned partition
+//! prevents it. See `docs/consistency.md`.
 //!
 //!     CASSANDRA=127.0.0.1 KEYSPACE=shop cargo run --example on_duty
 
-#![expect(clippy::print_stdout, reason = "an example shows what it did")]
+#![expect(clippy::print_stdout, reason = "examples print their results")]
 
 use std::collections::BTreeSet;
 use std::error::Error;
@@ -16,20 +18,20 @@ use lamport_seq::store::cql::scylla::statement::{Consistency, SerialConsistency,
 use lamport_seq::store::cql::scylla::value::{CqlValue, Row};
 use uuid::Uuid;
 
-type Failed = Box<dyn Error + Send + Sync>;
+type BoxError = Box<dyn Error + Send + Sync>;
 
-/// As many must stay.
-const STAY: usize = 2;
+const MIN_ON_DUTY: usize = 2;
 
 const TABLES: [&str; 2] = [
-    "CREATE TABLE IF NOT EXISTS duties (event int, person text, on_duty boolean, PRIMARY KEY (event, person))",
+    "CREATE TABLE IF NOT EXISTS duties (
+        event int, person text, on_duty boolean, PRIMARY KEY (event, person))",
     "CREATE TABLE IF NOT EXISTS rosters (
          event int, request uuid, outcome text, version bigint STATIC, on_duty set<text> STATIC,
          PRIMARY KEY (event, request))",
 ];
 
 #[tokio::main]
-async fn main() -> Result<(), Failed> {
+async fn main() -> Result<(), BoxError> {
     let node = std::env::var("CASSANDRA").unwrap_or_else(|_| "127.0.0.1".to_owned());
     let keyspace = std::env::var("KEYSPACE").unwrap_or_else(|_| "shop".to_owned());
     let session =
@@ -57,29 +59,31 @@ async fn main() -> Result<(), Failed> {
         "one partition: 4 on duty, 3 want to leave: {outcomes:?}, {} left",
         roster(&session, event).await?.1.len()
     );
-    // The answer was lost, so the same request comes again.
+    // Repeat a request, as a client would after a lost response.
     let again = leave(&session, event, "a", a).await?;
-    println!("asked again: {}", if again == first { "the same answer" } else { "ANOTHER ANSWER" });
+    println!("retry: {} outcome", if again == first { "same" } else { "DIFFERENT" });
     Ok(())
 }
 
-/// Two people count before either leaves. Then each writes a row of its own, so both conditions hold.
-async fn one_write_per_row(session: &Session, event: i32) -> Result<usize, Failed> {
+/// Demonstrates write skew. Two people count before either leaves, then each updates a different
+/// row, so both conditions hold.
+async fn one_write_per_row(session: &Session, event: i32) -> Result<usize, BoxError> {
     for person in ["a", "b", "c"] {
         let insert = "INSERT INTO duties (event, person, on_duty) VALUES (?, ?, true)";
         session.query_unpaged(insert, (event, person)).await?;
     }
     let counted = [count(session, event).await?, count(session, event).await?];
     for (person, counted) in ["a", "b"].into_iter().zip(counted) {
-        if counted > STAY {
-            let leave = "UPDATE duties SET on_duty = false WHERE event = ? AND person = ? IF on_duty = true";
+        if counted > MIN_ON_DUTY {
+            let leave = "UPDATE duties SET on_duty = false WHERE event = ? AND person = ? IF \
+                         on_duty = true";
             is_applied(session.query_unpaged(serial(leave), (event, person)).await?)?;
         }
     }
     count(session, event).await
 }
 
-async fn count(session: &Session, event: i32) -> Result<usize, Failed> {
+async fn count(session: &Session, event: i32) -> Result<usize, BoxError> {
     let select = serial("SELECT on_duty FROM duties WHERE event = ?");
     let found = session.query_unpaged(select, (event,)).await?.into_rows_result()?;
     let mut on_duty = 0;
@@ -89,49 +93,51 @@ async fn count(session: &Session, event: i32) -> Result<usize, Failed> {
     Ok(on_duty)
 }
 
-/// The roster of an event, if it has none yet.
-async fn open(session: &Session, event: i32, people: &[&str]) -> Result<(), Failed> {
+/// Creates the event's roster unless it exists.
+async fn open(session: &Session, event: i32, people: &[&str]) -> Result<(), BoxError> {
     let insert = "INSERT INTO rosters (event, version, on_duty) VALUES (?, 1, ?) IF NOT EXISTS";
     session.query_unpaged(serial(insert), (event, people)).await?;
     Ok(())
 }
 
-/// Lets a person leave, if enough stay. `request` names the wish: who asks again is told what was decided first.
+/// Removes a person from duty if enough others remain. `request` is an idempotency key: a retry
+/// returns the original outcome.
 async fn leave(
     session: &Session,
     event: i32,
     person: &str,
     request: Uuid,
-) -> Result<String, Failed> {
-    let mut doubt = None;
+) -> Result<String, BoxError> {
+    let mut last_error = None;
     for _ in 0..20 {
         match decide(session, event, person, request).await {
             Ok(Some(outcome)) => return Ok(outcome),
             Ok(None) => {}
-            // Perhaps it was applied. The next round finds out.
-            Err(error) => doubt = Some(error),
+            // The write may have been applied. The next attempt reads its outcome.
+            Err(error) => last_error = Some(error),
         }
     }
-    Err(doubt.unwrap_or_else(|| "others were first, 20 times".into()))
+    Err(last_error.unwrap_or_else(|| "gave up after 20 conflicts".into()))
 }
 
-/// One try. `None`: another request was first.
+/// Makes one attempt. Returns `None` on a conflict.
 async fn decide(
     session: &Session,
     event: i32,
     person: &str,
     request: Uuid,
-) -> Result<Option<String>, Failed> {
-    // The roster first. If an earlier try lands after this, the version is another one; if before, its outcome shows.
+) -> Result<Option<String>, BoxError> {
+    // Read the roster first. An earlier attempt that is applied after this read changes the
+    // version; one that was applied before it is found by the next read.
     let (version, mut people) = roster(session, event).await?;
     if let Some(outcome) = decided(session, event, request).await? {
         return Ok(Some(outcome));
     }
-    let outcome = if people.len() > STAY { "left" } else { "stays" };
+    let outcome = if people.len() > MIN_ON_DUTY { "left" } else { "stays" };
     if outcome == "left" {
         people.remove(person);
     }
-    // The decision is in the partition that it rests on, and so in one conditional write with it.
+    // The outcome and the roster share a partition, so one conditional batch writes both.
     let mut batch = Batch::new(BatchType::Logged);
     batch.set_serial_consistency(Some(SerialConsistency::Serial));
     batch.append_statement(
@@ -139,24 +145,24 @@ async fn decide(
     );
     batch.append_statement("INSERT INTO rosters (event, request, outcome) VALUES (?, ?, ?)");
     let values = ((version + 1, people, event, version), (event, request, outcome));
-    let is_first = is_applied(session.batch(&batch, values).await?)?;
-    Ok(is_first.then(|| outcome.to_owned()))
+    let applied = is_applied(session.batch(&batch, values).await?)?;
+    Ok(applied.then(|| outcome.to_owned()))
 }
 
-async fn roster(session: &Session, event: i32) -> Result<(i64, BTreeSet<String>), Failed> {
+async fn roster(session: &Session, event: i32) -> Result<(i64, BTreeSet<String>), BoxError> {
     let select = serial("SELECT version, on_duty FROM rosters WHERE event = ? LIMIT 1");
     let found = session.query_unpaged(select, (event,)).await?.into_rows_result()?;
     let (version, people) = found.single_row::<(i64, Option<BTreeSet<String>>)>()?;
     Ok((version, people.unwrap_or_default()))
 }
 
-async fn decided(session: &Session, event: i32, request: Uuid) -> Result<Option<String>, Failed> {
+async fn decided(session: &Session, event: i32, request: Uuid) -> Result<Option<String>, BoxError> {
     let select = serial("SELECT outcome FROM rosters WHERE event = ? AND request = ?");
     let found = session.query_unpaged(select, (event, request)).await?.into_rows_result()?;
     Ok(found.maybe_first_row::<(String,)>()?.map(|(outcome,)| outcome))
 }
 
-/// A statement that sees, or is, the latest conditional write.
+/// Builds a linearizable read or conditional write.
 fn serial(text: &str) -> Statement {
     let mut statement = Statement::new(text);
     let reads = text.starts_with("SELECT");
@@ -165,8 +171,8 @@ fn serial(text: &str) -> Statement {
     statement
 }
 
-/// The column `[applied]`, which comes first.
-fn is_applied(answer: QueryResult) -> Result<bool, Failed> {
-    let row = answer.into_rows_result()?.first_row::<Row>()?;
+/// Reads `[applied]`, the first column of a conditional write's result.
+fn is_applied(result: QueryResult) -> Result<bool, BoxError> {
+    let row = result.into_rows_result()?.first_row::<Row>()?;
     Ok(row.columns.first() == Some(&Some(CqlValue::Boolean(true))))
 }

@@ -1,9 +1,9 @@
-//! Ten order numbers. Needs no server: without `LSEQ_STORE` it keeps them in a file.
+//! Prints ten order IDs. Uses a local SQLite file unless `LSEQ_STORE` is set.
 //!
 //!     cargo run --example quick_start
 //!     LSEQ_STORE=cassandra://127.0.0.1/shop cargo run --example quick_start
 
-#![expect(clippy::print_stdout, reason = "an example shows what it did")]
+#![expect(clippy::print_stdout, reason = "examples print their results")]
 
 use lamport_seq::{Definition, Sequence, StoreHandle};
 
@@ -12,14 +12,14 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let url = std::env::var("LSEQ_STORE").unwrap_or_else(|_| "sqlite:orders.db".to_owned());
     let store = StoreHandle::connect(&url).await?;
 
-    // Created by whoever comes first. A restart burns what is left of a block: 100 ids at most.
+    // The first client creates the sequence. IDs that are still buffered at exit are never issued.
     let orders = Sequence::open(&store, "orders")
         .block_size(100)
         .create_if_missing(Definition::default())
         .await?;
 
     for _ in 0..10 {
-        // From memory, but for every hundredth, which waits for the database.
+        // IDs come from memory. The database is only needed once per block of 100.
         let id = orders.next_id().await?;
         println!("order {id}");
     }

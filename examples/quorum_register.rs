@@ -1,17 +1,19 @@
-//! Can a quorum read go back? Three stores keep a value and its version. Each read asks two of them and takes the newer
-//! value. docs/consistency.md says more.
+//! Shows that quorum reads are only monotonic if readers write back the value they return.
+//!
+//! Three stores hold a versioned value, and each read returns the newer of two copies. See
+//! `docs/consistency.md`.
 //!
 //!     cargo run --example quorum_register
 
-#![expect(clippy::print_stdout, reason = "an example shows what it did")]
+#![expect(clippy::print_stdout, reason = "examples print their results")]
 
 use lamport_seq::LamportTimestamp;
 use uuid::Uuid;
 
-/// What a store keeps. The version comes first, so that the larger one wins.
+/// A stored value. The version comes first so that tuples are ordered by version.
 type Versioned = (LamportTimestamp, &'static str);
 
-/// Any two of three stores: two such choices always share a store.
+/// Every majority of three stores. Any two majorities overlap.
 const QUORUMS: [[usize; 2]; 3] = [[0, 1], [1, 2], [0, 2]];
 
 #[derive(Clone, Copy)]
@@ -20,14 +22,14 @@ struct Register {
 }
 
 impl Register {
-    /// Version 7 is everywhere. A writer has sent version 8 to all, and so far only the first store has it.
-    fn with_a_write_under_way() -> Self {
+    /// Creates a register at version 7 in which version 8 has reached only the first store.
+    fn with_partial_write() -> Self {
         let mut register = Self { stores: [(version(7, 1), "old"); 3] };
         register.write((version(8, 1), "new"), &[0]);
         register
     }
 
-    /// A store keeps the newer one.
+    /// Sends `value` to the given stores, each of which keeps the newer version.
     fn write(&mut self, value: Versioned, to: &[usize]) {
         for store in to {
             self.stores[*store] = self.stores[*store].max(value);
@@ -39,7 +41,7 @@ impl Register {
         a.max(b)
     }
 
-    /// The same, but a quorum has the value before the caller gets it.
+    /// Reads a value and stores it on the whole quorum before returning it.
     fn read_and_write_back(&mut self, quorum: [usize; 2]) -> Versioned {
         let value = self.read(quorum);
         self.write(value, &quorum);
@@ -47,35 +49,36 @@ impl Register {
     }
 }
 
-/// The version of a writer: one more than the largest that it has read. Its uuid decides between two who chose alike.
+/// Builds a version. A writer uses the highest value it has read plus one; its UUID breaks ties.
 fn version(value: i64, writer: u128) -> LamportTimestamp {
     LamportTimestamp::new(value, Uuid::from_u128(writer))
 }
 
 fn main() {
-    let register = Register::with_a_write_under_way();
+    let register = Register::with_partial_write();
     let (first, second) = (register.read([0, 1]), register.read([1, 2]));
     println!("read twice: {}, then {}", first.0.value, second.0.value);
-    assert!(second < first, "it went back");
+    assert!(second < first, "the second read should be stale");
 
-    // Whichever stores the two reads ask.
+    // Try every pair of quorums.
     for (one, other) in QUORUMS.into_iter().flat_map(|one| QUORUMS.map(|other| (one, other))) {
-        let mut register = Register::with_a_write_under_way();
+        let mut register = Register::with_partial_write();
         let first = register.read_and_write_back(one);
         assert!(register.read_and_write_back(other) >= first, "{one:?} {other:?}");
     }
-    println!("with write-back: never back");
+    println!("with write-back: monotonic");
 
-    // A reader dies after it has written back to one store. It has told nobody, so either value may come next.
+    // A reader crashes after writing back to one store. It returned nothing, so the next read may
+    // return either value.
     for half in [0, 1] {
         for (one, other) in QUORUMS.into_iter().flat_map(|one| QUORUMS.map(|other| (one, other))) {
-            let mut register = Register::with_a_write_under_way();
+            let mut register = Register::with_partial_write();
             register.write(register.read([0, 1]), &[half]);
             let first = register.read_and_write_back(one);
             assert!(register.read_and_write_back(other) >= first, "{half} {one:?} {other:?}");
         }
     }
-    println!("a reader that dies half way: never back");
+    println!("with an interrupted write-back: monotonic");
 
     // Two writers have both read 7, and both choose 8.
     for order in [[1, 2], [2, 1]] {
@@ -86,5 +89,5 @@ fn main() {
         }
         assert!(QUORUMS.iter().all(|quorum| register.read(*quorum).1 == "two"));
     }
-    println!("two writers at once: all stores agree on one");
+    println!("concurrent writers: all stores converge");
 }

@@ -1,15 +1,15 @@
-//! Several sequences of one store: for 32-bit columns, for JavaScript, and downwards.
+//! Defines a 32-bit, a JavaScript-safe and a descending sequence in one store.
 //!
 //!     cargo run --example several_sequences
 
-#![expect(clippy::print_stdout, reason = "an example shows what it did")]
+#![expect(clippy::print_stdout, reason = "examples print their results")]
 
 use lamport_seq::{Advance, Catalog, Definition, Sequence, StoreHandle};
 
 #[tokio::main]
 async fn main() -> Result<(), Box<dyn std::error::Error>> {
     let url = std::env::var("LSEQ_STORE").unwrap_or_else(|_| "sqlite:several.db".to_owned());
-    // One handle per process: it remembers what was seen of each sequence, and whether one has stopped.
+    // Use one handle per process. It holds each sequence's watermark and stop state.
     let store = StoreHandle::connect(&url).await?;
     let catalog = Catalog::new(&store);
 
@@ -22,7 +22,7 @@ async fn main() -> Result<(), Box<dyn std::error::Error>> {
         catalog.create_if_missing(name, definition).await?;
     }
 
-    // Ids that came from elsewhere: nothing up to 6000 is given any more.
+    // Skip IDs up to 6000, for example because another system has already issued them.
     catalog.advance("customers", Advance::above(6000)).await?;
 
     for (name, _) in definitions {

@@ -1,27 +1,26 @@
-//! Ids like Snowflake's, from a worker's number and the time of day. Each process has a number of its own while it holds
-//! the lease of it.
+//! Generates Snowflake-style IDs from the wall clock and a leased worker number.
 //!
 //!     cargo run --example snowflake
 //!     LSEQ_STORE=cassandra://127.0.0.1/shop cargo run --example snowflake -- 1000000
 
-#![expect(clippy::print_stdout, reason = "an example shows what it did")]
+#![expect(clippy::print_stdout, reason = "examples print their results")]
 
 use std::error::Error;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use lamport_seq::{StoreHandle, WorkerId};
 
-/// As many processes can have a number.
+/// The maximum number of concurrent workers.
 const WORKERS: u32 = 16;
 
-/// Milliseconds since 1970, then 10 bits for the worker's number and 12 for a count within the millisecond.
-struct Ids {
+/// Each ID consists of the Unix time in milliseconds, a 10-bit worker number and a 12-bit counter.
+struct Snowflake {
     worker: i64,
     last: i64,
 }
 
-impl Ids {
-    /// The next id; `None` if this millisecond has none left, or if the clock was set back.
+impl Snowflake {
+    /// Returns the next ID, or `None` if this millisecond is exhausted or the clock moved backward.
     fn next(&mut self) -> Option<i64> {
         let now = SystemTime::now().duration_since(UNIX_EPOCH).ok()?;
         let first = i64::try_from(now.as_millis()).ok()? << 22 | self.worker << 12;
@@ -39,10 +38,10 @@ async fn main() -> Result<(), Box<dyn Error>> {
     let count: u32 = std::env::args().nth(1).map_or(Ok(3), |count| count.parse())?;
     let url = std::env::var("LSEQ_STORE").unwrap_or_else(|_| "sqlite:orders.db".to_owned());
     let store = StoreHandle::connect(&url).await?;
-    // A process that dies keeps its number for five seconds.
+    // A crashed process's number becomes available again after the TTL.
     let worker =
         WorkerId::acquire(&store, "snowflake", WORKERS).ttl(Duration::from_secs(5)).await?;
-    let mut ids = Ids { worker: worker.number().into(), last: 0 };
+    let mut ids = Snowflake { worker: worker.number().into(), last: 0 };
     for _ in 0..count {
         let id = loop {
             match ids.next() {
@@ -50,12 +49,12 @@ async fn main() -> Result<(), Box<dyn Error>> {
                 None => tokio::time::sleep(Duration::from_millis(1)).await,
             }
         };
-        // Looked at after the id was made: its time lies within the lease.
+        // Check the lease after generating the ID, which proves that it was held at the ID's time.
         if worker.remaining().is_zero() {
-            return Err("the lease is lost: another process may have the number".into());
+            return Err("lease lost: another process may be using this worker number".into());
         }
         println!("{id}");
-        // What the id is for.
+        // Stands in for the application's work.
         tokio::time::sleep(Duration::from_millis(1)).await;
     }
     worker.into_lease().release().await?;

@@ -20,7 +20,7 @@ fn several_sequences_each_go_their_way() {
 
 #[test]
 fn a_custom_store_counts_what_is_sent() {
-    assert_eq!(run_example("custom_store", &[]), "1000 ids, 10 conditional writes\n");
+    assert_eq!(run_example("custom_store", &[]), "1000 IDs, 10 conditional writes\n");
 }
 
 #[test]
@@ -28,9 +28,9 @@ fn a_fenced_resource_refuses_holders_of_the_past() {
     let expected = "\
 33 deposits 10: 110
 33 again: 120
-32 is refused: 33 has been here
+32 is rejected: the fence is at 33
 34, the next holder: 130
-33 is refused too: true
+33 is now rejected: true
 ";
     assert_eq!(run_example("fenced", &[]), expected);
 }
@@ -39,9 +39,9 @@ fn a_fenced_resource_refuses_holders_of_the_past() {
 fn a_quorum_read_goes_back_unless_it_writes_back() {
     let expected = "\
 read twice: 8, then 7
-with write-back: never back
-a reader that dies half way: never back
-two writers at once: all stores agree on one
+with write-back: monotonic
+with an interrupted write-back: monotonic
+concurrent writers: all stores converge
 ";
     assert_eq!(run_example("quorum_register", &[]), expected);
 }

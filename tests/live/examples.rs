@@ -27,7 +27,7 @@ async fn live_on_duty_example() {
     let expected = "\
 one write per row: 3 on duty, 2 leave, 1 left
 one partition: 4 on duty, 3 want to leave: [\"left\", \"left\", \"stays\"], 2 left
-asked again: the same answer
+retry: same outcome
 ";
     assert_eq!(run_example("on_duty", &environment), expected);
 }
