@@ -203,7 +203,7 @@ fn invalid_stores() {
     unknown store URL scheme `postgres:`; this build supports sqlite:FILE, cassandra://HOST/KEYSPACE and scylla://HOST/KEYSPACE
     the store URL has no scheme; this build supports sqlite:FILE, cassandra://HOST/KEYSPACE and scylla://HOST/KEYSPACE
     the store URL names no file; expected sqlite:FILE
-    sqlite://ids.db is ambiguous; use sqlite:ids.db for a relative path or sqlite:/ids.db for an absolute oneids.db
+    sqlite://ids.db is ambiguous; use sqlite:ids.db for a relative path or sqlite:/ids.db for an absolute one
     the store URL names no keyspace; expected cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]
     parameter 1 of the store URL is unknown; expected one of dc, tls, ca, cert, key, prefix, request_timeout, map
     ");

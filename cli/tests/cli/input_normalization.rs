@@ -52,7 +52,7 @@ fn invisible_url_suffix_never_creates_a_store() {
     ");
     assert_snapshot!(env.run(&[&alloc[..], &["--store", "sqlite:my%20ids.db"]].concat()), @"
     --- exit 2
-    error:  does not exist and was not created: percent-encoding is not supported; use sqlite:FILE with a plain path
+    error: my%20ids.db does not exist and was not created: percent-encoding is not supported; use sqlite:FILE with a plain path
 
     hint: check the URL in --store, LSEQ_STORE or the configuration file; see --help for the syntax
     ");
