@@ -40,7 +40,7 @@ pub(super) async fn run_client(sim: Arc<Simulation>, number: u64) {
         Ok(Ok(lease)) => drop(lease.release().await),
         Ok(Err(error)) => sim.monitor.violation(format!("client {number}: {error:?}")),
         Err(_) => {
-            sim.monitor.violation(format!("client {number} timed out after {RECOVERY_TIMEOUT:?}"))
+            sim.monitor.violation(format!("client {number} timed out after {RECOVERY_TIMEOUT:?}"));
         }
     }
 }

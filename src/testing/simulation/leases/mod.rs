@@ -113,7 +113,7 @@ async fn simulate(seed: u64) -> Run {
     }
     // This limit exceeds every timeout in the simulation, so only a hang reaches it.
     finish(tasks, sim.heals_at + Duration::from_secs(3600), |message| {
-        sim.monitor.violation(message)
+        sim.monitor.violation(message);
     })
     .await;
     let mut happened = sim.store.happened();
