@@ -6,7 +6,8 @@ RUN cargo install --locked --path cli --root /lseq
 
 FROM debian:trixie-slim
 COPY --from=build /lseq/bin/lseq /usr/local/bin/
-# Without a home, a store must be named: a file in a container would be gone with it, and its ids would come again.
+# This user has no home directory, so the store must be configured explicitly. A default SQLite
+# file would be lost with the container, and its IDs would be reissued.
 USER 65532:65532
 EXPOSE 7379 7432 7080
 ENTRYPOINT ["lseq"]

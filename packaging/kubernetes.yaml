@@ -1,5 +1,6 @@
-# Two servers behind one name, with ids from a cluster. Before it:
-#   kubectl create secret generic lseq --from-literal=store-password=... --from-literal=serve-password=...
+# Two replicas behind one Service, backed by a Cassandra cluster. Create the secret first:
+#   kubectl create secret generic lseq \
+#     --from-literal=store-password=... --from-literal=serve-password=...
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -28,7 +29,7 @@ spec:
             - {name: redis, containerPort: 7379}
             - {name: postgres, containerPort: 7432}
             - {name: http, containerPort: 7080}
-          # Ready does not depend on the cluster: ids in memory outlast a short outage.
+          # Readiness does not depend on the cluster: buffered IDs outlast a short outage.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2

@@ -26,6 +26,8 @@ mod facts;
 mod finding;
 mod format;
 mod metrics;
+#[doc(hidden)]
+pub mod prometheus;
 mod read;
 mod report;
 

@@ -1,13 +1,13 @@
-//! The report as Prometheus reads it.
+//! Renders a report as Prometheus metrics.
 
 use std::collections::BTreeMap;
-use std::fmt::Write as _;
 use std::time::SystemTime;
 
 use crate::finding::{Finding, Level};
+use crate::prometheus::gauge;
 use crate::report::Report;
 
-/// What is told if no node answers: that there is no verdict, not that all is well.
+/// The metrics to publish when no node responds, so that a failed run does not look healthy.
 pub const NO_ANSWER: &str = "\
 # HELP lamport_seq_doctor_up Whether the store could be examined.
 # TYPE lamport_seq_doctor_up gauge
@@ -15,34 +15,27 @@ lamport_seq_doctor_up 0
 ";
 
 impl Report {
-    /// The report in Prometheus' text format, examined at `now`.
+    /// Renders the report in the Prometheus text format, with `now` as the time of the run.
     ///
-    /// A check that passed is a sample of 0, so that an alert ends. One that could not be made everywhere has the level
-    /// `unseen`, and an accepted finding the level `accepted`. No sample has a timestamp: the time is a metric of its own.
+    /// A passed check has a sample of 0, so that its alert resolves. An incomplete check has the
+    /// level `unseen`, and an accepted finding the level `accepted`. Samples carry no timestamps.
     pub fn metrics(&self, now: SystemTime) -> String {
         let now = now.duration_since(SystemTime::UNIX_EPOCH).unwrap_or_default().as_secs();
         let mut text = NO_ANSWER.replace("doctor_up 0", "doctor_up 1");
-        // Writing to a string does not fail.
-        let _ = write!(
-            text,
-            "# HELP lamport_seq_doctor_run_timestamp_seconds When the store was examined.\n\
-             # TYPE lamport_seq_doctor_run_timestamp_seconds gauge\n\
-             lamport_seq_doctor_run_timestamp_seconds {now}\n\
-             # HELP lamport_seq_doctor_findings Findings of each check; docs/doctor.md explains them.\n\
-             # TYPE lamport_seq_doctor_findings gauge\n"
+        let help = "When the store was examined.";
+        gauge(&mut text, "lamport_seq_doctor_run_timestamp_seconds", help, [([], now)]);
+        gauge(
+            &mut text,
+            "lamport_seq_doctor_findings",
+            "Findings of each check; docs/doctor.md explains them.",
+            self.samples().into_iter().map(|((id, level), n)| ([("id", id), ("level", level)], n)),
         );
-        for ((id, level), number) in self.samples() {
-            let _ = writeln!(
-                text,
-                "lamport_seq_doctor_findings{{id=\"{id}\",level=\"{level}\"}} {number}"
-            );
-        }
-        text += "# HELP lamport_seq_used_ratio The share of a sequence's ids that is reserved, of the fullest ten.\n\
-                 # TYPE lamport_seq_used_ratio gauge\n";
-        for usage in &self.fullest {
-            let (name, ratio) = (escaped(&usage.sequence), usage.used_ratio);
-            let _ = writeln!(text, "lamport_seq_used_ratio{{sequence=\"{name}\"}} {ratio}");
-        }
+        gauge(
+            &mut text,
+            "lamport_seq_used_ratio",
+            "The reserved share of a sequence's IDs, for the ten fullest sequences.",
+            self.fullest.iter().map(|usage| ([("sequence", &*usage.sequence)], usage.used_ratio)),
+        );
         text
     }
 
@@ -60,9 +53,4 @@ impl Report {
         self.accepted.iter().for_each(|finding| add(finding, "accepted"));
         samples
     }
-}
-
-/// The value of a label, as the format has it.
-fn escaped(name: &str) -> String {
-    name.replace('\\', r"\\").replace('"', r#"\""#).replace('\n', r"\n")
 }

@@ -1,36 +1,36 @@
-//! Why a server can't start.
+//! Startup errors.
 
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 
-/// Why a server can't start. Nothing listens, and no id was taken.
+/// An error that prevents the server from starting. No port is left open and no ID was issued.
 #[derive(Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// An option can't be used.
+    /// An option is invalid.
     #[error("{0}")]
     Option(String),
-    /// The address can be reached from elsewhere, and nobody has said that clients need no password.
-    #[error("{0} can be reached from elsewhere, and there is no password")]
+    /// A non-loopback address has no password, and authentication was not explicitly disabled.
+    #[error("{0} is not a loopback address, and no password is set")]
     NoPassword(SocketAddr),
-    /// The address can't be listened on.
-    #[error("can't listen on {address}")]
+    /// Binding a listening socket failed.
+    #[error("cannot listen on {address}")]
     Listen {
         /// The address.
         address: SocketAddr,
-        /// What the operating system says.
+        /// The operating system error.
         source: io::Error,
     },
-    /// The operating system has no thread to give.
-    #[error("can't start a thread")]
+    /// Spawning a worker thread failed.
+    #[error("cannot start a worker thread")]
     Threads(#[source] io::Error),
-    /// A file with a certificate or its key can't be used.
+    /// The certificate or key file is unreadable or invalid.
     #[error("{}: {problem}", file.display())]
     Tls {
         /// The file.
         file: PathBuf,
-        /// What is wrong with it.
+        /// A description of the problem.
         problem: String,
     },
 }

@@ -1,7 +1,6 @@
-//! Gives the ids of [`lamport_seq`] to programs in every language, over protocols that they speak already: Redis,
-//! PostgreSQL and HTTP.
+//! Serves [`lamport_seq`] IDs over the Redis, PostgreSQL and HTTP protocols.
 //!
-//! `lseq serve` calls nothing else; `docs/serve.md` shows how to ask from each language.
+//! This crate implements `lseq serve`. See `docs/serve.md` for client examples.
 //!
 //! ```no_run
 //! use lamport_seq::StoreHandle;
@@ -16,7 +15,8 @@
 //! # }
 //! ```
 //!
-//! The folders go one way: `redis/`, `postgres/` and `http/` parse and print, `ids/` decides, `net/` knows nothing of ids.
+//! Internally, `redis`, `postgres` and `http` decode requests and encode responses, `ids`
+//! allocates, and `net` manages connections.
 
 mod error;
 mod http;
@@ -27,31 +27,32 @@ mod password;
 mod postgres;
 mod redis;
 mod server;
+mod shared;
 
 pub use self::error::Error;
-pub use self::options::{Answers, Options, TlsFiles, View};
+pub use self::options::{Answers, BlockAnchor, Options, TlsFiles, View};
 pub use self::server::Server;
 
-/// The parsers, for the fuzz targets in `fuzz/`.
+/// Parser entry points for the fuzz targets.
 #[cfg(fuzzing)]
 pub mod fuzzing {
-    /// Of what Redis clients send: how many requests are in it.
+    /// Returns the number of Redis requests in `bytes`.
     pub fn redis(bytes: &[u8]) -> usize {
         crate::redis::count_requests(bytes)
     }
 
-    /// Of what HTTP clients send: whether any of it means something.
+    /// Returns whether any part of an HTTP request is valid.
     pub fn http(path: &str, query: &str, authorization: &[u8]) -> bool {
         crate::http::parse(path, query, authorization)
     }
 
-    /// Of what PostgreSQL clients send: how many messages are in it.
+    /// Returns the number of PostgreSQL messages in `bytes`.
     pub fn postgres(bytes: &[u8]) -> usize {
         crate::postgres::count_messages(bytes)
     }
 
-    /// Of SQL: what is wrong with a text, if anything is.
+    /// Parses SQL and returns the error message, if any.
     pub fn sql(text: &str) -> Option<String> {
-        crate::postgres::problem_of_sql(text)
+        crate::postgres::parse_error(text)
     }
 }

@@ -1,4 +1,4 @@
-//! What a server is told: where to listen, whom to answer, and the limits.
+//! Server options and their validation.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -11,87 +11,90 @@ use lamport_seq::history::Recorder;
 
 use crate::error::Error;
 
-/// How many ids one call can be allowed to ask for.
 const IDS: RangeInclusive<u64> = 1..=1_000_000;
 const CONNECTIONS: RangeInclusive<usize> = 1..=100_000;
 const THREADS: RangeInclusive<usize> = 0..=1024;
 const AHEAD: RangeInclusive<Duration> = Duration::from_secs(3)..=Duration::from_secs(24 * 3600);
 const WAITS: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3600);
 
-/// Where a server listens, whom it answers, and its limits.
+/// The addresses, authentication and limits of a server.
 #[derive(Clone)]
 pub struct Options {
-    /// Where Redis clients are answered; `None`: nowhere.
+    /// The address for Redis clients. `None` disables the protocol.
     pub redis: Option<SocketAddr>,
-    /// Where PostgreSQL clients are answered; `None`: nowhere.
+    /// The address for PostgreSQL clients. `None` disables the protocol.
     pub postgres: Option<SocketAddr>,
-    /// Where HTTP requests are answered; `None`: nowhere.
+    /// The address for HTTP clients. `None` disables the protocol.
     pub http: Option<SocketAddr>,
-    /// What clients have to know, on every protocol. Without one, all that reach the server are answered.
+    /// The password for all protocols. `None` disables authentication.
     pub password: Option<String>,
-    /// Consents to an address that is not on loopback without a password.
+    /// Allows listening on a non-loopback address without a password.
     pub no_password: bool,
-    /// The server's certificate. With one, Redis and HTTP clients speak TLS only, and PostgreSQL clients may.
+    /// Enables TLS, which is then mandatory for Redis and HTTP and optional for PostgreSQL.
     pub tls: Option<TlsFiles>,
-    /// The sequences that clients may take ids of. The default, none, stands for all.
+    /// The sequences to serve. The default, an empty list, serves all.
     pub only: Vec<SequenceName>,
-    /// Names that PostgreSQL clients take whole blocks by.
+    /// Block views for PostgreSQL clients.
     pub views: Vec<View>,
-    /// The most ids that one call may ask for, 1 to 1,000,000. The default is 10,000.
+    /// The maximum number of IDs per request, 1 to 1,000,000. The default is 10,000.
     pub ids_per_call: u64,
-    /// The most connections at a time, over all protocols, 1 to 100,000. The default is 1,024.
+    /// The connection limit across all protocols, 1 to 100,000. The default is 1,024.
     pub connections: usize,
-    /// How many threads answer clients, each its share of the connections, up to 1,024. The default, 0, stands for the runtime that
-    /// the server runs on.
+    /// The number of worker threads, up to 1,024. The default, 0, uses the caller's runtime.
     pub threads: usize,
-    /// How long a call waits for an id, 1 ms to 1 h. The default is 5 seconds.
+    /// How long a request waits for an ID, 1 ms to 1 h. The default is 5 seconds.
     pub wait: Duration,
-    /// For how long ids are kept in memory, 3 s to 24 h, so that nobody notices an outage of the store. The default is a
-    /// minute. A restart burns what is taken in up to twice this time.
+    /// How long the buffered IDs should last during a store outage, 3 s to 24 h. The default is one
+    /// minute. A restart burns up to twice that many IDs.
     pub ahead: Duration,
-    /// How long it goes on as usual after it was told to stop, up to 1 h, for a balancer to notice. The default is 5 seconds.
+    /// How long to keep serving after shutdown is requested, so load balancers can react, up to 1
+    /// h. The default is 5 seconds.
     pub linger: Duration,
-    /// Where everything is recorded that decides which ids are given; `None`: nowhere.
+    /// Records reservations and issued IDs for later checking.
     pub history: Option<Recorder>,
 }
 
 /// A certificate and its key, as PEM files.
 #[derive(Clone, Debug)]
 pub struct TlsFiles {
-    /// The certificate, and those that vouch for it.
+    /// The certificate chain, leaf first.
     pub certificate: PathBuf,
-    /// Its private key.
+    /// The private key.
     pub key: PathBuf,
 }
 
-/// A name for programs that ask once for a block of ids, and count on by themselves, as Hibernate does.
+/// An alias for a sequence whose `nextval` allocates a block of IDs, for ORMs such as Hibernate
+/// that assign IDs from a block locally.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct View {
-    /// What they ask for.
+    /// The name that clients pass to `nextval`.
     pub name: SequenceName,
-    /// The sequence that the ids are taken from.
+    /// The underlying sequence.
     pub sequence: SequenceName,
-    /// How many ids one answer stands for: 1 to what one call may ask for, or half of that if it takes two blocks.
+    /// The block size: 1 to [`Options::ids_per_call`], or half of that with [`Answers::Either`].
     pub block: u64,
-    /// Which of them they are told.
+    /// Which ID of the block `nextval` returns.
     pub answers: Answers,
 }
 
-/// Which id of a block a program is told.
+/// A more descriptive name for [`Answers`].
+pub type BlockAnchor = Answers;
+
+/// Which ID of a block a [`View`] returns.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub enum Answers {
-    /// It goes on from the first: Hibernate's `pooled-lo`, EF Core, Doctrine.
+    /// The first ID, for Hibernate's `pooled-lo`, EF Core and Doctrine.
     First,
-    /// It counts up to the last: Hibernate's `pooled`, `EclipseLink`.
+    /// The last ID, for Hibernate's `pooled` and `EclipseLink`.
     Last,
-    /// One that it can go on from as well as count up to, so that nobody has to know what it does. Takes nearly two blocks.
+    /// An ID that is safe to treat as either the first or the last. Uses almost two blocks.
     #[default]
     Either,
 }
 
 impl View {
-    /// How many ids one answer takes: all that the program may use.
-    pub(crate) fn taken(&self) -> u64 {
+    /// Returns the number of IDs that one `nextval` allocates.
+    pub(crate) fn ids_per_call(&self) -> u64 {
         match self.answers {
             Answers::First | Answers::Last => self.block,
             Answers::Either => self.block.saturating_mul(2).saturating_sub(1),
@@ -100,7 +103,7 @@ impl View {
 }
 
 impl fmt::Debug for Options {
-    /// Without the password.
+    /// Omits the password.
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self { redis, postgres, http, only, views, .. } = self;
         f.debug_struct("Options")
@@ -136,35 +139,35 @@ impl Default for Options {
 }
 
 impl Options {
-    /// Whether a server can be run like this. [`Server::bind`](crate::Server::bind) asks too.
+    /// Validates the options. [`Server::bind`](crate::Server::bind) also calls this.
     ///
     /// # Errors
     ///
-    /// What can't be, and within which bounds it can.
+    /// Returns an error that names the first invalid option and its allowed range.
     pub fn check(&self) -> Result<(), Error> {
         let addresses = [self.redis, self.postgres, self.http];
         let mut addresses = addresses.iter().flatten().peekable();
         if addresses.peek().is_none() {
-            return Err(refused("there is no address to listen on"));
+            return Err(invalid("no address to listen on"));
         }
         let open = addresses.find(|address| !address.ip().is_loopback());
         if let (Some(address), None, false) = (open, &self.password, self.no_password) {
             return Err(Error::NoPassword(*address));
         }
         if self.password.as_ref().is_some_and(String::is_empty) {
-            return Err(refused("the password is empty"));
+            return Err(invalid("the password is empty"));
         }
-        within("ids per call", &self.ids_per_call, &IDS)?;
+        within("IDs per call", &self.ids_per_call, &IDS)?;
         within("connections", &self.connections, &CONNECTIONS)?;
         within("threads", &self.threads, &THREADS)?;
         if !WAITS.contains(&self.wait) {
-            return Err(refused("a call waits for 1 ms to 1 h"));
+            return Err(invalid("`wait` must be between 1ms and 1h"));
         }
         if !AHEAD.contains(&self.ahead) {
-            return Err(refused("ids are kept for 3 s to 24 h"));
+            return Err(invalid("`ahead` must be between 3s and 24h"));
         }
         if self.linger > *WAITS.end() {
-            return Err(refused("a server that is told to stop goes on for 1 h at most"));
+            return Err(invalid("`linger` must be at most 1h"));
         }
         self.views.iter().try_for_each(|view| self.check_view(view))
     }
@@ -172,14 +175,14 @@ impl Options {
     fn check_view(&self, view: &View) -> Result<(), Error> {
         let View { name, sequence, .. } = view;
         if name == sequence {
-            return Err(refused(format!("the block view {name} has the name of its sequence")));
+            return Err(invalid(format!("the block view {name} has the name of its sequence")));
         }
         if self.views.iter().filter(|other| other.name == *name).count() > 1 {
-            return Err(refused(format!("there are two block views {name}")));
+            return Err(invalid(format!("two block views are named {name}")));
         }
         within(
-            &format!("ids that the block view {name} takes"),
-            &view.taken(),
+            &format!("IDs per call of the block view {name}"),
+            &view.ids_per_call(),
             &(1..=self.ids_per_call),
         )
     }
@@ -193,11 +196,11 @@ fn within<T: PartialOrd + fmt::Display>(
     if bounds.contains(value) {
         return Ok(());
     }
-    let (least, most) = (bounds.start(), bounds.end());
-    Err(refused(format!("{what}: {value} is not between {least} and {most}")))
+    let (min, max) = (bounds.start(), bounds.end());
+    Err(invalid(format!("{what}: {value} is not between {min} and {max}")))
 }
 
-fn refused(message: impl Into<String>) -> Error {
+fn invalid(message: impl Into<String>) -> Error {
     Error::Option(message.into())
 }
 
@@ -210,11 +213,11 @@ mod tests {
     }
 
     #[test]
-    fn an_address_that_others_reach_wants_a_password_or_a_word_that_none_is_wanted() {
+    fn non_loopback_address_requires_a_password_or_an_opt_out() {
         let at = |address: &str| Options { redis: address.parse().ok(), ..Options::default() };
         at("127.0.0.1:0").check().unwrap();
         at("[::1]:0").check().unwrap();
-        assert!(problem(&at("0.0.0.0:0")).contains("there is no password"));
+        assert!(problem(&at("0.0.0.0:0")).contains("no password is set"));
         Options { no_password: true, ..at("0.0.0.0:0") }.check().unwrap();
         Options { password: Some("x".to_owned()), ..at("0.0.0.0:0") }.check().unwrap();
         let empty = Options { password: Some(String::new()), ..at("127.0.0.1:0") };
@@ -223,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_view_has_a_name_of_its_own_and_is_no_larger_than_a_call() {
+    fn view_needs_a_unique_name_and_a_block_within_the_limit() {
         let view = |name: &str, block| View {
             name: name.parse().unwrap(),
             sequence: "orders".parse().unwrap(),

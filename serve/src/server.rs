@@ -1,6 +1,5 @@
-//! Binds the addresses, runs one listener for each protocol, and ends them in order.
+//! Server startup and graceful shutdown.
 
-use std::io;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
@@ -8,37 +7,18 @@ use lamport_seq::{BoxFuture, StoreHandle};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
-use tokio::time::timeout;
 
 use crate::error::Error;
 use crate::http::Http;
 use crate::ids::Ids;
-use crate::net::{LOGIN, Stage, Stages, Stream, Threads, Tls, listen};
+use crate::net::{Stage, Stages, Threads, Tls, listen};
 use crate::options::Options;
 use crate::password::Password;
 use crate::postgres::Postgres;
 use crate::redis::Redis;
+use crate::shared::Shared;
 
-/// What all protocols share.
-#[derive(Clone)]
-pub(crate) struct Shared {
-    pub(crate) ids: Arc<Ids>,
-    pub(crate) password: Option<Arc<Password>>,
-    pub(crate) tls: Option<Tls>,
-    pub(crate) options: Arc<Options>,
-}
-
-impl Shared {
-    /// Begins TLS on a connection, where clients speak it from the start.
-    pub(crate) async fn secured(&self, stream: Stream) -> io::Result<Stream> {
-        match &self.tls {
-            Some(tls) => timeout(LOGIN, tls.begin(stream)).await?,
-            None => Ok(stream),
-        }
-    }
-}
-
-/// A server that listens, and answers as soon as it [runs](Self::run).
+/// A server whose sockets are bound. Call [`run`](Self::run) to start serving.
 pub struct Server {
     shared: Shared,
     redis: Option<TcpListener>,
@@ -54,8 +34,8 @@ impl Server {
     pub async fn bind(store: StoreHandle, options: Options) -> Result<Self, Error> {
         options.check()?;
         let ids = Arc::new(Ids::new(store, &options));
-        if let Some(refusal) = ids.taken_name().await {
-            return Err(Error::Option(refusal.to_string()));
+        if let Some(error) = ids.view_name_conflict().await {
+            return Err(Error::Option(error.to_string()));
         }
         let tls = options.tls.as_ref().map(Tls::read).transpose()?;
         let password = options.password.clone().map(Password::new).map(Arc::new);
@@ -68,31 +48,28 @@ impl Server {
         Ok(Self { shared, redis, postgres, http, threads, stage, stages })
     }
 
-    /// Where Redis clients are answered: the port that was found, if port 0 was asked for.
+    /// Returns the bound Redis address, with the actual port if port 0 was requested.
     pub fn redis(&self) -> Option<SocketAddr> {
         address(self.redis.as_ref())
     }
 
-    /// Where PostgreSQL clients are answered.
+    /// Returns the bound PostgreSQL address.
     pub fn postgres(&self) -> Option<SocketAddr> {
         address(self.postgres.as_ref())
     }
 
-    /// Where HTTP requests are answered.
+    /// Returns the bound HTTP address.
     pub fn http(&self) -> Option<SocketAddr> {
         address(self.http.as_ref())
     }
 
-    /// Answers clients until `stop` is ready, and ends then: it goes on for [`linger`](Options::linger) and says that it is
-    /// not ready, takes no more connections, and ends each one between two requests, or after ten seconds.
+    /// Serves until `stop` completes, then shuts down gracefully: the server reports not ready for
+    /// [`linger`](Options::linger), stops accepting, and closes each connection after its current
+    /// request or after ten seconds.
     ///
-    /// What is buffered in the end is burned, and logged.
+    /// IDs that are still buffered are burned and logged.
     pub fn run<'a>(self, stop: impl Future<Output = ()> + Send + 'a) -> BoxFuture<'a, ()> {
-        self.run_until(Box::pin(stop))
-    }
-
-    fn run_until(self, stop: BoxFuture<'_, ()>) -> BoxFuture<'_, ()> {
-        Box::pin(self.serve(stop))
+        Box::pin(self.serve(Box::pin(stop)))
     }
 
     async fn serve(self, stop: BoxFuture<'_, ()>) {
@@ -129,9 +106,9 @@ impl Server {
             () = is_up => {}
         }
         tracing::info!(after = ?shared.options.linger, "stopping");
-        stage.send_replace(Stage::Leaving);
+        stage.send_replace(Stage::Draining);
         tokio::time::sleep(shared.options.linger).await;
-        stage.send_replace(Stage::Ending);
+        stage.send_replace(Stage::Closing);
         while listeners.join_next().await.is_some() {}
         shared.ids.close().await;
     }

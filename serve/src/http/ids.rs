@@ -1,4 +1,5 @@
-//! Ids, and what is known of a sequence, as JSON or text. All that may be larger than JavaScript's numbers is text.
+//! Handlers that allocate IDs and describe sequences. 64-bit values are JSON strings because
+//! JavaScript would round them.
 
 use std::fmt::Write as _;
 
@@ -6,34 +7,38 @@ use hyper::StatusCode;
 use lamport_seq::{Definition, IdRange, SequenceInfo};
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Problem, TEXT, answer, json};
-use super::request::Wanted;
-use crate::ids::{Ids, Refusal};
+use super::request::IdRequest;
+use super::response::{HttpError, Response, TEXT, json, response};
+use crate::ids::{AllocError, Ids};
 
-/// Takes as many ids as are wanted, or none.
-pub(super) async fn take(ids: &Ids, name: &str, wanted: &Wanted) -> Result<Answer, Problem> {
-    let ranges = ranges(ids, name, wanted.count).await?;
+/// Allocates all of the requested IDs or none.
+pub(super) async fn allocate(
+    ids: &Ids,
+    name: &str,
+    requested: &IdRequest,
+) -> Result<Response, HttpError> {
+    let ranges = ranges(ids, name, requested.count).await?;
     let single = ranges.iter().copied().flatten();
-    if wanted.as_text {
+    if requested.as_text {
         let mut lines = String::new();
         for id in single {
             // Writing to a string never fails.
             let _ = writeln!(lines, "{id}");
         }
-        return Ok(answer(StatusCode::OK, TEXT, lines));
+        return Ok(response(StatusCode::OK, TEXT, lines));
     }
     let single: Vec<_> = single.map(|id| id.to_string()).collect();
     let ranges: Vec<_> = ranges.iter().map(range).collect();
     Ok(json(&json!({ "id": single.first(), "ids": single, "ranges": ranges })))
 }
 
-async fn ranges(ids: &Ids, name: &str, count: u64) -> Result<Vec<IdRange>, Refusal> {
+async fn ranges(ids: &Ids, name: &str, count: u64) -> Result<Vec<IdRange>, AllocError> {
     ids.check(count)?;
     let sequence = ids.sequence(name).await?;
     if count > 1 {
         return ids.many(&sequence, count).await;
     }
-    // Callers of one id of a strict sequence share a transaction.
+    // `next` lets concurrent requests to a strict sequence share one reservation.
     let id = ids.next(&sequence).await?;
     Ok(IdRange::new(id, id, sequence.definition().increment_by()).into_iter().collect())
 }
@@ -48,9 +53,9 @@ fn range(range: &IdRange) -> Value {
     })
 }
 
-/// Tells what the store knows of a sequence, and takes nothing.
-pub(super) async fn look(ids: &Ids, name: &str) -> Result<Answer, Problem> {
-    Ok(json(&describe(&ids.look(name).await?)))
+/// Returns the stored state of a sequence without allocating an ID.
+pub(super) async fn lookup(ids: &Ids, name: &str) -> Result<Response, HttpError> {
+    Ok(json(&describe(&ids.lookup(name).await?)))
 }
 
 pub(super) fn describe(info: &SequenceInfo) -> Value {

@@ -1,19 +1,18 @@
-//! HTTP: ids, probes, metrics and a page for people.
+//! The HTTP API: IDs, probes, metrics and the status page.
 
-mod access;
-mod answer;
-mod checkup;
+mod auth;
+mod diagnostics;
 mod ids;
+mod listing;
 mod metrics;
-mod pace;
 mod page;
-mod patient;
 mod probes;
+mod rate;
 mod recorder;
 mod request;
+mod response;
 mod route;
 mod status;
-mod survey;
 
 use std::convert::Infallible;
 use std::io;
@@ -27,23 +26,22 @@ use hyper::service::service_fn;
 use hyper::{Method, Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use tokio::time::sleep;
+use tokio_io_timeout::TimeoutWriter;
 
-use self::answer::{Answer, Problem};
-use self::patient::Patient;
+use self::response::{HttpError, Response};
 use self::route::Route;
 use self::status::Status;
-use crate::net::{LOGIN, Protocol, Stage, Stages, Stream};
-use crate::server::Shared;
+use crate::net::{LOGIN_TIMEOUT, Protocol, Stage, Stages, Stream, WRITE_TIMEOUT};
+use crate::shared::Shared;
 
-/// How long a connection is kept for its next request.
-const IDLE: Duration = Duration::from_secs(60);
-/// The longest head of a request, in bytes.
-const HEAD: usize = 16 * 1024;
+/// How long a keep-alive connection may be idle.
+const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
+/// The maximum size of the request line and headers, in bytes.
+const MAX_HEADER_BYTES: usize = 16 * 1024;
 
-/// All that is answered, for programs that read such descriptions.
 const OPEN_API: &str = include_str!("openapi.json");
 
-/// Answers HTTP requests.
+/// The HTTP protocol handler.
 pub(crate) struct Http {
     shared: Shared,
     status: Status,
@@ -51,58 +49,73 @@ pub(crate) struct Http {
 
 impl Http {
     pub(crate) fn new(shared: Shared) -> Self {
-        metrics::install();
+        recorder::install();
         let status = Status::new(shared.ids.clone());
         Self { shared, status }
     }
 
-    /// Answers one request, whatever it is.
-    async fn answer(&self, request: Request<Incoming>, stage: Stage) -> Answer {
-        let id = request::id(request.headers());
-        let (method, uri) = (request.method().clone(), request.uri().clone());
-        let mut answer = self.routed(request, stage).await.unwrap_or_else(Problem::answer);
-        let status = answer.status();
-        tracing::debug!(request = ?id, %method, path = uri.path(), status = status.as_u16(), "answered");
-        metrics::count(status);
-        answer.headers_mut().insert(request::ID, id);
-        if stage >= Stage::Leaving {
-            answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-        }
-        answer
+    async fn prepare(&self, stream: Stream) -> io::Result<TokioIo<Stream>> {
+        let mut stream = TimeoutWriter::new(self.shared.accept_tls(stream).await?);
+        stream.set_timeout(Some(WRITE_TIMEOUT));
+        Ok(TokioIo::new(Box::new(Box::pin(stream))))
     }
 
-    async fn routed(&self, request: Request<Incoming>, stage: Stage) -> Result<Answer, Problem> {
-        let route = Route::of(request.uri().path())?;
-        if !route.is_open() {
-            access::check(self.shared.password.as_deref(), request.headers())?;
+    async fn respond(&self, request: Request<Incoming>, stage: Stage) -> Response {
+        let id = request::id(request.headers());
+        let (method, uri) = (request.method().clone(), request.uri().clone());
+        let mut response =
+            self.dispatch(request, stage).await.unwrap_or_else(HttpError::into_response);
+        let status = response.status();
+        let path = uri.path();
+        tracing::debug!(request = ?id, %method, path, status = status.as_u16(), "request handled");
+        if status.is_client_error() || status.is_server_error() {
+            let labels = [("protocol", "http".to_owned()), ("status", status.as_str().to_owned())];
+            ::metrics::counter!("lamport_seq_server_errors_total", &labels).increment(1);
+        }
+        response.headers_mut().insert(request::ID, id);
+        if stage >= Stage::Draining {
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+        }
+        response
+    }
+
+    async fn dispatch(
+        &self,
+        request: Request<Incoming>,
+        stage: Stage,
+    ) -> Result<Response, HttpError> {
+        let route = Route::parse(request.uri().path())?;
+        if !route.is_public() {
+            auth::check(self.shared.password.as_deref(), request.headers())?;
         }
         let method = match *request.method() {
-            // The body of the answer stays here.
+            // hyper omits the body in responses to HEAD.
             Method::HEAD => &Method::GET,
             ref method => method,
         };
         if *method != route.method() {
-            return Err(route.refusal());
+            return Err(route.wrong_method());
         }
         let ids = &self.shared.ids;
         match route {
             Route::Ids(name) => {
-                access::check_origin(request.headers())?;
-                let wanted = request::Wanted::of(request).await?;
-                ids::take(ids, &name, &wanted).await
+                auth::check_origin(request.headers())?;
+                let requested = request::IdRequest::parse(request).await?;
+                ids::allocate(ids, &name, &requested).await
             }
-            Route::Sequence(name) => ids::look(ids, &name).await,
-            Route::Sequences => Ok(self.status.show(ids, stage).await),
+            Route::Sequence(name) => ids::lookup(ids, &name).await,
+            Route::Sequences => Ok(self.status.render(ids, stage).await),
             Route::Alive => Ok(probes::alive()),
             Route::Ready => probes::ready(ids, stage),
             Route::Metrics => {
                 let (ids, is_ready) = (ids.clone(), probes::ready(ids, stage).is_ok());
-                // With thousands of sequences it takes a while, in which others want ids.
-                let shown = tokio::task::spawn_blocking(move || metrics::show(&ids, is_ready));
-                shown.await.map_err(|error| Problem::away(error.to_string()))
+                // Rendering thousands of sequences would stall this thread's other clients.
+                let text = tokio::task::spawn_blocking(move || metrics::render(&ids, is_ready));
+                let text = text.await.map_err(|error| HttpError::unavailable(error.to_string()))?;
+                Ok(response::response(StatusCode::OK, metrics::CONTENT_TYPE, text))
             }
-            Route::OpenApi => Ok(answer::answer(StatusCode::OK, answer::JSON, OPEN_API)),
-            Route::Page => Ok(page::show()),
+            Route::OpenApi => Ok(response::response(StatusCode::OK, response::JSON, OPEN_API)),
+            Route::Page => Ok(page::render()),
         }
     }
 }
@@ -110,27 +123,27 @@ impl Http {
 impl Protocol for Http {
     const NAME: &'static str = "http";
 
-    async fn converse(&self, stream: Stream, mut stages: Stages) -> io::Result<()> {
-        let stream = TokioIo::new(Patient::new(self.shared.secured(stream).await?));
-        let (now, has_asked) = (stages.clone(), AtomicBool::new(false));
+    async fn serve_connection(&self, stream: Stream, mut stages: Stages) -> io::Result<()> {
+        let stream = self.prepare(stream).await?;
+        let (now, has_request) = (stages.clone(), AtomicBool::new(false));
         let service = service_fn(|request| {
-            has_asked.store(true, Ordering::Relaxed);
+            has_request.store(true, Ordering::Relaxed);
             let stage = now.now();
-            async move { Ok::<_, Infallible>(self.answer(request, stage).await) }
+            async move { Ok::<_, Infallible>(self.respond(request, stage).await) }
         });
         let connection = server().serve_connection(stream, service);
-        let (first, mut is_first, mut is_ending) = (sleep(LOGIN), true, false);
+        let (first, mut is_first, mut is_ending) = (sleep(LOGIN_TIMEOUT), true, false);
         tokio::pin!(connection, first);
         loop {
             tokio::select! {
                 done = connection.as_mut() => return done.map_err(io::Error::other),
                 () = first.as_mut(), if is_first => {
-                    if !has_asked.load(Ordering::Relaxed) {
+                    if !has_request.load(Ordering::Relaxed) {
                         return Err(io::ErrorKind::TimedOut.into());
                     }
                     is_first = false;
                 }
-                () = stages.reached(Stage::Ending), if !is_ending => {
+                () = stages.reached(Stage::Closing), if !is_ending => {
                     connection.as_mut().graceful_shutdown();
                     is_ending = true;
                 }
@@ -138,31 +151,34 @@ impl Protocol for Http {
         }
     }
 
-    async fn refuse(&self, stream: Stream) -> io::Result<()> {
-        let stream = TokioIo::new(Patient::new(self.shared.secured(stream).await?));
+    async fn reject(&self, stream: Stream) -> io::Result<()> {
+        let stream = self.prepare(stream).await?;
         let service = service_fn(async |request: Request<Incoming>| {
             // A full server is alive: whoever restarts it now makes things worse.
-            let mut answer = match Route::of(request.uri().path()) {
+            let mut response = match Route::parse(request.uri().path()) {
                 Ok(Route::Alive) => probes::alive(),
-                _ => Problem::away("there are too many connections").answer(),
+                _ => HttpError::unavailable("too many connections").into_response(),
             };
-            answer.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-            Ok::<_, Infallible>(answer)
+            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
+            Ok::<_, Infallible>(response)
         });
         server().serve_connection(stream, service).await.map_err(io::Error::other)
     }
 }
 
-/// What a request line and a password come to, for the fuzz target.
+/// Runs the request parsers for the fuzz target, and returns whether any accepted its input.
 #[cfg(fuzzing)]
 pub(crate) fn parse(path: &str, query: &str, authorization: &[u8]) -> bool {
-    let password = access::given(authorization).is_some();
-    Route::of(path).is_ok() | request::count(query).is_ok() | password
+    let password = auth::credentials(authorization).is_some();
+    Route::parse(path).is_ok() | request::count(query).is_ok() | password
 }
 
 fn server() -> http1::Builder {
     let mut server = http1::Builder::new();
-    // It counts from the end of the last answer.
-    server.timer(TokioTimer::new()).header_read_timeout(IDLE).max_buf_size(HEAD);
+    // The header timeout starts after the previous response, so it is also the idle timeout.
+    server
+        .timer(TokioTimer::new())
+        .header_read_timeout(IDLE_TIMEOUT)
+        .max_buf_size(MAX_HEADER_BYTES);
     server
 }

@@ -1,4 +1,4 @@
-//! The status page: one file, with its own style and script and nothing from elsewhere.
+//! The status page, a self-contained HTML file.
 
 use std::sync::LazyLock;
 
@@ -8,11 +8,12 @@ use base64::prelude::BASE64_STANDARD;
 use hyper::StatusCode;
 use hyper::header::{CONTENT_SECURITY_POLICY, HeaderValue};
 
-use super::answer::{Answer, answer};
+use super::response::{Response, response};
 
 const PAGE: &str = include_str!("page.html");
 
-/// What a browser may run: the script of the page, and no text that somebody has named a sequence.
+/// A content security policy that allows only the page's own script, so a sequence name can never
+/// run as code.
 static POLICY: LazyLock<String> = LazyLock::new(|| {
     let script = PAGE.split_once("<script>").and_then(|(_, rest)| rest.split_once("</script>"));
     let hash = digest(&SHA256, script.map_or("", |(script, _)| script).as_bytes());
@@ -23,8 +24,8 @@ static POLICY: LazyLock<String> = LazyLock::new(|| {
     )
 });
 
-pub(super) fn show() -> Answer {
-    let mut page = answer(StatusCode::OK, "text/html; charset=utf-8", PAGE);
+pub(super) fn render() -> Response {
+    let mut page = response(StatusCode::OK, "text/html; charset=utf-8", PAGE);
     if let Ok(policy) = HeaderValue::from_str(&POLICY) {
         page.headers_mut().insert(CONTENT_SECURITY_POLICY, policy);
     }

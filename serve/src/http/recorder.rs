@@ -1,24 +1,44 @@
-//! Collects what the library reports, with one histogram of times for all sequences: they share a store, and ten
-//! thousand histograms would take more memory than their sequences.
+//! The process-wide metrics recorder behind `/metrics`.
+//!
+//! If the application has installed its own recorder, metrics go there instead.
 
 use metrics::{
     Counter, Gauge, Histogram, Key, KeyName, Metadata, Recorder, SharedString, Unit,
     set_global_recorder,
 };
 use metrics_exporter_prometheus::{PrometheusBuilder, PrometheusHandle, PrometheusRecorder};
+use std::sync::OnceLock;
 
-/// How long a reservation takes, in seconds: from an embedded file to a store in trouble.
-const TIMES: [f64; 9] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.0, 5.0];
+/// Histogram buckets in seconds, from a local SQLite write to an overloaded cluster.
+const BUCKETS: [f64; 9] = [0.001, 0.0025, 0.005, 0.01, 0.025, 0.1, 0.5, 2.0, 5.0];
 
+/// Holds `None` if another recorder was installed first.
+static HANDLE: OnceLock<Option<PrometheusHandle>> = OnceLock::new();
+
+/// A recorder that merges the histograms of all sequences. They share one store, and a histogram
+/// takes more memory than its sequence.
 struct Collector(PrometheusRecorder);
 
-/// Collects for the whole process; `None` if the application does, which is left alone.
-pub(super) fn install() -> Option<PrometheusHandle> {
-    // Refused for an empty list alone.
-    let builder = PrometheusBuilder::new().set_buckets(&TIMES).unwrap_or_default();
-    let recorder = builder.build_recorder();
-    let handle = recorder.handle();
-    set_global_recorder(Collector(recorder)).ok().map(|()| handle)
+/// Installs the global recorder unless the process already has one.
+pub(crate) fn install() {
+    HANDLE.get_or_init(|| {
+        // `set_buckets` fails only for an empty list.
+        let builder = PrometheusBuilder::new().set_buckets(&BUCKETS).unwrap_or_default();
+        let recorder = builder.build_recorder();
+        let handle = recorder.handle();
+        set_global_recorder(Collector(recorder)).ok().map(|()| handle)
+    });
+}
+
+pub(super) fn render() -> String {
+    HANDLE.get().and_then(Option::as_ref).map(PrometheusHandle::render).unwrap_or_default()
+}
+
+/// Aggregates pending histogram samples, which would otherwise accumulate between scrapes.
+pub(super) fn run_upkeep() {
+    if let Some(Some(handle)) = HANDLE.get() {
+        handle.run_upkeep();
+    }
 }
 
 impl Recorder for Collector {

@@ -1,4 +1,4 @@
-//! What a request asks for.
+//! Parsing of request headers and query strings.
 
 use std::sync::LazyLock;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -9,17 +9,17 @@ use hyper::header::{ACCEPT, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Request, StatusCode};
 use tokio::time::timeout;
 
-use super::answer::Problem;
-use crate::net::LOGIN;
+use super::response::HttpError;
+use crate::net::LOGIN_TIMEOUT;
 
-/// What a request is found by in the logs of all that have handled it.
+/// The header that correlates a request across the logs of proxies and servers.
 pub(super) const ID: HeaderName = HeaderName::from_static("x-request-id");
 
-/// The id that a request came with, or one of our own. It means nothing for the ids of sequences.
+/// Returns the client's request ID, or generates one. Request IDs are unrelated to sequences.
 pub(super) fn id(headers: &HeaderMap) -> HeaderValue {
     static PROCESS: LazyLock<u64> = LazyLock::new(|| {
         let mut random = [0; 8];
-        // Without randomness the number alone has to do.
+        // If this fails, the counter still makes request IDs unique within the process.
         let _ = aws_lc_rs::rand::fill(&mut random);
         u64::from_ne_bytes(random)
     });
@@ -32,34 +32,36 @@ pub(super) fn id(headers: &HeaderMap) -> HeaderValue {
     })
 }
 
-/// How many ids are wanted, and how.
+/// The parameters of an allocation request.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Wanted {
+pub(super) struct IdRequest {
     pub(super) count: u64,
-    /// One id a line, in place of JSON.
+    /// Whether to respond with one ID per line instead of JSON.
     pub(super) as_text: bool,
 }
 
-impl Wanted {
-    /// Refuses everything that could mean more ids than it would get.
-    pub(super) async fn of<B>(request: Request<B>) -> Result<Self, Problem>
+impl IdRequest {
+    /// Parses a request. A body or unknown parameter is an error, because the client might assume
+    /// that it received more IDs than it did.
+    pub(super) async fn parse<B>(request: Request<B>) -> Result<Self, HttpError>
     where
         B: Body<Data = Bytes> + Unpin,
     {
         let count = count(request.uri().query().unwrap_or_default())?;
         let as_text = request.headers().get(ACCEPT).is_some_and(wants_text);
-        let empty = timeout(LOGIN, is_empty(request.into_body())).await;
+        let empty = timeout(LOGIN_TIMEOUT, is_empty(request.into_body())).await;
         match empty {
             Ok(true) => Ok(Self { count, as_text }),
-            Ok(false) => Err(Problem::new(StatusCode::BAD_REQUEST, "the request has a body").hint(
-                "it needs none: the number of ids goes into the address, as in `/ids?count=5`",
-            )),
-            Err(_) => Err(Problem::new(StatusCode::REQUEST_TIMEOUT, "the request did not end")),
+            Ok(false) => Err(HttpError::new(StatusCode::BAD_REQUEST, "the request has a body")
+                .hint("send an empty body, and put the count in the URL: `/ids?count=5`")),
+            Err(_) => {
+                Err(HttpError::new(StatusCode::REQUEST_TIMEOUT, "timed out reading the body"))
+            }
         }
     }
 }
 
-/// Reads no further than to the first byte.
+/// Returns whether the body is empty, reading only up to the first data.
 async fn is_empty(mut body: impl Body<Data = Bytes> + Unpin) -> bool {
     while let Some(frame) = body.frame().await {
         match frame.map(|frame| frame.into_data().unwrap_or_default()) {
@@ -70,28 +72,28 @@ async fn is_empty(mut body: impl Body<Data = Bytes> + Unpin) -> bool {
     true
 }
 
-/// How many ids a query asks for: 1 if it is empty.
-pub(super) fn count(query: &str) -> Result<u64, Problem> {
-    let refused = |detail| Problem::new(StatusCode::BAD_REQUEST, detail);
-    let usage = "`?count=5` asks for 5 ids, nothing for one";
-    let mut wanted = None;
+/// Parses the `count` query parameter, which defaults to 1.
+pub(super) fn count(query: &str) -> Result<u64, HttpError> {
+    let bad_request = |detail| HttpError::new(StatusCode::BAD_REQUEST, detail);
+    let usage = "use `?count=5` for 5 IDs, or no query for one";
+    let mut requested = None;
     for (name, count) in form_urlencoded::parse(query.as_bytes()) {
         if name != "count" {
-            let detail = format!("`{name}` is not known: only `count` can stand behind the `?`");
-            return Err(refused(detail).hint(usage));
+            let detail = format!("unknown query parameter `{name}`");
+            return Err(bad_request(detail).hint(usage));
         }
-        if wanted.replace(count).is_some() {
-            let detail = "the address has more than one `count` behind the `?`";
-            return Err(refused(detail.to_owned()).hint(usage));
+        if requested.replace(count).is_some() {
+            let detail = "the query has more than one `count`";
+            return Err(bad_request(detail.to_owned()).hint(usage));
         }
     }
-    let Some(count) = wanted else { return Ok(1) };
+    let Some(count) = requested else { return Ok(1) };
     let is_number = !count.is_empty() && count.bytes().all(|byte| byte.is_ascii_digit());
     let number = count.parse().ok().filter(|_| is_number);
-    number.ok_or_else(|| refused(format!("`{count}` is not a number of ids")))
+    number.ok_or_else(|| bad_request(format!("`{count}` is not a number of IDs")))
 }
 
-/// Whether text is named before JSON.
+/// Returns whether the `Accept` header lists plain text before JSON.
 fn wants_text(accept: &HeaderValue) -> bool {
     let types = accept.to_str().unwrap_or_default().split(',');
     let mut types = types.map(|kind| kind.split(';').next().unwrap_or_default().trim());
@@ -106,11 +108,11 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_count_is_a_whole_number_or_an_error() {
+    fn count_must_be_an_unsigned_integer() {
         let counted = |query| count(query).ok();
         assert_eq!(counted(""), Some(1));
         assert_eq!(counted("count=5"), Some(5));
-        assert_eq!(counted("count=0"), Some(0), "refused where all protocols refuse it");
+        assert_eq!(counted("count=0"), Some(0), "zero is rejected by the allocator");
         for query in [
             "count=",
             "count",
@@ -131,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn text_is_given_to_those_who_name_it_first() {
+    fn text_is_chosen_when_listed_before_json() {
         let wants = |accept| wants_text(&HeaderValue::from_static(accept));
         assert!(wants("text/plain") && wants("text/html, text/plain;q=0.9, */*"));
         assert!(!wants("*/*") && !wants("application/json, text/plain, */*") && !wants(""));
@@ -139,7 +141,9 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_query_gives_the_count_that_it_names_or_an_error(query in ".{0,30}|(count|x)=[0-9&=+%]{0,30}") {
+        fn only_empty_and_count_queries_are_accepted(
+            query in ".{0,30}|(count|x)=[0-9&=+%]{0,30}",
+        ) {
             if let Ok(count) = count(&query) {
                 let says = query.trim_matches('&').strip_prefix("count=").map(str::to_owned);
                 let is_none = query.bytes().all(|byte| byte == b'&');
@@ -148,7 +152,7 @@ mod tests {
         }
 
         #[test]
-        fn any_number_is_read_back(number: u64) {
+        fn count_round_trips(number: u64) {
             prop_assert_eq!(count(&format!("count={number}")).ok(), Some(number));
         }
     }

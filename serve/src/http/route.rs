@@ -1,33 +1,31 @@
-//! What the paths stand for.
+//! Maps request paths to endpoints.
 
 use hyper::{Method, StatusCode};
 use percent_encoding::percent_decode_str;
 
-use super::answer::Problem;
+use super::response::HttpError;
 
-/// What a path stands for.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) enum Route {
-    /// Ids of a sequence.
+    /// Allocates IDs from the named sequence.
     Ids(String),
-    /// What is known of a sequence.
+    /// Describes the named sequence.
     Sequence(String),
-    /// How all sequences are.
+    /// The status of all sequences, as JSON.
     Sequences,
-    /// Whether the process runs.
+    /// The liveness probe.
     Alive,
-    /// Whether clients should be sent here.
+    /// The readiness probe.
     Ready,
     Metrics,
-    /// All of this, for programs.
     OpenApi,
-    /// How all sequences are, for people.
+    /// The HTML status page.
     Page,
 }
 
 impl Route {
-    /// The route of a path as it was sent. A name in it may hold any text, percent-encoded.
-    pub(super) fn of(path: &str) -> Result<Self, Problem> {
+    /// Parses a raw request path, percent-decoding the sequence name.
+    pub(super) fn parse(path: &str) -> Result<Self, HttpError> {
         match path {
             "/" => return Ok(Self::Page),
             "/healthz" => return Ok(Self::Alive),
@@ -39,8 +37,8 @@ impl Route {
         }
         let name = path.strip_prefix("/v1/sequences/").filter(|name| !name.is_empty());
         let Some(name) = name else {
-            return Err(Problem::new(StatusCode::NOT_FOUND, "there is nothing at this path")
-                .hint("POST /v1/sequences/{name}/ids gives an id; /openapi.json has all paths"));
+            return Err(HttpError::new(StatusCode::NOT_FOUND, "unknown path")
+                .hint("POST /v1/sequences/{name}/ids allocates an ID; see /openapi.json"));
         };
         match name.strip_suffix("/ids") {
             Some(name) => decoded(name).map(Self::Ids),
@@ -52,30 +50,32 @@ impl Route {
         if matches!(self, Self::Ids(_)) { Method::POST } else { Method::GET }
     }
 
-    /// Whether it needs no password, as it tells nothing of the sequences. Metrics and the page do: how many orders
-    /// come in is nobody's business, and both Prometheus and browsers can send a password.
-    pub(super) fn is_open(&self) -> bool {
+    /// Returns whether the route needs no password. Metrics and the status page need one because
+    /// they reveal business volume.
+    pub(super) fn is_public(&self) -> bool {
         matches!(self, Self::Alive | Self::Ready | Self::OpenApi)
     }
 
-    /// The answer to any other method.
-    pub(super) fn refusal(&self) -> Problem {
+    /// Returns the error for a request with the wrong method.
+    pub(super) fn wrong_method(&self) -> HttpError {
         if matches!(self, Self::Ids(_)) {
-            return Problem::method("POST", "ids are given to POST requests only").hint(
-                "an answer to GET may be kept by a cache, and its id given twice: `curl -X POST` asks for one",
-            );
+            return HttpError::method("POST", "IDs can only be allocated with POST")
+                .hint("use `curl -X POST`; a cached GET response would duplicate IDs");
         }
-        let refusal = Problem::method("GET, HEAD", "this path answers GET requests only");
+        let error = HttpError::method("GET, HEAD", "this path only supports GET and HEAD");
         match self {
-            Self::Sequence(_) => refusal.hint("POST /v1/sequences/{name}/ids gives an id"),
-            _ => refusal,
+            Self::Sequence(_) => error.hint("POST /v1/sequences/{name}/ids allocates an ID"),
+            _ => error,
         }
     }
 }
 
-fn decoded(name: &str) -> Result<String, Problem> {
+fn decoded(name: &str) -> Result<String, HttpError> {
     let decoded = percent_decode_str(name).decode_utf8().map_err(|_| {
-        Problem::new(StatusCode::BAD_REQUEST, "the name in the path is not UTF-8, percent-encoded")
+        HttpError::new(
+            StatusCode::BAD_REQUEST,
+            "the sequence name is not valid percent-encoded UTF-8",
+        )
     })?;
     Ok(decoded.into_owned())
 }
@@ -87,32 +87,32 @@ mod tests {
 
     use super::*;
 
-    fn of(path: &str) -> Option<Route> {
-        Route::of(path).ok()
+    fn parse(path: &str) -> Option<Route> {
+        Route::parse(path).ok()
     }
 
     #[test]
     fn each_path_has_its_route() {
-        assert_eq!(of("/v1/sequences/orders/ids"), Some(Route::Ids("orders".to_owned())));
-        assert_eq!(of("/v1/sequences/orders"), Some(Route::Sequence("orders".to_owned())));
-        assert_eq!(of("/v1/sequences/a%2Fids"), Some(Route::Sequence("a/ids".to_owned())));
-        assert_eq!(of("/v1/sequences/a+b/ids"), Some(Route::Ids("a+b".to_owned())));
+        assert_eq!(parse("/v1/sequences/orders/ids"), Some(Route::Ids("orders".to_owned())));
+        assert_eq!(parse("/v1/sequences/orders"), Some(Route::Sequence("orders".to_owned())));
+        assert_eq!(parse("/v1/sequences/a%2Fids"), Some(Route::Sequence("a/ids".to_owned())));
+        assert_eq!(parse("/v1/sequences/a+b/ids"), Some(Route::Ids("a+b".to_owned())));
         for path in ["", "*", "/v1", "/v1/sequences/", "/healthz/", "/v1/sequences/%ff"] {
-            assert_eq!(of(path), None, "{path}");
+            assert_eq!(parse(path), None, "{path}");
         }
     }
 
     proptest! {
         #[test]
-        fn a_name_may_hold_any_text(name in "\\PC{1,40}|.{1,40}") {
+        fn encoded_names_round_trip(name in "\\PC{1,40}|.{1,40}") {
             let path = format!("/v1/sequences/{}", utf8_percent_encode(&name, NON_ALPHANUMERIC));
-            prop_assert_eq!(of(&format!("{path}/ids")), Some(Route::Ids(name.clone())));
-            prop_assert_eq!(of(&path), Some(Route::Sequence(name)));
+            prop_assert_eq!(parse(&format!("{path}/ids")), Some(Route::Ids(name.clone())));
+            prop_assert_eq!(parse(&path), Some(Route::Sequence(name)));
         }
 
         #[test]
-        fn no_path_breaks_it(path in ".{0,60}|/v1/sequences/[%/a-f0-9]{0,20}") {
-            let _ = of(&path);
+        fn arbitrary_paths_do_not_panic(path in ".{0,60}|/v1/sequences/[%/a-f0-9]{0,20}") {
+            let _ = parse(&path);
         }
     }
 }

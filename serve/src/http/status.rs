@@ -1,4 +1,4 @@
-//! How all sequences are: what the store knows of each, and what this server does with it.
+//! The `/v1/sequences` endpoint: stored state and local statistics for every sequence.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -8,105 +8,105 @@ use lamport_seq::{Error, Sequence, SequenceInfo, SequenceName, State};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
-use super::answer::{Answer, JSON, answer};
-use super::checkup::Checkup;
+use super::diagnostics::Diagnostics;
 use super::ids::describe;
-use super::pace::{Paces, TICK};
-use super::survey::Survey;
+use super::listing::ListingCache;
+use super::rate::{Rates, SAMPLE_INTERVAL};
+use super::response::{JSON, Response, response};
 use crate::ids::Ids;
 use crate::net::Stage;
 
-/// Measures as long as it is there.
+/// The data behind the status page. A background task samples rates until this is dropped.
 pub(super) struct Status {
-    survey: Survey,
-    checkup: Checkup,
-    paces: Arc<Paces>,
-    _measuring: JoinSet<()>,
+    listing: ListingCache,
+    diagnostics: Diagnostics,
+    rates: Arc<Rates>,
+    _sampler: JoinSet<()>,
 }
 
 impl Status {
     pub(super) fn new(ids: Arc<Ids>) -> Self {
-        let paces = Arc::<Paces>::default();
-        let mut measuring = JoinSet::new();
-        let measured = paces.clone();
-        measuring.spawn(async move {
+        let rates = Arc::<Rates>::default();
+        let mut sampler = JoinSet::new();
+        let measured = rates.clone();
+        sampler.spawn(async move {
             loop {
-                measured.look(&ids.opened());
-                super::metrics::keep_small();
-                tokio::time::sleep(TICK).await;
+                measured.sample(&ids.opened());
+                super::recorder::run_upkeep();
+                tokio::time::sleep(SAMPLE_INTERVAL).await;
             }
         });
         Self {
-            survey: Survey::default(),
-            checkup: Checkup::default(),
-            paces,
-            _measuring: measuring,
+            listing: ListingCache::default(),
+            diagnostics: Diagnostics::default(),
+            rates,
+            _sampler: sampler,
         }
     }
 
-    /// All sequences, by name.
-    pub(super) async fn show(&self, ids: &Ids, stage: Stage) -> Answer {
-        let surveyed = self.survey.get(ids).await;
+    /// Renders the status of all sequences as JSON, sorted by name.
+    pub(super) async fn render(&self, ids: &Ids, stage: Stage) -> Response {
+        let listing = self.listing.get(ids).await;
         let mut sequences = BTreeMap::<&SequenceName, (Option<_>, Option<_>)>::new();
-        for info in surveyed.sequences.iter() {
+        for info in listing.sequences.iter() {
             sequences.entry(&info.name).or_default().0 = Some(info);
         }
         let opened = ids.opened();
         for sequence in &opened {
             sequences.entry(sequence.name()).or_default().1 = Some(sequence);
         }
-        // One by one: ten thousand of them as values would take as much memory as all the rest.
+        // Serialize one at a time: 10,000 JSON trees would double the server's memory use.
         let sequences: Vec<_> = sequences
             .into_iter()
             .map(|(name, (stored, open))| {
                 let sequence = json!({
                     "name": name.as_str(),
                     "store": stored.map(describe),
-                    "server": open.map(|sequence| self.here(sequence)),
+                    "server": open.map(|sequence| self.local_statistics(sequence)),
                     "problem": problem(stored, open),
                 });
                 sequence.to_string()
             })
             .collect();
-        let server = json!({ "stage": words(stage), "version": env!("CARGO_PKG_VERSION") });
+        let server = json!({ "stage": stage_name(stage), "version": env!("CARGO_PKG_VERSION") });
         let store = json!({
             "location": ids.store().location(),
-            "read_seconds_ago": surveyed.read.map(|read| read.elapsed().as_secs()),
-            "problem": surveyed.problem,
+            "read_seconds_ago": listing.read.map(|read| read.elapsed().as_secs()),
+            "problem": listing.problem,
         });
-        let (doctor, sequences) = (self.checkup.show(ids.store()), sequences.join(","));
+        let (doctor, sequences) = (self.diagnostics.render(ids.store()), sequences.join(","));
         let all = format!(
             r#"{{"server":{server},"store":{store},"doctor":{doctor},"sequences":[{sequences}]}}"#
         );
-        answer(StatusCode::OK, JSON, all + "\n")
+        response(StatusCode::OK, JSON, all + "\n")
     }
 
-    /// What this server does with a sequence.
-    fn here(&self, sequence: &Sequence) -> Value {
-        let (figures, pace) = (sequence.statistics(), self.paces.of(sequence));
+    /// Returns this server's statistics for a sequence.
+    fn local_statistics(&self, sequence: &Sequence) -> Value {
+        let (statistics, rate) = (sequence.statistics(), self.rates.of(sequence));
         let left = sequence.remaining();
-        #[expect(clippy::cast_precision_loss, reason = "a time for people")]
-        let end = pace.filter(|pace| pace.used > 0.0).map(|pace| left as f64 / pace.used);
+        #[expect(clippy::cast_precision_loss, reason = "the time is an estimate")]
+        let end = rate.filter(|rate| rate.used > 0.0).map(|rate| left as f64 / rate.used);
         json!({
             "state": state(&sequence.state()),
             "last_given": sequence.timestamp().value.to_string(),
             "left": left.to_string(),
             "used_percent": sequence.definition().used_percent(left),
-            "buffered": figures.buffered.to_string(),
-            "given": figures.given.to_string(),
-            "burned": figures.burned.to_string(),
-            "given_per_second": pace.map(|pace| pace.given),
-            "used_per_second": pace.map(|pace| pace.used),
+            "buffered": statistics.buffered.to_string(),
+            "given": statistics.given.to_string(),
+            "burned": statistics.burned.to_string(),
+            "given_per_second": rate.map(|rate| rate.given),
+            "used_per_second": rate.map(|rate| rate.used),
             "exhausted_in_seconds": end.map(f64::round),
         })
     }
 }
 
-fn words(stage: Stage) -> &'static str {
+fn stage_name(stage: Stage) -> &'static str {
     match stage {
         Stage::Starting => "starting",
         Stage::Serving => "serving",
-        Stage::Leaving | Stage::Ending => "stopping",
+        Stage::Draining | Stage::Closing => "stopping",
     }
 }
 
@@ -115,16 +115,16 @@ fn state(state: &State) -> &'static str {
         State::Degraded { .. } => "degraded",
         State::Stopped { .. } => "stopped",
         State::Closed => "closed",
-        // A reservation is daily business.
+        // A reservation in progress is normal operation.
         _ => "ready",
     }
 }
 
-/// What is wrong with a sequence, and what to do.
+/// Describes a stopped, degraded or exhausted sequence and the suggested fix.
 fn problem(stored: Option<&SequenceInfo>, open: Option<&Sequence>) -> Option<Value> {
     let (kind, detail, hint, since) = match open.map(Sequence::state) {
         Some(State::Stopped { cause }) => {
-            let hint = format!("{}. This server gives its ids again after a restart", cause.hint());
+            let hint = format!("{}. Restart this server afterward", cause.hint());
             ("stopped", cause.to_string(), Some(hint), None)
         }
         Some(State::Degraded { since, cause }) => {
@@ -139,9 +139,9 @@ fn problem(stored: Option<&SequenceInfo>, open: Option<&Sequence>) -> Option<Val
     Some(json!({ "kind": kind, "detail": detail, "hint": hint, "seconds": since }))
 }
 
-/// What the next caller is told, if there is no id for it.
+/// Returns the error that the next request would get if the sequence is exhausted.
 fn exhausted(stored: Option<&SequenceInfo>, open: Option<&Sequence>) -> Option<Error> {
-    // What is buffered here has been reserved, and is left all the same.
+    // Prefer the generator's count, which includes IDs that are reserved but still buffered.
     let (sequence, definition, left) = match open {
         Some(open) => (open.name(), open.definition(), open.remaining()),
         None => stored.map(|info| (&info.name, info.definition, info.remaining()))?,

@@ -1,6 +1,6 @@
-//! The ids that all protocols give: from one generator for each sequence, so that ids come in order however a client asks.
+//! ID allocation. All protocols share one generator per sequence, so a server issues IDs in order.
 
-mod refusal;
+mod error;
 
 use std::collections::HashMap;
 use std::sync::{Arc, PoisonError, RwLock};
@@ -11,32 +11,31 @@ use lamport_seq::{Catalog, Error, IdRange, Sequence, SequenceInfo, SequenceName,
 use tokio::sync::OnceCell;
 use tokio::time::Instant;
 
-pub(crate) use self::refusal::{Reason, Refusal};
+pub(crate) use self::error::{AllocError, ErrorKind};
 use crate::options::{Options, View};
 
-/// How long the end waits until it is written down what was left.
-const RECORDS: Duration = Duration::from_secs(2);
-/// How many generators are closed at once: a store handle keeps 256 records at most.
-const AT_ONCE: usize = 100;
+/// How long shutdown waits for the records of burned IDs to be written.
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
+/// How many generators to close per batch. A store handle queues at most 256 records.
+const CLOSE_BATCH: usize = 100;
 
-/// How many sequences are read from the store at a time.
-const PAGE: u32 = 1000;
+const PAGE_SIZE: u32 = 1000;
 
-/// A sequence that is being opened, or is open.
+/// A generator that is open or being opened.
 type Opened = Arc<OnceCell<Sequence>>;
 
-/// Where all ids come from.
+/// The server's generators and allocation limits.
 pub(crate) struct Ids {
     store: StoreHandle,
-    /// The sequences that ids may be taken of; all if it is empty.
+    /// The sequences to serve. Empty means all.
     only: Vec<SequenceName>,
-    /// Names for blocks. A cell is filled once the store has said that no sequence has the name.
+    /// Block views. A cell is set once the store confirms that no sequence has the view's name.
     views: Vec<(View, OnceCell<()>)>,
-    most: u64,
+    limit: u64,
     wait: Duration,
     ahead: Duration,
     history: Option<Recorder>,
-    /// By the names as clients write them. Nobody's typing error stays here.
+    /// Generators by name. Names that fail to open are removed, so typos do not accumulate.
     open: RwLock<HashMap<Box<str>, Opened>>,
 }
 
@@ -46,7 +45,7 @@ impl Ids {
             store,
             only: options.only.clone(),
             views: options.views.iter().map(|view| (view.clone(), OnceCell::new())).collect(),
-            most: options.ids_per_call,
+            limit: options.ids_per_call,
             wait: options.wait,
             ahead: options.ahead,
             history: options.history.clone(),
@@ -54,11 +53,11 @@ impl Ids {
         }
     }
 
-    /// The one generator of a sequence. Callers that come first at the same time share one opening.
+    /// Returns the generator of a sequence, opening it once even under concurrent calls.
     ///
-    /// A connection may keep it: it never ends.
-    pub(crate) async fn sequence(&self, name: &str) -> Result<Sequence, Refusal> {
-        if let Some(sequence) = self.opened_before(name) {
+    /// Generators are never replaced, so a connection may cache the result.
+    pub(crate) async fn sequence(&self, name: &str) -> Result<Sequence, AllocError> {
+        if let Some(sequence) = self.get_open(name) {
             return Ok(sequence);
         }
         let sequence = self.allowed(name)?;
@@ -67,7 +66,7 @@ impl Ids {
             open.entry(name.into()).or_default().clone()
         };
         let opening = || async {
-            // S6: no sequence is ever created here, and a name that is not known is an error.
+            // S6: never create a sequence here; an unknown name is an error.
             let mut open = Sequence::open(&self.store, sequence)
                 .timeout(self.wait)
                 .ahead(self.ahead)
@@ -84,23 +83,23 @@ impl Ids {
         Ok(outcome?)
     }
 
-    /// The generator of a sequence, if it is open. Never waits.
-    pub(crate) fn opened_before(&self, name: &str) -> Option<Sequence> {
+    /// Returns the generator of a sequence if it is already open.
+    pub(crate) fn get_open(&self, name: &str) -> Option<Sequence> {
         let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
         open.get(name).and_then(|opened| opened.get().cloned())
     }
 
-    /// Drops what could not be opened, unless another caller has opened it or is about to.
+    /// Removes an entry that failed to open, unless another caller is using it.
     fn forget(&self, name: &str, opened: &Opened) {
         let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
-        // One is in the map, one is the caller's own.
+        // The map and this caller hold one reference each.
         if opened.get().is_none() && Arc::strong_count(opened) <= 2 {
             open.remove(name);
         }
     }
 
-    /// The block view of this name, if there is one.
-    pub(crate) async fn view(&self, name: &str) -> Result<Option<&View>, Refusal> {
+    /// Returns the block view with this name, if any.
+    pub(crate) async fn view(&self, name: &str) -> Result<Option<&View>, AllocError> {
         let Some((view, is_free)) = self.view_named(name) else { return Ok(None) };
         is_free.get_or_try_init(|| self.check_view(view)).await?;
         Ok(Some(view))
@@ -110,102 +109,107 @@ impl Ids {
         self.views.iter().find(|(view, _)| view.name.as_str() == name)
     }
 
-    /// Refuses a block view that has the name of a sequence: its clients would get ids that the sequence has given.
-    async fn check_view(&self, view: &View) -> Result<(), Refusal> {
+    /// Rejects a view with the name of a sequence, whose clients would receive duplicate IDs.
+    async fn check_view(&self, view: &View) -> Result<(), AllocError> {
         match self.catalog().get(&view.name).await {
             Ok(info) if !info.retired => {
-                Err(Refusal::NameTaken { name: info.name, sequence: view.sequence.clone() })
+                Err(AllocError::NameTaken { name: info.name, sequence: view.sequence.clone() })
             }
             Ok(_) | Err(Error::NotFound { .. }) => Ok(()),
             Err(error) => Err(error.into()),
         }
     }
 
-    /// Why a block view can't have its name, if there is such a view. What the store does not answer now is asked when a
-    /// client wants the view.
-    pub(crate) async fn taken_name(&self) -> Option<Refusal> {
+    /// Returns the first name conflict between a view and a sequence. If the store is unavailable,
+    /// each view is still checked on first use.
+    pub(crate) async fn view_name_conflict(&self) -> Option<AllocError> {
         for (view, _) in &self.views {
             match self.check_view(view).await {
                 Ok(()) => {}
-                Err(taken @ Refusal::NameTaken { .. }) => return Some(taken),
+                Err(taken @ AllocError::NameTaken { .. }) => return Some(taken),
                 Err(_) => return None,
             }
         }
         None
     }
 
-    fn allowed(&self, name: &str) -> Result<SequenceName, Refusal> {
+    fn allowed(&self, name: &str) -> Result<SequenceName, AllocError> {
         let sequence = SequenceName::try_from(name).map_err(Error::from)?;
         if let Some((view, _)) = self.view_named(name) {
-            return Err(Refusal::View { name: sequence, sequence: view.sequence.clone() });
+            return Err(AllocError::View { name: sequence, sequence: view.sequence.clone() });
         }
-        if self.is_offered(&sequence) { Ok(sequence) } else { Err(Refusal::NotOffered(sequence)) }
+        if self.is_served(&sequence) { Ok(sequence) } else { Err(AllocError::NotServed(sequence)) }
     }
 
-    fn is_offered(&self, name: &SequenceName) -> bool {
+    fn is_served(&self, name: &SequenceName) -> bool {
         self.only.is_empty() || self.only.contains(name)
     }
 
-    /// The next id: from memory as a rule.
-    pub(crate) async fn next(&self, sequence: &Sequence) -> Result<i64, Refusal> {
+    /// Allocates one ID.
+    pub(crate) async fn next(&self, sequence: &Sequence) -> Result<i64, AllocError> {
         Ok(sequence.next_id().await?)
     }
 
-    /// The next `count` ids in as few ranges as possible: all, or none.
+    /// Allocates all `count` IDs or none, in as few ranges as possible.
     pub(crate) async fn many(
         &self,
         sequence: &Sequence,
         count: u64,
-    ) -> Result<Vec<IdRange>, Refusal> {
+    ) -> Result<Vec<IdRange>, AllocError> {
         self.check(count)?;
         Ok(sequence.next_ids(count).await?)
     }
 
-    /// The next `count` ids as one range without a hole, for a program that is told only one of them and counts by itself,
-    /// in steps of 1.
-    pub(crate) async fn range(&self, sequence: &Sequence, count: u64) -> Result<IdRange, Refusal> {
+    /// Allocates `count` consecutive IDs, for clients that receive one ID and derive the rest.
+    pub(crate) async fn range(
+        &self,
+        sequence: &Sequence,
+        count: u64,
+    ) -> Result<IdRange, AllocError> {
         self.check(count)?;
         let increment = sequence.definition().increment_by();
         if count > 1 && increment != 1 {
-            return Err(Refusal::Count(format!(
-                "`{}` goes on by {increment}, and whoever is told one of several ids counts on by 1: ask for one at a time",
+            return Err(AllocError::Count(format!(
+                "`{}` increments by {increment}, so it has no consecutive IDs; request one ID \
+                 at a time",
                 sequence.name()
             )));
         }
         Ok(sequence.next_range(count).await?)
     }
 
-    /// Whether one call may ask for so many ids.
-    pub(crate) fn check(&self, count: u64) -> Result<(), Refusal> {
+    /// Checks `count` against the per-request limit.
+    pub(crate) fn check(&self, count: u64) -> Result<(), AllocError> {
         match count {
-            0 => Err(Refusal::Count("0 ids were asked for: ask for 1 or more".to_owned())),
-            _ if count > self.most => Err(Refusal::Count(format!(
-                "{count} ids were asked for, and one call gives up to {}; the server's option `--ids-per-call` allows more",
-                self.most
+            0 => Err(AllocError::Count("requested 0 IDs; the minimum is 1".to_owned())),
+            _ if count > self.limit => Err(AllocError::Count(format!(
+                "requested {count} IDs, but the limit is {}; request fewer or raise \
+                 `--ids-per-call`",
+                self.limit
             ))),
             _ => Ok(()),
         }
     }
 
-    /// What the store knows of a sequence. Takes no id.
-    pub(crate) async fn look(&self, name: &str) -> Result<SequenceInfo, Refusal> {
+    /// Reads the stored state of a sequence without allocating an ID.
+    pub(crate) async fn lookup(&self, name: &str) -> Result<SequenceInfo, AllocError> {
         Ok(self.catalog().get(self.allowed(name)?).await?)
     }
 
-    /// The sequences that ids can be taken of, in the store's order, until there are `most` or a few more.
-    pub(crate) async fn list(&self, most: usize) -> Result<Vec<SequenceInfo>, Refusal> {
-        let (mut offered, mut last) = (Vec::new(), None);
+    /// Lists the served sequences in store order, stopping after the page that reaches `limit`.
+    pub(crate) async fn list(&self, limit: usize) -> Result<Vec<SequenceInfo>, AllocError> {
+        let (mut served, mut last) = (Vec::new(), None);
         loop {
-            let page = self.catalog().list(last.as_ref(), PAGE).await?;
-            let is_last = page.len() < PAGE as usize;
+            let page = self.catalog().list(last.as_ref(), PAGE_SIZE).await?;
+            let is_last = page.len() < PAGE_SIZE as usize;
             last = page.last().map(|entry| match entry {
                 Ok(info) => info.name.clone(),
                 Err(corrupt) => corrupt.name.clone(),
             });
             let used = page.into_iter().flatten().filter(|info| !info.retired);
-            offered.extend(used.filter(|info| self.is_offered(&info.name)));
-            if is_last || offered.len() >= most {
-                return Ok(offered);
+            served.extend(used.filter(|info| self.is_served(&info.name)));
+            if is_last || served.len() >= limit {
+                return Ok(served);
             }
         }
     }
@@ -214,7 +218,7 @@ impl Ids {
         Catalog::new(&self.store).timeout(self.wait)
     }
 
-    /// The generators that are open, by name.
+    /// Returns the open generators, sorted by name.
     pub(crate) fn opened(&self) -> Vec<Sequence> {
         let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
         let mut sequences: Vec<Sequence> =
@@ -224,19 +228,18 @@ impl Ids {
         sequences
     }
 
-    /// Where the ids are kept.
     pub(crate) fn store(&self) -> &StoreHandle {
         &self.store
     }
 
-    /// Opens the sequences that are offered by name, and fills their buffers, so that no first caller waits.
+    /// Opens the sequences in `only` and fills their buffers, so the first requests do not wait.
     ///
-    /// What can't be opened now is opened when somebody asks for it.
+    /// A sequence that fails to open is retried on first use.
     pub(crate) async fn warm_up(&self) {
         for name in &self.only {
             let warm = async {
                 let sequence = self.sequence(name.as_str()).await?;
-                Ok::<_, Refusal>(sequence.warm_up().await?)
+                Ok::<_, AllocError>(sequence.warm_up().await?)
             };
             if let Err(error) = warm.await {
                 tracing::warn!(sequence = %name, %error, hint = error.hint(), "not ready yet");
@@ -244,14 +247,14 @@ impl Ids {
         }
     }
 
-    /// Closes all generators, and writes down what they had left.
+    /// Closes all generators and records the IDs that this burns.
     pub(crate) async fn close(&self) {
-        let end = Instant::now() + RECORDS;
-        for some in self.opened().chunks(AT_ONCE) {
-            for sequence in some {
+        let end = Instant::now() + FLUSH_TIMEOUT;
+        for batch in self.opened().chunks(CLOSE_BATCH) {
+            for sequence in batch {
                 let left = sequence.buffered();
                 sequence.close();
-                tracing::info!(sequence = %sequence.name(), burned = left, "what was left is a gap");
+                tracing::info!(sequence = %sequence.name(), burned = left, "burned unused IDs");
             }
             self.store.flush_records(end.saturating_duration_since(Instant::now())).await;
         }
@@ -272,7 +275,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn first_calls_at_once_open_a_sequence_once() {
+    async fn concurrent_first_requests_share_one_generator() {
         let ids = ids(Options::default()).await;
         let calls = (0..100).map(|_| {
             let ids = ids.clone();
@@ -281,48 +284,48 @@ mod tests {
                 ids.next(&orders).await.unwrap()
             })
         });
-        let mut given = Vec::new();
+        let mut issued = Vec::new();
         for call in calls.collect::<Vec<_>>() {
-            given.push(call.await.unwrap());
+            issued.push(call.await.unwrap());
         }
-        given.sort_unstable();
-        assert!(given.into_iter().eq(1..=100), "one generator has one block");
+        issued.sort_unstable();
+        assert!(issued.into_iter().eq(1..=100), "all IDs come from one block");
         assert_eq!(ids.opened()[0].statistics().reservations, 1);
     }
 
     #[tokio::test]
-    async fn a_name_that_is_not_known_is_an_error_and_leaves_nothing() {
+    async fn unknown_names_fail_and_are_not_cached() {
         let ids = ids(Options::default()).await;
         for name in ["ordres", "", "a\u{200b}", &"x".repeat(10_000)] {
-            let refused = ids.sequence(name).await.unwrap_err();
-            assert_eq!(refused.reason(), Reason::Unknown, "{refused}");
+            let error = ids.sequence(name).await.unwrap_err();
+            assert_eq!(error.kind(), ErrorKind::NotFound, "{error}");
         }
         assert!(ids.open.read().unwrap().is_empty());
-        assert_eq!(ids.look("ordres").await.unwrap_err().reason(), Reason::Unknown);
+        assert_eq!(ids.lookup("ordres").await.unwrap_err().kind(), ErrorKind::NotFound);
     }
 
     #[tokio::test]
-    async fn only_what_is_offered_is_given() {
+    async fn only_restricts_the_served_sequences() {
         let only = vec!["orders".parse().unwrap()];
         let ids = ids(Options { only, ..Options::default() }).await;
         let store = ids.store.clone();
         Catalog::new(&store).create("invoices", Definition::default()).await.unwrap();
-        let refused = ids.sequence("invoices").await.unwrap_err();
-        assert_eq!(refused.reason(), Reason::Unknown);
-        assert!(refused.to_string().contains("does not give ids of `invoices`"), "{refused}");
+        let error = ids.sequence("invoices").await.unwrap_err();
+        assert_eq!(error.kind(), ErrorKind::NotFound);
+        assert!(error.to_string().contains("does not serve `invoices`"), "{error}");
         let listed = ids.list(10).await.unwrap();
         assert_eq!((listed.len(), listed[0].name.as_str()), (1, "orders"));
     }
 
     #[tokio::test]
-    async fn a_call_asks_for_one_id_at_least_and_not_for_too_many() {
+    async fn count_must_be_within_the_limit() {
         let ids = ids(Options { ids_per_call: 100, ..Options::default() }).await;
         let orders = ids.sequence("orders").await.unwrap();
         for count in [0, 101, u64::MAX] {
-            assert_eq!(ids.many(&orders, count).await.unwrap_err().reason(), Reason::Count);
-            assert_eq!(ids.range(&orders, count).await.unwrap_err().reason(), Reason::Count);
+            assert_eq!(ids.many(&orders, count).await.unwrap_err().kind(), ErrorKind::Count);
+            assert_eq!(ids.range(&orders, count).await.unwrap_err().kind(), ErrorKind::Count);
         }
         let range = ids.range(&orders, 100).await.unwrap();
-        assert_eq!((range.first(), range.last()), (1, 100), "nothing was taken before");
+        assert_eq!((range.first(), range.last()), (1, 100), "rejected requests allocate nothing");
     }
 }

@@ -1,4 +1,5 @@
-//! Connections: how many there may be, how long they may take, and how they end. Knows nothing of ids.
+//! Connections: how many there may be, how long they may take, and how they end. Knows nothing of
+//! ids.
 
 mod stage;
 mod threads;
@@ -21,18 +22,19 @@ pub(crate) use self::tls::Tls;
 pub(crate) use self::wire::Wire;
 
 /// How long a client has to log in, TLS included.
-pub(crate) const LOGIN: Duration = Duration::from_secs(5);
+pub(crate) const LOGIN_TIMEOUT: Duration = Duration::from_secs(5);
 /// How many bytes are read from a client before it has logged in, at most; as in PostgreSQL.
-pub(crate) const MOST_BEFORE_LOGIN: usize = 10_000;
+pub(crate) const MAX_LOGIN_BYTES: usize = 10_000;
 /// So many bytes of answers are sent before more of them are made.
-pub(crate) const FULL: usize = 64 * 1024;
+pub(crate) const FLUSH_THRESHOLD: usize = 64 * 1024;
 /// How long a client may take to read an answer.
-pub(crate) const WRITE: Duration = Duration::from_secs(10);
+pub(crate) const WRITE_TIMEOUT: Duration = Duration::from_secs(10);
 /// After how long the operating system begins to ask whether a silent client is still there.
 const SILENCE: Duration = Duration::from_secs(60);
 /// How long connections have to end after no more are taken.
 const END: Duration = Duration::from_secs(10);
-/// How long to wait when the operating system has no connection to give, such as for want of file handles.
+/// How long to wait when the operating system has no connection to give, such as for want of file
+/// handles.
 const PAUSE: Duration = Duration::from_millis(100);
 
 /// What bytes come in and go out by.
@@ -48,15 +50,16 @@ pub(crate) trait Protocol: Send + Sync + 'static {
     /// Its name, for logs.
     const NAME: &'static str;
 
-    /// Speaks with one client until it goes, or the server [ends](Stage::Ending). An error is the connection's, and no news.
-    fn converse(
+    /// Speaks with one client until it goes, or the server [ends](Stage::Closing). An error is the
+    /// connection's, and no news.
+    fn serve_connection(
         &self,
         stream: Stream,
         stages: Stages,
     ) -> impl Future<Output = io::Result<()>> + Send;
 
     /// Tells a client that there are too many.
-    fn refuse(&self, stream: Stream) -> impl Future<Output = io::Result<()>> + Send;
+    fn reject(&self, stream: Stream) -> impl Future<Output = io::Result<()>> + Send;
 }
 
 /// Answers the clients that come to `socket`, until the server ends.
@@ -84,7 +87,7 @@ pub(crate) async fn listen<P: Protocol>(
                 }
             },
             Some(_) = connections.join_next() => {}
-            () = stages.reached(Stage::Ending) => break,
+            () = stages.reached(Stage::Closing) => break,
         }
     }
     drop(socket);
@@ -125,8 +128,8 @@ async fn answer<P: Protocol>(
         SockRef::from(&client).set_tcp_keepalive(&TcpKeepalive::new().with_time(SILENCE))?;
         let client = Box::new(client);
         match places.try_acquire() {
-            Ok(_place) => protocol.converse(client, stages).await,
-            Err(_) => tokio::time::timeout(LOGIN, protocol.refuse(client)).await?,
+            Ok(_place) => protocol.serve_connection(client, stages).await,
+            Err(_) => tokio::time::timeout(LOGIN_TIMEOUT, protocol.reject(client)).await?,
         }
     };
     // Probes of a balancer open a connection and go: that is no news.

@@ -1,21 +1,22 @@
-//! From serving to the end, in stages that every connection can wait for.
+//! The server's lifecycle, which connections observe to shut down gracefully.
 
 use tokio::sync::watch;
 
-/// How far a server is.
+/// A lifecycle stage. Stages only advance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
-    /// It is opening its sequences.
+    /// The server is opening its sequences.
     #[default]
     Starting,
     Serving,
-    /// It was told to stop, goes on as usual, and says that it is not ready, so that balancers send clients elsewhere.
-    Leaving,
-    /// It takes no more connections, and ends each one between two requests.
-    Ending,
+    /// Shutdown was requested. The server still serves but fails its readiness probe, so load
+    /// balancers send clients elsewhere.
+    Draining,
+    /// Listeners are closed, and each connection closes after its current request.
+    Closing,
 }
 
-/// The stage of one server, as its connections see it.
+/// A handle for observing the server's stage.
 #[derive(Clone, Debug)]
 pub(crate) struct Stages(watch::Receiver<Stage>);
 
@@ -29,9 +30,9 @@ impl Stages {
         *self.0.borrow()
     }
 
-    /// Returns as soon as the server has come to `stage`, or further. Can be dropped at any time.
+    /// Waits until the server reaches `stage` or a later one. Cancel safe.
     pub(crate) async fn reached(&mut self, stage: Stage) {
-        // A server that has gone has come to its end.
+        // A dropped sender means that the server has already stopped.
         let _ = self.0.wait_for(|now| *now >= stage).await;
     }
 }

@@ -1,5 +1,5 @@
-//! Threads that answer clients, each with an event loop of its own. Threads that share one wake each other for every few
-//! requests, and single requests take a twentieth longer.
+//! Worker threads with one event loop each. On a shared runtime, cross-thread wakeups make
+//! unpipelined requests about 5% slower.
 
 use std::io;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -8,7 +8,7 @@ use std::thread;
 use tokio::runtime::{Builder, Handle};
 use tokio::sync::oneshot;
 
-/// The threads; they end when this is dropped. Without any, clients are answered where the server runs.
+/// A pool of threads that exit when it is dropped. An empty pool uses the current runtime.
 pub(crate) struct Threads {
     loops: Vec<EventLoop>,
     taken: AtomicUsize,
@@ -16,7 +16,7 @@ pub(crate) struct Threads {
 
 struct EventLoop {
     handle: Handle,
-    /// Its thread ends when this goes.
+    /// Dropping this sender stops the thread.
     _open: oneshot::Sender<()>,
 }
 
@@ -26,7 +26,7 @@ impl Threads {
         Ok(Self { loops, taken: AtomicUsize::new(0) })
     }
 
-    /// Where the next client is answered: one after the other.
+    /// Picks the runtime for the next connection, round-robin.
     pub(crate) fn next(&self) -> Handle {
         let taken = self.taken.fetch_add(1, Ordering::Relaxed);
         let next = taken.checked_rem(self.loops.len()).map(|index| &self.loops[index]);

@@ -1,4 +1,4 @@
-//! A connection with its buffers: requests are parsed where they came in, and answers go out together.
+//! A buffered connection: requests are parsed in place, and responses are written in batches.
 
 use std::future::ready;
 use std::io;
@@ -8,12 +8,12 @@ use std::pin::pin;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use super::{Stage, Stages, Stream, WRITE};
+use super::{Stage, Stages, Stream, WRITE_TIMEOUT};
 
-/// What is read at once. An idle connection keeps as much for its input, and for its output.
+/// The read size, and the capacity that an idle connection keeps for each buffer.
 const CHUNK: usize = 16 * 1024;
 
-/// A connection, with what came in and was not used yet, and what goes out at the next [`flush`](Self::flush).
+/// A stream with its unconsumed input and the output for the next [`flush`](Self::flush).
 pub(crate) struct Wire {
     stream: Stream,
     stages: Stages,
@@ -27,67 +27,68 @@ impl Wire {
         Self { stream, stages, input: Vec::new(), unused: 0..0, output: Vec::new() }
     }
 
-    /// What came in and was not used yet.
+    /// Returns the unconsumed input.
     pub(crate) fn input(&self) -> &[u8] {
         &self.input[self.unused.clone()]
     }
 
-    /// The same, beside the output: a request is answered where it lies.
+    /// Borrows the unconsumed input and the output buffer together.
     pub(crate) fn parts(&mut self) -> (&[u8], &mut Vec<u8>) {
         (&self.input[self.unused.clone()], &mut self.output)
     }
 
-    /// The first `count` bytes of the input are done with.
-    pub(crate) fn used(&mut self, count: usize) {
+    /// Consumes the first `count` bytes of input.
+    pub(crate) fn consume(&mut self, count: usize) {
         self.unused.start = (self.unused.start + count).min(self.unused.end);
     }
 
-    /// Waits for more input. `false`: the client has gone, or it is between two requests and the server ends.
+    /// Reads more input. Returns `false` if the client disconnected, or if the server is shutting
+    /// down and no request is partly read.
     ///
     /// # Errors
     ///
-    /// If there are `most` bytes already, or the connection is broken.
-    pub(crate) async fn more(&mut self, most: usize) -> io::Result<bool> {
-        let held = self.unused.len();
-        if held >= most {
-            return Err(io::Error::new(io::ErrorKind::InvalidData, "a request is too long"));
+    /// Fails on an I/O error, or if `limit` bytes are already buffered.
+    pub(crate) async fn read_more(&mut self, limit: usize) -> io::Result<bool> {
+        let pending = self.unused.len();
+        if pending >= limit {
+            return Err(io::Error::new(io::ErrorKind::InvalidData, "request is too long"));
         }
         self.input.copy_within(self.unused.clone(), 0);
-        self.unused = 0..held;
-        if held == 0 {
+        self.unused = 0..pending;
+        if pending == 0 {
             self.input.truncate(CHUNK);
             self.input.shrink_to(CHUNK);
             self.output.shrink_to(CHUNK);
         }
-        if self.input.len() < held + CHUNK / 2 {
-            self.input.resize((held + CHUNK).min(most), 0);
+        if self.input.len() < pending + CHUNK / 2 {
+            self.input.resize((pending + CHUNK).min(limit), 0);
         }
         let read = tokio::select! {
             biased;
-            read = self.stream.read(&mut self.input[held..]) => read?,
-            () = self.stages.reached(Stage::Ending), if held == 0 => 0,
+            read = self.stream.read(&mut self.input[pending..]) => read?,
+            () = self.stages.reached(Stage::Closing), if pending == 0 => 0,
         };
         self.unused.end += read;
         Ok(read > 0)
     }
 
-    /// Waits for an answer. What is in `output` does not wait for it, and is sent before unless the answer is there at once.
-    pub(crate) async fn wait<T>(&mut self, answer: impl Future<Output = T>) -> io::Result<T> {
-        let mut answer = pin!(answer);
+    /// Awaits a response. If it is not ready immediately, flushes earlier responses first.
+    pub(crate) async fn wait<T>(&mut self, response: impl Future<Output = T>) -> io::Result<T> {
+        let mut response = pin!(response);
         tokio::select! {
             biased;
-            answer = &mut answer => return Ok(answer),
+            response = &mut response => return Ok(response),
             () = ready(()) => {}
         }
         self.flush().await?;
-        Ok(answer.await)
+        Ok(response.await)
     }
 
-    /// Sends what is in `output`.
+    /// Writes the buffered output.
     ///
     /// # Errors
     ///
-    /// If the client does not read it in time.
+    /// Fails if the client does not read the output within the write timeout.
     pub(crate) async fn flush(&mut self) -> io::Result<()> {
         if self.output.is_empty() {
             return Ok(());
@@ -100,14 +101,14 @@ impl Wire {
         tokio::select! {
             biased;
             sent = &mut sent => sent?,
-            // As a rule it is sent at once, and nobody looks at a clock.
-            () = ready(()) => timeout(WRITE, sent).await??,
+            // Most writes complete immediately, so start the timer only when one blocks.
+            () = ready(()) => timeout(WRITE_TIMEOUT, sent).await??,
         }
         self.output.clear();
         Ok(())
     }
 
-    /// The connection itself, for another protocol on it; `None` if a client has sent something ahead of it.
+    /// Returns the stream for a TLS upgrade, or `None` if unconsumed input remains.
     pub(crate) fn into_stream(self) -> Option<Stream> {
         self.unused.is_empty().then_some(self.stream)
     }

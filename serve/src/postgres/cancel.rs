@@ -1,60 +1,57 @@
-//! Cancel requests: they come on connections of their own, and name another one by a key.
+//! Cancel requests, which arrive on a separate connection and identify their target by key.
 
 use std::collections::HashMap;
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex};
 
+use lamport_seq::__private::lock;
 use tokio::sync::Notify;
 
 use super::random;
 
-/// The keys of all connections.
+/// The cancellation keys of all sessions.
 #[derive(Default)]
-pub(crate) struct Keys(Mutex<HashMap<u32, Held>>);
+pub(crate) struct Keys(Mutex<HashMap<u32, Entry>>);
 
-struct Held {
+struct Entry {
     secret: u32,
     cancel: Arc<Notify>,
 }
 
-/// One connection's key, until it is dropped.
+/// A session's cancellation key, unregistered on drop.
 pub(crate) struct Key {
     keys: Arc<Keys>,
-    /// What PostgreSQL calls the process.
+    /// The backend process ID reported to the client.
     pub(crate) process: u32,
     pub(crate) secret: u32,
     cancel: Arc<Notify>,
 }
 
 impl Keys {
-    fn lock(&self) -> MutexGuard<'_, HashMap<u32, Held>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// A key that no other connection has.
+    /// Registers a new unique key.
     pub(crate) fn add(self: &Arc<Self>) -> Key {
         let cancel = Arc::new(Notify::new());
         loop {
             let [process, secret] = [random(), random()].map(u32::from_ne_bytes);
-            // Clients read it as a number with a sign.
+            // Clients read the process ID as a signed integer.
             let process = process >> 1;
-            let mut keys = self.lock();
+            let mut keys = lock(&self.0);
             if process > 0 && !keys.contains_key(&process) {
-                keys.insert(process, Held { secret, cancel: cancel.clone() });
+                keys.insert(process, Entry { secret, cancel: cancel.clone() });
                 return Key { keys: self.clone(), process, secret, cancel };
             }
         }
     }
 
-    /// Ends what a connection waits for, if the key is right. Does nothing if it does not wait.
+    /// Cancels the session's pending query, if there is one and the secret matches.
     pub(crate) fn cancel(&self, process: u32, secret: u32) {
-        if let Some(held) = self.lock().get(&process).filter(|held| held.secret == secret) {
-            held.cancel.notify_waiters();
+        if let Some(entry) = lock(&self.0).get(&process).filter(|entry| entry.secret == secret) {
+            entry.cancel.notify_waiters();
         }
     }
 }
 
 impl Key {
-    /// Returns when a cancel request comes from now on.
+    /// Waits for the next cancel request.
     pub(crate) async fn cancelled(&self) {
         self.cancel.notified().await;
     }
@@ -62,6 +59,6 @@ impl Key {
 
 impl Drop for Key {
     fn drop(&mut self) {
-        self.keys.lock().remove(&self.process);
+        lock(&self.keys.0).remove(&self.process);
     }
 }

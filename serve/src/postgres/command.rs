@@ -1,36 +1,36 @@
-//! Statements without rows: transactions, settings, and what pools send to clean a connection.
+//! Statements that return no rows: transaction control, settings and connection resets.
 
-use super::token::Token::{self, Quoted, Sign, Word};
+use super::token::Token::{self, Quoted, Symbol, Word};
 
-/// A statement that answers with no more than a word that it was done.
+/// A statement whose only response is a command tag.
 #[derive(Debug)]
 pub(crate) struct Command {
     pub(crate) tag: &'static str,
     pub(crate) effect: Effect,
 }
 
-/// What changes on the connection.
+/// A command's effect on the session.
 #[derive(Debug)]
 pub(crate) enum Effect {
     None,
     Begin,
     Commit,
     RollBack,
-    /// Back to a savepoint, within the transaction.
+    /// Rolls back to a savepoint, keeping the transaction open.
     RollBackTo,
     Deallocate(Box<str>),
     DeallocateAll,
-    /// `currval` and `lastval` know nothing any more.
+    /// Resets `currval` and `lastval`.
     DiscardSequences,
     DiscardAll,
 }
 
-/// Understands a command; `None` if it is not known.
+/// Parses a command, or returns `None` if it is unsupported.
 pub(crate) fn parse(tokens: &[Token<'_>]) -> Option<Command> {
     let (tag, effect) = match tokens {
         [Word("begin"), ..] => ("BEGIN", Effect::Begin),
         [Word("start"), Word("transaction"), ..] => ("START TRANSACTION", Effect::Begin),
-        // In two phases there is nothing to prepare.
+        // Two-phase commit is not supported.
         [Word("commit" | "rollback"), Word("prepared"), ..] => return None,
         [Word("commit" | "end"), ..] => ("COMMIT", Effect::Commit),
         [Word("rollback"), rest @ ..] if rest.contains(&Word("to")) => {
@@ -50,8 +50,8 @@ pub(crate) fn parse(tokens: &[Token<'_>]) -> Option<Command> {
         [Word("deallocate"), rest @ ..] => return deallocate(rest),
         _ => return None,
     };
-    // A command is words, names and numbers: never a part of something else.
-    (!tokens.contains(&Sign('('))).then_some(Command { tag, effect })
+    // Parentheses could hide a function call or subquery, which must not be silently ignored.
+    (!tokens.contains(&Symbol('('))).then_some(Command { tag, effect })
 }
 
 fn deallocate(tokens: &[Token<'_>]) -> Option<Command> {

@@ -1,38 +1,22 @@
-//! The extended protocol: a statement is prepared once and executed often. Until Execute no id is taken.
+//! The extended query protocol. Only Execute allocates IDs.
 
 use std::sync::Arc;
 
+use super::error::{PgError, RequestError};
 use super::message::{Bind, Object};
-use super::problem::{Problem, Trouble};
+use super::prepared::{Portal, Prepared};
 use super::reply::{Done, Formats};
-use super::rows::Rows;
 use super::session::{Session, send};
-use super::statement::{Parsed, Query, Statement};
+use super::statement::{Query, Statement};
 use super::value::Value;
 
-/// A statement that a client has prepared.
-pub(crate) struct Prepared {
-    parsed: Arc<Parsed>,
-    /// The types of its parameters.
-    types: Vec<u32>,
-}
-
-/// A prepared statement with its parameters.
-pub(crate) struct Portal {
-    prepared: Arc<Prepared>,
-    parameters: Vec<Value>,
-    formats: Formats,
-    /// What was taken when it was first executed, and not sent yet.
-    rows: Option<Rows>,
-}
-
 impl Session {
-    pub(super) fn parse(&mut self, name: &str, text: &str, types: &[u32]) -> Result<(), Problem> {
-        let parsed = match &*self.understand(text)? {
+    pub(super) fn parse(&mut self, name: &str, text: &str, types: &[u32]) -> Result<(), PgError> {
+        let parsed = match &*self.parse_cached(text)? {
             [one] => one.clone(),
             _ => {
                 let message = "cannot insert multiple commands into a prepared statement";
-                return Err(Problem::new("42601", message));
+                return Err(PgError::new("42601", message));
             }
         };
         let types = parsed.parameters.types(types);
@@ -41,18 +25,18 @@ impl Session {
         Ok(())
     }
 
-    fn prepared(&self, name: &str) -> Result<&Arc<Prepared>, Problem> {
+    fn prepared(&self, name: &str) -> Result<&Arc<Prepared>, PgError> {
         self.statements.get(name).ok_or_else(|| {
-            Problem::new("26000", format!("prepared statement \"{name}\" does not exist"))
+            PgError::new("26000", format!("prepared statement \"{name}\" does not exist"))
         })
     }
 
-    pub(super) fn bind(&mut self, bind: &Bind<'_>) -> Result<(), Problem> {
+    pub(super) fn bind(&mut self, bind: &Bind<'_>) -> Result<(), PgError> {
         let prepared = self.prepared(bind.statement)?.clone();
         let (given, wanted) = (bind.values.len(), prepared.types.len());
         if given != wanted {
-            return Err(Problem::protocol(format!(
-                "{given} parameters were given, and the statement has {wanted}"
+            return Err(PgError::protocol(format!(
+                "bind supplies {given} parameters, but the statement requires {wanted}"
             )));
         }
         let formats = Formats(bind.formats.clone());
@@ -68,7 +52,7 @@ impl Session {
         Ok(())
     }
 
-    pub(super) fn describe(&mut self, object: Object<'_>) -> Result<(), Problem> {
+    pub(super) fn describe(&mut self, object: Object<'_>) -> Result<(), PgError> {
         let (prepared, formats) = match object {
             Object::Statement(name) => {
                 let prepared = self.prepared(name)?.clone();
@@ -82,33 +66,38 @@ impl Session {
         };
         match &prepared.parsed.statement {
             Statement::Query(query) => self.reply().columns(&query.columns, &formats),
-            Statement::Nothing | Statement::Command(_) => self.reply().done(Done::NoData),
+            Statement::Empty | Statement::Command(_) => self.reply().done(Done::NoData),
         }
         Ok(())
     }
 
-    pub(super) async fn execute(&mut self, name: &str, most: u64) -> Result<(), Trouble> {
+    pub(super) async fn execute(&mut self, name: &str, max_rows: u64) -> Result<(), RequestError> {
         let portal = self.portals.get(name).ok_or_else(|| no_portal(name))?;
         let prepared = portal.prepared.clone();
         let statement = &prepared.parsed.statement;
         self.check_transaction(statement)?;
         match statement {
-            Statement::Nothing => self.reply().done(Done::EmptyQuery),
+            Statement::Empty => self.reply().done(Done::EmptyQuery),
             Statement::Command(command) => self.command(command),
-            Statement::Query(query) => self.fetch(query, name, most).await?,
+            Statement::Query(query) => self.fetch(query, name, max_rows).await?,
         }
         Ok(())
     }
 
-    /// Sends up to `most` rows of a portal, and takes them the first time.
-    async fn fetch(&mut self, query: &Query, name: &str, most: u64) -> Result<(), Trouble> {
-        let Self { wire, answerer, portals, key, .. } = self;
+    /// Sends up to `max_rows` rows of a portal, executing its query on the first call.
+    async fn fetch(
+        &mut self,
+        query: &Query,
+        name: &str,
+        max_rows: u64,
+    ) -> Result<(), RequestError> {
+        let Self { wire, executor, portals, key, .. } = self;
         let portal = portals.get_mut(name).ok_or_else(|| no_portal(name))?;
         let rows = match &mut portal.rows {
             Some(rows) => rows,
-            none => none.insert(answerer.rows(wire, key, query, &portal.parameters).await?),
+            none => none.insert(executor.rows(wire, key, query, &portal.parameters).await?),
         };
-        let sent = send(wire, &query.columns, &portal.formats, rows, most).await?;
+        let sent = send(wire, &query.columns, &portal.formats, rows, max_rows).await?;
         if rows.left > 0 {
             self.reply().done(Done::PortalSuspended);
         } else {
@@ -126,6 +115,6 @@ impl Session {
     }
 }
 
-fn no_portal(name: &str) -> Problem {
-    Problem::new("34000", format!("portal \"{name}\" does not exist"))
+fn no_portal(name: &str) -> PgError {
+    PgError::new("34000", format!("portal \"{name}\" does not exist"))
 }

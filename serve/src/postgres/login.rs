@@ -1,40 +1,40 @@
-//! From the first byte to the first question: TLS, cancel requests, and the password.
+//! Connection startup: TLS negotiation, cancel requests and authentication.
 
 use std::io;
 
 use super::cancel::{Key, Keys};
+use super::error::{PgError, RequestError};
 use super::message::{Fields, receive};
-use super::problem::{Problem, Trouble};
 use super::random;
 use super::reply::{Reply, Transaction, text};
 use super::scram::{MECHANISM, Verifier};
 use super::setting::REPORTED;
-use crate::net::{MOST_BEFORE_LOGIN, Stages, Stream, Tls, Wire};
+use crate::net::{MAX_LOGIN_BYTES, Stages, Stream, Tls, Wire};
 
 const CANCEL: u32 = 80_877_102;
 const TLS: u32 = 80_877_103;
 const KERBEROS: u32 = 80_877_104;
-/// The version of the protocol, without the part behind the dot.
+/// The supported major protocol version.
 const MAJOR: u32 = 3;
 
-/// What a client says of itself. Any name is taken, so that names can't be guessed.
+/// The client's startup parameters. Any user and database name is accepted.
 #[derive(Default)]
 pub(crate) struct Startup {
     pub(crate) user: String,
     pub(crate) database: String,
-    /// What it wants of a newer protocol.
-    unknown: Vec<String>,
+    /// Protocol extensions that the client requested and this server does not support.
+    extensions: Vec<String>,
     is_newer: bool,
 }
 
-/// Reads what a client begins with, and begins TLS if it asks for that. `None`: it has not come to log in, but to cancel
-/// what another connection waits for, or it was a probe that has seen enough.
+/// Reads the startup message, negotiating TLS first if requested. Returns `None` if no session
+/// follows, as after a cancel request or a TCP health check.
 pub(crate) async fn open(
     stream: Stream,
     stages: &Stages,
     mut tls: Option<&Tls>,
     keys: &Keys,
-) -> Result<Option<(Wire, Startup)>, Trouble> {
+) -> Result<Option<(Wire, Startup)>, RequestError> {
     let mut wire = Wire::new(stream, stages.clone());
     loop {
         let Some(packet) = packet(&mut wire).await? else { return Ok(None) };
@@ -45,14 +45,15 @@ pub(crate) async fn open(
                 keys.cancel(u32::from_be_bytes(process), u32::from_be_bytes(secret));
                 return Ok(None);
             }
-            (TLS, Some(own)) => {
+            (TLS, Some(acceptor)) => {
                 wire.output.push(b'S');
                 wire.flush().await?;
-                // What was sent ahead is not encrypted, and may be somebody else's.
-                let ahead = || io::Error::new(io::ErrorKind::InvalidData, "bytes ahead of TLS");
+                // Bytes sent before the handshake are unencrypted and may have been injected.
+                let ahead =
+                    || io::Error::new(io::ErrorKind::InvalidData, "data before TLS handshake");
                 let stream = wire.into_stream().ok_or_else(ahead)?;
-                wire = Wire::new(own.begin(stream).await?, stages.clone());
-                // There is no TLS within TLS.
+                wire = Wire::new(acceptor.begin(stream).await?, stages.clone());
+                // Decline a second TLS request.
                 tls = None;
             }
             (TLS | KERBEROS, _) => {
@@ -64,9 +65,8 @@ pub(crate) async fn open(
             }
             (version, _) => {
                 let (major, minor) = (version >> 16, version & 0xFFFF);
-                let message =
-                    format!("protocol {major}.{minor} is not known: this server speaks 3.0");
-                Reply(&mut wire.output).fatal(&Problem::new("0A000", message));
+                let message = format!("unsupported protocol {major}.{minor}: server supports 3.0");
+                Reply(&mut wire.output).fatal(&PgError::new("0A000", message));
                 wire.flush().await?;
                 return Ok(None);
             }
@@ -74,28 +74,28 @@ pub(crate) async fn open(
     }
 }
 
-/// The next message of those that have no kind, without its length; `None` if the client has gone.
+/// Reads the body of a startup packet. Returns `None` if the client disconnected.
 async fn packet(wire: &mut Wire) -> io::Result<Option<Vec<u8>>> {
     loop {
         if let Some((length, rest)) = wire.input().split_first_chunk() {
             let length = u32::from_be_bytes(*length) as usize;
-            let Some(length) = length.checked_sub(4).filter(|_| length <= MOST_BEFORE_LOGIN) else {
-                // It is something else than PostgreSQL's protocol: there is no answer that it would understand.
-                return Err(io::Error::new(io::ErrorKind::InvalidData, "no message of PostgreSQL"));
+            let Some(length) = length.checked_sub(4).filter(|_| length <= MAX_LOGIN_BYTES) else {
+                // The peer is not a PostgreSQL client and could not read an error response.
+                return Err(io::Error::new(io::ErrorKind::InvalidData, "invalid startup packet"));
             };
             if let Some(packet) = rest.get(..length) {
                 let packet = packet.to_vec();
-                wire.used(4 + length);
+                wire.consume(4 + length);
                 return Ok(Some(packet));
             }
         }
-        if !wire.more(MOST_BEFORE_LOGIN).await? {
+        if !wire.read_more(MAX_LOGIN_BYTES).await? {
             return Ok(None);
         }
     }
 }
 
-fn startup(mut fields: Fields<'_>, minor: u32) -> Result<Startup, Problem> {
+fn startup(mut fields: Fields<'_>, minor: u32) -> Result<Startup, PgError> {
     let mut startup = Startup { is_newer: minor > 0, ..Startup::default() };
     loop {
         let name = fields.text()?;
@@ -106,7 +106,7 @@ fn startup(mut fields: Fields<'_>, minor: u32) -> Result<Startup, Problem> {
         match name {
             "user" => value.clone_into(&mut startup.user),
             "database" => value.clone_into(&mut startup.database),
-            name if name.starts_with("_pq_.") => startup.unknown.push(name.to_owned()),
+            name if name.starts_with("_pq_.") => startup.extensions.push(name.to_owned()),
             _ => {}
         }
     }
@@ -116,23 +116,23 @@ fn startup(mut fields: Fields<'_>, minor: u32) -> Result<Startup, Problem> {
     Ok(startup)
 }
 
-/// Lets a client in if it knows the password, and tells it what it needs to know.
+/// Authenticates the client, then sends the session parameters and cancellation key.
 pub(crate) async fn log_in(
     wire: &mut Wire,
     startup: &Startup,
     verifier: Option<&Verifier>,
     key: &Key,
-) -> Result<(), Trouble> {
-    if startup.is_newer || !startup.unknown.is_empty() {
+) -> Result<(), RequestError> {
+    if startup.is_newer || !startup.extensions.is_empty() {
         Reply(&mut wire.output).message(b'v', |body| {
             body.extend((MAJOR << 16).to_be_bytes());
-            let count = u32::try_from(startup.unknown.len()).unwrap_or(u32::MAX);
+            let count = u32::try_from(startup.extensions.len()).unwrap_or(u32::MAX);
             body.extend(count.to_be_bytes());
-            startup.unknown.iter().for_each(|name| text(body, name));
+            startup.extensions.iter().for_each(|name| text(body, name));
         });
     }
     if let Some(verifier) = verifier {
-        prove(wire, startup, verifier).await?;
+        authenticate(wire, startup, verifier).await?;
     }
     let mut reply = Reply(&mut wire.output);
     authentication(&mut reply, 0, |_| ());
@@ -150,27 +150,31 @@ pub(crate) async fn log_in(
     Ok(())
 }
 
-/// Asks for the password, by SCRAM-SHA-256.
-async fn prove(wire: &mut Wire, startup: &Startup, verifier: &Verifier) -> Result<(), Trouble> {
+/// Runs the SCRAM-SHA-256 exchange.
+async fn authenticate(
+    wire: &mut Wire,
+    startup: &Startup,
+    verifier: &Verifier,
+) -> Result<(), RequestError> {
     authentication(&mut Reply(&mut wire.output), 10, |body| {
         text(body, MECHANISM);
         body.push(0);
     });
-    let mut answer = Vec::new();
-    response(wire, &mut answer).await?;
-    let mut fields = Fields(&answer);
+    let mut message = Vec::new();
+    read_password_message(wire, &mut message).await?;
+    let mut fields = Fields(&message);
     if fields.text()? != MECHANISM {
-        return Err(Problem::protocol("the password is proven by SCRAM-SHA-256 only").into());
+        return Err(PgError::protocol("only SCRAM-SHA-256 authentication is supported").into());
     }
     fields.array::<4>()?;
     let exchange = verifier.begin(utf8(fields.0)?, &random::<18>())?;
     authentication(&mut Reply(&mut wire.output), 11, |body| {
         body.extend_from_slice(exchange.challenge.as_bytes());
     });
-    response(wire, &mut answer).await?;
-    let Some(proof) = exchange.finish(utf8(&answer)?) else {
+    read_password_message(wire, &mut message).await?;
+    let Some(proof) = exchange.finish(utf8(&message)?) else {
         let message = format!("password authentication failed for user \"{}\"", startup.user);
-        return Err(Problem::new("28P01", message).into());
+        return Err(PgError::new("28P01", message).into());
     };
     authentication(&mut Reply(&mut wire.output), 12, |body| {
         body.extend_from_slice(proof.as_bytes());
@@ -185,15 +189,15 @@ fn authentication(reply: &mut Reply<'_>, step: u32, write: impl FnOnce(&mut Vec<
     });
 }
 
-async fn response(wire: &mut Wire, answer: &mut Vec<u8>) -> Result<(), Trouble> {
-    match receive(wire, answer, MOST_BEFORE_LOGIN).await? {
+async fn read_password_message(wire: &mut Wire, message: &mut Vec<u8>) -> Result<(), RequestError> {
+    match receive(wire, message, MAX_LOGIN_BYTES).await? {
         Some(b'p') => Ok(()),
-        Some(_) => Err(Problem::protocol("a password is expected").into()),
-        // psql goes away to ask a person, and comes back.
+        Some(_) => Err(PgError::protocol("expected a password message").into()),
+        // psql disconnects here to prompt for the password.
         None => Err(io::Error::from(io::ErrorKind::UnexpectedEof).into()),
     }
 }
 
-fn utf8(bytes: &[u8]) -> Result<&str, Problem> {
-    std::str::from_utf8(bytes).map_err(|_| Problem::protocol("a password's proof is not text"))
+fn utf8(bytes: &[u8]) -> Result<&str, PgError> {
+    std::str::from_utf8(bytes).map_err(|_| PgError::protocol("SCRAM message is not valid UTF-8"))
 }

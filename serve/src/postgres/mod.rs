@@ -1,29 +1,31 @@
-//! The protocol of PostgreSQL, for a server that knows ids and nothing else.
+//! The subset of the PostgreSQL protocol that clients need to call `nextval`.
 //!
-//! `message` and `reply` are the bytes, `login` lets clients in, `session` and `extended` keep the order of the protocol,
-//! `token` and `statement` understand SQL, and `answer` takes the ids.
+//! `message` and `reply` implement the wire format, `login` authenticates, `session` and `extended`
+//! track protocol state, `token` and `parser` parse SQL, and `executor` allocates IDs.
 
-mod answer;
 mod cancel;
-mod catalogue;
+mod catalog;
 mod command;
+mod error;
+mod executor;
 mod extended;
+mod id_source;
 mod login;
 mod message;
 mod name;
-mod named;
-mod problem;
+mod parser;
+mod prepared;
+mod registry;
 mod reply;
 mod rows;
 mod scram;
 mod select;
+mod sequences;
 mod session;
 mod setting;
 mod statement;
 mod token;
-mod used;
 mod value;
-mod views;
 
 use std::io;
 use std::sync::Arc;
@@ -31,18 +33,18 @@ use std::sync::Arc;
 use aws_lc_rs::rand;
 use tokio::time::timeout;
 
-use self::answer::Answerer;
 use self::cancel::Keys;
+use self::error::{PgError, RequestError};
+use self::executor::Executor;
 use self::login::{log_in, open};
-use self::problem::{Problem, Trouble};
 use self::reply::Reply;
 use self::scram::Verifier;
+use self::sequences::SessionSequences;
 use self::session::Session;
-use self::used::Used;
-use crate::net::{LOGIN, Protocol, Stage, Stages, Stream, Wire};
-use crate::server::Shared;
+use crate::net::{LOGIN_TIMEOUT, Protocol, Stage, Stages, Stream, Wire};
+use crate::shared::Shared;
 
-/// Answers PostgreSQL clients.
+/// The PostgreSQL protocol handler.
 pub(crate) struct Postgres {
     shared: Shared,
     verifier: Option<Verifier>,
@@ -55,23 +57,23 @@ impl Postgres {
         Self { shared, verifier, keys: Arc::default() }
     }
 
-    /// Lets a client in; `None` if it wanted something else.
-    async fn begin(&self, stream: Stream, stages: &Stages) -> io::Result<Option<Session>> {
+    /// Runs startup and authentication. Returns `None` if no session results.
+    async fn start_session(&self, stream: Stream, stages: &Stages) -> io::Result<Option<Session>> {
         let opened = open(stream, stages, self.shared.tls.as_ref(), &self.keys).await?;
         let Some((mut wire, startup)) = opened else { return Ok(None) };
         let key = self.keys.add();
         let logged_in = log_in(&mut wire, &startup, self.verifier.as_ref(), &key).await;
-        if !end(&mut wire, logged_in).await? {
+        if !report_fatal(&mut wire, logged_in).await? {
             return Ok(None);
         }
-        let answerer = Answerer {
+        let executor = Executor {
             shared: self.shared.clone(),
             user: startup.user,
             database: startup.database,
             process: key.process,
-            used: Used::default(),
+            sequences: SessionSequences::default(),
         };
-        Ok(Some(Session::new(wire, answerer, key)))
+        Ok(Some(Session::new(wire, executor, key)))
     }
 }
 
@@ -81,13 +83,13 @@ fn random<const N: usize>() -> [u8; N] {
     bytes
 }
 
-/// Tells a client why its connection ends, if it does; whether it goes on.
-async fn end(wire: &mut Wire, outcome: Result<(), Trouble>) -> io::Result<bool> {
+/// Sends a failed outcome to the client as a fatal error. Returns whether the outcome was `Ok`.
+async fn report_fatal(wire: &mut Wire, outcome: Result<(), RequestError>) -> io::Result<bool> {
     match outcome {
         Ok(()) => Ok(true),
-        Err(Trouble::Connection(error)) => Err(error),
-        Err(Trouble::Problem(problem)) => {
-            Reply(&mut wire.output).fatal(&problem);
+        Err(RequestError::Connection(error)) => Err(error),
+        Err(RequestError::PgError(error)) => {
+            Reply(&mut wire.output).fatal(&error);
             wire.flush().await?;
             Ok(false)
         }
@@ -97,28 +99,29 @@ async fn end(wire: &mut Wire, outcome: Result<(), Trouble>) -> io::Result<bool> 
 impl Protocol for Postgres {
     const NAME: &'static str = "postgres";
 
-    async fn converse(&self, stream: Stream, stages: Stages) -> io::Result<()> {
-        let Some(mut session) = timeout(LOGIN, self.begin(stream, &stages)).await?? else {
+    async fn serve_connection(&self, stream: Stream, stages: Stages) -> io::Result<()> {
+        let Some(mut session) =
+            timeout(LOGIN_TIMEOUT, self.start_session(stream, &stages)).await??
+        else {
             return Ok(());
         };
-        let mut outcome = session.converse().await;
-        if outcome.is_ok() && stages.now() >= Stage::Ending {
-            // Here a pool should drop the connection.
+        let mut outcome = session.serve_connection().await;
+        if outcome.is_ok() && stages.now() >= Stage::Closing {
+            // Connection pools discard the connection on this code.
             let message = "terminating connection due to administrator command";
-            outcome = Err(Problem::new("57P01", message).into());
+            outcome = Err(PgError::new("57P01", message).into());
         }
-        end(&mut session.wire, outcome).await.map(drop)
+        report_fatal(&mut session.wire, outcome).await.map(drop)
     }
 
-    async fn refuse(&self, stream: Stream) -> io::Result<()> {
+    async fn reject(&self, stream: Stream) -> io::Result<()> {
         let (_stage, stages) = Stages::new();
         let opened = open(stream, &stages, self.shared.tls.as_ref(), &self.keys).await?;
         let Some((mut wire, _)) = opened else { return Ok(()) };
-        let problem = Problem::new("53300", "sorry, too many clients already");
-        end(&mut wire, Err(problem.into())).await.map(drop)
+        let error = PgError::new("53300", "sorry, too many clients already");
+        report_fatal(&mut wire, Err(error.into())).await.map(drop)
     }
 }
 
-/// For the fuzz targets.
 #[cfg(fuzzing)]
-pub(crate) use self::{message::count_messages, statement::problem_of_sql};
+pub(crate) use self::{message::count_messages, parser::parse_error};

@@ -1,55 +1,54 @@
-//! The names of sequences, as PostgreSQL reads them.
+//! Sequence name resolution, following PostgreSQL's identifier rules.
 
 use std::borrow::Cow;
 
-use super::problem::Problem;
+use super::error::PgError;
 use super::value::Value;
 
-/// The sequence that a statement names, or leaves to a parameter.
+/// A sequence name, written as a literal or a parameter.
 #[derive(Debug)]
 pub(crate) enum Name {
     Known(Box<str>),
-    /// Counted from 0.
+    /// A zero-based parameter index.
     Parameter(usize),
 }
 
 impl Name {
-    pub(crate) fn of<'a>(&'a self, parameters: &[Value]) -> Result<Cow<'a, str>, Problem> {
+    pub(crate) fn of<'a>(&'a self, parameters: &[Value]) -> Result<Cow<'a, str>, PgError> {
         match self {
             Self::Known(name) => Ok((&**name).into()),
             Self::Parameter(index) => match parameters.get(*index) {
                 Some(Value::Text(text)) => Ok(String::from(read(text)?).into()),
-                Some(Value::Integer(oid)) => Err(Problem::no_relation(&oid.to_string())),
-                _ => Err(Problem::new("22004", "the name of the sequence is null")),
+                Some(Value::Integer(oid)) => Err(PgError::no_relation(&oid.to_string())),
+                _ => Err(PgError::new("22004", "sequence name is null")),
             },
         }
     }
 }
 
-/// Reads a name such as `orders`, `public.orders` or `"Orders"`. Without double quotes, capitals are made small.
-pub(crate) fn read(text: &str) -> Result<Box<str>, Problem> {
+/// Parses a name such as `orders`, `public.orders` or `"Orders"`. Unquoted parts are lowercased.
+pub(crate) fn read(text: &str) -> Result<Box<str>, PgError> {
     let parts = parts(text).ok_or_else(|| {
-        Problem::new("42602", format!("`{text}` is no name of a sequence"))
-            .hint("a name with blanks, dots or double quotes stands in double quotes")
+        PgError::new("42602", format!("invalid sequence name `{text}`"))
+            .hint("double-quote names that contain whitespace, dots or double quotes")
     })?;
     match parts.as_slice() {
-        // Any name of a database is taken.
+        // The database part of a qualified name is ignored.
         [name] => Ok(name.as_str().into()),
         [schema, name] | [_, schema, name] if schema == "public" => Ok(name.as_str().into()),
-        _ => Err(Problem::no_relation(text).hint(
-            "all sequences are in the schema public; a name with a dot in it stands in double quotes",
-        )),
+        _ => Err(PgError::no_relation(text)
+            .hint("all sequences are in schema public; double-quote names that contain a dot")),
     }
 }
 
-/// The parts of a name between its dots.
+/// Splits a qualified name at unquoted dots.
 fn parts(text: &str) -> Option<Vec<String>> {
     let mut parts = Vec::new();
     let mut rest = text.trim_ascii();
     loop {
         let part;
         (part, rest) = if rest.starts_with('"') { quoted(rest)? } else { unquoted(rest) };
-        // No sequence has an empty name, and no name has four parts.
+        // A name has at most three parts, and none may be empty.
         if part.is_empty() || parts.len() == 3 {
             return None;
         }
@@ -72,13 +71,13 @@ fn quoted(text: &str) -> Option<(String, &str)> {
     let mut name = String::new();
     let mut rest = text;
     while let Some(quoted) = rest.strip_prefix('"') {
-        // Two quotes in a row stand for one.
+        // A doubled quote is an escaped quote.
         if !name.is_empty() || rest.len() < text.len() {
             name.push('"');
         }
-        let (part, behind) = quoted.split_once('"')?;
+        let (part, after) = quoted.split_once('"')?;
         name.push_str(part);
-        rest = behind;
+        rest = after;
     }
     Some((name, rest))
 }
@@ -90,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_read_as_postgresql_does() {
+    fn names_follow_postgresql_rules() {
         for (text, name) in [
             ("orders", "orders"),
             ("Orders", "orders"),
@@ -118,13 +117,13 @@ mod tests {
 
     proptest! {
         #[test]
-        fn a_quoted_name_comes_back(name in ".{1,40}") {
+        fn quoted_names_round_trip(name in ".{1,40}") {
             let quoted = format!("\"{}\"", name.replace('"', "\"\""));
             prop_assert_eq!(&*read(&quoted).unwrap(), name);
         }
 
         #[test]
-        fn no_text_makes_it_panic(text in r#"(["\. ]|.){0,20}"#) {
+        fn arbitrary_names_do_not_panic(text in r#"(["\. ]|.){0,20}"#) {
             drop(read(&text));
         }
     }

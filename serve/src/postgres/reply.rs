@@ -1,16 +1,16 @@
-//! What clients are told, written behind what waits to be sent.
+//! Encoding of server messages.
 
-use super::problem::Problem;
+use super::error::PgError;
 use super::statement::Column;
 use super::value::{Format, Value};
 
-/// Whether a client is in a transaction, which means nothing for its ids.
+/// The transaction status reported to the client. Transactions do not affect ID allocation.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Transaction {
     #[default]
     None,
     Open,
-    /// A statement has failed: the client has to roll back before anything else.
+    /// A statement failed, and the client must roll back before continuing.
     Failed,
 }
 
@@ -26,11 +26,11 @@ pub(crate) enum Done {
     PortalSuspended = b's',
 }
 
-/// Writes messages.
+/// Appends messages to an output buffer.
 pub(crate) struct Reply<'a>(pub(crate) &'a mut Vec<u8>);
 
 impl Reply<'_> {
-    /// Writes a message of a kind: `body` its body, and this its length.
+    /// Writes a message header, followed by the content that `body` appends.
     pub(crate) fn message(&mut self, kind: u8, body: impl FnOnce(&mut Vec<u8>)) {
         self.0.push(kind);
         sized(self.0, 4, body);
@@ -49,25 +49,25 @@ impl Reply<'_> {
         self.message(b'Z', |body| body.push(status));
     }
 
-    /// A statement has done what it says.
+    /// Writes `CommandComplete`.
     pub(crate) fn complete(&mut self, tag: &str) {
         self.message(b'C', |body| text(body, tag));
     }
 
-    pub(crate) fn error(&mut self, problem: &Problem) {
-        self.problem("ERROR", problem);
+    pub(crate) fn error(&mut self, error: &PgError) {
+        self.error_response("ERROR", error);
     }
 
-    /// An error that ends the connection.
-    pub(crate) fn fatal(&mut self, problem: &Problem) {
-        self.problem("FATAL", problem);
+    /// Writes an error that closes the connection.
+    pub(crate) fn fatal(&mut self, error: &PgError) {
+        self.error_response("FATAL", error);
     }
 
-    fn problem(&mut self, severity: &str, problem: &Problem) {
+    fn error_response(&mut self, severity: &str, error: &PgError) {
         self.message(b'E', |body| {
-            let hint = problem.hint.as_deref().map(|hint| (b'H', hint));
-            let fields = [(b'S', severity), (b'V', severity), (b'C', problem.code)];
-            for (kind, field) in fields.into_iter().chain([(b'M', &*problem.message)]).chain(hint) {
+            let hint = error.hint.as_deref().map(|hint| (b'H', hint));
+            let fields = [(b'S', severity), (b'V', severity), (b'C', error.code)];
+            for (kind, field) in fields.into_iter().chain([(b'M', &*error.message)]).chain(hint) {
                 body.push(kind);
                 text(body, field);
             }
@@ -75,7 +75,7 @@ impl Reply<'_> {
         });
     }
 
-    /// The types of a statement's parameters.
+    /// Writes `ParameterDescription`.
     pub(crate) fn parameters(&mut self, types: &[u32]) {
         self.message(b't', |body| {
             count(body, types.len());
@@ -88,7 +88,7 @@ impl Reply<'_> {
             count(body, columns.len());
             for (index, column) in columns.iter().enumerate() {
                 text(body, &column.name);
-                // No column of a table.
+                // The table OID and attribute number are zero for computed columns.
                 body.extend([0; 6]);
                 body.extend(column.kind.oid().to_be_bytes());
                 body.extend(column.kind.length().to_be_bytes());
@@ -118,7 +118,7 @@ impl Reply<'_> {
     }
 }
 
-/// In which format each column is wanted: all as text if none is named, all alike if one is.
+/// Format codes by column. An empty list means text, and a single code applies to all columns.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Formats(pub(crate) Vec<Format>);
 
@@ -126,17 +126,18 @@ impl Formats {
     pub(crate) fn of(&self, index: usize) -> Format {
         match self.0.as_slice() {
             [one] => *one,
-            each => each.get(index).copied().unwrap_or_default(),
+            items => items.get(index).copied().unwrap_or_default(),
         }
     }
 }
 
-/// Writes a length, and what is that long; `own` bytes of the length itself count too.
+/// Writes length-prefixed content. `own` is added to the length, for prefixes that count
+/// themselves.
 fn sized(output: &mut Vec<u8>, own: usize, write: impl FnOnce(&mut Vec<u8>)) {
     let start = output.len() + 4;
     output.extend([0; 4]);
     write(output);
-    // Everything that is written is far shorter than 2 GiB: each row is made of one short statement.
+    // The request size limit keeps every message far below 2 GiB.
     let length = u32::try_from(output.len() - start + own).unwrap_or(u32::MAX);
     output[start - 4..start].copy_from_slice(&length.to_be_bytes());
 }
@@ -145,9 +146,9 @@ fn count(output: &mut Vec<u8>, count: usize) {
     output.extend(u16::try_from(count).unwrap_or(u16::MAX).to_be_bytes());
 }
 
-/// Writes a text and the zero that ends it.
+/// Writes a NUL-terminated string.
 pub(crate) fn text(output: &mut Vec<u8>, text: &str) {
-    // A zero within it would end it early, and what follows would pass for another field.
+    // Drop embedded NULs, which would let the rest of the string inject another field.
     output.extend(text.bytes().filter(|byte| *byte != 0));
     output.push(0);
 }

@@ -1,4 +1,4 @@
-//! The rows of an answer, made when they are written.
+//! Query results, encoded lazily one row at a time.
 
 use lamport_seq::IdRange;
 
@@ -6,13 +6,13 @@ use super::reply::{Formats, Reply};
 use super::statement::Column;
 use super::value::Value;
 
-/// Rows that were not sent yet. Their ids are taken.
+/// The unsent rows of a result. Their IDs are already allocated.
 pub(crate) struct Rows {
     pub(crate) left: u64,
     pub(crate) cells: Vec<Cells>,
 }
 
-/// What is in one column.
+/// The values of one column.
 pub(crate) enum Cells {
     Same(Value),
     Each(std::vec::IntoIter<Value>),
@@ -34,7 +34,7 @@ impl Cells {
 }
 
 impl Rows {
-    /// Rows that are made already.
+    /// Builds a result from materialized rows.
     pub(crate) fn table(width: usize, rows: Vec<Vec<Value>>) -> Self {
         let left = rows.len() as u64;
         let mut columns = vec![Vec::with_capacity(rows.len()); width];
@@ -45,7 +45,7 @@ impl Rows {
         Self { left, cells: cells.collect() }
     }
 
-    /// Writes the next row; `false` if there is none.
+    /// Writes the next row. Returns `false` if none remain.
     pub(crate) fn write(
         &mut self,
         columns: &[Column],

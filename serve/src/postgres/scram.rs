@@ -1,4 +1,4 @@
-//! SCRAM-SHA-256 (RFC 5802, RFC 7677): a client proves that it knows the password, and so does the server.
+//! The server side of SCRAM-SHA-256 authentication (RFC 5802, RFC 7677).
 
 use std::num::NonZeroU32;
 
@@ -9,15 +9,14 @@ use aws_lc_rs::pbkdf2;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-use super::problem::Problem;
+use super::error::PgError;
 use super::random;
 
-/// Its name in the protocol.
 pub(crate) const MECHANISM: &str = "SCRAM-SHA-256";
-/// As many as PostgreSQL's.
+/// PostgreSQL's default iteration count.
 const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("4096 is not 0");
 
-/// What the server keeps of its password. It is made once: a login costs no more than three signatures.
+/// Keys derived from the password in advance, so that logins do not run PBKDF2.
 pub(crate) struct Verifier {
     salt: String,
     stored_key: [u8; 32],
@@ -40,13 +39,13 @@ impl Verifier {
         }
     }
 
-    /// Answers a client's first message. `random` is used for no other client.
-    pub(crate) fn begin(&self, first: &str, random: &[u8]) -> Result<Exchange<'_>, Problem> {
-        // The server offers no binding to the TLS connection, so the client asks for none.
+    /// Processes the client's first message. `random` must be unique to this exchange.
+    pub(crate) fn begin(&self, first: &str, random: &[u8]) -> Result<Exchange<'_>, PgError> {
+        // Channel binding is not offered, so the client must not require it.
         let bare = ["n,,", "y,,"].into_iter().find_map(|head| first.strip_prefix(head));
         let bare = bare.ok_or_else(malformed)?;
         let head = &first[..first.len() - bare.len()];
-        // The name of the user is in the message that began the connection, and any is taken.
+        // The user name is ignored: all users share one password.
         let theirs =
             bare.split(',').find_map(|part| part.strip_prefix("r=")).ok_or_else(malformed)?;
         let nonce = format!("{theirs}{}", BASE64.encode(random));
@@ -57,19 +56,19 @@ impl Verifier {
     }
 }
 
-/// One login.
+/// An authentication exchange in progress.
 pub(crate) struct Exchange<'a> {
     verifier: &'a Verifier,
-    /// What the client is sent.
+    /// The server's first message.
     pub(crate) challenge: String,
-    /// What both sides sign, up to the client's last message.
+    /// The transcript that both sides sign, without the client's final message.
     signed: String,
-    /// How this message has to begin.
+    /// The required prefix of the client's final message.
     begin: String,
 }
 
 impl Exchange<'_> {
-    /// The server's own proof; `None` if the client's last message is not made with the password.
+    /// Verifies the client's final message and returns the server's, or `None` on failure.
     pub(crate) fn finish(mut self, last: &str) -> Option<String> {
         let (begin, proof) = last.rsplit_once(",p=")?;
         if begin != self.begin {
@@ -98,8 +97,8 @@ fn fixed(bytes: &[u8]) -> [u8; 32] {
     bytes.try_into().expect("SHA-256 has 32 bytes")
 }
 
-fn malformed() -> Problem {
-    Problem::protocol("a message of SCRAM-SHA-256 can't be read")
+fn malformed() -> PgError {
+    PgError::protocol("a message of SCRAM-SHA-256 can't be read")
 }
 
 #[cfg(test)]
@@ -127,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn the_example_of_the_rfc_is_met() {
+    fn matches_the_rfc_test_vector() {
         let salt = BASE64.decode("W22ZaJ0SNY7soEsUEjb6gQ==").unwrap();
         let verifier = Verifier::salted("pencil", &salt);
         let exchange = example(&verifier);
@@ -144,7 +143,10 @@ mod tests {
 
     proptest! {
         #[test]
-        fn no_text_makes_it_panic(first in "(n,,|y,,|p=)?(n=,)?(r=)?.{0,20}", last in "(c=biws,r=)?.{0,9}(,p=)?.{0,9}") {
+        fn arbitrary_messages_are_rejected(
+            first in "(n,,|y,,|p=)?(n=,)?(r=)?.{0,20}",
+            last in "(c=biws,r=)?.{0,9}(,p=)?.{0,9}",
+        ) {
             let verifier = Verifier { salt: String::new(), stored_key: [0; 32], server_key: [0; 32] };
             if let Ok(exchange) = verifier.begin(&first, b"x") {
                 prop_assert_eq!(exchange.finish(&last), None);

@@ -1,46 +1,47 @@
-//! A client that has logged in: its questions, answered in order.
+//! The message loop of an authenticated session, and the simple query protocol.
 
 use std::io;
 use std::sync::Arc;
 
-use super::answer::Answerer;
 use super::cancel::Key;
 use super::command::{Command, Effect};
-use super::extended::{Portal, Prepared};
-use super::message::{LONGEST, Message, receive};
-use super::named::Named;
-use super::problem::{Problem, Trouble};
+use super::error::{PgError, RequestError};
+use super::executor::Executor;
+use super::message::{MAX_MESSAGE_BYTES, Message, receive};
+use super::parser::parse;
+use super::prepared::{Portal, Prepared};
+use super::registry::Registry;
 use super::reply::{Done, Formats, Reply, Transaction};
 use super::rows::Rows;
-use super::statement::{Column, Statement, Statements, parse};
-use super::used::Used;
-use crate::net::{FULL, Wire};
+use super::sequences::SessionSequences;
+use super::statement::{Column, Statement, Statements};
+use crate::net::{FLUSH_THRESHOLD, Wire};
 
-/// The longest text that is remembered.
-const REMEMBERED: usize = 1024;
+/// The size limit of the cached query.
+const MAX_CACHED_BYTES: usize = 1024;
 
-/// One client's connection, and all that is kept for it.
+/// The state of an authenticated connection.
 pub(crate) struct Session {
     pub(super) wire: Wire,
-    pub(super) answerer: Answerer,
+    pub(super) executor: Executor,
     pub(super) transaction: Transaction,
-    pub(super) statements: Named<Arc<Prepared>>,
-    pub(super) portals: Named<Portal>,
+    pub(super) statements: Registry<Arc<Prepared>>,
+    pub(super) portals: Registry<Portal>,
     pub(super) key: Key,
-    /// What was understood last: most clients send the same text again and again.
+    /// The most recently parsed query. Most clients repeat the same one.
     latest: Option<(Box<str>, Statements)>,
-    /// After an error, what comes before the next Sync is not looked at.
+    /// Set after an error, when messages are discarded until the next Sync.
     is_skipping: bool,
 }
 
 impl Session {
-    pub(crate) fn new(wire: Wire, answerer: Answerer, key: Key) -> Self {
+    pub(crate) fn new(wire: Wire, executor: Executor, key: Key) -> Self {
         Self {
             wire,
-            answerer,
+            executor,
             transaction: Transaction::default(),
-            statements: Named::default(),
-            portals: Named::default(),
+            statements: Registry::default(),
+            portals: Registry::default(),
             key,
             latest: None,
             is_skipping: false,
@@ -51,29 +52,29 @@ impl Session {
         Reply(&mut self.wire.output)
     }
 
-    /// Answers until the client goes, or the server ends.
-    pub(crate) async fn converse(&mut self) -> Result<(), Trouble> {
+    /// Handles messages until the client disconnects or the server shuts down.
+    pub(crate) async fn serve_connection(&mut self) -> Result<(), RequestError> {
         let mut body = Vec::new();
-        while let Some(kind) = receive(&mut self.wire, &mut body, LONGEST).await? {
+        while let Some(kind) = receive(&mut self.wire, &mut body, MAX_MESSAGE_BYTES).await? {
             let message = Message::read(kind, &body)?;
             if message == Message::Terminate {
                 break;
             }
-            match self.answer(message).await {
-                Err(Trouble::Problem(problem)) => {
-                    self.fail(&problem);
+            match self.handle(message).await {
+                Err(RequestError::PgError(error)) => {
+                    self.fail(&error);
                     self.is_skipping = true;
                 }
                 other => other?,
             }
-            if self.wire.output.len() > FULL {
+            if self.wire.output.len() > FLUSH_THRESHOLD {
                 self.wire.flush().await?;
             }
         }
         Ok(())
     }
 
-    async fn answer(&mut self, message: Message<'_>) -> Result<(), Trouble> {
+    async fn handle(&mut self, message: Message<'_>) -> Result<(), RequestError> {
         match message {
             Message::Sync => {
                 self.is_skipping = false;
@@ -82,7 +83,7 @@ impl Session {
             _ if self.is_skipping => {}
             Message::Query(text) => {
                 match self.query(text).await {
-                    Err(Trouble::Problem(problem)) => self.fail(&problem),
+                    Err(RequestError::PgError(error)) => self.fail(&error),
                     other => other?,
                 }
                 self.ready();
@@ -90,16 +91,16 @@ impl Session {
             Message::Parse { name, text, types } => self.parse(name, text, &types)?,
             Message::Bind(bind) => self.bind(&bind)?,
             Message::Describe(object) => self.describe(object)?,
-            Message::Execute { portal, most } => self.execute(portal, most).await?,
+            Message::Execute { portal, max_rows } => self.execute(portal, max_rows).await?,
             Message::Close(object) => self.close(object),
-            // Whatever is answered is sent before the connection waits.
+            // Output is always flushed before waiting for input.
             Message::Flush | Message::Terminate => {}
         }
         Ok(())
     }
 
-    fn fail(&mut self, problem: &Problem) {
-        self.reply().error(problem);
+    fn fail(&mut self, error: &PgError) {
+        self.reply().error(error);
         if self.transaction == Transaction::Open {
             self.transaction = Transaction::Failed;
         }
@@ -114,29 +115,30 @@ impl Session {
         self.reply().ready(transaction);
     }
 
-    /// Understands a text, or remembers it.
-    pub(super) fn understand(&mut self, text: &str) -> Result<Statements, Problem> {
+    /// Parses SQL, reusing the previous result if the text is unchanged.
+    pub(super) fn parse_cached(&mut self, text: &str) -> Result<Statements, PgError> {
         match &self.latest {
             Some((latest, parsed)) if **latest == *text => Ok(parsed.clone()),
             _ => {
                 let parsed = parse(text)?;
-                // A long text is no question for an id.
-                self.latest = (text.len() <= REMEMBERED).then(|| (text.into(), parsed.clone()));
+                // Queries for IDs are short, so long ones are not worth caching.
+                self.latest =
+                    (text.len() <= MAX_CACHED_BYTES).then(|| (text.into(), parsed.clone()));
                 Ok(parsed)
             }
         }
     }
 
-    /// The simple protocol: a text of any number of statements.
-    async fn query(&mut self, text: &str) -> Result<(), Trouble> {
-        for parsed in self.understand(text)?.iter() {
+    /// Runs a simple query, which may contain several statements.
+    async fn query(&mut self, text: &str) -> Result<(), RequestError> {
+        for parsed in self.parse_cached(text)?.iter() {
             self.check_transaction(&parsed.statement)?;
             match &parsed.statement {
-                Statement::Nothing => self.reply().done(Done::EmptyQuery),
+                Statement::Empty => self.reply().done(Done::EmptyQuery),
                 Statement::Command(command) => self.command(command),
                 Statement::Query(query) => {
                     let mut rows =
-                        self.answerer.rows(&mut self.wire, &self.key, query, &[]).await?;
+                        self.executor.rows(&mut self.wire, &self.key, query, &[]).await?;
                     let formats = Formats::default();
                     self.reply().columns(&query.columns, &formats);
                     let sent =
@@ -152,10 +154,10 @@ impl Session {
         self.reply().complete(&format!("SELECT {rows}"));
     }
 
-    /// Whether the transaction lets a statement through.
-    pub(super) fn check_transaction(&self, statement: &Statement) -> Result<(), Problem> {
+    /// Rejects statements in a failed transaction, except those that end it.
+    pub(super) fn check_transaction(&self, statement: &Statement) -> Result<(), PgError> {
         let ends = match statement {
-            Statement::Nothing => true,
+            Statement::Empty => true,
             Statement::Command(Command { effect, .. }) => {
                 matches!(effect, Effect::Commit | Effect::RollBack | Effect::RollBackTo)
             }
@@ -166,10 +168,10 @@ impl Session {
         }
         let message =
             "current transaction is aborted, commands ignored until end of transaction block";
-        Err(Problem::new("25P02", message))
+        Err(PgError::new("25P02", message))
     }
 
-    /// Does what a command says.
+    /// Applies a command and writes its completion tag.
     pub(super) fn command(&mut self, command: &Command) {
         let mut tag = command.tag;
         match &command.effect {
@@ -188,28 +190,28 @@ impl Session {
             }
             Effect::Deallocate(name) => self.statements.remove(name),
             Effect::DeallocateAll => self.statements.clear(),
-            Effect::DiscardSequences => self.answerer.used = Used::default(),
+            Effect::DiscardSequences => self.executor.sequences = SessionSequences::default(),
             Effect::DiscardAll => {
                 self.statements.clear();
-                self.answerer.used = Used::default();
+                self.executor.sequences = SessionSequences::default();
             }
         }
         self.reply().complete(tag);
     }
 }
 
-/// Sends up to `most` rows, and tells how many there were.
+/// Sends up to `max_rows` rows and returns the number sent.
 pub(super) async fn send(
     wire: &mut Wire,
     columns: &[Column],
     formats: &Formats,
     rows: &mut Rows,
-    most: u64,
+    max_rows: u64,
 ) -> io::Result<u64> {
     let mut sent = 0;
-    while sent < most && rows.write(columns, formats, &mut Reply(&mut wire.output)) {
+    while sent < max_rows && rows.write(columns, formats, &mut Reply(&mut wire.output)) {
         sent += 1;
-        if wire.output.len() > FULL {
+        if wire.output.len() > FLUSH_THRESHOLD {
             wire.flush().await?;
         }
     }

@@ -1,9 +1,9 @@
-//! What clients ask a PostgreSQL server about itself.
+//! The server settings reported to clients.
 
-/// The version that clients take this server for. Some refuse an old one.
+/// The advertised PostgreSQL version. Some clients reject old versions.
 pub(crate) const VERSION: &str = concat!("17.0 (lamport-seq ", env!("CARGO_PKG_VERSION"), ")");
 
-/// The settings that a client is told when it has logged in.
+/// Settings sent to every client after authentication.
 pub(crate) const REPORTED: [(&str, &str); 11] = [
     ("server_version", VERSION),
     ("server_encoding", "UTF8"),
@@ -13,13 +13,13 @@ pub(crate) const REPORTED: [(&str, &str); 11] = [
     ("TimeZone", "UTC"),
     ("integer_datetimes", "on"),
     ("standard_conforming_strings", "on"),
-    // Drivers that look for a primary want both to be off.
+    // Drivers that look for a primary require the next two to be off.
     ("in_hot_standby", "off"),
     ("default_transaction_read_only", "off"),
     ("is_superuser", "off"),
 ];
 
-/// The settings that some clients ask for.
+/// Settings that are only returned on request.
 const OTHERS: [(&str, &str); 6] = [
     ("server_version_num", "170000"),
     ("default_transaction_isolation", "read committed"),
@@ -29,12 +29,12 @@ const OTHERS: [(&str, &str); 6] = [
     ("max_identifier_length", "255"),
 ];
 
-/// Every setting: its name and its value.
+/// Returns the name and value of every setting.
 pub(crate) fn all() -> impl Iterator<Item = (&'static str, &'static str)> {
     REPORTED.into_iter().chain(OTHERS)
 }
 
-/// A setting, by its name in small letters: its name as it is shown, and its value.
+/// Looks up a setting case-insensitively, and returns its canonical name and value.
 pub(crate) fn setting(name: &str) -> Option<(&'static str, &'static str)> {
     all().find(|(known, _)| known.eq_ignore_ascii_case(name))
 }

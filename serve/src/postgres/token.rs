@@ -1,54 +1,54 @@
-//! The words, texts and signs that SQL is made of, so that nobody searches in a statement's text.
+//! The SQL lexer.
 
 use std::borrow::Cow;
 
-use super::problem::Problem;
+use super::error::PgError;
 
-/// The most tokens that one statement has; the longest that drivers send have a few hundred.
-const MOST: usize = 5_000;
+/// The token limit per statement. The longest driver queries have a few hundred.
+const MAX_TOKENS: usize = 5_000;
 
-/// One token. Comments and blanks are none.
+/// A token. Comments and whitespace are skipped.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Token<'a> {
-    /// A keyword or a name, in small letters.
+    /// A keyword or unquoted identifier, lowercased.
     Word(&'a str),
     /// A name in double quotes.
     Quoted(Cow<'a, str>),
-    /// A text in single quotes or between dollars.
+    /// A single-quoted or dollar-quoted string.
     Text(Cow<'a, str>),
-    /// What begins with a digit.
+    /// A token that starts with a digit.
     Number(&'a str),
-    /// `$1` is 1.
+    /// A one-based parameter, such as `$1`.
     Parameter(usize),
     /// `::`
     Cast,
     /// Any other character.
-    Sign(char),
+    Symbol(char),
 }
 
-/// Cuts a text into statements, and these into tokens.
+/// Splits a query string into statements and tokens.
 pub(crate) struct Lexer<'a> {
     text: &'a str,
-    /// The same in small letters, at the same places: PostgreSQL folds ASCII only.
+    /// `text` in lowercase. Byte offsets match because, as in PostgreSQL, only ASCII is folded.
     folded: &'a str,
     at: usize,
 }
 
 impl<'a> Lexer<'a> {
-    /// `folded` is `text` in small ASCII letters.
+    /// Creates a lexer. `folded` must be `text.to_ascii_lowercase()`.
     pub(crate) fn new(text: &'a str, folded: &'a str) -> Self {
         Self { text, folded, at: 0 }
     }
 
-    /// The tokens of the next statement, up to its semicolon or the end; `None` at the end.
-    pub(crate) fn statement(&mut self) -> Result<Option<Vec<Token<'a>>>, Problem> {
+    /// Returns the tokens of the next statement, or `None` at the end of input.
+    pub(crate) fn statement(&mut self) -> Result<Option<Vec<Token<'a>>>, PgError> {
         let mut tokens = Vec::new();
         while let Some(token) = self.token()? {
-            if token == Token::Sign(';') {
+            if token == Token::Symbol(';') {
                 return Ok(Some(tokens));
             }
-            if tokens.len() == MOST {
-                return Err(Problem::limit(format!("a statement has more than {MOST} words")));
+            if tokens.len() == MAX_TOKENS {
+                return Err(PgError::limit(format!("statement has over {MAX_TOKENS} tokens")));
             }
             tokens.push(token);
         }
@@ -59,15 +59,15 @@ impl<'a> Lexer<'a> {
         &self.text[self.at..]
     }
 
-    /// Goes on by `length` bytes, and gives them in small letters.
+    /// Consumes `length` bytes and returns them in lowercase.
     fn take(&mut self, length: usize) -> &'a str {
         let start = self.at;
         self.at += length;
         &self.folded[start..self.at]
     }
 
-    fn token(&mut self) -> Result<Option<Token<'a>>, Problem> {
-        self.skip_blanks()?;
+    fn token(&mut self) -> Result<Option<Token<'a>>, PgError> {
+        self.skip_whitespace()?;
         let rest = self.rest();
         let Some(first) = rest.chars().next() else { return Ok(None) };
         let token = match first {
@@ -76,8 +76,8 @@ impl<'a> Lexer<'a> {
             'e' | 'E' if rest[1..].starts_with('\'') => Token::Text(self.escaped()?.into()),
             '$' => self.dollar()?,
             '0'..='9' => {
-                let is_in = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_');
-                Token::Number(self.take(length_of(rest, is_in)))
+                let accepts = |c: char| c.is_ascii_alphanumeric() || matches!(c, '.' | '_');
+                Token::Number(self.take(length_of(rest, accepts)))
             }
             ':' if rest.starts_with("::") => {
                 self.at += 2;
@@ -86,13 +86,13 @@ impl<'a> Lexer<'a> {
             first if is_name(first) => Token::Word(self.take(length_of(rest, is_in_name))),
             sign => {
                 self.at += sign.len_utf8();
-                Token::Sign(sign)
+                Token::Symbol(sign)
             }
         };
         Ok(Some(token))
     }
 
-    fn skip_blanks(&mut self) -> Result<(), Problem> {
+    fn skip_whitespace(&mut self) -> Result<(), PgError> {
         loop {
             let rest = self.rest();
             if rest.starts_with("--") {
@@ -100,17 +100,17 @@ impl<'a> Lexer<'a> {
             } else if rest.starts_with("/*") {
                 self.skip_comment()?;
             } else {
-                let blanks = length_of(rest, |c| c.is_ascii_whitespace() || c == '\u{b}');
-                if blanks == 0 {
+                let spaces = length_of(rest, |c| c.is_ascii_whitespace() || c == '\u{b}');
+                if spaces == 0 {
                     return Ok(());
                 }
-                self.at += blanks;
+                self.at += spaces;
             }
         }
     }
 
-    /// Comments stand within comments.
-    fn skip_comment(&mut self) -> Result<(), Problem> {
+    /// Skips a block comment, which may be nested.
+    fn skip_comment(&mut self) -> Result<(), PgError> {
         let mut depth = 0_u32;
         loop {
             let rest = self.rest();
@@ -124,18 +124,18 @@ impl<'a> Lexer<'a> {
                     return Ok(());
                 }
             } else {
-                let next = rest.chars().next().ok_or_else(|| unfinished("comment"))?;
+                let next = rest.chars().next().ok_or_else(|| unterminated("comment"))?;
                 self.at += next.len_utf8();
             }
         }
     }
 
-    /// A text between two quotes; two in a row within it stand for one.
-    fn quoted(&mut self, quote: char) -> Result<Cow<'a, str>, Problem> {
+    /// Reads a quoted string or identifier, in which a doubled quote is an escaped quote.
+    fn quoted(&mut self, quote: char) -> Result<Cow<'a, str>, PgError> {
         let start = self.at + 1;
         let mut end = start;
         loop {
-            end += self.text[end..].find(quote).ok_or_else(|| unfinished("quoted text"))?;
+            end += self.text[end..].find(quote).ok_or_else(|| unterminated("quoted text"))?;
             if !self.text[end + 1..].starts_with(quote) {
                 break;
             }
@@ -150,8 +150,8 @@ impl<'a> Lexer<'a> {
         Ok(text.replace(twice, once).into())
     }
 
-    /// A text behind an E, in which a backslash changes what follows.
-    fn escaped(&mut self) -> Result<String, Problem> {
+    /// Reads an `E'...'` string with backslash escapes.
+    fn escaped(&mut self) -> Result<String, PgError> {
         let mut text = String::new();
         let mut chars = self.text[self.at + 2..].char_indices().peekable();
         let start = self.at + 2;
@@ -168,9 +168,7 @@ impl<'a> Lexer<'a> {
                     Some((_, 'b')) => '\u{8}',
                     Some((_, 'f')) => '\u{c}',
                     Some((_, 'x' | 'u' | 'U' | '0'..='7')) => {
-                        return Err(Problem::syntax(
-                            "this server reads no codes of characters in texts",
-                        ));
+                        return Err(PgError::syntax("numeric character escapes are not supported"));
                     }
                     Some((_, other)) => other,
                     None => break,
@@ -178,31 +176,31 @@ impl<'a> Lexer<'a> {
                 other => text.push(other),
             }
         }
-        Err(unfinished("quoted text"))
+        Err(unterminated("quoted text"))
     }
 
-    /// A parameter, or a text between two marks such as `$$` or `$name$`.
-    fn dollar(&mut self) -> Result<Token<'a>, Problem> {
+    /// Reads a parameter, or a string delimited by `$$` or `$tag$`.
+    fn dollar(&mut self) -> Result<Token<'a>, PgError> {
         let rest = self.rest();
         let digits = length_of(&rest[1..], |c| c.is_ascii_digit());
         if digits > 0 {
             self.at += 1 + digits;
             return match rest[1..=digits].parse() {
                 Ok(number) if number > 0 => Ok(Token::Parameter(number)),
-                _ => Err(Problem::new(
+                _ => Err(PgError::new(
                     "42P02",
                     format!("there is no parameter {}", &rest[..=digits]),
                 )),
             };
         }
-        let mark = 1 + length_of(&rest[1..], |c| is_in_name(c) && c != '$');
-        if !rest[mark..].starts_with('$') {
+        let tag = 1 + length_of(&rest[1..], |c| is_in_name(c) && c != '$');
+        if !rest[tag..].starts_with('$') {
             self.at += 1;
-            return Ok(Token::Sign('$'));
+            return Ok(Token::Symbol('$'));
         }
-        let (mark, text) = rest.split_at(mark + 1);
-        let end = text.find(mark).ok_or_else(|| unfinished("quoted text"))?;
-        self.at += end + 2 * mark.len();
+        let (tag, text) = rest.split_at(tag + 1);
+        let end = text.find(tag).ok_or_else(|| unterminated("quoted text"))?;
+        self.at += end + 2 * tag.len();
         Ok(Token::Text(text[..end].into()))
     }
 }
@@ -215,28 +213,28 @@ fn is_in_name(next: char) -> bool {
     is_name(next) || next.is_ascii_digit() || next == '$'
 }
 
-/// How many bytes at the beginning are such characters.
-fn length_of(text: &str, is_in: impl Fn(char) -> bool) -> usize {
-    text.find(|c| !is_in(c)).unwrap_or(text.len())
+/// Returns the byte length of the longest prefix whose characters all match.
+fn length_of(text: &str, accepts: impl Fn(char) -> bool) -> usize {
+    text.find(|c| !accepts(c)).unwrap_or(text.len())
 }
 
-fn unfinished(what: &str) -> Problem {
-    Problem::new("42601", format!("a {what} has no end"))
+fn unterminated(what: &str) -> PgError {
+    PgError::new("42601", format!("unterminated {what}"))
 }
 
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;
 
-    use super::Token::{Cast, Number, Parameter, Quoted, Sign, Text, Word};
+    use super::Token::{Cast, Number, Parameter, Quoted, Symbol, Text, Word};
     use super::*;
 
-    /// The tokens of all statements, with their code where there is an error.
+    /// Returns the tokens of each statement, or the SQLSTATE of the first error.
     fn all(text: &str) -> Result<Vec<String>, &'static str> {
         let folded = text.to_ascii_lowercase();
         let mut lexer = Lexer::new(text, &folded);
         let mut statements = Vec::new();
-        while let Some(tokens) = lexer.statement().map_err(|problem| problem.code)? {
+        while let Some(tokens) = lexer.statement().map_err(|error| error.code)? {
             statements.push(format!("{tokens:?}"));
         }
         Ok(statements)
@@ -247,14 +245,14 @@ mod tests {
     }
 
     #[test]
-    fn quotes_dollars_comments_and_escapes_are_told_apart() {
+    fn lexes_quotes_comments_and_escapes() {
         one("SELECT NextVal", &[Word("select"), Word("nextval")]);
         one("'it''s; --' \"A\"\"b\"", &[Text("it's; --".into()), Quoted("A\"b".into())]);
         one("$$a'b$$ $x$ $$ $x$", &[Text("a'b".into()), Text(" $$ ".into())]);
         one(r"E'a\'b\n' 'a\'", &[Text("a'b\n".into()), Text("a\\".into())]);
         one(
             "/* a /* b */ ' */ $1::text -- '\n,1.5",
-            &[Parameter(1), Cast, Word("text"), Sign(','), Number("1.5")],
+            &[Parameter(1), Cast, Word("text"), Symbol(','), Number("1.5")],
         );
         one("é$1", &[Word("é$1")]);
         assert_eq!(all(" ; -- ping\n").unwrap(), ["[]"]);
@@ -262,23 +260,25 @@ mod tests {
     }
 
     #[test]
-    fn what_has_no_end_is_an_error() {
+    fn invalid_input_is_rejected() {
         for text in ["'a", "\"a", "/* a", "/* /* */", "$$a$", "$a$ $b$", "E'a\\'", "E'a\\"] {
             assert_eq!(all(text), Err("42601"), "{text}");
         }
         assert_eq!(all("$0"), Err("42P02"));
         assert_eq!(all("$99999999999999999999999"), Err("42P02"));
-        assert_eq!(all(&"(".repeat(MOST + 1)), Err("54000"));
+        assert_eq!(all(&"(".repeat(MAX_TOKENS + 1)), Err("54000"));
     }
 
     proptest! {
         #[test]
-        fn no_text_makes_it_panic(text in r#"([eE]?'|"|\$[a1]?|/\*|\*/|--|\\|[;:é \n]|[a-z0-9]|.){0,40}"#) {
+        fn arbitrary_text_does_not_panic(
+            text in r#"([eE]?'|"|\$[a1]?|/\*|\*/|--|\\|[;:é \n]|[a-z0-9]|.){0,40}"#,
+        ) {
             drop(all(&text));
         }
 
         #[test]
-        fn a_quoted_text_comes_back(text in ".{0,40}") {
+        fn quoted_strings_round_trip(text in ".{0,40}") {
             let written = format!("'{}'", text.replace('\'', "''"));
             one(&written, &[Text(text.into())]);
         }

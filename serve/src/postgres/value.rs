@@ -1,11 +1,11 @@
-//! Values and their types, as text and in binary.
+//! SQL values and types, with their text and binary encodings.
 
 use std::io::Write as _;
 use std::sync::Arc;
 
-use super::problem::Problem;
+use super::error::PgError;
 
-/// The types that this server answers with.
+/// The result types that this server produces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Type {
     Bool,
@@ -34,7 +34,7 @@ impl Type {
         }
     }
 
-    /// Its length in bytes; -1 if it varies.
+    /// Returns the size in bytes, or -1 for variable-length types.
     pub(crate) fn length(self) -> i16 {
         match self {
             Self::Bool | Self::Char => 1,
@@ -46,7 +46,7 @@ impl Type {
     }
 }
 
-/// How a value is written.
+/// The wire encoding of a value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Format {
     #[default]
@@ -58,7 +58,7 @@ pub(crate) enum Format {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Value {
     Null,
-    Truth(bool),
+    Bool(bool),
     Integer(i64),
     Text(Arc<str>),
 }
@@ -70,18 +70,18 @@ impl From<&str> for Value {
 }
 
 impl Value {
-    /// Writes it as `kind`, without its length.
+    /// Encodes the value as `kind`, without a length prefix.
     pub(crate) fn write(&self, kind: Type, format: Format, output: &mut Vec<u8>) {
         match (self, format) {
             (Self::Null, _) => {}
             (Self::Text(text), _) => output.extend_from_slice(text.as_bytes()),
-            (Self::Truth(yes), Format::Text) => output.push(if *yes { b't' } else { b'f' }),
-            (Self::Truth(yes), Format::Binary) => output.push(u8::from(*yes)),
+            (Self::Bool(yes), Format::Text) => output.push(if *yes { b't' } else { b'f' }),
+            (Self::Bool(yes), Format::Binary) => output.push(u8::from(*yes)),
             (Self::Integer(number), Format::Binary) if kind == Type::Int8 => {
                 output.extend(number.to_be_bytes());
             }
             (Self::Integer(number), Format::Binary) if matches!(kind, Type::Int4 | Type::Oid) => {
-                // What does not fit was refused when it was taken.
+                // The executor has already rejected values that do not fit.
                 output.extend_from_slice(&number.to_be_bytes()[4..]);
             }
             // Writing to memory does not fail.
@@ -89,14 +89,14 @@ impl Value {
         }
     }
 
-    /// Reads a parameter that was declared to be of type `oid`, 0 if it was not.
-    pub(crate) fn read(bytes: Option<&[u8]>, oid: u32, format: Format) -> Result<Self, Problem> {
+    /// Decodes a parameter of type `oid`, where 0 means unspecified.
+    pub(crate) fn read(bytes: Option<&[u8]>, oid: u32, format: Format) -> Result<Self, PgError> {
         let Some(bytes) = bytes else { return Ok(Self::Null) };
         let number = match (format, oid) {
-            // The same bytes in both formats.
+            // String types have the same encoding in both formats.
             (Format::Text, _) | (_, 0 | 19 | 25 | 705 | 1043) => {
                 let text = std::str::from_utf8(bytes).map(Self::from);
-                return text.map_err(|_| Problem::new("22021", "a parameter is not in UTF-8"));
+                return text.map_err(|_| PgError::new("22021", "parameter is not valid UTF-8"));
             }
             (_, 20) => bytes.try_into().map(i64::from_be_bytes).ok(),
             (_, 23) => bytes.try_into().map(|bytes| i32::from_be_bytes(bytes).into()).ok(),
@@ -104,17 +104,17 @@ impl Value {
             _ => None,
         };
         number.map(Self::Integer).ok_or_else(|| {
-            Problem::new("22P03", format!("a parameter of type {oid} can't be read"))
+            PgError::new("22P03", format!("cannot decode a binary parameter of type {oid}"))
                 .hint("send it as text, or in binary as text, int2, int4 or int8")
         })
     }
 
-    /// The number that it is, or is the text of.
+    /// Returns the value as an integer, parsing text if necessary.
     pub(crate) fn integer(&self) -> Option<i64> {
         match self {
             Self::Integer(number) => Some(*number),
             Self::Text(text) => text.trim().parse().ok(),
-            Self::Null | Self::Truth(_) => None,
+            Self::Null | Self::Bool(_) => None,
         }
     }
 }

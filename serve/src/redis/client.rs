@@ -1,13 +1,13 @@
-//! One client's connection: it is read, answered, and told to wait.
+//! The I/O loop of a Redis connection.
 
 use std::io;
 
 use tokio::time::{Instant, timeout_at};
 
 use super::command::Command;
-use super::request::{Arguments, MOST_BYTES};
+use super::request::{Arguments, MAX_BYTES};
 use super::session::{Pause, Session};
-use crate::net::{FULL, MOST_BEFORE_LOGIN, Wire};
+use crate::net::{FLUSH_THRESHOLD, MAX_LOGIN_BYTES, Wire};
 
 pub(super) struct Client {
     pub(super) wire: Wire,
@@ -15,26 +15,26 @@ pub(super) struct Client {
 }
 
 impl Client {
-    /// Answers until the client goes, or the server ends. The client has to log in by `deadline`.
+    /// Serves until disconnect or shutdown. The client must authenticate by `deadline`.
     pub(super) async fn serve(mut self, deadline: Instant) -> io::Result<()> {
-        let mut before_login = MOST_BEFORE_LOGIN;
+        let mut before_login = MAX_LOGIN_BYTES;
         loop {
             let (input, output) = self.wire.parts();
-            let (used, pause) = self.session.answer(input, output);
-            self.wire.used(used);
+            let (used, pause) = self.session.process(input, output);
+            self.wire.consume(used);
             before_login = before_login.saturating_sub(used);
             match pause {
                 Pause::Output => self.wire.flush().await?,
-                Pause::Errands(requests) => self.run(&requests).await?,
+                Pause::Async(requests) => self.run(&requests).await?,
                 Pause::End => return self.wire.flush().await,
                 Pause::Input => {
                     self.wire.flush().await?;
-                    let is_there = if self.session.is_in {
-                        self.wire.more(MOST_BYTES).await?
+                    let is_open = if self.session.authenticated {
+                        self.wire.read_more(MAX_BYTES).await?
                     } else {
-                        timeout_at(deadline, self.wire.more(before_login)).await??
+                        timeout_at(deadline, self.wire.read_more(before_login)).await??
                     };
-                    if !is_there {
+                    if !is_open {
                         return Ok(());
                     }
                 }
@@ -42,17 +42,17 @@ impl Client {
         }
     }
 
-    /// Answers requests that may have to be waited for, in order.
+    /// Executes requests in order, waiting for the store where necessary.
     async fn run(&mut self, mut requests: &[u8]) -> io::Result<()> {
         while let Ok(Some((arguments, length))) = Arguments::read(requests) {
             requests = &requests[length..];
             let Ok(command) = Command::read(arguments) else { continue };
-            if let Some(errand) = self.session.answer_now(command, &mut self.wire.output) {
-                let answer = errand.run(&self.session.shared.ids, self.session.version);
-                let answer = self.wire.wait(answer).await?;
-                self.wire.output.extend(answer);
+            if let Some(command) = self.session.try_execute(command, &mut self.wire.output) {
+                let response = command.run(&self.session.shared.ids, self.session.version);
+                let response = self.wire.wait(response).await?;
+                self.wire.output.extend(response);
             }
-            if self.wire.output.len() >= FULL {
+            if self.wire.output.len() >= FLUSH_THRESHOLD {
                 self.wire.flush().await?;
             }
         }

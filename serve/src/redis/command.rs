@@ -1,14 +1,13 @@
-//! What a client asks for.
+//! Parsing of Redis commands.
 
-use super::errand::{Errand, Question};
+use super::async_command::{AsyncCommand, LookupKind};
 use super::reply::Version;
 use super::request::Arguments;
 
-/// What a client asks for.
 #[derive(Clone, Debug)]
 pub(super) enum Command<'a> {
-    /// What may have to be waited for.
-    Errand(Errand<'a>),
+    /// A command that may wait for the store.
+    Async(AsyncCommand<'a>),
     Ping(Option<&'a [u8]>),
     Echo(&'a [u8]),
     Hello {
@@ -20,53 +19,54 @@ pub(super) enum Command<'a> {
     Exec,
     Discard,
     Info,
-    /// The list of commands, which is left to manuals: redis-cli has one of its own.
+    /// `COMMAND`, which returns an empty list. redis-cli has built-in help.
     Help,
-    /// A client's number.
+    /// `CLIENT ID`.
     Id,
-    /// What changes nothing here.
-    Note,
+    /// A command that is acknowledged but has no effect.
+    NoOp,
     Quit,
 }
 
-const FORWARD: &str =
-    "ids only move forward, and not from here; hint: `lseq advance` moves a sequence on";
-const DROP: &str =
-    "a sequence is not deleted or renamed from here; hint: `lseq drop` retires it for good";
-const EXPIRE: &str = "a sequence never expires, and never begins again; hint: `lseq create` makes one for each day or month";
-const BACK: &str =
-    "ids only move on, by whole numbers; hint: INCR gives the next, INCRBY the last of several";
-const DATABASE: &str = "there is only database 0: a name stands for the same sequence everywhere; hint: leave the database out, and give each application names of its own";
+const CANNOT_SET: &str = "cannot set a sequence: IDs only move forward; hint: use `lseq advance`";
+const CANNOT_DELETE: &str =
+    "cannot delete or rename a sequence; hint: `lseq drop` retires one permanently";
+const CANNOT_EXPIRE: &str =
+    "a sequence never expires; hint: use `lseq create` to make one per day or month";
+const INVALID_INCREMENT: &str =
+    "the increment must be a positive integer; hint: use INCR or INCRBY";
+const INVALID_DATABASE: &str = "only database 0 exists; hint: omit the database, and use \
+    distinct sequence names per application";
 
 impl<'a> Command<'a> {
-    /// The command in a request that is not empty. An error is the client's to read: its code, what is wrong, and a hint.
+    /// Parses a non-empty request. An error is the complete message for the client.
     pub(super) fn read(mut request: Arguments<'a>) -> Result<Self, String> {
         let word = request.next().unwrap_or_default();
         let mut buffer = [0; 16];
         let command = match uppercase(word, &mut buffer) {
             b"INCR" => {
                 let [name] = exactly(word, request)?;
-                Self::Errand(Errand::Take { name, count: 1 })
+                Self::Async(AsyncCommand::Allocate { name, count: 1 })
             }
             b"INCRBY" => {
                 let [name, count] = exactly(word, request)?;
-                Self::Errand(Errand::Take { name, count: read_count(count)? })
+                Self::Async(AsyncCommand::Allocate { name, count: read_count(count)? })
             }
-            b"GET" => Self::look(word, request, Question::Value)?,
-            b"MGET" => Self::look(word, request, Question::Values)?,
-            b"EXISTS" => Self::look(word, request, Question::HowMany)?,
-            b"TYPE" => Self::look(word, request, Question::Kind)?,
-            b"TTL" | b"PTTL" => Self::look(word, request, Question::TimeToLive)?,
+            b"GET" => Self::parse_lookup(word, request, LookupKind::Get)?,
+            b"MGET" => Self::parse_lookup(word, request, LookupKind::MultiGet)?,
+            b"EXISTS" => Self::parse_lookup(word, request, LookupKind::Exists)?,
+            b"TYPE" => Self::parse_lookup(word, request, LookupKind::Type)?,
+            b"TTL" | b"PTTL" => Self::parse_lookup(word, request, LookupKind::TimeToLive)?,
             b"PING" if request.len() == 0 => Self::Ping(None),
             b"PING" => exactly(word, request).map(|[text]| Self::Ping(Some(text)))?,
             b"ECHO" => exactly(word, request).map(|[text]| Self::Echo(text))?,
             b"HELLO" => hello(request)?,
-            // Any user will do: the password is one for all.
+            // The user name is ignored: all users share one password.
             b"AUTH" if request.len() == 2 => Self::Auth(request.last().unwrap_or_default()),
             b"AUTH" => exactly(word, request).map(|[password]| Self::Auth(password))?,
             b"SELECT" => match exactly(word, request)? {
-                [b"0"] => Self::Note,
-                [_] => return Err(format!("ERR {DATABASE}")),
+                [b"0"] => Self::NoOp,
+                [_] => return Err(format!("ERR {INVALID_DATABASE}")),
             },
             b"MULTI" => exactly(word, request).map(|[]| Self::Multi)?,
             b"EXEC" => exactly(word, request).map(|[]| Self::Exec)?,
@@ -74,17 +74,17 @@ impl<'a> Command<'a> {
             b"INFO" => Self::Info,
             b"COMMAND" | b"CLIENT" => subcommand(word, request)?,
             b"QUIT" => Self::Quit,
-            other => return Err(refusal(other, word)),
+            other => return Err(unsupported(other, word)),
         };
         Ok(command)
     }
 
-    fn look(word: &[u8], names: Arguments<'a>, question: Question) -> Result<Self, String> {
-        let takes_several = matches!(question, Question::Values | Question::HowMany);
+    fn parse_lookup(word: &[u8], names: Arguments<'a>, kind: LookupKind) -> Result<Self, String> {
+        let takes_several = matches!(kind, LookupKind::MultiGet | LookupKind::Exists);
         if names.len() == 0 || names.len() > 1 && !takes_several {
-            return Err(miscounted(word));
+            return Err(wrong_arity(word));
         }
-        Ok(Self::Errand(Errand::Look { question, names }))
+        Ok(Self::Async(AsyncCommand::Lookup { kind, names }))
     }
 }
 
@@ -94,7 +94,7 @@ fn hello(mut request: Arguments<'_>) -> Result<Command<'_>, String> {
         Some(b"2") => Some(Version::Two),
         Some(b"3") => Some(Version::Three),
         Some(_) => {
-            return Err("NOPROTO unsupported protocol version; hint: 2 and 3 are there".to_owned());
+            return Err("NOPROTO unsupported protocol version; hint: use 2 or 3".to_owned());
         }
     };
     let mut password = None;
@@ -102,7 +102,7 @@ fn hello(mut request: Arguments<'_>) -> Result<Command<'_>, String> {
         match (uppercase(option, &mut [0; 16]), request.next(), request.len()) {
             (b"AUTH", Some(_user), 1..) => password = request.next(),
             (b"SETNAME", Some(_name), _) => {}
-            _ => return Err(format!("ERR syntax error in HELLO option '{}'", shown(option))),
+            _ => return Err(format!("ERR syntax error in HELLO option '{}'", excerpt(option))),
         }
     }
     Ok(Command::Hello { version, password })
@@ -113,68 +113,73 @@ fn subcommand<'a>(word: &'a [u8], mut request: Arguments<'a>) -> Result<Command<
     match (uppercase(word, &mut [0; 16]), uppercase(name, &mut [0; 16])) {
         (b"COMMAND", b"") => Ok(Command::Help),
         (b"CLIENT", b"ID") => Ok(Command::Id),
-        (b"CLIENT", b"SETNAME" | b"SETINFO") => Ok(Command::Note),
-        _ => Err(format!("ERR unknown subcommand '{}' of '{}'", shown(name), shown(word))),
+        (b"CLIENT", b"SETNAME" | b"SETINFO") => Ok(Command::NoOp),
+        _ => Err(format!("ERR unknown subcommand '{}' of '{}'", excerpt(name), excerpt(word))),
     }
 }
 
-/// How many ids INCRBY asks for. 0 means "read" in Redis, and must never look like a new id.
+/// Parses the count of INCRBY. Zero is rejected: Redis treats it as a read, whose result could be
+/// mistaken for a new ID.
 fn read_count(count: &[u8]) -> Result<u64, String> {
     let number = str::from_utf8(count).ok().and_then(|count| count.parse::<i64>().ok());
     match number.map(u64::try_from) {
         Some(Ok(0)) => {
-            Err("ERR 0 ids were asked for; hint: GET tells how far a sequence is".to_owned())
+            Err("ERR requested 0 IDs; hint: use GET to read the high-water mark".to_owned())
         }
         Some(Ok(count)) => Ok(count),
-        Some(Err(_)) => Err(format!("ERR {BACK}")),
+        Some(Err(_)) => Err(format!("ERR {INVALID_INCREMENT}")),
         None => Err("ERR value is not an integer or out of range".to_owned()),
     }
 }
 
-/// Why a command is not carried out.
-fn refusal(name: &[u8], word: &[u8]) -> String {
+/// Returns the error message for an unsupported command.
+fn unsupported(name: &[u8], word: &[u8]) -> String {
     let reason = match name {
         b"SET" | b"SETNX" | b"SETEX" | b"PSETEX" | b"GETSET" | b"MSET" | b"MSETNX" | b"APPEND"
-        | b"SETRANGE" => FORWARD,
-        b"DEL" | b"UNLINK" | b"GETDEL" | b"RENAME" | b"RENAMENX" | b"FLUSHALL" | b"FLUSHDB" => DROP,
-        b"EXPIRE" | b"PEXPIRE" | b"EXPIREAT" | b"PEXPIREAT" | b"PERSIST" | b"GETEX" => EXPIRE,
-        b"DECR" | b"DECRBY" | b"INCRBYFLOAT" => BACK,
+        | b"SETRANGE" => CANNOT_SET,
+        b"DEL" | b"UNLINK" | b"GETDEL" | b"RENAME" | b"RENAMENX" | b"FLUSHALL" | b"FLUSHDB" => {
+            CANNOT_DELETE
+        }
+        b"EXPIRE" | b"PEXPIRE" | b"EXPIREAT" | b"PEXPIREAT" | b"PERSIST" | b"GETEX" => {
+            CANNOT_EXPIRE
+        }
+        b"DECR" | b"DECRBY" | b"INCRBYFLOAT" => INVALID_INCREMENT,
         _ => {
             return format!(
-                "ERR unknown command '{}'; hint: this server gives ids, with INCR and INCRBY",
-                shown(word)
+                "ERR unknown command '{}'; hint: this server only issues IDs, with INCR and INCRBY",
+                excerpt(word)
             );
         }
     };
     format!("ERR {reason}")
 }
 
-/// The arguments, if there are as many as the command takes.
+/// Returns exactly `N` arguments, or an arity error.
 fn exactly<'a, const N: usize>(
     word: &[u8],
     request: Arguments<'a>,
 ) -> Result<[&'a [u8]; N], String> {
     if request.len() != N {
-        return Err(miscounted(word));
+        return Err(wrong_arity(word));
     }
     let mut arguments = [&[][..]; N];
     arguments.iter_mut().zip(request).for_each(|(place, argument)| *place = argument);
     Ok(arguments)
 }
 
-fn miscounted(word: &[u8]) -> String {
-    format!("ERR wrong number of arguments for '{}' command", shown(word).to_lowercase())
+fn wrong_arity(word: &[u8]) -> String {
+    format!("ERR wrong number of arguments for '{}' command", excerpt(word).to_lowercase())
 }
 
-/// A word that is as long as a command may be, in capitals; a longer one as it is.
+/// Uppercases `word` into `buffer`. A word too long to be a command is returned unchanged.
 fn uppercase<'b>(word: &'b [u8], buffer: &'b mut [u8; 16]) -> &'b [u8] {
-    let Some(capitals) = buffer.get_mut(..word.len()) else { return word };
-    capitals.copy_from_slice(word);
-    capitals.make_ascii_uppercase();
-    capitals
+    let Some(upper) = buffer.get_mut(..word.len()) else { return word };
+    upper.copy_from_slice(word);
+    upper.make_ascii_uppercase();
+    upper
 }
 
-/// What a client has sent in place of a known word, for an error.
-fn shown(word: &[u8]) -> String {
+/// Truncates client input for use in an error message.
+fn excerpt(word: &[u8]) -> String {
     String::from_utf8_lossy(word).chars().take(64).collect()
 }

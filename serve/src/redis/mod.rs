@@ -1,11 +1,11 @@
-//! The protocol of Redis.
+//! The Redis protocol (RESP2 and RESP3).
 //!
-//! A request is read where it came in (`request`), understood (`command`) and answered at once where that is possible
-//! (`session`). What may have to be waited for is an `errand`, which the `client` runs.
+//! `request` frames input in place, `command` parses it, and `session` replies immediately where it
+//! can. `client` runs the I/O loop and awaits any `async_command`.
 
+mod async_command;
 mod client;
 mod command;
-mod errand;
 mod reply;
 mod request;
 mod session;
@@ -19,10 +19,10 @@ use tokio::time::Instant;
 
 use self::client::Client;
 use self::session::Session;
-use crate::net::{LOGIN, Protocol, Stages, Stream, Wire};
-use crate::server::Shared;
+use crate::net::{LOGIN_TIMEOUT, Protocol, Stages, Stream, Wire};
+use crate::shared::Shared;
 
-/// Answers Redis clients.
+/// The Redis protocol handler.
 pub(crate) struct Redis {
     shared: Shared,
     clients: AtomicU64,
@@ -37,29 +37,29 @@ impl Redis {
 impl Protocol for Redis {
     const NAME: &'static str = "redis";
 
-    async fn converse(&self, stream: Stream, stages: Stages) -> io::Result<()> {
-        let deadline = Instant::now() + LOGIN;
-        let stream = self.shared.secured(stream).await?;
+    async fn serve_connection(&self, stream: Stream, stages: Stages) -> io::Result<()> {
+        let deadline = Instant::now() + LOGIN_TIMEOUT;
+        let stream = self.shared.accept_tls(stream).await?;
         let id = self.clients.fetch_add(1, Ordering::Relaxed);
         let session = Session::new(self.shared.clone(), id);
         Client { wire: Wire::new(stream, stages), session }.serve(deadline).await
     }
 
-    async fn refuse(&self, mut stream: Stream) -> io::Result<()> {
-        // Some clients know these very words, and try again. With TLS nobody reads them, and the end says it.
+    async fn reject(&self, mut stream: Stream) -> io::Result<()> {
+        // Some clients retry on this exact message. TLS clients see a failed handshake instead.
         stream.write_all(b"-ERR max number of clients reached\r\n").await
     }
 }
 
-/// Reads and understands requests as the server does, and says how many there are.
+/// Parses `bytes` as the server would, and returns the number of requests.
 #[cfg(any(test, fuzzing))]
 pub(crate) fn count_requests(mut bytes: &[u8]) -> usize {
     let mut count = 0;
     while let Ok(Some((arguments, length))) = request::Arguments::read(bytes) {
-        if let Err(problem) = command::Command::read(arguments) {
-            let mut answer = Vec::new();
-            reply::error(&mut answer, &problem);
-            assert_eq!(answer.iter().position(|byte| *byte == b'\n'), Some(answer.len() - 1));
+        if let Err(error) = command::Command::read(arguments) {
+            let mut response = Vec::new();
+            reply::error(&mut response, &error);
+            assert_eq!(response.iter().position(|byte| *byte == b'\n'), Some(response.len() - 1));
         }
         bytes = &bytes[length..];
         count += 1;
@@ -84,7 +84,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn whatever_is_asked_is_understood_or_answered_with_one_line(words in vec(word(), 0..6)) {
+        fn error_replies_are_single_lines(words in vec(word(), 0..6)) {
             let strings = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len()));
             let request = format!("*{}\r\n{}", words.len(), strings.collect::<String>());
             prop_assert_eq!(count_requests(request.as_bytes()), 1);

@@ -1,8 +1,8 @@
-//! Answers, as clients read them.
+//! Encoding of Redis replies.
 
 use std::fmt::Display;
 
-/// The version of the protocol that a client has asked for. They differ in maps and in nothings.
+/// The negotiated RESP version, which affects the encoding of maps and nulls.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) enum Version {
     #[default]
@@ -18,7 +18,7 @@ impl Version {
         });
     }
 
-    /// Begins a map: as many keys follow, each with its value.
+    /// Writes a map header. The key-value pairs must follow.
     pub(super) fn map(self, output: &mut Vec<u8>, entries: usize) {
         match self {
             Self::Two => array(output, entries * 2),
@@ -27,7 +27,7 @@ impl Version {
     }
 }
 
-/// A word without a line break.
+/// Writes a simple string, which must not contain a line break.
 pub(super) fn simple(output: &mut Vec<u8>, word: &'static str) {
     output.push(b'+');
     output.extend_from_slice(word.as_bytes());
@@ -44,12 +44,12 @@ pub(super) fn bulk(output: &mut Vec<u8>, text: &[u8]) {
     output.extend_from_slice(b"\r\n");
 }
 
-/// Begins an array: as many answers follow.
+/// Writes an array header. The elements must follow.
 pub(super) fn array(output: &mut Vec<u8>, entries: usize) {
     head(output, b'*', entries);
 }
 
-/// An error: its code, and one line. What users have typed can't break it.
+/// Writes an error, escaping control characters so that client input cannot inject a reply.
 pub(super) fn error(output: &mut Vec<u8>, error: &impl Display) {
     output.push(b'-');
     for character in error.to_string().chars() {
@@ -73,14 +73,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_is_one_line_whatever_is_in_it() {
+    fn errors_escape_control_characters() {
         let mut output = Vec::new();
         error(&mut output, &"ERR no `a\r\n+OK\r\n\u{85}é`");
         assert_eq!(String::from_utf8(output).unwrap(), "-ERR no `a\\r\\n+OK\\r\\n\\u{85}é`\r\n");
     }
 
     #[test]
-    fn every_id_can_be_told() {
+    fn encodes_the_full_integer_range() {
         let mut output = Vec::new();
         integer(&mut output, i64::MIN);
         integer(&mut output, i64::MAX);

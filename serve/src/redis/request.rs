@@ -1,45 +1,45 @@
-//! Requests, read where they came in: arrays of bulk strings as programs send them, and lines of text as people do.
+//! Zero-copy framing of requests: RESP arrays and inline commands.
 
-const MOST_ARGUMENTS: usize = 64;
-/// The longest argument, and the longest line.
-const MOST_TEXT: usize = 1024;
-/// More than is ever held of a request that is not complete.
-pub(super) const MOST_BYTES: usize = (MOST_ARGUMENTS + 1) * (MOST_TEXT + 16);
+const MAX_ARGUMENTS: usize = 64;
+/// The size limit of one argument or inline command.
+const MAX_ARGUMENT_BYTES: usize = 1024;
+/// An upper bound on the size of an incomplete request.
+pub(super) const MAX_BYTES: usize = (MAX_ARGUMENTS + 1) * (MAX_ARGUMENT_BYTES + 16);
 
-/// What is no request. Where the next one would begin can't be known.
+/// A framing error. The connection must close because the next request cannot be located.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Malformed {
-    #[error("a request is `*`, a number and as many `$` strings, or a line of text")]
+    #[error("expected an array of bulk strings or an inline command")]
     Form,
-    #[error("a request has at most {MOST_ARGUMENTS} arguments")]
+    #[error("request has more than {MAX_ARGUMENTS} arguments")]
     Arguments,
-    #[error("an argument, or a line of text, has at most {MOST_TEXT} bytes")]
+    #[error("argument or inline command exceeds {MAX_ARGUMENT_BYTES} bytes")]
     Text,
-    #[error("this looks like TLS, which this server was not told to speak")]
+    #[error("this looks like TLS, which is not enabled on this server")]
     Tls,
-    /// It would wait for an answer for ever: nothing that it sends ends a line.
+    /// A PostgreSQL client never sends a newline, so it would otherwise hang.
     #[error("this port is for Redis clients, not for PostgreSQL")]
     Postgres,
-    /// Also what a browser sends for a page from elsewhere: nothing after it may pass for a command.
+    /// Closing the connection stops a web page from smuggling commands in an HTTP request body.
     #[error("this port is for Redis clients, not for HTTP")]
     Http,
 }
 
-/// What was read, and what comes after it; `None` if it is not complete yet.
+/// A parsed value and the remaining input, or `None` if the input is incomplete.
 type Read<'a, T> = Result<Option<(T, &'a [u8])>, Malformed>;
 
-/// The arguments of one request, its command first. They are looked up as they are asked for: nothing is copied.
+/// An iterator over a request's command name and arguments, borrowed from the input buffer.
 #[derive(Clone, Debug)]
 pub(super) struct Arguments<'a> {
     left: &'a [u8],
     count: usize,
-    is_line: bool,
+    is_inline: bool,
 }
 
 impl<'a> Arguments<'a> {
-    /// The first request in `input` and its length; `None` if it is not complete yet.
+    /// Returns the first request in `input` and its length, or `None` if it is incomplete.
     ///
-    /// Asked again when more has come in, it only goes from one length to the next.
+    /// Retrying with more input is cheap, because argument contents are skipped by length.
     pub(super) fn read(input: &'a [u8]) -> Result<Option<(Self, usize)>, Malformed> {
         match input.first() {
             None => Ok(None),
@@ -52,7 +52,7 @@ impl<'a> Arguments<'a> {
 
     fn read_array(input: &'a [u8]) -> Result<Option<(Self, usize)>, Malformed> {
         let Some((count, first)) = read_length(&input[1..])? else { return Ok(None) };
-        if count > MOST_ARGUMENTS {
+        if count > MAX_ARGUMENTS {
             return Err(Malformed::Arguments);
         }
         let mut left = first;
@@ -60,23 +60,24 @@ impl<'a> Arguments<'a> {
             let Some((_, next)) = read_bulk(left)? else { return Ok(None) };
             left = next;
         }
-        let arguments = Self { left: first, count, is_line: false };
+        let arguments = Self { left: first, count, is_inline: false };
         Ok(Some((arguments, input.len() - left.len())))
     }
 
     fn read_line(input: &'a [u8]) -> Result<Option<(Self, usize)>, Malformed> {
-        let Some(end) = input.iter().take(MOST_TEXT).position(|byte| *byte == b'\n') else {
-            return if input.len() < MOST_TEXT { Ok(None) } else { Err(Malformed::Text) };
+        let Some(end) = input.iter().take(MAX_ARGUMENT_BYTES).position(|byte| *byte == b'\n')
+        else {
+            return if input.len() < MAX_ARGUMENT_BYTES { Ok(None) } else { Err(Malformed::Text) };
         };
         let line = &input[..end];
         if words(line).last().is_some_and(|word| word.starts_with(b"HTTP/")) {
             return Err(Malformed::Http);
         }
         let count = words(line).count();
-        if count > MOST_ARGUMENTS {
+        if count > MAX_ARGUMENTS {
             return Err(Malformed::Arguments);
         }
-        Ok(Some((Self { left: line, count, is_line: true }, end + 1)))
+        Ok(Some((Self { left: line, count, is_inline: true }, end + 1)))
     }
 }
 
@@ -85,7 +86,7 @@ impl<'a> Iterator for Arguments<'a> {
 
     fn next(&mut self) -> Option<&'a [u8]> {
         self.count = self.count.checked_sub(1)?;
-        let (argument, left) = if self.is_line {
+        let (argument, left) = if self.is_inline {
             let word = words(self.left).next()?;
             let text = self.left.trim_ascii_start();
             (word, &text[word.len()..])
@@ -114,27 +115,27 @@ fn read_bulk(input: &[u8]) -> Read<'_, &[u8]> {
         Some(_) => return Err(Malformed::Form),
     }
     let Some((length, text)) = read_length(&input[1..])? else { return Ok(None) };
-    if length > MOST_TEXT {
+    if length > MAX_ARGUMENT_BYTES {
         return Err(Malformed::Text);
     }
     let Some((text, rest)) = text.split_at_checked(length) else { return Ok(None) };
-    Ok(after_break(rest)?.map(|left| (text, left)))
+    Ok(after_crlf(rest)?.map(|left| (text, left)))
 }
 
-/// A number of up to five digits, and the end of its line.
+/// Reads a length of up to five digits, followed by CRLF.
 fn read_length(input: &[u8]) -> Read<'_, usize> {
     let mut length = 0;
     for (at, byte) in input.iter().enumerate() {
         match byte {
             b'0'..=b'9' if at < 5 => length = length * 10 + usize::from(byte - b'0'),
-            b'\r' if at > 0 => return Ok(after_break(&input[at..])?.map(|left| (length, left))),
+            b'\r' if at > 0 => return Ok(after_crlf(&input[at..])?.map(|left| (length, left))),
             _ => return Err(Malformed::Form),
         }
     }
     Ok(None)
 }
 
-fn after_break(input: &[u8]) -> Result<Option<&[u8]>, Malformed> {
+fn after_crlf(input: &[u8]) -> Result<Option<&[u8]>, Malformed> {
     match input {
         [b'\r', b'\n', left @ ..] => Ok(Some(left)),
         [] | [b'\r'] => Ok(None),
@@ -166,12 +167,12 @@ mod tests {
         all
     }
 
-    fn problem(input: &[u8]) -> Malformed {
+    fn error(input: &[u8]) -> Malformed {
         Arguments::read(input).unwrap_err()
     }
 
     #[test]
-    fn a_line_is_a_request_too() {
+    fn parses_inline_commands() {
         for line in [&b"INCR orders\r\n"[..], b"  INCR\torders \n"] {
             let (arguments, length) = Arguments::read(line).unwrap().unwrap();
             assert_eq!(
@@ -185,25 +186,25 @@ mod tests {
     }
 
     #[test]
-    fn what_can_not_become_a_request_is_refused_at_once() {
+    fn malformed_prefixes_are_rejected_immediately() {
         for garbage in
             ["*x", "*-1\r\n", "*1\r\n:1\r\n", "*1\r\n$-1\r\n", "*1\r\n$1\r\nab", "*\r\n", "*000001"]
         {
-            assert_eq!(problem(garbage.as_bytes()), Malformed::Form, "{garbage:?}");
+            assert_eq!(error(garbage.as_bytes()), Malformed::Form, "{garbage:?}");
         }
-        assert_eq!(problem(b"*65\r\n"), Malformed::Arguments);
-        assert_eq!(problem(&[&b"a ".repeat(65)[..], b"\n"].concat()), Malformed::Arguments);
-        assert_eq!(problem(b"*1\r\n$1025\r\n"), Malformed::Text);
-        assert_eq!(problem(&[b'x'; 1024]), Malformed::Text);
-        assert_eq!(problem(b"\x16\x03\x01"), Malformed::Tls);
-        assert_eq!(problem(b"POST / HTTP/1.1\r\n"), Malformed::Http);
-        // What psql begins with, where it hung.
-        assert_eq!(problem(b"\0\0\0\x08\x04\xd2\x16\x2f"), Malformed::Postgres);
+        assert_eq!(error(b"*65\r\n"), Malformed::Arguments);
+        assert_eq!(error(&[&b"a ".repeat(65)[..], b"\n"].concat()), Malformed::Arguments);
+        assert_eq!(error(b"*1\r\n$1025\r\n"), Malformed::Text);
+        assert_eq!(error(&[b'x'; 1024]), Malformed::Text);
+        assert_eq!(error(b"\x16\x03\x01"), Malformed::Tls);
+        assert_eq!(error(b"POST / HTTP/1.1\r\n"), Malformed::Http);
+        // The SSLRequest that psql sends first.
+        assert_eq!(error(b"\0\0\0\x08\x04\xd2\x16\x2f"), Malformed::Postgres);
     }
 
     proptest! {
         #[test]
-        fn requests_are_read_as_they_were_sent_however_they_are_split(
+        fn requests_round_trip_when_fed_byte_by_byte(
             requests in vec(vec(vec(any::<u8>(), 0..40), 0..6), 1..5),
         ) {
             let sent: Vec<u8> = requests.iter().flat_map(|arguments| array(arguments)).collect();
@@ -211,7 +212,7 @@ mod tests {
             for byte in sent {
                 held.push(byte);
                 if let Some((arguments, length)) = Arguments::read(&held).unwrap() {
-                    prop_assert_eq!(length, held.len(), "complete with its last byte, not before");
+                    prop_assert_eq!(length, held.len(), "the request must end at the last byte");
                     read.push(all(arguments));
                     held.clear();
                 }
@@ -220,7 +221,7 @@ mod tests {
         }
 
         #[test]
-        fn garbage_is_refused_or_read_within_its_bounds(
+        fn arbitrary_input_stays_in_bounds(
             garbage in prop_oneof![
                 vec(any::<u8>(), 0..200),
                 vec(prop::sample::select(b"*$\r\n0123 aI".to_vec()), 0..200),

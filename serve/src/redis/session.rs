@@ -1,55 +1,63 @@
-//! What a server knows of one client, and the answers that need no waiting.
+//! Per-connection state, and the commands that complete without waiting.
 
 use lamport_seq::Sequence;
 
+use super::async_command::AsyncCommand;
 use super::command::Command;
-use super::errand::Errand;
 use super::reply::{self, Version};
 use super::request::Arguments;
 use super::transaction::Transaction;
-use crate::net::FULL;
-use crate::server::Shared;
+use crate::net::FLUSH_THRESHOLD;
+use crate::shared::Shared;
 
-/// The version of Redis that describes the commands as they are here.
+/// The advertised Redis version.
 const VERSION: &str = "7.2.0";
 const NO_LOGIN: &str = "NOAUTH Authentication required; hint: AUTH with the server's password";
-const TOO_LONG: &str = "ERR too much between MULTI and EXEC; hint: INCRBY takes many ids at once";
-const WRONG_PASSWORD: &str = "WRONGPASS invalid username-password pair; hint: any user will do, the password is the server's";
+const TOO_LONG: &str = "ERR transaction is too large; hint: use INCRBY to allocate many IDs";
+const WRONG_PASSWORD: &str =
+    "WRONGPASS invalid username-password pair; hint: use the server's password with any user name";
 
-/// What a server knows of one client.
+/// The protocol state of one connection.
 pub(super) struct Session {
     pub(super) shared: Shared,
     id: u64,
     pub(super) version: Version,
-    /// Whether the client has logged in, or need not.
-    pub(super) is_in: bool,
-    /// The sequence that it used last: its next id costs no look-up.
+    /// Always true if the server has no password.
+    pub(super) authenticated: bool,
+    /// The most recently used sequence, cached to avoid a lookup per request.
     sequence: Option<Sequence>,
     transaction: Option<Transaction>,
 }
 
-/// Why no more requests are answered for now.
+/// The reason that request processing returned to the I/O loop.
 pub(super) enum Pause {
-    /// The next one is not complete.
+    /// The next request is incomplete.
     Input,
-    /// The answers have to be sent first.
+    /// The output buffer must be flushed.
     Output,
-    /// These may have to be waited for. They are a copy, so that the connection can be used meanwhile.
-    Errands(Vec<u8>),
-    /// The client is done, or can't be understood.
+    /// These requests may wait for the store. They are copied to release the input buffer.
+    Async(Vec<u8>),
+    /// The client sent QUIT or a malformed request.
     End,
 }
 
 impl Session {
     pub(super) fn new(shared: Shared, id: u64) -> Self {
-        let is_in = shared.password.is_none();
-        Self { shared, id, version: Version::default(), is_in, sequence: None, transaction: None }
+        let authenticated = shared.password.is_none();
+        Self {
+            shared,
+            id,
+            version: Version::default(),
+            authenticated,
+            sequence: None,
+            transaction: None,
+        }
     }
 
-    /// Answers the requests that `input` begins with, and says how many bytes they were and why it stopped.
-    pub(super) fn answer(&mut self, input: &[u8], output: &mut Vec<u8>) -> (usize, Pause) {
+    /// Processes requests from `input`. Returns the bytes consumed and the reason for stopping.
+    pub(super) fn process(&mut self, input: &[u8], output: &mut Vec<u8>) -> (usize, Pause) {
         let mut used = 0;
-        while output.len() < FULL {
+        while output.len() < FLUSH_THRESHOLD {
             let (arguments, length) = match Arguments::read(&input[used..]) {
                 Ok(Some(request)) => request,
                 Ok(None) => return (used, Pause::Input),
@@ -61,7 +69,7 @@ impl Session {
             let request = &input[used..used + length];
             used += length;
             if arguments.len() > 0
-                && let Some(pause) = self.answer_one(arguments, request, output)
+                && let Some(pause) = self.process_one(arguments, request, output)
             {
                 return (used, pause);
             }
@@ -69,7 +77,7 @@ impl Session {
         (used, Pause::Output)
     }
 
-    fn answer_one(
+    fn process_one(
         &mut self,
         arguments: Arguments<'_>,
         request: &[u8],
@@ -77,9 +85,9 @@ impl Session {
     ) -> Option<Pause> {
         let command = match self.read(arguments) {
             Ok(command) => command,
-            Err(problem) => {
-                reply::error(output, &problem);
-                self.transaction.as_mut().map(Transaction::spoil);
+            Err(error) => {
+                reply::error(output, &error);
+                self.transaction.as_mut().map(Transaction::abort);
                 return None;
             }
         };
@@ -94,7 +102,7 @@ impl Session {
                 reply::simple(output, "OK");
             }
             (Command::Exec | Command::Discard, None) => {
-                reply::error(output, &"ERR there was no MULTI before");
+                reply::error(output, &"ERR no MULTI is in progress");
             }
             (Command::Discard, some) => {
                 *some = None;
@@ -103,7 +111,7 @@ impl Session {
             (Command::Exec, some) => match some.take().and_then(Transaction::finish) {
                 Some((count, requests)) => {
                     reply::array(output, count);
-                    return Some(Pause::Errands(requests));
+                    return Some(Pause::Async(requests));
                 }
                 None => reply::error(
                     output,
@@ -118,8 +126,8 @@ impl Session {
                 }
             }
             (command, None) => {
-                let errand = self.answer_now(command, output);
-                return errand.map(|_| Pause::Errands(request.to_vec()));
+                let command = self.try_execute(command, output);
+                return command.map(|_| Pause::Async(request.to_vec()));
             }
         }
         None
@@ -127,24 +135,24 @@ impl Session {
 
     fn read<'a>(&self, arguments: Arguments<'a>) -> Result<Command<'a>, String> {
         let command = Command::read(arguments);
-        // The checks of balancers have no password, and want their PONG.
-        let is_for_strangers = matches!(
+        // Allow PING before AUTH for load balancer health checks.
+        let allowed_before_auth = matches!(
             command,
             Ok(Command::Ping(_) | Command::Hello { .. } | Command::Auth(_) | Command::Quit)
         );
-        if self.is_in || is_for_strangers { command } else { Err(NO_LOGIN.to_owned()) }
+        if self.authenticated || allowed_before_auth { command } else { Err(NO_LOGIN.to_owned()) }
     }
 
-    /// Answers what needs no waiting; returns what may.
-    pub(super) fn answer_now<'a>(
+    /// Executes a command, or returns it if it may have to wait for the store.
+    pub(super) fn try_execute<'a>(
         &mut self,
         command: Command<'a>,
         output: &mut Vec<u8>,
-    ) -> Option<Errand<'a>> {
+    ) -> Option<AsyncCommand<'a>> {
         match command {
-            Command::Errand(errand) => match self.buffered(&errand) {
+            Command::Async(command) => match self.buffered(&command) {
                 Some(id) => reply::integer(output, id),
-                None => return Some(errand),
+                None => return Some(command),
             },
             Command::Ping(None) => reply::simple(output, "PONG"),
             Command::Ping(Some(text)) | Command::Echo(text) => reply::bulk(output, text),
@@ -154,26 +162,26 @@ impl Session {
             Command::Info => reply::bulk(output, info().as_bytes()),
             Command::Help => reply::array(output, 0),
             Command::Id => reply::integer(output, self.id),
-            Command::Note => reply::simple(output, "OK"),
-            // These are no news in a transaction, and answered before outside of one.
+            Command::NoOp => reply::simple(output, "OK"),
+            // `process_one` handles these and never queues them.
             Command::Multi | Command::Exec | Command::Discard | Command::Quit => {}
         }
         None
     }
 
-    /// The next id, where one is in memory.
-    fn buffered(&mut self, errand: &Errand<'_>) -> Option<i64> {
-        let Errand::Take { name, count: 1 } = *errand else { return None };
+    /// Returns a buffered ID if the command requests a single ID and one is available.
+    fn buffered(&mut self, command: &AsyncCommand<'_>) -> Option<i64> {
+        let AsyncCommand::Allocate { name, count: 1 } = *command else { return None };
         let is_last = |last: &Sequence| last.name().as_str().as_bytes() == name;
         if !self.sequence.as_ref().is_some_and(is_last) {
-            self.sequence = self.shared.ids.opened_before(str::from_utf8(name).ok()?);
+            self.sequence = self.shared.ids.get_open(str::from_utf8(name).ok()?);
         }
         self.sequence.as_ref()?.try_next_id().ok()
     }
 
     fn log_in(&mut self, given: &[u8]) -> bool {
         let is_right = self.shared.password.as_ref().is_none_or(|password| password.is(given));
-        self.is_in |= is_right;
+        self.authenticated |= is_right;
         is_right
     }
 
@@ -181,7 +189,7 @@ impl Session {
         if password.is_some_and(|password| !self.log_in(password)) {
             return reply::error(output, &WRONG_PASSWORD);
         }
-        if !self.is_in {
+        if !self.authenticated {
             return reply::error(output, &NO_LOGIN);
         }
         self.version = version.unwrap_or(self.version);
@@ -201,11 +209,13 @@ impl Session {
     }
 }
 
-/// What programs look for before they begin.
+/// Returns the INFO fields that clients check when connecting.
 fn info() -> String {
     let ours = env!("CARGO_PKG_VERSION");
     format!(
-        "# Server\r\nredis_version:{VERSION}\r\nredis_mode:standalone\r\nlamport_seq_version:{ours}\r\n\r\n\
-         # Persistence\r\nloading:0\r\n\r\n# Replication\r\nrole:master\r\nconnected_slaves:0\r\n"
+        "# Server\r\nredis_version:{VERSION}\r\nredis_mode:standalone\r\n\
+         lamport_seq_version:{ours}\r\n\r\n\
+         # Persistence\r\nloading:0\r\n\r\n\
+         # Replication\r\nrole:master\r\nconnected_slaves:0\r\n"
     )
 }

@@ -1,37 +1,37 @@
-//! What comes between MULTI and EXEC.
+//! The command queue between MULTI and EXEC.
 
-/// The longest queue, in bytes: 10,000 increments as redis-py sends them, with room for long names.
-const MOST_BYTES: usize = 512 * 1024;
+/// The queue limit: enough for 10,000 increments from redis-py, with room for long names.
+const MAX_BYTES: usize = 512 * 1024;
 
-/// Requests that wait for EXEC, as they came in.
+/// Raw requests waiting for EXEC.
 #[derive(Debug, Default)]
 pub(super) struct Transaction {
     requests: Vec<u8>,
     count: usize,
-    /// Whether one of them was an error, so that none is carried out.
-    is_spoilt: bool,
+    /// Set when a request fails to queue, which makes EXEC fail.
+    aborted: bool,
 }
 
 impl Transaction {
     /// Adds a request that can be read. `false`: there are too many.
     pub(super) fn push(&mut self, request: &[u8]) -> bool {
-        let fits = self.requests.len() + request.len() <= MOST_BYTES;
+        let fits = self.requests.len() + request.len() <= MAX_BYTES;
         if !fits {
-            self.spoil();
-        } else if !self.is_spoilt {
+            self.abort();
+        } else if !self.aborted {
             self.requests.extend_from_slice(request);
             self.count += 1;
         }
         fits
     }
 
-    /// Lets EXEC fail, and forgets what was queued.
-    pub(super) fn spoil(&mut self) {
-        *self = Self { is_spoilt: true, ..Self::default() };
+    /// Discards the queue and makes EXEC fail.
+    pub(super) fn abort(&mut self) {
+        *self = Self { aborted: true, ..Self::default() };
     }
 
     /// How many requests there are, and all of them; `None` if one was an error.
     pub(super) fn finish(self) -> Option<(usize, Vec<u8>)> {
-        (!self.is_spoilt).then_some((self.count, self.requests))
+        (!self.aborted).then_some((self.count, self.requests))
     }
 }

@@ -1,8 +1,8 @@
-//! A server on ports that are free, over a store in memory, as clients see it.
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
+//! Integration tests that run a server on ephemeral ports with an in-memory store.
+#![expect(clippy::unwrap_used, reason = "test helpers panic on failure")]
 
-mod ends;
 mod http;
+mod lifecycle;
 mod postgres;
 mod redis;
 mod tls;
@@ -15,14 +15,14 @@ use lamport_seq_serve::{Answers, Options, Server, View};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
-/// The view that Hibernate asks for blocks of `orders`.
+/// Returns a Hibernate-style block view of `orders`.
 fn orders_seq() -> View {
     let [name, sequence] = ["orders_seq", "orders"].map(|name| name.parse().unwrap());
     View { name, sequence, block: 10, answers: Answers::Last }
 }
 
 /// A server that runs until it is stopped or dropped.
-struct Running {
+struct TestServer {
     store: StoreHandle,
     redis: SocketAddr,
     postgres: SocketAddr,
@@ -31,14 +31,14 @@ struct Running {
     server: JoinHandle<()>,
 }
 
-impl Running {
-    /// With the sequence `orders`, and otherwise as `options` say. It does not linger.
+impl TestServer {
+    /// Starts a server with the sequence `orders` and no linger period.
     async fn start(options: Options) -> Self {
-        Self::over(StoreHandle::new(MemoryStore::new()), options).await
+        Self::with_store(StoreHandle::new(MemoryStore::new()), options).await
     }
 
-    /// Over a store of the test's own.
-    async fn over(store: StoreHandle, options: Options) -> Self {
+    /// Starts a server on the given store.
+    async fn with_store(store: StoreHandle, options: Options) -> Self {
         Catalog::new(&store).create_if_missing("orders", Definition::default()).await.unwrap();
         let free = "127.0.0.1:0".parse().ok();
         let options = Options {
@@ -58,7 +58,7 @@ impl Running {
         Self { store, redis, postgres, http, stop: Some(stop), server }
     }
 
-    /// Tells it to stop, and waits until it has.
+    /// Shuts the server down and waits for it to finish.
     async fn stop(mut self) {
         drop(self.stop.take());
         self.server.await.unwrap();

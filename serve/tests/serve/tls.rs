@@ -14,8 +14,8 @@ use tokio_rustls::rustls::pki_types::pem::PemObject as _;
 use tokio_rustls::rustls::{ClientConfig, RootCertStore};
 
 pub(crate) fn files() -> TlsFiles {
-    let folder = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/serve/tls");
-    let [certificate, key] = ["certificate.pem", "key.pem"].map(|file| folder.join(file));
+    let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("tests/serve/tls");
+    let [certificate, key] = ["certificate.pem", "key.pem"].map(|file| directory.join(file));
     TlsFiles { certificate, key }
 }
 
@@ -23,7 +23,7 @@ pub(crate) async fn connect(server: SocketAddr) -> TlsStream<TcpStream> {
     begin(TcpStream::connect(server).await.unwrap()).await
 }
 
-/// For a protocol that speaks of TLS before it begins.
+/// Upgrades an existing connection to TLS.
 pub(crate) async fn begin(stream: TcpStream) -> TlsStream<TcpStream> {
     let mut trusted = RootCertStore::empty();
     trusted.add(CertificateDer::from_pem_file(files().certificate).unwrap()).unwrap();

@@ -25,54 +25,55 @@ use crate::signals::Signals;
 
 impl Args {
     pub(super) fn run(&self, context: &Context) -> anyhow::Result<Exit> {
-        let patience = context.timeout()?;
-        let file = Self::of_file(context.file()?)?;
-        let mut options = self.options(&file, patience)?;
-        options.check().map_err(explain)?;
+        let timeout = context.timeout()?;
+        let file = Self::from_config(context.file()?)?;
+        let mut options = self.options(&file, timeout)?;
+        options.check().map_err(to_failure)?;
         let created = self.created(&file);
-        check_names(created, &options.views).map_err(explain)?;
-        if is_overheard(&options) {
+        check_names(created, &options.views).map_err(to_failure)?;
+        if exposes_password(&options) {
             context.printer.warning(
-                "Redis and HTTP clients on other machines send the password as plain text: --tls-cert and --tls-key encrypt it",
+                "remote Redis and HTTP clients will send the password in plaintext; enable TLS \
+                 with --tls-cert and --tls-key",
             );
         }
-        // A server has nobody else to tell how it fares.
-        let usual = logging::directives(context.verbose.max(1));
-        let log = if context.printer.is_quiet() { "error" } else { usual };
+        // Unlike other commands, the server logs at info level by default.
+        let defaults = logging::directives(context.verbose.max(1));
+        let log = if context.printer.is_quiet() { "error" } else { defaults };
         logging::start(log, context.printer)?;
-        let runner = context.runner(patience)?;
+        let runner = context.runner(timeout)?;
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
         let client = Client::on(runner, context.settings()?, !created.is_empty())?;
         let bound = client.wait(Server::bind(client.store.clone(), options.clone()));
-        let server = bound.map_err(explain)?;
+        let server = bound.map_err(to_failure)?;
         created.iter().try_for_each(|name| client.create_if_missing(name))?;
-        let signals = Signals::new(&[SIGINT, SIGTERM]).map_err(|error| {
-            Failure::refused("can't wait for signals, and would not end in order").source(error)
-        })?;
+        let signals = Signals::new(&[SIGINT, SIGTERM])
+            .map_err(|error| Failure::refused("cannot install signal handlers").source(error))?;
         announce(context.printer, &server, &options, created)?;
         Ok(client.wait(until_stopped(server, signals)))
     }
 }
 
-/// Whether the password goes over a network as it is. PostgreSQL clients only prove that they know it.
-fn is_overheard(options: &Options) -> bool {
+/// Returns whether the password would cross a network in plaintext. PostgreSQL clients use SCRAM,
+/// which never sends the password.
+fn exposes_password(options: &Options) -> bool {
     let mut addresses = [options.redis, options.http].into_iter().flatten();
     let is_plain = options.password.is_some() && options.tls.is_none();
     is_plain && addresses.any(|address| !address.ip().is_loopback())
 }
 
-/// Refuses to create a sequence that has the name of a view: the next start would refuse the view.
+/// Rejects creating a sequence with the name of a view, which would make the next start fail.
 fn check_names(created: &[SequenceName], views: &[View]) -> Result<(), lamport_seq_serve::Error> {
     match views.iter().find(|view| created.contains(&view.name)) {
         Some(View { name, sequence, .. }) => Err(lamport_seq_serve::Error::Option(format!(
-            "`{name}` is to be created as a sequence, and can't be a view of `{sequence}` too: give the view a name of its own"
+            "`{name}` cannot be both a new sequence and a view of `{sequence}`; rename the view"
         ))),
         None => Ok(()),
     }
 }
 
-/// Serves until a signal has come and all connections have ended, or until a second signal.
+/// Serves until a graceful shutdown completes or a second termination signal arrives.
 async fn until_stopped(server: Server, mut signals: Signals) -> Exit {
     let (stop, stopped) = oneshot::channel::<()>();
     let running = server.run(async {
@@ -92,32 +93,32 @@ async fn until_stopped(server: Server, mut signals: Signals) -> Exit {
     }
 }
 
-fn explain(error: lamport_seq_serve::Error) -> Failure {
+fn to_failure(error: lamport_seq_serve::Error) -> Failure {
     use lamport_seq_serve::Error as Cause;
     let message = error.to_string();
     match error {
-        Cause::NoPassword(_) => Failure::usage(message)
-            .hint("--password-file FILE asks clients for one; --no-password answers everybody"),
+        Cause::NoPassword(_) => Failure::usage(message).hint(
+            "set one with --password-file FILE, or disable authentication with --no-password",
+        ),
         Cause::Listen { address, source } => {
             let hint = match source.kind() {
                 io::ErrorKind::AddrInUse => {
-                    "is another server there already? port 0 finds a free one".to_owned()
+                    "check for another server on this port, or use port 0 to pick a free one"
+                        .to_owned()
                 }
                 io::ErrorKind::PermissionDenied => {
                     format!(
-                        "port {} needs rights that this user doesn't have: take one above 1023",
+                        "port {} requires elevated privileges; use a port above 1023",
                         address.port()
                     )
                 }
-                _ => {
-                    "an address is one of this machine's own, or 0.0.0.0 for all of them".to_owned()
-                }
+                _ => "use an address of this machine, or 0.0.0.0 for all interfaces".to_owned(),
             };
             Failure::refused(message).source(source).hint(hint)
         }
         Cause::Tls { .. } => Failure::usage(message)
-            .hint("--tls-cert and --tls-key name PEM files that belong together"),
-        _ => Failure::usage(message).hint("`lseq serve --help` says what each option takes"),
+            .hint("--tls-cert and --tls-key must be a matching pair of PEM files"),
+        _ => Failure::usage(message).hint("see `lseq serve --help` for the accepted values"),
     }
 }
 
@@ -126,16 +127,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_password_that_crosses_a_network_as_it_is_is_overheard() {
+    fn only_remote_plaintext_protocols_expose_the_password() {
         let redis = |address: &str, password: Option<&str>| Options {
             redis: address.parse().ok(),
             password: password.map(str::to_owned),
             ..Options::default()
         };
-        assert!(is_overheard(&redis("0.0.0.0:7379", Some("secret"))));
-        assert!(!is_overheard(&redis("0.0.0.0:7379", None)));
-        assert!(!is_overheard(&redis("127.0.0.1:7379", Some("secret"))));
+        assert!(exposes_password(&redis("0.0.0.0:7379", Some("secret"))));
+        assert!(!exposes_password(&redis("0.0.0.0:7379", None)));
+        assert!(!exposes_password(&redis("127.0.0.1:7379", Some("secret"))));
         let proven = Options { postgres: "0.0.0.0:7432".parse().ok(), ..redis("", Some("secret")) };
-        assert!(!is_overheard(&proven));
+        assert!(!exposes_password(&proven));
     }
 }

@@ -1,6 +1,6 @@
-//! What a server tells the operating system.
+//! Operating system integration.
 
-/// Tells systemd how far the service is, if it wants to know (`Type=notify`).
+/// Reports the service state to systemd when running under `Type=notify`.
 #[cfg(target_os = "linux")]
 pub(super) fn notify(state: &str) {
     use std::env;
@@ -13,10 +13,10 @@ pub(super) fn notify(state: &str) {
         [b'@', name @ ..] => SocketAddr::from_abstract_name(name),
         _ => SocketAddr::from_pathname(&socket),
     };
-    let told = address
+    let sent = address
         .and_then(|address| UnixDatagram::unbound()?.send_to_addr(state.as_bytes(), &address));
-    if let Err(error) = told {
-        tracing::warn!(%error, state, "systemd can't be told");
+    if let Err(error) = sent {
+        tracing::warn!(%error, state, "cannot notify systemd");
     }
 }
 

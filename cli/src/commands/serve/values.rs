@@ -1,4 +1,4 @@
-//! Single values of the options of `lseq serve`. No error repeats one: it may be a password in the wrong place.
+//! Parsers for option values. Errors omit the value, which may be a misplaced password.
 
 use std::net::{Ipv4Addr, SocketAddr};
 
@@ -6,21 +6,21 @@ use lamport_seq::{SequenceName, text};
 use lamport_seq_serve::{Answers, View};
 
 pub(super) fn address(given: &str) -> Result<SocketAddr, String> {
-    let address = text::value(given).map_err(|why| why.to_string())?;
+    let address = text::value(given).map_err(|error| error.to_string())?;
     let address = match address.strip_prefix("localhost:") {
         Some(port) => format!("{}:{port}", Ipv4Addr::LOCALHOST),
         None => address.to_owned(),
     };
-    address
-        .parse()
-        .map_err(|_| "write an IP address and a port, as in 127.0.0.1:7379 or [::]:7379".to_owned())
+    address.parse().map_err(|_| {
+        "expected an IP address and port, such as 127.0.0.1:7379 or [::]:7379".to_owned()
+    })
 }
 
 pub(super) fn sequence(name: &str) -> Result<SequenceName, String> {
-    SequenceName::new(name).map_err(|why| why.to_string())
+    SequenceName::new(name).map_err(|error| error.to_string())
 }
 
-/// Parses `NAME=SEQUENCE:IDS`, with `:first` or `:last` behind it.
+/// Parses `NAME=SEQUENCE:IDS`, optionally followed by `:first` or `:last`.
 pub(super) fn view(given: &str) -> Result<View, String> {
     let (rest, answers) = match given.rsplit_once(':') {
         Some((rest, "first")) => (rest, Answers::First),
@@ -32,7 +32,7 @@ pub(super) fn view(given: &str) -> Result<View, String> {
         Some((name, from, block.parse().ok()?))
     });
     let (name, from, block) =
-        parts.ok_or("write a name, its sequence and how many ids, as in orders_seq=orders:50")?;
+        parts.ok_or("expected NAME=SEQUENCE:IDS, such as orders_seq=orders:50")?;
     Ok(View { name: sequence(name)?, sequence: sequence(from)?, block, answers })
 }
 
@@ -41,7 +41,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_view_is_read_from_its_ends_since_names_hold_anything() {
+    fn view_allows_separators_in_the_sequence_name() {
         let read = |text: &str| {
             let View { name, sequence, block, answers } = view(text).unwrap();
             (name.to_string(), sequence.to_string(), block, answers)

@@ -122,7 +122,7 @@ pub(super) fn check_client_exits(env: &TestEnv) {
     let [first, second] = [killed.process(), ended.process()];
     for (server, signal) in [(killed, Signal::KILL), (ended, Signal::TERM)] {
         server.signal(signal);
-        server.ended();
+        server.wait();
     }
     let allocated = env.done(&["alloc", "orders", "--count", "10"]);
     let last: i64 = allocated.lines().last().unwrap().parse().unwrap();

@@ -1,4 +1,4 @@
-//! What starts the server elsewhere: systemd, Docker, Compose and Kubernetes call the command as it is.
+//! Checks the systemd, Docker, Compose and Kubernetes files against the real binary.
 
 use std::process::Command;
 
@@ -11,7 +11,7 @@ const IMAGE: &str = include_str!("../../../../packaging/Dockerfile");
 const KUBERNETES: &str = include_str!("../../../../packaging/kubernetes.yaml");
 const COMPOSE: &str = include_str!("../../../../docker-compose.yml");
 
-/// What stands behind `key`, wherever that is.
+/// Returns the rest of each line that starts with `key`.
 fn values<'t>(text: &'t str, key: &str) -> Vec<&'t str> {
     text.lines().filter_map(|line| line.trim().strip_prefix(key)).map(str::trim).collect()
 }
@@ -21,13 +21,13 @@ fn words(list: &str) -> Vec<String> {
 }
 
 #[test]
-fn the_service_starts_with_the_configuration_that_it_comes_with() {
+fn systemd_unit_starts_with_the_packaged_configuration() {
     let env = TestEnv::bare();
-    let folder = env.path("");
-    let folder = folder.to_str().unwrap().trim_end_matches('/');
+    let directory = env.path("");
+    let directory = directory.to_str().unwrap().trim_end_matches('/');
     let line = values(UNIT, "ExecStart=/usr/bin/lseq ")[0];
-    let line = line.replace("${CREDENTIALS_DIRECTORY}", folder);
-    let shipped = CONFIGURATION.replace("/var/lib/lseq", folder);
+    let line = line.replace("${CREDENTIALS_DIRECTORY}", directory);
+    let shipped = CONFIGURATION.replace("/var/lib/lseq", directory);
     let all = shipped.lines().map(|line| match line.strip_prefix("# ") {
         Some(option) if option.contains(" = ") && !option.contains("store = ") => option,
         _ => line,
@@ -42,7 +42,7 @@ fn the_service_starts_with_the_configuration_that_it_comes_with() {
 }
 
 #[test]
-fn the_image_has_the_ports_of_the_command() {
+fn dockerfile_exposes_the_default_ports() {
     assert_eq!(values(IMAGE, "EXPOSE"), [PORTS.join(" ")]);
     assert_eq!(values(IMAGE, "ENTRYPOINT"), ["[\"lseq\"]"]);
     assert_eq!(values(IMAGE, "CMD"), ["[\"serve\"]"]);
@@ -51,7 +51,8 @@ fn the_image_has_the_ports_of_the_command() {
 }
 
 #[test]
-fn the_service_of_compose_starts_and_is_healthy() {
+#[ignore = "tools: needs bash"]
+fn tools_compose_service_starts_and_is_healthy() {
     let env = TestEnv::embedded();
     let service = COMPOSE.split("\n  serve:\n").nth(1).unwrap();
     let command = words(values(service, "command:")[0]);
@@ -60,12 +61,12 @@ fn the_service_of_compose_starts_and_is_healthy() {
     let check = words(values(service, "test:")[0]);
     assert_eq!(check[0], "CMD");
     let mut command = Command::new(&check[1]);
-    command.args(check[2..].iter().map(|word| served.at_its_ports(word)));
+    command.args(check[2..].iter().map(|word| served.substitute_ports(word)));
     wait_until("health", || command.status().unwrap().success());
 }
 
 #[test]
-fn the_container_of_kubernetes_starts_and_its_probes_are_answered() {
+fn kubernetes_container_starts_and_passes_its_probes() {
     let env = TestEnv::embedded().with("LSEQ_SERVE_PASSWORD", "secret");
     env.done(&["create", "orders"]);
     let arguments = KUBERNETES.split("args:").nth(1).unwrap().split("env:").next().unwrap();
@@ -85,7 +86,7 @@ fn the_container_of_kubernetes_starts_and_its_probes_are_answered() {
     assert_eq!(probes.len(), 2);
     for probe in probes {
         let path = probe.split(',').next().unwrap();
-        // As a probe does, which comes again.
+        // Poll as the kubelet does, since the server may still be starting.
         wait_until(path, || served.get(path).contains(" 200 "));
     }
 }

@@ -1,26 +1,27 @@
-//! Whoever does what a server advises gets no id twice.
+//! Following the server's error hints must never cause duplicate IDs.
 
 use rustix::process::Signal;
 
 use super::Served;
 use crate::env::{TestEnv, ids, wait_until};
 
-/// What the server advises once `happens` has happened to a sequence that was created with `flags`, and its last id.
-fn advised(env: &TestEnv, flags: &[&str], happens: impl FnOnce()) -> (i64, String) {
+/// Creates a sequence with `flags`, allocates from it, and calls `inject_fault`. Returns the last
+/// ID and the error of the next request.
+fn error_after_fault(env: &TestEnv, flags: &[&str], inject_fault: impl FnOnce()) -> (i64, String) {
     env.done(&[&["create", "orders", "--strict"], flags].concat());
     let served = Served::start(env, &[]);
     let mut client = served.client();
     let last = [(); 4].map(|()| client.id())[3];
-    happens();
-    let answer = client.ask("INCR orders");
-    assert!(answer.starts_with('-'), "{answer}");
-    (last, answer)
+    inject_fault();
+    let reply = client.request("INCR orders");
+    assert!(reply.starts_with('-'), "{reply}");
+    (last, reply)
 }
 
-/// Carries out the one command in `advice`, with `last` for its N.
+/// Runs the command suggested in `hint`, substituting `last` for N.
 #[track_caller]
-fn follow(env: &TestEnv, advice: &str, last: i64) {
-    let command = advice.split('`').find_map(|part| part.strip_prefix("lseq ")).unwrap();
+fn follow(env: &TestEnv, hint: &str, last: i64) {
+    let command = hint.split('`').find_map(|part| part.strip_prefix("lseq ")).unwrap();
     let command = command.replace(" N ", &format!(" {last} "));
     env.done(&command.split(' ').collect::<Vec<_>>());
 }
@@ -30,47 +31,47 @@ fn next(env: &TestEnv) -> i64 {
 }
 
 #[test]
-fn a_file_that_was_moved_away_is_put_back() {
+fn moved_store_file_can_be_restored() {
     let env = TestEnv::embedded();
     let (file, elsewhere) = (env.path("ids.db"), env.path("elsewhere.db"));
-    let (last, advice) = advised(&env, &[], || std::fs::rename(&file, &elsewhere).unwrap());
-    assert!(advice.contains("put the file back unchanged, then restart the clients"), "{advice}");
+    let (last, hint) = error_after_fault(&env, &[], || std::fs::rename(&file, &elsewhere).unwrap());
+    assert!(hint.contains("put the file back unchanged, then restart the clients"), "{hint}");
     std::fs::rename(elsewhere, file).unwrap();
     assert_eq!(next(&env), last + 1);
 }
 
 #[test]
-fn a_sequence_whose_file_is_lost_comes_back_beyond_its_ids() {
+fn hint_for_a_lost_file_resumes_above_the_issued_ids() {
     let env = TestEnv::embedded();
-    let (last, advice) = advised(&env, &[], || {
+    let (last, hint) = error_after_fault(&env, &[], || {
         for file in ["ids.db", "ids.db-wal", "ids.db-shm"] {
             std::fs::remove_file(env.path(file)).unwrap();
         }
     });
-    follow(&env, &advice, last);
+    follow(&env, &hint, last);
     assert_eq!(next(&env), last + 1);
     assert!(env.done(&["status", "orders"]).contains("strict"));
 }
 
 #[test]
-fn a_falling_sequence_that_has_lost_its_row_comes_back_falling() {
+fn hint_for_a_lost_row_keeps_a_sequence_descending() {
     let env = TestEnv::embedded();
     let flags = ["--increment", "-5", "--min", "1", "--max", "1000"];
-    let (last, advice) = advised(&env, &flags, || {
+    let (last, hint) = error_after_fault(&env, &flags, || {
         let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
         file.execute("DELETE FROM counters", ()).unwrap();
     });
-    assert!(advice.contains("find the smallest ID in your data"), "{advice}");
-    follow(&env, &advice, last);
+    assert!(hint.contains("find the smallest ID in your data"), "{hint}");
+    follow(&env, &hint, last);
     assert_eq!((last, next(&env)), (985, 980));
 }
 
 #[test]
-fn a_sequence_that_is_to_be_offered_and_is_not_there_is_logged_with_what_to_do() {
+fn missing_sequence_in_only_is_logged_with_a_hint() {
     let env = TestEnv::embedded();
     let served = Served::start(&env, &["--only", "invoices", "--linger", "1ms"]);
-    wait_until("it has looked for it", || served.get("/readyz").contains(" 200 "));
+    wait_until("the server is ready", || served.get("/readyz").contains(" 200 "));
     served.signal(Signal::TERM);
-    let (_, log) = served.ended();
+    let (_, log) = served.wait();
     assert!(log.contains("not ready yet") && log.contains("`lseq create invoices`"), "{log}");
 }

@@ -1,10 +1,10 @@
-//! `lseq serve`, started as an operator starts it, and asked as a client asks.
+//! End-to-end tests of `lseq serve`.
 
 mod deployment;
-mod ends;
+mod docs;
 mod hints;
+mod lifecycle;
 mod options;
-mod page;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -16,10 +16,10 @@ use serde_json::Value;
 
 use crate::env::{TestEnv, signal, wait_until};
 
-/// Where Redis, PostgreSQL and HTTP are spoken if nobody says otherwise.
+/// The default Redis, PostgreSQL and HTTP ports.
 const PORTS: [&str; 3] = ["7379", "7432", "7080"];
 
-/// A server on ports that were free, which is killed when this is dropped.
+/// A server process on ephemeral ports, killed on drop.
 pub(crate) struct Served {
     child: Child,
     redis: SocketAddr,
@@ -30,7 +30,7 @@ pub(crate) struct Served {
 }
 
 impl Served {
-    /// Over the store of `env`, with the sequence `orders`.
+    /// Starts a server on the store of `env`, creating the sequence `orders`.
     pub(crate) fn start(env: &TestEnv, options: &[&str]) -> Self {
         let ports =
             ["--redis", "127.0.0.1:0", "--postgres", "127.0.0.1:0", "--http", "127.0.0.1:0"];
@@ -46,28 +46,31 @@ impl Served {
         let [redis, postgres, http] = ["redis", "postgres", "http"].map(|protocol| {
             let mut line = String::new();
             stdout.read_line(&mut line).unwrap();
-            let said: Value = serde_json::from_str(&line).unwrap();
-            assert_eq!(said["protocol"], protocol);
-            said["address"].as_str().unwrap().parse().unwrap()
+            let announced: Value = serde_json::from_str(&line).unwrap();
+            assert_eq!(announced["protocol"], protocol);
+            announced["address"].as_str().unwrap().parse().unwrap()
         });
         Self { child, redis, postgres, http, _stdout: stdout, errors: Some(errors) }
     }
 
-    /// A Redis client that has logged in, if there is a password.
+    /// Opens an unauthenticated Redis connection.
     pub(crate) fn client(&self) -> Client {
         Client(BufReader::new(TcpStream::connect(self.redis).unwrap()))
     }
 
-    /// `text` with the ports of this server in place of the usual ones.
-    fn at_its_ports(&self, text: &str) -> String {
+    /// Replaces the default ports in `text` with this server's ports.
+    fn substitute_ports(&self, text: &str) -> String {
         let own = [self.redis, self.postgres, self.http].map(|address| address.port().to_string());
-        PORTS.iter().zip(own).fold(text.to_owned(), |text, (usual, own)| text.replace(usual, &own))
+        PORTS
+            .iter()
+            .zip(own)
+            .fold(text.to_owned(), |text, (default, own)| text.replace(default, &own))
     }
 
-    /// The first line of the answer to a GET request.
+    /// Sends a GET request and returns the status line.
     fn get(&self, path: &str) -> String {
         let mut client = Client(BufReader::new(TcpStream::connect(self.http).unwrap()));
-        client.ask(&format!("GET {path} HTTP/1.0\r\n"))
+        client.request(&format!("GET {path} HTTP/1.0\r\n"))
     }
 
     pub(crate) fn process(&self) -> u32 {
@@ -78,15 +81,15 @@ impl Served {
         signal(self.child.id().try_into().unwrap(), number);
     }
 
-    /// Its exit code, once it has ended by itself, and what it has logged.
-    pub(crate) fn ended(mut self) -> (Option<i32>, String) {
-        wait_until("the server has ended", || self.child.try_wait().unwrap().is_some());
+    /// Waits for the process to exit, and returns its exit code and log.
+    pub(crate) fn wait(mut self) -> (Option<i32>, String) {
+        wait_until("the server has exited", || self.child.try_wait().unwrap().is_some());
         let code = self.child.wait().unwrap().code();
         (code, self.errors.take().unwrap().join().unwrap())
     }
 }
 
-/// The arguments of a server, with free ports on loopback in place of those that they name or mean.
+/// Replaces the listening addresses in `arguments` with ephemeral loopback ports.
 fn on_free_ports<'a>(arguments: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     let mut free = Vec::new();
     let mut arguments = arguments.peekable();
@@ -102,7 +105,7 @@ fn on_free_ports<'a>(arguments: impl Iterator<Item = &'a str>) -> Vec<&'a str> {
     free
 }
 
-/// Starts a server as these arguments say, but on free ports, and ends it in order.
+/// Asserts that a server with these arguments starts and shuts down cleanly.
 fn start_and_stop<'a>(env: &TestEnv, arguments: impl Iterator<Item = &'a str>) {
     let mut arguments = on_free_ports(arguments);
     arguments.push("--linger=1ms");
@@ -118,22 +121,22 @@ fn start_and_stop<'a>(env: &TestEnv, arguments: impl Iterator<Item = &'a str>) {
 
 impl Drop for Served {
     fn drop(&mut self) {
-        // It may have ended.
+        // The process may already have exited.
         drop(self.child.kill());
         drop(self.child.wait());
     }
 }
 
-/// A client that writes Redis' protocol by hand.
+/// A minimal line-based Redis client.
 pub(crate) struct Client(BufReader<TcpStream>);
 
 impl Client {
-    fn ask(&mut self, command: &str) -> String {
+    fn request(&mut self, command: &str) -> String {
         self.0.get_mut().write_all(format!("{command}\r\n").as_bytes()).unwrap();
         self.line()
     }
 
-    /// The next line; nothing if the server has ended the connection.
+    /// Reads one line, which is empty if the connection is closed.
     fn line(&mut self) -> String {
         let mut line = String::new();
         self.0.read_line(&mut line).unwrap();
@@ -141,10 +144,7 @@ impl Client {
     }
 
     pub(crate) fn id(&mut self) -> i64 {
-        let answer = self.ask("INCR orders");
-        answer
-            .strip_prefix(':')
-            .and_then(|id| id.parse().ok())
-            .unwrap_or_else(|| panic!("{answer}"))
+        let reply = self.request("INCR orders");
+        reply.strip_prefix(':').and_then(|id| id.parse().ok()).unwrap_or_else(|| panic!("{reply}"))
     }
 }

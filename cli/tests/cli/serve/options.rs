@@ -1,4 +1,4 @@
-//! What a server is told, by options, environment and file, and what it refuses.
+//! Configuration by flags, environment variables and file.
 
 use std::net::TcpListener;
 
@@ -8,14 +8,14 @@ use super::Served;
 use crate::env::{TestEnv, exists};
 
 #[test]
-fn what_it_can_not_use_is_refused_before_anything_listens() {
+fn invalid_options_are_rejected_before_binding() {
     let env = TestEnv::embedded();
     env.done(&["init"]);
     assert_snapshot!(env.run(&["serve", "--redis", "0.0.0.0:0"]), @"
     --- exit 2
-    error: 0.0.0.0:0 can be reached from elsewhere, and there is no password
+    error: 0.0.0.0:0 is not a loopback address, and no password is set
 
-    hint: --password-file FILE asks clients for one; --no-password answers everybody
+    hint: set one with --password-file FILE, or disable authentication with --no-password
     ");
     assert_snapshot!(env.run(&["serve", "--redis", "127.0.0.1:0", "--password-file", "absent"]), @"
     --- exit 2
@@ -28,22 +28,22 @@ fn what_it_can_not_use_is_refused_before_anything_listens() {
     --- exit 2
     error: the block view orders has the name of its sequence
 
-    hint: `lseq serve --help` says what each option takes
+    hint: see `lseq serve --help` for the accepted values
     ");
     assert_snapshot!(env.run(&["serve", "--tls-cert", "cert.pem", "--tls-key", "key.pem"]), @"
     --- exit 2
     error: cert.pem: I/O error: No such file or directory (os error 2)
 
-    hint: --tls-cert and --tls-key name PEM files that belong together
+    hint: --tls-cert and --tls-key must be a matching pair of PEM files
     ");
     env.refuses(1, "", &["serve", "--store", "sqlite:absent.db"]);
 }
 
-/// The first start made the sequence and served the view, and the second refused it.
+/// Otherwise the first start would create the sequence, and every later start would fail.
 #[test]
-fn a_sequence_to_be_created_with_the_name_of_a_view_is_refused_at_the_first_start_too() {
+fn create_with_the_name_of_a_view_fails_on_the_first_start() {
     let env = TestEnv::embedded();
-    // With a port that is taken, a server that accepts them ends too.
+    // Use an occupied port so that the server exits even if it wrongly accepts the options.
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = taken.local_addr().unwrap().to_string();
     let names = ["--create=orders", "--view=orders=invoices:50"];
@@ -51,9 +51,9 @@ fn a_sequence_to_be_created_with_the_name_of_a_view_is_refused_at_the_first_star
     let refused = env.run(&start);
     assert_snapshot!(refused, @"
     --- exit 2
-    error: `orders` is to be created as a sequence, and can't be a view of `invoices` too: give the view a name of its own
+    error: `orders` cannot be both a new sequence and a view of `invoices`; rename the view
 
-    hint: `lseq serve --help` says what each option takes
+    hint: see `lseq serve --help` for the accepted values
     ");
     assert!(!exists(&env.path("ids.db")), "nothing was created");
     env.done(&["create", "orders"]);
@@ -61,7 +61,7 @@ fn a_sequence_to_be_created_with_the_name_of_a_view_is_refused_at_the_first_star
 }
 
 #[test]
-fn a_port_that_is_taken_is_named() {
+fn bind_error_names_the_address() {
     let env = TestEnv::embedded();
     env.done(&["init"]);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
@@ -69,30 +69,30 @@ fn a_port_that_is_taken_is_named() {
     let shown = env.run(&["serve", "--http", &taken.to_string()]);
     assert_snapshot!(shown.replace(&taken.port().to_string(), "[PORT]"), @"
     --- exit 1
-    error: can't listen on 127.0.0.1:[PORT]
+    error: cannot listen on 127.0.0.1:[PORT]
     caused by: Address already in use (os error 98)
 
-    hint: is another server there already? port 0 finds a free one
+    hint: check for another server on this port, or use port 0 to pick a free one
     ");
 }
 
 #[test]
-fn a_password_comes_from_an_option_the_environment_or_the_file() {
+fn password_precedence_is_flag_then_environment_then_file() {
     let env = TestEnv::embedded().with("LSEQ_CONFIG", "lseq.toml");
     env.write("lseq.toml", "store = 'sqlite:ids.db'\n[serve]\npassword = 'of-the-file'\n");
     env.write("option", "of-the-option\n");
-    let asks = |env: &TestEnv, options: &[&str], password: &str| {
+    let requires = |env: &TestEnv, options: &[&str], password: &str| {
         let served = Served::start(env, options);
         let mut client = served.client();
-        assert!(client.ask("INCR orders").starts_with("-NOAUTH"), "{password}");
-        assert!(client.ask("AUTH wrong").starts_with("-WRONGPASS"), "{password}");
-        assert_eq!(client.ask(&format!("AUTH {password}")), "+OK");
+        assert!(client.request("INCR orders").starts_with("-NOAUTH"), "{password}");
+        assert!(client.request("AUTH wrong").starts_with("-WRONGPASS"), "{password}");
+        assert_eq!(client.request(&format!("AUTH {password}")), "+OK");
         client.id();
     };
-    asks(&env, &[], "of-the-file");
+    requires(&env, &[], "of-the-file");
     let env = env.with("LSEQ_SERVE_PASSWORD", "of-the-environment");
-    asks(&env, &[], "of-the-environment");
-    asks(&env, &["--password-file", "option"], "of-the-option");
+    requires(&env, &[], "of-the-environment");
+    requires(&env, &["--password-file", "option"], "of-the-option");
     let open = Served::start(&env, &["--no-password"]);
     open.client().id();
     let env = env.with("LSEQ_SERVE_PASSWORD_FILE", "option");
@@ -105,17 +105,18 @@ fn a_password_comes_from_an_option_the_environment_or_the_file() {
 }
 
 #[test]
-fn the_table_serve_has_the_options_of_the_command() {
+fn serve_table_accepts_the_command_line_options() {
     let env = TestEnv::bare();
     let start = |table: &str| {
         env.write("lseq.toml", &format!("store = 'sqlite:ids.db'\n[serve]\n{table}"));
         env.run(&["serve", "--config", "lseq.toml"])
     };
-    // All are read before it stops at the last.
+    // Failing on the password file shows that every key was parsed.
     assert_snapshot!(start(
-        "redis = '127.0.0.1:0'\npostgres = '[::1]:0'\nhttp = 'localhost:0'\npassword_file = 'absent'\n\
-         no_password = false\nonly = ['orders', 'invoices']\nview = ['orders_seq=orders:50']\n\
-         create = 'orders'\nids_per_call = 100\nconnections = 10\nwait = '1s'\nlinger = '1s'\n"
+        "redis = '127.0.0.1:0'\npostgres = '[::1]:0'\nhttp = 'localhost:0'\n\
+         password_file = 'absent'\nno_password = false\nonly = ['orders', 'invoices']\n\
+         view = ['orders_seq=orders:50']\ncreate = 'orders'\nids_per_call = 100\n\
+         connections = 10\nwait = '1s'\nlinger = '1s'\n"
     ), @"
     --- exit 2
     error: the password file absent can't be read
@@ -131,9 +132,9 @@ fn the_table_serve_has_the_options_of_the_command() {
     "#);
     assert_snapshot!(start("\nredi = '127.0.0.1:0'\n"), @"
     --- exit 2
-    error: lseq.toml, line 4: `redi`: there is no such option
+    error: lseq.toml, line 4: `redi`: unknown option
 
-    hint: [serve] takes the options of `lseq --config lseq.toml serve --help`, with _ for -
+    hint: [serve] accepts the options of `lseq --config lseq.toml serve --help`, with _ for -
     ");
     for wrong in
         ["redis = 'S3cret'", "view = 'S3cret'", "ids_per_call = 'S3cret'", "no_password = 'S3cret'"]

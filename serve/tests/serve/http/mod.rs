@@ -1,10 +1,10 @@
-//! HTTP, as a client writes and reads it on a plain connection.
+//! HTTP tests, using raw sockets.
 
-mod ends;
+mod auth;
 mod ids;
 mod input;
+mod lifecycle;
 mod open_api;
-mod password;
 mod status;
 
 use std::net::SocketAddr;
@@ -13,16 +13,15 @@ use serde_json::Value;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// One answer, as it came.
 #[derive(Debug)]
-struct Answer {
+struct Response {
     status: u16,
-    /// In small letters, as the names of headers are compared.
+    /// The status line and headers, lowercased.
     head: String,
     body: String,
 }
 
-impl Answer {
+impl Response {
     fn parse(text: &str) -> Self {
         let (head, body) = text.split_once("\r\n\r\n").unwrap_or_else(|| panic!("{text:?}"));
         let status = head.split(' ').nth(1).and_then(|status| status.parse().ok());
@@ -38,7 +37,7 @@ impl Answer {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
-    /// Of a problem: what happened and what to do.
+    /// Asserts that this is an error response, and returns its detail and hint.
     fn problem(&self) -> String {
         assert_eq!(self.header("content-type"), Some("application/problem+json"), "{self:?}");
         let problem = self.json();
@@ -47,18 +46,18 @@ impl Answer {
     }
 }
 
-/// Sends a request with more header lines than it needs, each ended by `\r\n`, and reads the answer.
-async fn ask(server: SocketAddr, request: &str, headers: &str) -> Answer {
+/// Sends one request and reads the response. Each line of `headers` must end with `\r\n`.
+async fn fetch(server: SocketAddr, request: &str, headers: &str) -> Response {
     let request =
         format!("{request} HTTP/1.1\r\nHost: {server}\r\nConnection: close\r\n{headers}\r\n");
-    Answer::parse(&send(server, request.as_bytes()).await)
+    Response::parse(&send(server, request.as_bytes()).await)
 }
 
-/// Sends bytes on a connection of their own, and reads until the server ends it.
+/// Sends bytes on a new connection and reads until the server closes it.
 async fn send(server: SocketAddr, bytes: &[u8]) -> String {
     let mut client = TcpStream::connect(server).await.unwrap();
     client.write_all(bytes).await.unwrap();
-    let mut answer = Vec::new();
-    client.read_to_end(&mut answer).await.unwrap();
-    String::from_utf8(answer).unwrap()
+    let mut response = Vec::new();
+    client.read_to_end(&mut response).await.unwrap();
+    String::from_utf8(response).unwrap()
 }

@@ -1,4 +1,4 @@
-//! `openapi.json` says what the server does.
+//! Checks `openapi.json` against real responses.
 
 use std::collections::BTreeSet;
 
@@ -6,20 +6,20 @@ use lamport_seq::{Catalog, Definition};
 use lamport_seq_serve::Options;
 use serde_json::Value;
 
-use super::{Answer, ask};
-use crate::Running;
+use super::{Response, fetch};
+use crate::TestServer;
 
-/// Whether an answer is one that the description has for its status.
+/// Asserts that a response matches the operation's schema for its status.
 #[track_caller]
-fn check(description: &Value, operation: &Value, answer: &Answer) {
-    let response = &operation["responses"][answer.status.to_string()];
-    let response = resolved(description, response);
-    assert!(response.is_object(), "{} is not described: {answer:?}", answer.status);
-    let content_type = answer.header("content-type").unwrap().split(';').next().unwrap();
-    let content = &response["content"][content_type];
-    assert!(content.is_object(), "{content_type} is not described: {answer:?}");
+fn check(description: &Value, operation: &Value, response: &Response) {
+    let described = &operation["responses"][response.status.to_string()];
+    let described = resolved(description, described);
+    assert!(described.is_object(), "{} is not described: {response:?}", response.status);
+    let content_type = response.header("content-type").unwrap().split(';').next().unwrap();
+    let content = &described["content"][content_type];
+    assert!(content.is_object(), "{content_type} is not described: {response:?}");
     if content_type.ends_with("json") {
-        check_value(description, &content["schema"], &answer.json());
+        check_value(description, &content["schema"], &response.json());
     }
 }
 
@@ -28,7 +28,7 @@ fn resolved<'a>(description: &'a Value, part: &'a Value) -> &'a Value {
     pointer.map_or(part, |pointer| description.pointer(pointer).unwrap())
 }
 
-/// Of a schema: the type, and that there are all members that it names, and no others.
+/// Asserts that a value has the schema's type and required members, and no undocumented ones.
 #[track_caller]
 fn check_value(description: &Value, schema: &Value, value: &Value) {
     let schema = resolved(description, schema);
@@ -67,21 +67,21 @@ fn check_value(description: &Value, schema: &Value, value: &Value) {
 }
 
 #[tokio::test]
-async fn every_path_and_method_answers_as_described() {
-    let running = Running::start(Options::default()).await;
-    let description = ask(running.http, "GET /openapi.json", "").await.json();
+async fn every_operation_matches_its_schema() {
+    let running = TestServer::start(Options::default()).await;
+    let description = fetch(running.http, "GET /openapi.json", "").await.json();
     let paths = description["paths"].as_object().unwrap();
     assert!(paths.len() >= 8);
     for (path, operations) in paths {
         let path = path.replace("{name}", "orders");
         for (method, operation) in operations.as_object().unwrap() {
             let request = format!("{} {path}", method.to_uppercase());
-            let answer = ask(running.http, &request, "").await;
-            assert_eq!(answer.status, 200, "{request}");
-            check(&description, operation, &answer);
+            let response = fetch(running.http, &request, "").await;
+            assert_eq!(response.status, 200, "{request}");
+            check(&description, operation, &response);
         }
-        let answer = ask(running.http, &format!("PATCH {path}"), "").await;
-        let methods = answer.header("allow").unwrap().replace(", head", "");
+        let response = fetch(running.http, &format!("PATCH {path}"), "").await;
+        let methods = response.header("allow").unwrap().replace(", head", "");
         let described: Vec<_> = operations.as_object().unwrap().keys().cloned().collect();
         assert_eq!(methods, described.join(", "), "{path}");
     }
@@ -89,9 +89,9 @@ async fn every_path_and_method_answers_as_described() {
 }
 
 #[tokio::test]
-async fn every_error_is_described_and_happens() {
+async fn documented_errors_match_actual_errors() {
     let password = Some("secret".to_owned());
-    let running = Running::start(Options { password, ..Options::default() }).await;
+    let running = TestServer::start(Options { password, ..Options::default() }).await;
     let catalog = Catalog::new(&running.store);
     let small = Definition::builder().max_value(2).build().unwrap();
     catalog.create("small", small).await.unwrap();
@@ -99,7 +99,7 @@ async fn every_error_is_described_and_happens() {
     catalog.drop("old").await.unwrap();
     let known = "Authorization: Bearer secret\r\n";
     let foreign = format!("{known}Origin: https://shop.example\r\n");
-    let description = ask(running.http, "GET /openapi.json", "").await.json();
+    let description = fetch(running.http, "GET /openapi.json", "").await.json();
     let operation = &description["paths"]["/v1/sequences/{name}/ids"]["post"];
     let mut seen = BTreeSet::new();
     for (path, headers) in [
@@ -111,16 +111,16 @@ async fn every_error_is_described_and_happens() {
         ("small/ids?count=3", known),
         ("old/ids", known),
     ] {
-        let answer = ask(running.http, &format!("POST /v1/sequences/{path}"), headers).await;
-        check(&description, operation, &answer);
-        seen.insert(answer.status.to_string());
+        let response = fetch(running.http, &format!("POST /v1/sequences/{path}"), headers).await;
+        check(&description, operation, &response);
+        seen.insert(response.status.to_string());
     }
     running.stop().await;
-    let full = Running::start(Options { connections: 1, ..Options::default() }).await;
+    let full = TestServer::start(Options { connections: 1, ..Options::default() }).await;
     let _first = tokio::net::TcpStream::connect(full.http).await.unwrap();
-    let answer = ask(full.http, "POST /v1/sequences/orders/ids", known).await;
-    check(&description, operation, &answer);
-    seen.insert(answer.status.to_string());
+    let response = fetch(full.http, "POST /v1/sequences/orders/ids", known).await;
+    check(&description, operation, &response);
+    seen.insert(response.status.to_string());
     full.stop().await;
     let described = operation["responses"].as_object().unwrap().keys().cloned().collect();
     assert_eq!(seen, described);

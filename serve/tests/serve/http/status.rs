@@ -1,52 +1,52 @@
-//! What operators look at: metrics, the page, and the figures behind it.
+//! Metrics, the status page and its JSON endpoint.
 
 use lamport_seq::store::sqlite::SqliteStore;
 use lamport_seq::{Catalog, Definition, Sequence, StoreHandle};
 use lamport_seq_serve::Options;
 use serde_json::json;
-
-use super::ask;
-use crate::Running;
 use test_support::faulty::FaultyStore;
 
-/// An outage reaches all servers at once: if all turned unready, nobody would get the ids that they have in memory.
+use super::fetch;
+use crate::TestServer;
+
+/// An outage affects all servers at once. If all became unready, no buffered ID could be served.
 #[tokio::test]
-async fn an_outage_of_the_store_is_seen_and_turns_nobody_away() {
+async fn store_outage_is_reported_without_failing_readiness() {
     let store = FaultyStore::new();
     let options = Options { wait: std::time::Duration::from_millis(200), ..Options::default() };
-    let running = Running::over(store.handle(), options).await;
+    let running = TestServer::with_store(store.handle(), options).await;
     let post = "POST /v1/sequences/orders/ids";
-    assert_eq!(ask(running.http, post, "").await.status, 200);
+    assert_eq!(fetch(running.http, post, "").await.status, 200);
     store.set_unavailable(true);
     let refused = loop {
-        let answer = ask(running.http, post, "").await;
-        if answer.status != 200 {
-            break answer;
+        let response = fetch(running.http, post, "").await;
+        if response.status != 200 {
+            break response;
         }
     };
     assert_eq!((refused.status, refused.header("retry-after")), (503, Some("1")));
     assert!(refused.problem().contains("injected fault"), "{refused:?}");
-    assert_eq!(ask(running.http, "GET /readyz", "").await.status, 200);
-    let status = ask(running.http, "GET /v1/sequences", "").await.json();
+    assert_eq!(fetch(running.http, "GET /readyz", "").await.status, 200);
+    let status = fetch(running.http, "GET /v1/sequences", "").await.json();
     assert!(status["store"]["problem"].is_string(), "{status}");
     let orders = &status["sequences"][0];
     assert_eq!((&orders["store"], &orders["server"]["state"]), (&json!(null), &json!("degraded")));
     assert_eq!(orders["problem"]["detail"], "injected fault");
-    let metrics = ask(running.http, "GET /metrics", "").await.body;
+    let metrics = fetch(running.http, "GET /metrics", "").await.body;
     assert!(metrics.contains("lamport_seq_degraded{sequence=\"orders\"} 1"), "{metrics}");
     store.set_unavailable(false);
-    while ask(running.http, post, "").await.status != 200 {}
+    while fetch(running.http, post, "").await.status != 200 {}
     running.stop().await;
 }
 
 #[tokio::test]
-async fn metrics_are_those_of_the_library_and_of_the_server() {
-    let running = Running::start(Options::default()).await;
+async fn metrics_cover_the_library_and_the_server() {
+    let running = TestServer::start(Options::default()).await;
     let name = "with \"quotes\"\\ and\nmore".replace('\n', " ");
     Catalog::new(&running.store).create(&*name, Definition::default()).await.unwrap();
     let path = "/v1/sequences/with%20%22quotes%22%5C%20and%20more/ids";
-    assert_eq!(ask(running.http, &format!("POST {path}"), "").await.status, 200);
-    let metrics = ask(running.http, "GET /metrics", "").await;
+    assert_eq!(fetch(running.http, &format!("POST {path}"), "").await.status, 200);
+    let metrics = fetch(running.http, "GET /metrics", "").await;
     let label = r#"{sequence="with \"quotes\"\\ and more"}"#;
     for line in [
         &format!("lamport_seq_reservations_total{label} 1"),
@@ -61,15 +61,15 @@ async fn metrics_are_those_of_the_library_and_of_the_server() {
 }
 
 #[tokio::test]
-async fn the_status_has_what_the_store_knows_and_what_the_server_does() {
-    let running = Running::start(Options::default()).await;
+async fn status_combines_stored_state_and_local_statistics() {
+    let running = TestServer::start(Options::default()).await;
     let catalog = Catalog::new(&running.store);
     let small = Definition::builder().max_value(10).build().unwrap();
     catalog.create("a", small).await.unwrap();
     let other = Sequence::open(&running.store, "a").await.unwrap();
     other.next_ids(10).await.unwrap();
-    ask(running.http, "POST /v1/sequences/orders/ids?count=7", "").await;
-    let status = ask(running.http, "GET /v1/sequences", "").await.json();
+    fetch(running.http, "POST /v1/sequences/orders/ids?count=7", "").await;
+    let status = fetch(running.http, "GET /v1/sequences", "").await.json();
     let [a, orders] = status["sequences"].as_array().unwrap().as_slice() else {
         panic!("{status}");
     };
@@ -84,15 +84,15 @@ async fn the_status_has_what_the_store_knows_and_what_the_server_does() {
 }
 
 #[tokio::test]
-async fn the_doctor_says_what_is_about_to_stop() {
-    let folder = tempfile::tempdir().unwrap();
-    let store = SqliteStore::open(&folder.path().join("ids.db")).await.unwrap();
-    let running = Running::over(StoreHandle::new(store), Options::default()).await;
+async fn status_includes_doctor_findings() {
+    let directory = tempfile::tempdir().unwrap();
+    let store = SqliteStore::open(&directory.path().join("ids.db")).await.unwrap();
+    let running = TestServer::with_store(StoreHandle::new(store), Options::default()).await;
     let small = Definition::builder().max_value(10).build().unwrap();
     Catalog::new(&running.store).create("a", small).await.unwrap();
     Sequence::open(&running.store, "a").await.unwrap().next_ids(10).await.unwrap();
     let doctor = loop {
-        let status = ask(running.http, "GET /v1/sequences", "").await.json();
+        let status = fetch(running.http, "GET /v1/sequences", "").await.json();
         if !status["doctor"].is_null() {
             break status["doctor"].clone();
         }
@@ -104,16 +104,16 @@ async fn the_doctor_says_what_is_about_to_stop() {
 }
 
 #[tokio::test]
-async fn the_page_needs_nothing_from_elsewhere_and_writes_text_as_text() {
-    let running = Running::start(Options::default()).await;
-    let page = ask(running.http, "GET /", "").await;
+async fn status_page_is_self_contained_and_never_inserts_html() {
+    let running = TestServer::start(Options::default()).await;
+    let page = fetch(running.http, "GET /", "").await;
     assert_eq!(page.header("content-type"), Some("text/html; charset=utf-8"));
     let policy = page.header("content-security-policy").unwrap();
     assert!(policy.starts_with("default-src 'none'; script-src 'sha256-"), "{policy}");
     for foreign in ["src=\"", "href=\"http", "@import", "url(", "innerHTML", "insertAdjacentHTML"] {
         assert!(!page.body.contains(foreign), "{foreign}");
     }
-    let head = ask(running.http, "HEAD /", "").await;
+    let head = fetch(running.http, "HEAD /", "").await;
     assert_eq!((head.status, head.body.as_str()), (200, ""));
     assert_eq!(head.header("content-length"), Some(&*page.body.len().to_string()));
     running.stop().await;

@@ -1,19 +1,18 @@
-//! A client that says and shows every message.
+//! A message-level PostgreSQL client that renders responses as short strings.
 
 use std::net::SocketAddr;
 
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
-/// A connection, and what came in and was not looked at yet.
 pub(crate) struct Client {
     pub(crate) stream: TcpStream,
-    /// What a cancel request names this connection by.
+    /// The cancellation key.
     pub(crate) key: Vec<u8>,
     input: Vec<u8>,
 }
 
-/// A message: its kind, its length, and its body.
+/// Frames a message with its type and length.
 pub(crate) fn message(kind: u8, body: &[&[u8]]) -> Vec<u8> {
     let body = body.concat();
     let length = u32::try_from(body.len() + 4).unwrap();
@@ -28,7 +27,7 @@ pub(crate) fn parse(name: &str, text: &str) -> Vec<u8> {
     message(b'P', &[name.as_bytes(), b"\0", text.as_bytes(), b"\0\0\0"])
 }
 
-/// Gives a statement parameters as text, and asks for its rows as text or in binary.
+/// Builds a Bind message with text parameters and text or binary results.
 pub(crate) fn bind(portal: &str, statement: &str, values: &[&str], binary: bool) -> Vec<u8> {
     let mut body = [portal, "\0", statement, "\0\0\0"].concat().into_bytes();
     body.extend(u16::try_from(values.len()).unwrap().to_be_bytes());
@@ -44,9 +43,9 @@ pub(crate) fn describe(kind: char, name: &str) -> Vec<u8> {
     message(b'D', &[kind.to_string().as_bytes(), name.as_bytes(), b"\0"])
 }
 
-/// Asks for up to `most` rows of a portal; 0 for all.
-pub(crate) fn execute(portal: &str, most: u32) -> Vec<u8> {
-    message(b'E', &[portal.as_bytes(), b"\0", &most.to_be_bytes()])
+/// Builds an Execute message for up to `max_rows` rows, where 0 means all.
+pub(crate) fn execute(portal: &str, max_rows: u32) -> Vec<u8> {
+    message(b'E', &[portal.as_bytes(), b"\0", &max_rows.to_be_bytes()])
 }
 
 pub(crate) fn sync() -> Vec<u8> {
@@ -57,7 +56,7 @@ pub(crate) fn flush() -> Vec<u8> {
     message(b'H', &[])
 }
 
-/// What a client begins with, for a server without a password.
+/// Builds a startup message.
 pub(crate) fn startup() -> Vec<u8> {
     let body = b"\0\x03\0\0user\0app\0database\0shop\0\0";
     let length = u32::try_from(body.len() + 4).unwrap();
@@ -73,39 +72,39 @@ impl Client {
         client
     }
 
-    /// Connects and says nothing.
+    /// Connects without sending a startup message.
     pub(crate) async fn open(address: SocketAddr) -> Self {
         let stream = TcpStream::connect(address).await.unwrap();
         Self { stream, key: Vec::new(), input: Vec::new() }
     }
 
-    /// Sends messages together.
+    /// Sends messages in one write.
     pub(crate) async fn send(&mut self, messages: &[Vec<u8>]) {
         self.stream.write_all(&messages.concat()).await.unwrap();
     }
 
     /// Sends messages, and reads up to the next `ReadyForQuery`.
-    pub(crate) async fn ask(&mut self, messages: &[Vec<u8>]) -> Vec<String> {
+    pub(crate) async fn exchange(&mut self, messages: &[Vec<u8>]) -> Vec<String> {
         self.send(messages).await;
         self.until_ready().await
     }
 
-    /// What one text is answered.
+    /// Runs a simple query and returns the responses.
     pub(crate) async fn query(&mut self, text: &str) -> Vec<String> {
-        self.ask(&[query(text)]).await
+        self.exchange(&[query(text)]).await
     }
 
     pub(crate) async fn until_ready(&mut self) -> Vec<String> {
-        let mut answers = Vec::new();
+        let mut responses = Vec::new();
         loop {
-            answers.push(self.next().await.expect("the server has ended the connection"));
-            if answers.last().is_some_and(|answer| answer.starts_with('Z')) {
-                return answers;
+            responses.push(self.next().await.expect("the server closed the connection"));
+            if responses.last().is_some_and(|response| response.starts_with('Z')) {
+                return responses;
             }
         }
     }
 
-    /// The next message, short enough to read; `None` at the end.
+    /// Reads and renders the next message. Returns `None` if the connection is closed.
     pub(crate) async fn next(&mut self) -> Option<String> {
         loop {
             if let Some((&[kind, a, b, c, d], rest)) = self.input.split_first_chunk() {
@@ -120,14 +119,14 @@ impl Client {
                 }
             }
             if self.stream.read_buf(&mut self.input).await.unwrap() == 0 {
-                assert!(self.input.is_empty(), "half a message: {:?}", self.input);
+                assert!(self.input.is_empty(), "truncated message: {:?}", self.input);
                 return None;
             }
         }
     }
 }
 
-/// The kind of a message, and what a test looks at.
+/// Renders a message as its type and the fields that tests compare.
 fn show(kind: u8, body: &[u8]) -> String {
     let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).trim_end_matches('\0').to_owned();
     let number = |at: usize| u32::from_be_bytes(body[at..at + 4].try_into().unwrap());
@@ -149,23 +148,23 @@ fn show(kind: u8, body: &[u8]) -> String {
     format!("{} {shown}", char::from(kind)).trim_end().to_owned()
 }
 
-/// The fields of a row; what is no text is shown in hexadecimal.
+/// Renders the fields of a row, using hexadecimal for binary values.
 fn row(body: &[u8]) -> Vec<String> {
     let mut rest = &body[2..];
     let mut fields = Vec::new();
-    while let Some((length, behind)) = rest.split_first_chunk() {
+    while let Some((length, after)) = rest.split_first_chunk() {
         let Ok(length) = usize::try_from(i32::from_be_bytes(*length)) else {
             fields.push("null".to_owned());
-            rest = behind;
+            rest = after;
             continue;
         };
-        let (field, behind) = behind.split_at(length);
+        let (field, after) = after.split_at(length);
         let is_text = field.iter().all(|byte| (b' '..=b'~').contains(byte));
         let digits = field.iter().flat_map(|byte| [byte >> 4, byte & 15]);
         let hexadecimal =
             || digits.filter_map(|digit| char::from_digit(digit.into(), 16)).collect();
         fields.push(if is_text { String::from_utf8_lossy(field).into() } else { hexadecimal() });
-        rest = behind;
+        rest = after;
     }
     fields
 }

@@ -1,4 +1,4 @@
-//! From the first byte to the first question.
+//! Connection startup, TLS negotiation and authentication.
 
 use std::time::Duration;
 
@@ -6,7 +6,7 @@ use lamport_seq_serve::Options;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::client::{Client, startup};
-use crate::{Running, tls};
+use crate::{TestServer, tls};
 
 const TLS_REQUEST: [u8; 8] = [0, 0, 0, 8, 4, 210, 22, 47];
 
@@ -15,11 +15,11 @@ fn with_password() -> Options {
 }
 
 #[tokio::test]
-async fn the_password_is_asked_for_whoever_comes() {
-    let running = Running::start(with_password()).await;
+async fn every_user_must_authenticate() {
+    let running = TestServer::start(with_password()).await;
     let mut client = Client::open(running.postgres).await;
     client.send(&[startup()]).await;
-    assert_eq!(client.next().await.unwrap(), "R 10", "a balancer's check wants no error");
+    assert_eq!(client.next().await.unwrap(), "R 10", "health checks expect a challenge");
     client.send(&[super::client::query("select nextval('orders')")]).await;
     assert_eq!(client.next().await.unwrap(), "E 08P01");
     assert_eq!(client.next().await, None);
@@ -27,8 +27,8 @@ async fn the_password_is_asked_for_whoever_comes() {
 }
 
 #[tokio::test]
-async fn a_client_that_asks_for_tls_goes_on_without_if_there_is_none() {
-    let running = Running::start(Options::default()).await;
+async fn tls_request_is_declined_without_a_certificate() {
+    let running = TestServer::start(Options::default()).await;
     let mut client = Client::open(running.postgres).await;
     client.send(&[TLS_REQUEST.to_vec()]).await;
     assert_eq!(client.stream.read_u8().await.unwrap(), b'N');
@@ -38,9 +38,9 @@ async fn a_client_that_asks_for_tls_goes_on_without_if_there_is_none() {
 }
 
 #[tokio::test]
-async fn a_client_that_asks_for_tls_gets_it() {
+async fn tls_request_is_accepted_with_a_certificate() {
     let tls = Some(tls::files());
-    let running = Running::start(Options { tls, ..Options::default() }).await;
+    let running = TestServer::start(Options { tls, ..Options::default() }).await;
     let mut client = Client::open(running.postgres).await;
     client.send(&[TLS_REQUEST.to_vec()]).await;
     assert_eq!(client.stream.read_u8().await.unwrap(), b'S');
@@ -51,37 +51,37 @@ async fn a_client_that_asks_for_tls_gets_it() {
 }
 
 #[tokio::test]
-async fn what_is_sent_ahead_of_tls_is_refused() {
+async fn plaintext_before_the_tls_handshake_is_rejected() {
     let tls = Some(tls::files());
-    let running = Running::start(Options { tls, ..Options::default() }).await;
+    let running = TestServer::start(Options { tls, ..Options::default() }).await;
     let mut client = Client::open(running.postgres).await;
     client.send(&[TLS_REQUEST.to_vec(), startup()]).await;
-    let mut answer = Vec::new();
-    let _ = client.stream.read_to_end(&mut answer).await;
-    assert_eq!(answer, b"S", "it is for the client to begin TLS");
-    // TLS is offered, and no duty.
+    let mut response = Vec::new();
+    let _ = client.stream.read_to_end(&mut response).await;
+    assert_eq!(response, b"S", "the startup message must be ignored");
+    // TLS is optional by default.
     Client::connect(running.postgres).await;
     running.stop().await;
 }
 
 #[tokio::test]
-async fn what_is_no_client_is_not_listened_to() {
-    let running = Running::start(Options::default()).await;
+async fn invalid_startup_packets_get_no_response() {
+    let running = TestServer::start(Options::default()).await;
     let too_long = [10_001_u32.to_be_bytes().as_slice(), &[0; 10_000]].concat();
     for garbage in [b"GET / HTTP/1.1\r\n\r\n".to_vec(), vec![0; 8], vec![0xFF; 9_999], too_long] {
         let mut client = Client::open(running.postgres).await;
-        // The server may be gone before all is written.
+        // The server may close the connection before the write completes.
         let _ = client.stream.write_all(&garbage).await;
-        let mut answer = Vec::new();
-        let _ = client.stream.read_to_end(&mut answer).await;
-        assert_eq!(answer, b"", "{garbage:?}");
+        let mut response = Vec::new();
+        let _ = client.stream.read_to_end(&mut response).await;
+        assert_eq!(response, b"", "{garbage:?}");
     }
     running.stop().await;
 }
 
 #[tokio::test]
-async fn a_newer_protocol_is_answered_with_what_there_is() {
-    let running = Running::start(Options::default()).await;
+async fn newer_protocol_is_negotiated_down() {
+    let running = TestServer::start(Options::default()).await;
     let mut client = Client::open(running.postgres).await;
     let mut newer = startup();
     newer[7] = 2;
@@ -92,8 +92,8 @@ async fn a_newer_protocol_is_answered_with_what_there_is() {
 }
 
 #[tokio::test]
-async fn too_many_clients_are_told_so_when_they_begin() {
-    let running = Running::start(Options { connections: 1, ..Options::default() }).await;
+async fn connection_limit_is_reported_at_startup() {
+    let running = TestServer::start(Options { connections: 1, ..Options::default() }).await;
     let first = Client::connect(running.postgres).await;
     let mut second = Client::open(running.postgres).await;
     second.send(&[startup()]).await;
@@ -103,8 +103,8 @@ async fn too_many_clients_are_told_so_when_they_begin() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_says_nothing_is_not_waited_for() {
-    let running = Running::start(Options::default()).await;
+async fn silent_client_times_out() {
+    let running = TestServer::start(Options::default()).await;
     let mut client = Client::open(running.postgres).await;
     let began = tokio::time::Instant::now();
     assert_eq!(client.stream.read(&mut [0]).await.unwrap(), 0);

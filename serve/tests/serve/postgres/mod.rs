@@ -1,22 +1,22 @@
 //! PostgreSQL clients, as bytes and as a driver.
 
 mod client;
-mod ids;
+mod compatibility;
+mod driver;
+mod extended;
 mod login;
-mod order;
 mod outage;
-mod reports;
 mod statements;
 mod views;
 
 use lamport_seq_serve::Options;
 
 use self::client::Client;
-use crate::Running;
+use crate::TestServer;
 
 /// A server, and a client that has logged in.
-async fn start(options: Options) -> (Running, Client) {
-    let running = Running::start(options).await;
+async fn start(options: Options) -> (TestServer, Client) {
+    let running = TestServer::start(options).await;
     let client = Client::connect(running.postgres).await;
     (running, client)
 }

@@ -1,20 +1,20 @@
-//! When an id has to be waited for.
+//! Behavior during a store outage.
 
 use std::time::Duration;
 
 use lamport_seq_serve::Options;
+use test_support::faulty::FaultyStore;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::client::{Client, bind, execute, flush, parse, query, sync};
-use crate::Running;
-use test_support::faulty::FaultyStore;
+use crate::TestServer;
 
 const NEXT: &str = "SELECT nextval('orders')";
 
-/// A server that has opened its sequence and has no id in memory, and its store.
-async fn without_ids(options: Options) -> (FaultyStore, Running, Client) {
+/// Starts a server, opens its sequence without buffering IDs, and takes the store offline.
+async fn without_ids(options: Options) -> (FaultyStore, TestServer, Client) {
     let store = FaultyStore::new();
-    let running = Running::over(store.handle(), options).await;
+    let running = TestServer::with_store(store.handle(), options).await;
     let mut client = Client::connect(running.postgres).await;
     assert_eq!(client.query("SELECT currval('orders')").await, ["E 55000", "Z I"]);
     store.set_unavailable(true);
@@ -22,7 +22,7 @@ async fn without_ids(options: Options) -> (FaultyStore, Running, Client) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cancel_request_ends_the_wait_and_takes_no_id() {
+async fn cancel_request_aborts_a_query_without_allocating() {
     let (store, running, mut client) = without_ids(Options::default()).await;
     let mut cancel = vec![0, 0, 0, 16, 4, 210, 22, 46];
     cancel.extend(&client.key);
@@ -34,7 +34,7 @@ async fn a_cancel_request_ends_the_wait_and_takes_no_id() {
     for request in [wrong, cancel] {
         let mut other = Client::open(running.postgres).await;
         other.stream.write_all(&request).await.unwrap();
-        assert_eq!(other.stream.read(&mut [0]).await.unwrap(), 0, "there is no answer");
+        assert_eq!(other.stream.read(&mut [0]).await.unwrap(), 0, "cancel has no response");
     }
     assert_eq!(client.until_ready().await, ["E 57014", "Z I"]);
     store.set_unavailable(false);
@@ -43,7 +43,7 @@ async fn a_cancel_request_ends_the_wait_and_takes_no_id() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_outage_is_no_reason_to_drop_the_connection() {
+async fn connection_survives_an_outage() {
     let options = Options { wait: Duration::from_secs(2), ..Options::default() };
     let (store, running, mut client) = without_ids(options).await;
     assert_eq!(client.query(NEXT).await, ["E 53000", "Z I"]);
@@ -54,11 +54,11 @@ async fn an_outage_is_no_reason_to_drop_the_connection() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn readiness_does_not_overtake_rows_that_are_waited_for() {
+async fn ready_for_query_never_precedes_pending_rows() {
     let (store, running, mut client) = without_ids(Options::default()).await;
     let next = [parse("", NEXT), bind("", "", &[], false), execute("", 0), flush(), sync()];
     client.send(&[query("SELECT 1"), next.concat(), next.concat()]).await;
-    // What needs no id is answered before the store is back.
+    // A query that needs no ID completes during the outage.
     assert_eq!(client.until_ready().await, ["T ?column?", "D 1", "C SELECT 1", "Z I"]);
     tokio::time::sleep(Duration::from_secs(1)).await;
     store.set_unavailable(false);

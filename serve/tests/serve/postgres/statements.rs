@@ -1,24 +1,24 @@
-//! The statements that clients send, and what they are answered.
+//! The supported SQL statements.
 
 use lamport_seq::{Catalog, Definition};
 use lamport_seq_serve::Options;
 
 use super::client::{Client, bind, execute, parse, sync};
 use super::start;
-use crate::Running;
+use crate::TestServer;
 
-/// Asks each text, and compares the answer up to `ReadyForQuery`.
-async fn answers(client: &mut Client, cases: &[(&str, &[&str])]) {
+/// Runs each query and compares its responses up to `ReadyForQuery`.
+async fn assert_responses(client: &mut Client, cases: &[(&str, &[&str])]) {
     for (text, expected) in cases {
-        let mut answer = client.query(text).await;
-        assert_eq!(answer.pop().unwrap(), "Z I", "{text}");
-        assert_eq!(answer, *expected, "{text}");
+        let mut response = client.query(text).await;
+        assert_eq!(response.pop().unwrap(), "Z I", "{text}");
+        assert_eq!(response, *expected, "{text}");
     }
 }
 
 #[tokio::test]
-async fn an_id_is_asked_for_in_many_ways() {
-    let running = Running::start(Options::default()).await;
+async fn nextval_accepts_equivalent_spellings() {
+    let running = TestServer::start(Options::default()).await;
     Catalog::new(&running.store).create("Big", Definition::default()).await.unwrap();
     let mut client = Client::connect(running.postgres).await;
     let next = |text| (text, "nextval");
@@ -38,7 +38,7 @@ async fn an_id_is_asked_for_in_many_ways() {
         let expected = [format!("T {column}"), format!("D {}", index + 1), "C SELECT 1".to_owned()];
         assert_eq!(client.query(text).await[..3], expected, "{text}");
     }
-    answers(
+    assert_responses(
         &mut client,
         &[
             ("select nextval('Big')", &["E 42P01"]),
@@ -55,12 +55,12 @@ async fn an_id_is_asked_for_in_many_ways() {
 }
 
 #[tokio::test]
-async fn an_id_is_told_as_the_type_that_is_wanted_or_not_at_all() {
-    let running = Running::start(Options::default()).await;
+async fn casts_never_truncate_an_id() {
+    let running = TestServer::start(Options::default()).await;
     let large = Definition::builder().start_value(4_294_967_297).build().unwrap();
     Catalog::new(&running.store).create("large", large).await.unwrap();
     let mut client = Client::connect(running.postgres).await;
-    answers(
+    assert_responses(
         &mut client,
         &[
             ("select nextval('orders')::int as id", &["T id", "D 1", "C SELECT 1"]),
@@ -75,47 +75,67 @@ async fn an_id_is_told_as_the_type_that_is_wanted_or_not_at_all() {
     for (kind, row) in [("int", "D 00000002"), ("bigint", "D 0000000000000003"), ("text", "D 4")] {
         let text = format!("select nextval('orders')::{kind}");
         let messages = [parse("", &text), bind("", "", &[], true), execute("", 0), sync()];
-        assert_eq!(client.ask(&messages).await[2], row);
+        assert_eq!(client.exchange(&messages).await[2], row);
     }
     running.stop().await;
 }
 
 #[tokio::test]
-async fn so_many_ids_as_are_asked_for_or_none() {
+async fn generate_series_allocates_all_ids_or_none() {
     let (running, mut client) = start(Options { ids_per_call: 100, ..Options::default() }).await;
     let header = "T nextval";
-    answers(&mut client, &[
-        ("select nextval('orders') from generate_series(1, 2)", &[header, "D 1", "D 2", "C SELECT 2"]),
-        ("select nextval('orders') from generate_series(-1, 0) as g(i)", &[header, "D 3", "D 4", "C SELECT 2"]),
-        ("select nextval('orders') from generate_series(1, 0)", &[header, "C SELECT 0"]),
-        ("select nextval('orders') from generate_series(1, -1)", &[header, "C SELECT 0"]),
-        ("select nextval('orders') from generate_series(1, 101)", &["E 54000"]),
-        ("select nextval('orders'), nextval('orders') from generate_series(1, 51)", &["E 54000"]),
-        ("select nextval('orders') from generate_series(-9223372036854775808, 9223372036854775807)", &["E 54000"]),
-        ("select nextval('orders') from generate_series(1, 18446744073709551616)", &["E 22P02"]),
-        ("select nextval('orders') from generate_series(1, 1.5)", &["E 22P02"]),
-        ("select nextval('orders') from generate_series(1, '')", &["E 42601"]),
-        ("select nextval('orders') from generate_series(1, 2) limit 1", &["E 42601"]),
-        ("select nextval('orders') from generate_series(1, 2) where false", &["E 42601"]),
-        ("select nextval('orders')", &[header, "D 5", "C SELECT 1"]),
-    ])
+    assert_responses(
+        &mut client,
+        &[
+            (
+                "select nextval('orders') from generate_series(1, 2)",
+                &[header, "D 1", "D 2", "C SELECT 2"],
+            ),
+            (
+                "select nextval('orders') from generate_series(-1, 0) as g(i)",
+                &[header, "D 3", "D 4", "C SELECT 2"],
+            ),
+            ("select nextval('orders') from generate_series(1, 0)", &[header, "C SELECT 0"]),
+            ("select nextval('orders') from generate_series(1, -1)", &[header, "C SELECT 0"]),
+            ("select nextval('orders') from generate_series(1, 101)", &["E 54000"]),
+            (
+                "select nextval('orders'), nextval('orders') from generate_series(1, 51)",
+                &["E 54000"],
+            ),
+            (
+                "select nextval('orders') from generate_series(-9223372036854775808, \
+            9223372036854775807)",
+                &["E 54000"],
+            ),
+            (
+                "select nextval('orders') from generate_series(1, 18446744073709551616)",
+                &["E 22P02"],
+            ),
+            ("select nextval('orders') from generate_series(1, 1.5)", &["E 22P02"]),
+            ("select nextval('orders') from generate_series(1, '')", &["E 42601"]),
+            ("select nextval('orders') from generate_series(1, 2) limit 1", &["E 42601"]),
+            ("select nextval('orders') from generate_series(1, 2) where false", &["E 42601"]),
+            ("select nextval('orders')", &[header, "D 5", "C SELECT 1"]),
+        ],
+    )
     .await;
     let text = "select nextval('orders') from generate_series(1, $1)";
     for (count, expected) in
         [("0", "C SELECT 0"), ("", "E 22P02"), ("1.5", "E 22P02"), ("-1", "C SELECT 0")]
     {
         let messages = [parse("", text), bind("", "", &[count], false), execute("", 0), sync()];
-        assert_eq!(client.ask(&messages).await[2], expected, "{count}");
+        assert_eq!(client.exchange(&messages).await[2], expected, "{count}");
     }
-    answers(&mut client, &[("select nextval('orders')", &[header, "D 6", "C SELECT 1"])]).await;
+    assert_responses(&mut client, &[("select nextval('orders')", &[header, "D 6", "C SELECT 1"])])
+        .await;
     running.stop().await;
 }
 
 #[tokio::test]
-async fn the_last_id_is_that_of_the_connection() {
+async fn currval_and_lastval_are_per_connection() {
     let (running, mut client) = start(Options::default()).await;
     let mut other = Client::connect(running.postgres).await;
-    answers(
+    assert_responses(
         &mut client,
         &[
             ("select currval('orders')", &["E 55000"]),
@@ -125,7 +145,7 @@ async fn the_last_id_is_that_of_the_connection() {
     )
     .await;
     other.query("select nextval('orders')").await;
-    answers(
+    assert_responses(
         &mut client,
         &[
             ("select currval('orders'), lastval()", &["T currval|lastval", "D 1|1", "C SELECT 1"]),
@@ -141,41 +161,49 @@ async fn the_last_id_is_that_of_the_connection() {
 }
 
 #[tokio::test]
-async fn drivers_and_pools_get_what_they_ask_for_by_themselves() {
+async fn driver_and_pool_setup_queries_are_supported() {
     let (running, mut client) = start(Options::default()).await;
     let is_void = |column| [format!("T {column}"), "D".to_owned(), "C SELECT 1".to_owned()];
-    answers(&mut client, &[
+    assert_responses(&mut client, &[
         ("", &["I"]),
         (";", &["I"]),
         ("-- ping", &["I"]),
         ("SELECT 1", &["T ?column?", "D 1", "C SELECT 1"]),
         ("SELECT 1+1 AS result", &["T result", "D 2", "C SELECT 1"]),
-        ("SHOW TRANSACTION ISOLATION LEVEL", &["T transaction_isolation", "D read committed", "C SELECT 1"]),
-        ("show standard_conforming_strings", &["T standard_conforming_strings", "D on", "C SELECT 1"]),
+        ("SHOW TRANSACTION ISOLATION LEVEL",
+            &["T transaction_isolation", "D read committed", "C SELECT 1"]),
+        ("show standard_conforming_strings",
+            &["T standard_conforming_strings", "D on", "C SELECT 1"]),
         ("SHOW TIME ZONE", &["T TimeZone", "D UTC", "C SELECT 1"]),
         ("SHOW work_mem", &["E 42704"]),
         ("SELECT * FROM current_schema()", &["T current_schema", "D public", "C SELECT 1"]),
-        ("select current_catalog, current_user", &["T current_catalog|current_user", "D shop|app", "C SELECT 1"]),
+        ("select current_catalog, current_user",
+            &["T current_catalog|current_user", "D shop|app", "C SELECT 1"]),
         ("SELECT set_config('TimeZone', 'UTC', false)", &["T set_config", "D UTC", "C SELECT 1"]),
         ("SELECT setting FROM pg_catalog.pg_settings WHERE name='default_transaction_isolation'", &[
             "T setting", "D read committed", "C SELECT 1",
         ]),
-        ("SELECT oid, typarray FROM pg_type WHERE typname = 'hstore'", &["T oid|typarray", "C SELECT 0"]),
+        ("SELECT oid, typarray FROM pg_type WHERE typname = 'hstore'",
+            &["T oid|typarray", "C SELECT 0"]),
         ("SELECT t.oid, t.typname FROM pg_type as t WHERE t.typname IN ('int8', 'bool')", &[
             "T oid|typname", "D 16|bool", "D 20|int8", "C SELECT 2",
         ]),
-        // The types in a query within the query are not those that are asked for.
-        ("SELECT ns.nspname, t.oid, t.typtype, t.elemtypoid FROM (SELECT typ.oid FROM pg_type AS typ \
-          WHERE typname = 'void') AS t JOIN pg_namespace AS ns ON (ns.oid = typnamespace) \
+        // Type names in a subquery must not be mistaken for the outer filter.
+        ("SELECT ns.nspname, t.oid, t.typtype, t.elemtypoid \
+          FROM (SELECT typ.oid FROM pg_type AS typ WHERE typname = 'void') AS t \
+          JOIN pg_namespace AS ns ON (ns.oid = typnamespace) \
           WHERE typname IN ('int8') OR (typtype = 'p' AND typname IN ('record')) \
           ORDER BY CASE WHEN typtype IN ('b', 'p') THEN 0 END", &[
             "T nspname|oid|typtype|elemtypoid", "D pg_catalog|20|b|null", "C SELECT 1",
         ]),
-        ("SELECT pg_type.oid, enumlabel FROM pg_enum JOIN pg_type ON pg_type.oid=enumtypid", &["T oid|enumlabel", "C SELECT 0"]),
-        ("select string_agg(word, ',') from pg_catalog.pg_get_keywords() where word <> ALL ('{a,abs}')", &[
+        ("SELECT pg_type.oid, enumlabel FROM pg_enum JOIN pg_type ON \
+            pg_type.oid=enumtypid", &["T oid|enumlabel", "C SELECT 0"]),
+        ("select string_agg(word, ',') from pg_catalog.pg_get_keywords() where word <> ALL \
+            ('{a,abs}')", &[
             "T string_agg", "D select", "C SELECT 1",
         ]),
-        ("SET client_min_messages TO warning;SET TIME ZONE INTERVAL '+00:00' HOUR TO MINUTE;", &["C SET", "C SET"]),
+        ("SET client_min_messages TO warning;SET TIME ZONE INTERVAL '+00:00' HOUR TO \
+            MINUTE;", &["C SET", "C SET"]),
         ("START TRANSACTION READ ONLY; SAVEPOINT \"a\"; RELEASE \"a\"; ROLLBACK TO a; END", &[
             "C START TRANSACTION", "C SAVEPOINT", "C RELEASE", "C ROLLBACK", "C COMMIT",
         ]),

@@ -1,13 +1,13 @@
-//! Block views, for ORMs that ask once for many ids and count on by themselves.
+//! Block views, for ORMs that assign IDs from a block locally.
 
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, Definition, StoreHandle};
 use lamport_seq_serve::{Answers, Options, Server, View};
+use test_support::faulty::FaultyStore;
 
 use super::client::Client;
 use super::start;
-use crate::Running;
-use test_support::faulty::FaultyStore;
+use crate::TestServer;
 
 fn view(name: &str, answers: Answers) -> View {
     let [name, sequence] = [name, "orders"].map(|name| name.parse().unwrap());
@@ -15,31 +15,31 @@ fn view(name: &str, answers: Answers) -> View {
 }
 
 #[tokio::test]
-async fn a_block_view_gives_whole_blocks_and_says_so() {
+async fn view_allocates_whole_blocks_and_reports_its_increment() {
     let views = vec![
         view("orders_seq", Answers::Last),
         view("orders_lo", Answers::First),
         view("orders_ids", Answers::Either),
     ];
-    let running = Running::start(Options { views, ..Options::default() }).await;
+    let running = TestServer::start(Options { views, ..Options::default() }).await;
     let mut hibernate = Client::connect(running.postgres).await;
     let mut other = Client::connect(running.postgres).await;
-    // Each answer, and the ids that it stands for.
-    let mut given = Vec::new();
+    // Every ID that a client could derive from its results.
+    let mut issued = Vec::new();
     for _ in 0..20 {
         let next = |name: &str| format!("select nextval('{name}')");
-        let number = |answer: &[String]| answer[1][2..].parse::<i64>().unwrap();
+        let number = |response: &[String]| response[1][2..].parse::<i64>().unwrap();
         let last = number(&hibernate.query(&next("orders_seq")).await);
-        given.extend(last - 49..=last);
-        given.push(number(&other.query(&next("orders")).await));
+        issued.extend(last - 49..=last);
+        issued.push(number(&other.query(&next("orders")).await));
         let first = number(&other.query(&next("orders_lo")).await);
-        given.extend(first..first + 50);
-        // Whether a program counts up to it or goes on from it, the ids are its own.
+        issued.extend(first..first + 50);
+        // The client owns the block on either side of the result.
         let either = number(&other.query(&next("orders_ids")).await);
-        given.extend(either - 49..either + 50);
+        issued.extend(either - 49..either + 50);
     }
-    assert!(given.is_sorted_by(|a, b| a < b), "no id twice, none below the start: {given:?}");
-    assert!(given[0] >= 1);
+    assert!(issued.is_sorted_by(|a, b| a < b), "blocks must not overlap: {issued:?}");
+    assert!(issued[0] >= 1);
     let text = "select sequence_name, increment from information_schema.sequences";
     let expected = ["D orders|1", "D orders_ids|50", "D orders_lo|50", "D orders_seq|50"];
     assert_eq!(other.query(text).await[1..5], expected);
@@ -51,7 +51,7 @@ async fn a_block_view_gives_whole_blocks_and_says_so() {
 }
 
 #[tokio::test]
-async fn several_blocks_are_several_answers() {
+async fn generate_series_returns_one_row_per_block() {
     let views = vec![view("orders_seq", Answers::Last)];
     let (running, mut client) =
         start(Options { views, ids_per_call: 100, ..Options::default() }).await;
@@ -62,9 +62,9 @@ async fn several_blocks_are_several_answers() {
     running.stop().await;
 }
 
-/// `orders` had given 60 ids, and its view of `invoices` gave them again.
+/// A view named `orders` over `invoices` would reissue the IDs of the sequence `orders`.
 #[tokio::test]
-async fn a_view_that_has_the_name_of_a_sequence_is_refused_before_anything_listens() {
+async fn view_with_the_name_of_a_sequence_fails_at_startup() {
     let store = StoreHandle::new(MemoryStore::new());
     let catalog = Catalog::new(&store);
     for name in ["orders", "invoices"] {
@@ -86,7 +86,7 @@ async fn a_view_that_has_the_name_of_a_sequence_is_refused_before_anything_liste
 }
 
 #[tokio::test]
-async fn a_view_that_could_not_be_checked_at_the_start_is_checked_before_it_gives_an_id() {
+async fn view_unchecked_at_startup_is_checked_on_first_use() {
     let store = FaultyStore::new();
     let handle = store.handle();
     let catalog = Catalog::new(&handle);
@@ -108,9 +108,9 @@ async fn a_view_that_could_not_be_checked_at_the_start_is_checked_before_it_give
     server.abort();
 }
 
-/// A program that is told -11 counts on with -10, and those ids were given before.
+/// On a descending sequence, a client that receives -11 would continue with -10, a duplicate.
 #[tokio::test]
-async fn a_block_of_a_sequence_that_does_not_go_on_by_1_is_refused_and_takes_no_id() {
+async fn view_requires_an_increment_of_one() {
     let debts = |name, block, answers| View {
         sequence: "debts".parse().unwrap(),
         block,
@@ -123,8 +123,8 @@ async fn a_block_of_a_sequence_that_does_not_go_on_by_1_is_refused_and_takes_no_
         debts("single", 1, Answers::First),
     ];
     let (running, mut client) = start(Options { views, ..Options::default() }).await;
-    let falling = Definition::builder().increment_by(-1).build().unwrap();
-    Catalog::new(&running.store).create("debts", falling).await.unwrap();
+    let descending = Definition::builder().increment_by(-1).build().unwrap();
+    Catalog::new(&running.store).create("debts", descending).await.unwrap();
     for name in ["first", "last", "either"] {
         for blocks in ["", " from generate_series(1, 2)"] {
             let refused = client.query(&format!("select nextval('{name}'){blocks}")).await;

@@ -1,29 +1,29 @@
-//! Who is answered.
+//! Redis authentication and TLS.
 
 use lamport_seq_serve::Options;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 
 use super::{Client, array, start};
-use crate::{Running, tls};
+use crate::{TestServer, tls};
 
 fn with_password() -> Options {
     Options { password: Some("a secret".to_owned()), ..Options::default() }
 }
 
 #[tokio::test]
-async fn a_server_without_a_password_takes_any() {
+async fn server_without_a_password_accepts_any_auth() {
     let (running, mut client) = start(Options::default()).await;
-    client.ask("AUTH lab", "+OK\r\n").await;
-    client.ask("AUTH monolith lab", "+OK\r\n").await;
-    client.ask("INCR orders", ":1\r\n").await;
+    client.exchange("AUTH lab", "+OK\r\n").await;
+    client.exchange("AUTH monolith lab", "+OK\r\n").await;
+    client.exchange("INCR orders", ":1\r\n").await;
     running.stop().await;
 }
 
 #[tokio::test]
-async fn nobody_gets_an_id_without_the_password() {
+async fn commands_require_authentication() {
     let (running, mut client) = start(with_password()).await;
     for request in ["INCR orders", "GET orders", "MULTI", "INFO", "HELLO 3", "SET a 1", "x"] {
-        client.problem(request, "-NOAUTH").await;
+        client.expect_error(request, "-NOAUTH").await;
     }
     for wrong in [
         &["AUTH", "a secre"][..],
@@ -33,18 +33,18 @@ async fn nobody_gets_an_id_without_the_password() {
         client.send(array(wrong)).await;
         assert!(client.line().await.starts_with("-WRONGPASS"));
     }
-    client.problem("INCR orders", "-NOAUTH").await;
-    // HAProxy's check has no password.
-    client.ask("PING", "+PONG\r\n").await;
+    client.expect_error("INCR orders", "-NOAUTH").await;
+    // HAProxy's health check does not authenticate.
+    client.exchange("PING", "+PONG\r\n").await;
     client.send(array(&["AUTH", "a secret"])).await;
     client.expect("+OK\r\n").await;
-    client.ask("INCR orders", ":1\r\n").await;
+    client.exchange("INCR orders", ":1\r\n").await;
     running.stop().await;
 }
 
 #[tokio::test]
-async fn a_client_logs_in_and_asks_at_once() {
-    let running = Running::start(with_password()).await;
+async fn requests_can_be_pipelined_after_auth() {
+    let running = TestServer::start(with_password()).await;
     let logins = [
         (array(&["AUTH", "anybody", "a secret"]), "+OK\r\n"),
         (
@@ -52,52 +52,52 @@ async fn a_client_logs_in_and_asks_at_once() {
             "*14\r\n$6\r\nserver\r\n",
         ),
     ];
-    for (login, answer) in logins {
+    for (login, response) in logins {
         let mut client = Client::new(&running).await;
         client.send(login + &"PING\r\n".repeat(10_000)).await;
-        client.expect(answer).await;
+        client.expect(response).await;
     }
     running.stop().await;
 }
 
 #[tokio::test]
-async fn who_does_not_log_in_is_sent_away_after_five_seconds() {
+async fn unauthenticated_clients_time_out() {
     let (running, mut silent) = start(with_password()).await;
     let mut half = Client::new(&running).await;
     half.send("*2\r\n$4\r\nAU").await;
     let mut talking = Client::new(&running).await;
-    talking.ask("PING", "+PONG\r\n").await;
+    talking.exchange("PING", "+PONG\r\n").await;
     tokio::time::pause();
     for client in [&mut silent, &mut half, &mut talking] {
-        assert_eq!(client.end().await, "");
+        assert_eq!(client.read_until_closed().await, "");
     }
     running.stop().await;
 }
 
 #[tokio::test]
-async fn little_is_read_before_a_login() {
+async fn input_before_authentication_is_limited() {
     let (running, mut client) = start(with_password()).await;
     for _ in 0..10 {
-        client.ask_all(&"PING\r\n".repeat(100), &"+PONG\r\n".repeat(100)).await;
+        client.pipeline(&"PING\r\n".repeat(100), &"+PONG\r\n".repeat(100)).await;
     }
-    // A server that went on would answer all of them.
+    // Without the limit, every one of these would get a reply.
     client.send("PING\r\n".repeat(4_000)).await;
-    assert!(client.end().await.len() < 7 * 4_000);
+    assert!(client.read_until_closed().await.len() < 7 * 4_000);
     running.stop().await;
 }
 
 #[tokio::test]
-async fn a_server_with_a_certificate_speaks_tls_only() {
+async fn certificate_makes_tls_mandatory() {
     let options = Options { tls: Some(tls::files()), ..with_password() };
     let (running, mut plain) = start(options).await;
     let mut client = tls::connect(running.redis).await;
     let login = array(&["AUTH", "a secret"]) + "INCR orders\r\n";
     client.write_all(login.as_bytes()).await.unwrap();
-    let mut answers = [0; 9];
-    client.read_exact(&mut answers).await.unwrap();
-    assert_eq!(&answers, b"+OK\r\n:1\r\n");
+    let mut replies = [0; 9];
+    client.read_exact(&mut replies).await.unwrap();
+    assert_eq!(&replies, b"+OK\r\n:1\r\n");
 
     plain.send("PING\r\n").await;
-    assert!(!plain.end().await.contains("PONG"), "no answer without TLS");
+    assert!(!plain.read_until_closed().await.contains("PONG"), "plaintext must be rejected");
     running.stop().await;
 }

@@ -1,67 +1,66 @@
-//! What a request is answered with.
+//! HTTP responses and errors.
 
 use http_body_util::Full;
+use hyper::StatusCode;
 use hyper::body::Bytes;
 use hyper::header::{
     ALLOW, CACHE_CONTROL, CONTENT_TYPE, HeaderName, HeaderValue, RETRY_AFTER, WWW_AUTHENTICATE,
 };
-use hyper::{Response, StatusCode};
 use serde_json::{Value, json};
 
-use crate::ids::{Reason, Refusal};
+use crate::ids::{AllocError, ErrorKind};
 
-pub(super) type Answer = Response<Full<Bytes>>;
+pub(super) type Response = hyper::Response<Full<Bytes>>;
 
 pub(super) const JSON: &str = "application/json";
 pub(super) const TEXT: &str = "text/plain; charset=utf-8";
 const PROBLEM: &str = "application/problem+json";
 
-/// An answer that no cache keeps: an id that is given twice is what must never happen.
-pub(super) fn answer(
+/// Builds a response with `Cache-Control: no-store`, since a cached response would duplicate IDs.
+pub(super) fn response(
     status: StatusCode,
     content_type: &'static str,
     body: impl Into<Bytes>,
-) -> Answer {
-    let mut answer = Response::new(Full::new(body.into()));
-    *answer.status_mut() = status;
-    let headers = answer.headers_mut();
+) -> Response {
+    let mut response = Response::new(Full::new(body.into()));
+    *response.status_mut() = status;
+    let headers = response.headers_mut();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     headers.insert(CACHE_CONTROL, HeaderValue::from_static("no-store"));
-    answer
+    response
 }
 
-pub(super) fn json(value: &Value) -> Answer {
-    answer(StatusCode::OK, JSON, format!("{value}\n"))
+pub(super) fn json(value: &Value) -> Response {
+    response(StatusCode::OK, JSON, format!("{value}\n"))
 }
 
-/// Why a request gets nothing else. No id was taken.
-pub(super) struct Problem {
+/// An error response. No ID was issued.
+pub(super) struct HttpError {
     status: StatusCode,
-    /// What happened.
     detail: String,
-    /// What to do about it, where there is something to do.
+    /// The suggested fix, if there is one.
     hint: Option<String>,
     header: Option<(HeaderName, &'static str)>,
 }
 
-impl Problem {
+impl HttpError {
     pub(super) fn new(status: StatusCode, detail: impl Into<String>) -> Self {
         Self { status, detail: detail.into(), hint: None, header: None }
     }
 
-    /// Another try may succeed soon.
-    pub(super) fn away(detail: impl Into<String>) -> Self {
+    /// Returns a 503 error that asks the client to retry.
+    pub(super) fn unavailable(detail: impl Into<String>) -> Self {
         let header = Some((RETRY_AFTER, "1"));
         Self { header, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, detail) }
     }
 
-    /// The password is missing or wrong.
-    pub(super) fn no_password(detail: &str) -> Self {
+    /// Returns a 401 error for a missing or wrong password.
+    pub(super) fn unauthorized(detail: &str) -> Self {
         let header = Some((WWW_AUTHENTICATE, r#"Basic realm="lseq", charset="UTF-8""#));
         Self { header, ..Self::new(StatusCode::UNAUTHORIZED, detail) }
     }
 
-    /// The path is right, the method is not.
+    /// Returns a 405 error that lists the allowed methods.
     pub(super) fn method(allowed: &'static str, detail: &str) -> Self {
         let header = Some((ALLOW, allowed));
         Self { header, ..Self::new(StatusCode::METHOD_NOT_ALLOWED, detail) }
@@ -72,8 +71,8 @@ impl Problem {
         self
     }
 
-    /// As RFC 9457 has it, with the hint beside.
-    pub(super) fn answer(self) -> Answer {
+    /// Renders the error as RFC 9457 problem details with an additional `hint` member.
+    pub(super) fn into_response(self) -> Response {
         let mut body = json!({
             "title": self.status.canonical_reason(),
             "status": self.status.as_u16(),
@@ -82,30 +81,30 @@ impl Problem {
         if let Some(hint) = self.hint {
             body["hint"] = hint.into();
         }
-        let mut answer = answer(self.status, PROBLEM, format!("{body}\n"));
+        let mut response = response(self.status, PROBLEM, format!("{body}\n"));
         if let Some((name, value)) = self.header {
-            answer.headers_mut().insert(name, HeaderValue::from_static(value));
+            response.headers_mut().insert(name, HeaderValue::from_static(value));
         }
-        answer
+        response
     }
 }
 
-impl From<Refusal> for Problem {
-    fn from(refusal: Refusal) -> Self {
-        let detail = whole(&refusal);
-        let problem = match refusal.reason() {
-            Reason::Unknown => Self::new(StatusCode::NOT_FOUND, detail),
-            Reason::Count => Self::new(StatusCode::BAD_REQUEST, detail),
-            Reason::Exhausted => Self::new(StatusCode::GONE, detail),
-            Reason::Away => Self::away(detail),
-            Reason::Stopped => Self::new(StatusCode::INTERNAL_SERVER_ERROR, detail),
+impl From<AllocError> for HttpError {
+    fn from(error: AllocError) -> Self {
+        let detail = error_chain(&error);
+        let problem = match error.kind() {
+            ErrorKind::NotFound => Self::new(StatusCode::NOT_FOUND, detail),
+            ErrorKind::Count => Self::new(StatusCode::BAD_REQUEST, detail),
+            ErrorKind::Exhausted => Self::new(StatusCode::GONE, detail),
+            ErrorKind::Unavailable => Self::unavailable(detail),
+            ErrorKind::Stopped => Self::new(StatusCode::INTERNAL_SERVER_ERROR, detail),
         };
-        Self { hint: refusal.hint(), ..problem }
+        Self { hint: error.hint(), ..problem }
     }
 }
 
-/// An error and what caused it, in one line.
-fn whole(error: &dyn std::error::Error) -> String {
+/// Formats an error and its sources on one line.
+fn error_chain(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

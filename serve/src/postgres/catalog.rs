@@ -1,35 +1,17 @@
-//! The tables of PostgreSQL's catalogue that drivers and ORMs read.
+//! Emulation of the system catalog tables that drivers and ORMs read.
 
 use lamport_seq::SequenceInfo;
 
-use super::problem::Problem;
+use super::error::PgError;
 use super::select::{alias, text};
 use super::setting;
 use super::statement::{
-    Argument, Column, Expression, Parameters, Query, Source, after, list, outside, split, unknown,
+    Argument, CatalogQuery, Column, Expression, Parameters, Query, Source, Table, after, list,
+    split, top_level, unsupported,
 };
-use super::token::Token::{self, Parameter, Sign, Text, Word};
+use super::token::Token::{self, Parameter, Symbol, Text, Word};
 use super::value::{Type, Value};
 use crate::options::View;
-
-/// A question about a table of the catalogue.
-#[derive(Debug)]
-pub(crate) struct Catalogue {
-    pub(crate) table: Table,
-    /// For each column of the answer, the column of the table; `None` stays null.
-    fields: Vec<Option<usize>>,
-    /// What the columns of a row have to be, one of several each.
-    conditions: Vec<(usize, Vec<Argument>)>,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Table {
-    Sequences,
-    Settings,
-    Types,
-    /// A join with what this server has none of.
-    Nothing,
-}
 
 const SEQUENCES: [(&str, Type); 12] = [
     ("sequence_catalog", Type::Name),
@@ -60,7 +42,7 @@ const TYPES: [(&str, Type); 9] = [
     ("nspname", Type::Name),
 ];
 
-/// The base types that drivers look for: number, name, and the number of their arrays.
+/// The base types that drivers look up: OID, name and array type OID.
 const BASE_TYPES: [(i64, &str, i64); 20] = [
     (16, "bool", 1000),
     (17, "bytea", 1001),
@@ -89,7 +71,7 @@ impl Table {
         match self {
             Self::Sequences => &SEQUENCES,
             Self::Settings => &SETTINGS,
-            Self::Types | Self::Nothing => &TYPES,
+            Self::Types | Self::Empty => &TYPES,
         }
     }
 
@@ -98,11 +80,11 @@ impl Table {
     }
 }
 
-/// What stands behind `SELECT`, if a table of the catalogue is asked for.
+/// Parses the tokens after `SELECT`. Returns `None` if they do not query a catalog table.
 pub(crate) fn query(
     tokens: &[Token<'_>],
     parameters: &mut Parameters,
-) -> Option<Result<Query, Problem>> {
+) -> Option<Result<Query, PgError>> {
     let (items, from) = split(tokens, "from");
     let from = from?;
     let has = |name| from.contains(&Word(name));
@@ -110,36 +92,36 @@ pub(crate) fn query(
         return Some(Ok(keywords()));
     }
     let table = match from {
-        [Word("information_schema"), Sign('.'), Word("sequences"), ..] => Table::Sequences,
-        [Word("pg_catalog"), Sign('.'), Word("pg_settings"), ..] => Table::Settings,
-        // There is no composite type and no enum.
-        _ if has("pg_type") && (has("pg_attribute") || has("pg_enum")) => Table::Nothing,
+        [Word("information_schema"), Symbol('.'), Word("sequences"), ..] => Table::Sequences,
+        [Word("pg_catalog"), Symbol('.'), Word("pg_settings"), ..] => Table::Settings,
+        // This server has no composite or enum types.
+        _ if has("pg_type") && (has("pg_attribute") || has("pg_enum")) => Table::Empty,
         _ if has("pg_type") => Table::Types,
         _ => return None,
     };
-    Some(of_table(table, items, from, parameters))
+    Some(table_query(table, items, from, parameters))
 }
 
-/// Hibernate does not start without a row.
+/// Emulates `pg_get_keywords`. Hibernate fails to start unless it returns a row.
 fn keywords() -> Query {
     let word = Expression::Argument(Argument::Value("select".into()));
     Query {
         columns: vec![Column { name: "string_agg".into(), kind: Type::Text }],
-        source: Source::Expressions { each: vec![word], series: None },
+        source: Source::Expressions { items: vec![word], series: None },
     }
 }
 
-fn of_table(
+fn table_query(
     table: Table,
     items: &[Token<'_>],
     from: &[Token<'_>],
     parameters: &mut Parameters,
-) -> Result<Query, Problem> {
+) -> Result<Query, PgError> {
     let conditions = match table {
         Table::Sequences | Table::Settings => strict_conditions(table, from, parameters)?,
-        Table::Types | Table::Nothing => names_of_types(from, parameters)?,
+        Table::Types | Table::Empty => type_name_filter(from, parameters)?,
     };
-    let (columns, fields) = if items == [Sign('*')] {
+    let (columns, fields) = if items == [Symbol('*')] {
         let all = table.columns().iter();
         let columns = all.map(|(name, kind)| Column { name: (*name).into(), kind: *kind });
         (columns.collect(), (0..table.columns().len()).map(Some).collect())
@@ -148,69 +130,71 @@ fn of_table(
             list(items).map(|item| column(table, item)).collect::<Result<_, _>>()?;
         items.into_iter().unzip()
     };
-    let catalogue = Catalogue { table, fields, conditions };
-    Ok(Query { columns, source: Source::Catalogue(catalogue) })
+    let catalog = CatalogQuery { table, fields, conditions };
+    Ok(Query { columns, source: Source::CatalogQuery(catalog) })
 }
 
-/// A column of the answer, and where it comes from.
-fn column(table: Table, item: &[Token<'_>]) -> Result<(Column, Option<usize>), Problem> {
+/// Resolves a select item to a result column and its index in the table.
+fn column(table: Table, item: &[Token<'_>]) -> Result<(Column, Option<usize>), PgError> {
     let (item, alias) = alias(item);
     let name = match item {
-        // A type as text is its name.
+        // Casting a `regtype` to text yields the type name.
         [.., Word("regtype"), Token::Cast, Word("text")] => "typname",
-        [Word(_), Sign('.'), Word(name)] | [Word(name)] => name,
+        [Word(_), Symbol('.'), Word(name)] | [Word(name)] => name,
         _ => "",
     };
     let field = table.column(name);
     if field.is_none() && matches!(table, Table::Sequences | Table::Settings) {
-        return Err(unknown());
+        return Err(unsupported());
     }
     let kind = field.map_or(Type::Text, |field| table.columns()[field].1);
     let name = alias.unwrap_or(if name.is_empty() { "?column?" } else { name });
     Ok((Column { name: name.into(), kind }, field))
 }
 
-/// `WHERE` columns are equal to something: all else would make the answer a lie.
+/// Parses a `WHERE` clause of equality tests. Other conditions are rejected, since ignoring them
+/// would return wrong rows.
 fn strict_conditions(
     table: Table,
     from: &[Token<'_>],
     parameters: &mut Parameters,
-) -> Result<Vec<(usize, Vec<Argument>)>, Problem> {
-    let [_, _, _, rest @ ..] = from else { return Err(unknown()) };
-    // They are in the order of their names as it is.
+) -> Result<Vec<(usize, Vec<Argument>)>, PgError> {
+    let [_, _, _, rest @ ..] = from else { return Err(unsupported()) };
+    // Rows are already sorted by name.
     let order = [Word("order"), Word("by"), Word("sequence_name")];
     let rest = rest.strip_suffix(&order).unwrap_or(rest);
     let mut rest = match rest {
         [] => None,
         [Word("where"), rest @ ..] => Some(rest),
-        _ => return Err(unknown()),
+        _ => return Err(unsupported()),
     };
     let mut conditions = Vec::new();
     while let Some(tokens) = rest {
         let condition;
         (condition, rest) = split(tokens, "and");
-        let [Word(column), Sign('='), value @ ..] = condition else { return Err(unknown()) };
-        let column = table.column(column).ok_or_else(unknown)?;
+        let [Word(column), Symbol('='), value @ ..] = condition else { return Err(unsupported()) };
+        let column = table.column(column).ok_or_else(unsupported)?;
         conditions.push((column, vec![text(value, parameters)?]));
     }
     Ok(conditions)
 }
 
-/// The types that are asked for by name, if any are; other conditions only choose among what this server has none of.
-fn names_of_types(
+/// Extracts the type name filter of a `pg_type` query. Other conditions are ignored: drivers use
+/// them to select kinds of types that this server does not have.
+fn type_name_filter(
     from: &[Token<'_>],
     parameters: &mut Parameters,
-) -> Result<Vec<(usize, Vec<Argument>)>, Problem> {
+) -> Result<Vec<(usize, Vec<Argument>)>, PgError> {
     let Some(condition) = after(from, "where") else { return Ok(Vec::new()) };
     let mut names = Vec::new();
-    for at in outside(condition) {
+    for at in top_level(condition) {
         match &condition[at..] {
-            [Word("typname"), Sign('='), name @ (Text(_) | Parameter(_)), ..]
-            | [Word("to_regtype"), Sign('('), name, Sign(')'), ..] => {
+            [Word("typname"), Symbol('='), name @ (Text(_) | Parameter(_)), ..]
+            | [Word("to_regtype"), Symbol('('), name, Symbol(')'), ..] => {
                 names.push(text(std::slice::from_ref(name), parameters)?);
             }
-            [Word("typname"), Word("in"), Sign('('), rest @ ..] => {
-                let end = rest.iter().position(|token| *token == Sign(')')).unwrap_or(rest.len());
+            [Word("typname"), Word("in"), Symbol('('), rest @ ..] => {
+                let end = rest.iter().position(|token| *token == Symbol(')')).unwrap_or(rest.len());
                 for name in list(&rest[..end]) {
                     names.push(text(name, parameters)?);
                 }
@@ -222,23 +206,23 @@ fn names_of_types(
     Ok(name.filter(|_| !names.is_empty()).map(|name| (name, names)).into_iter().collect())
 }
 
-impl Catalogue {
-    /// The answer's fields of a row of the table; `None` if the row is not asked for.
-    pub(crate) fn choose(&self, row: &[Value], parameters: &[Value]) -> Option<Vec<Value>> {
-        let is_asked = |(column, values): &(usize, Vec<Argument>)| {
+impl CatalogQuery {
+    /// Filters and projects a table row. Returns `None` if the row does not match.
+    pub(crate) fn project(&self, row: &[Value], parameters: &[Value]) -> Option<Vec<Value>> {
+        let matches = |(column, values): &(usize, Vec<Argument>)| {
             values.iter().any(|value| *value.of(parameters) == row[*column])
         };
         let field = |field: &Option<usize>| field.map_or(Value::Null, |field| row[field].clone());
-        self.conditions.iter().all(is_asked).then(|| self.fields.iter().map(field).collect())
+        self.conditions.iter().all(matches).then(|| self.fields.iter().map(field).collect())
     }
 }
 
-/// The rows of `pg_settings`.
+/// Returns the rows of `pg_settings`.
 pub(crate) fn settings() -> impl Iterator<Item = Vec<Value>> {
     setting::all().map(|(name, value)| vec![name.into(), value.into()])
 }
 
-/// The rows of `pg_type`.
+/// Returns the rows of `pg_type`.
 pub(crate) fn types() -> impl Iterator<Item = Vec<Value>> {
     BASE_TYPES.into_iter().map(|(oid, name, array)| {
         vec![
@@ -249,13 +233,13 @@ pub(crate) fn types() -> impl Iterator<Item = Vec<Value>> {
             ",".into(),
             Value::Integer(0),
             Value::Integer(0),
-            Value::Truth(false),
+            Value::Bool(false),
             "pg_catalog".into(),
         ]
     })
 }
 
-/// The row of a sequence, or of a block view on it, which is as far from one answer to the next as its block is long.
+/// Returns the catalog row of a sequence or view. A view's increment is scaled by its block size.
 pub(crate) fn sequence(database: &str, info: &SequenceInfo, view: Option<&View>) -> Vec<Value> {
     let definition = info.definition;
     let (name, block) = view.map_or((&info.name, 1), |view| (&view.name, view.block));

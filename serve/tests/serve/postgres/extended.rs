@@ -1,38 +1,38 @@
-//! The extended protocol: when an id is taken, and in which order answers come.
+//! The extended query protocol: when IDs are allocated, and the order of responses.
 
 use lamport_seq_serve::Options;
 
 use super::client::{Client, bind, describe, execute, flush, message, parse, query, sync};
 use super::start;
-use crate::Running;
+use crate::TestServer;
 
 const NEXT: &str = "select nextval('orders')";
 
 #[tokio::test]
-async fn preparing_a_thousand_times_takes_no_id() {
+async fn parse_bind_and_describe_allocate_nothing() {
     let (running, mut client) = start(Options::default()).await;
     for _ in 0..1000 {
         let messages = [parse("", NEXT), bind("", "", &[], false), describe('P', ""), sync()];
-        assert_eq!(client.ask(&messages).await, ["1", "2", "T nextval", "Z I"]);
+        assert_eq!(client.exchange(&messages).await, ["1", "2", "T nextval", "Z I"]);
     }
     assert_eq!(client.query(NEXT).await, ["T nextval", "D 1", "C SELECT 1", "Z I"]);
     running.stop().await;
 }
 
 #[tokio::test]
-async fn a_prepared_statement_is_executed_without_being_described_and_in_binary() {
+async fn prepared_statement_returns_binary_without_describe() {
     let (running, mut client) = start(Options::default()).await;
-    assert_eq!(client.ask(&[parse("S_1", NEXT), sync()]).await, ["1", "Z I"]);
+    assert_eq!(client.exchange(&[parse("S_1", NEXT), sync()]).await, ["1", "Z I"]);
     for id in 1..=3 {
         let messages = [bind("", "S_1", &[], true), execute("", 0), sync()];
         let row = format!("D 000000000000000{id}");
-        assert_eq!(client.ask(&messages).await, ["2", &row, "C SELECT 1", "Z I"]);
+        assert_eq!(client.exchange(&messages).await, ["2", &row, "C SELECT 1", "Z I"]);
     }
     running.stop().await;
 }
 
 #[tokio::test]
-async fn what_is_answered_is_sent_at_a_flush() {
+async fn flush_sends_pending_responses() {
     let (running, mut client) = start(Options::default()).await;
     client.send(&[parse("s", NEXT), describe('S', "s"), flush()]).await;
     for expected in ["1", "t", "T nextval"] {
@@ -44,17 +44,17 @@ async fn what_is_answered_is_sent_at_a_flush() {
 }
 
 #[tokio::test]
-async fn after_an_error_nothing_is_done_up_to_the_next_sync() {
+async fn error_skips_messages_until_sync() {
     let (running, mut client) = start(Options::default()).await;
     let wrong = parse("", "select nextval(");
     let messages = [wrong, parse("", NEXT), bind("", "", &[], false), execute("", 0), sync()];
-    assert_eq!(client.ask(&messages).await, ["E 42601", "Z I"]);
-    assert_eq!(client.query(NEXT).await[1], "D 1", "no id was taken");
+    assert_eq!(client.exchange(&messages).await, ["E 42601", "Z I"]);
+    assert_eq!(client.query(NEXT).await[1], "D 1", "no ID should have been allocated");
     running.stop().await;
 }
 
 #[tokio::test]
-async fn rows_are_fetched_some_at_a_time() {
+async fn portal_is_fetched_in_batches() {
     let (running, mut client) = start(Options::default()).await;
     let text = "select nextval($1) from generate_series(1, $2)";
     client
@@ -77,15 +77,15 @@ async fn rows_are_fetched_some_at_a_time() {
         "C SELECT 0",
         "Z I",
     ];
-    assert_eq!(client.ask(&messages).await, expected);
+    assert_eq!(client.exchange(&messages).await, expected);
     // A portal ends with its transaction.
-    assert_eq!(client.ask(&[execute("p", 2), sync()]).await, ["E 34000", "Z I"]);
+    assert_eq!(client.exchange(&[execute("p", 2), sync()]).await, ["E 34000", "Z I"]);
     assert_eq!(client.query(NEXT).await[1], "D 6");
     running.stop().await;
 }
 
 #[tokio::test]
-async fn several_statements_are_answered_each_and_an_error_ends_the_rest() {
+async fn multi_statement_query_stops_at_the_first_error() {
     let (running, mut client) = start(Options::default()).await;
     let text =
         "begin; select nextval('orders'); select nextval('ordres'); select nextval('orders')";
@@ -93,7 +93,7 @@ async fn several_statements_are_answered_each_and_an_error_ends_the_rest() {
     assert_eq!(client.query(text).await, expected);
     assert_eq!(client.query(NEXT).await, ["E 25P02", "Z E"]);
     assert_eq!(client.query("commit").await, ["C ROLLBACK", "Z I"]);
-    // A text that can't be understood as a whole does nothing.
+    // A syntax error anywhere prevents every statement from running.
     let text = "select nextval('orders'); select nextval(";
     assert_eq!(client.query(text).await, ["E 42601", "Z I"]);
     assert_eq!(client.query(NEXT).await[1], "D 2");
@@ -101,15 +101,15 @@ async fn several_statements_are_answered_each_and_an_error_ends_the_rest() {
 }
 
 #[tokio::test]
-async fn what_a_client_keeps_has_a_bound() {
+async fn statement_count_and_message_size_are_limited() {
     let (running, mut client) = start(Options::default()).await;
     let mut prepared = 0;
-    while client.ask(&[parse(&format!("s{prepared}"), NEXT), sync()]).await == ["1", "Z I"] {
+    while client.exchange(&[parse(&format!("s{prepared}"), NEXT), sync()]).await == ["1", "Z I"] {
         prepared += 1;
     }
     assert_eq!(prepared, 1000);
     assert_eq!(client.query("deallocate all").await, ["C DEALLOCATE ALL", "Z I"]);
-    assert_eq!(client.ask(&[parse("s0", NEXT), sync()]).await, ["1", "Z I"]);
+    assert_eq!(client.exchange(&[parse("s0", NEXT), sync()]).await, ["1", "Z I"]);
     let long = format!("select 1 -- {}", "x".repeat(60_000));
     assert_eq!(client.query(&long).await[1], "D 1");
     client.send(&[query(&"x".repeat(70_000))]).await;
@@ -118,8 +118,8 @@ async fn what_a_client_keeps_has_a_bound() {
 }
 
 #[tokio::test]
-async fn messages_that_no_client_sends_end_the_connection() {
-    let running = Running::start(Options::default()).await;
+async fn protocol_violations_close_the_connection() {
+    let running = TestServer::start(Options::default()).await;
     for wrong in [message(b'?', &[]), message(b'Q', &[b"no end"]), message(b'S', &[b"x"])] {
         let mut client = Client::connect(running.postgres).await;
         client.send(&[wrong]).await;
@@ -130,7 +130,7 @@ async fn messages_that_no_client_sends_end_the_connection() {
 }
 
 #[tokio::test]
-async fn an_idle_client_is_told_that_the_server_ends() {
+async fn idle_client_is_notified_of_shutdown() {
     let (running, mut client) = start(Options::default()).await;
     running.stop().await;
     assert_eq!(client.next().await.unwrap(), "E 57P01");
@@ -138,7 +138,7 @@ async fn an_idle_client_is_told_that_the_server_ends() {
 }
 
 #[tokio::test]
-async fn a_long_answer_keeps_nobody_waiting() {
+async fn large_result_does_not_block_other_clients() {
     let (running, mut client) =
         start(Options { ids_per_call: 1_000_000, ..Options::default() }).await;
     let text = "select nextval('orders') from generate_series(1, 100000)";

@@ -1,4 +1,4 @@
-//! How a server ends, in order or not, and what the next one gives.
+//! Graceful shutdown, crashes and restarts.
 
 use std::os::unix::net::UnixDatagram;
 
@@ -8,35 +8,35 @@ use super::Served;
 use crate::env::{TestEnv, assert_distinct, wait_until};
 
 #[test]
-fn a_server_that_is_told_to_stop_ends_its_connections_and_says_what_is_burned() {
+fn sigterm_closes_connections_and_logs_burned_ids() {
     let env = TestEnv::embedded();
     let served = Served::start(&env, &["--linger", "1ms"]);
     let mut client = served.client();
     assert_eq!(client.id(), 1);
     served.signal(Signal::TERM);
-    assert_eq!(client.line(), "", "the connection has ended");
-    let (code, log) = served.ended();
+    assert_eq!(client.line(), "", "the connection should be closed");
+    let (code, log) = served.wait();
     assert_eq!(code, Some(0), "{log}");
-    let burned = "\"message\":\"what was left is a gap\",\"sequence\":\"orders\",\"burned\":";
+    let burned = "\"message\":\"burned unused IDs\",\"sequence\":\"orders\",\"burned\":";
     assert!(log.contains(burned), "{log}");
 }
 
 #[test]
-fn it_goes_on_after_the_first_signal_and_ends_at_once_after_the_second() {
+fn first_signal_drains_and_second_exits_immediately() {
     let env = TestEnv::embedded();
     let served = Served::start(&env, &["--linger", "1h"]);
     let mut client = served.client();
     assert_eq!(client.id(), 1);
     served.signal(Signal::INT);
-    // Of two signals that come before the first is looked at, a process sees one.
-    wait_until("it has seen the first", || served.get("/readyz").contains("503"));
+    // Pending signals are coalesced, so wait until the first has been handled.
+    wait_until("the server is draining", || served.get("/readyz").contains("503"));
     assert_eq!(client.id(), 2);
     served.signal(Signal::INT);
-    assert_eq!(served.ended().0, Some(3), "ids may be burned");
+    assert_eq!(served.wait().0, Some(3), "IDs may be burned");
 }
 
 #[test]
-fn after_a_kill_the_next_server_gives_no_id_again_and_all_are_in_the_history() {
+fn restart_after_sigkill_reissues_nothing_and_keeps_the_history() {
     let env = TestEnv::embedded();
     let mut ids = Vec::new();
     for _ in 0..5 {
@@ -44,9 +44,9 @@ fn after_a_kill_the_next_server_gives_no_id_again_and_all_are_in_the_history() {
         let mut client = served.client();
         ids.extend((0..500).map(|_| client.id()));
         served.signal(Signal::KILL);
-        assert_eq!(served.ended().0, None);
+        assert_eq!(served.wait().0, None);
     }
-    assert!(ids.is_sorted(), "each goes on beyond the last");
+    assert!(ids.is_sorted(), "each server should continue above the previous one");
     assert_distinct(ids);
     let report = env.done(&["check", "served.jsonl", "--json"]);
     let report: serde_json::Value = serde_json::from_str(&report).unwrap();
@@ -54,7 +54,7 @@ fn after_a_kill_the_next_server_gives_no_id_again_and_all_are_in_the_history() {
 }
 
 #[test]
-fn two_servers_on_one_file_give_no_id_twice() {
+fn two_servers_sharing_a_file_issue_no_duplicates() {
     let env = TestEnv::embedded();
     let servers = [Served::start(&env, &[]), Served::start(&env, &[])];
     let take = |served: &Served| {
@@ -68,33 +68,33 @@ fn two_servers_on_one_file_give_no_id_twice() {
 }
 
 #[test]
-fn systemd_is_told_how_far_it_is() {
+fn systemd_is_notified_of_startup_and_shutdown() {
     let env = TestEnv::embedded();
     let path = env.path("notify");
     let socket = UnixDatagram::bind(&path).unwrap();
     let env = env.with("NOTIFY_SOCKET", path.to_str().unwrap());
-    let told = || {
+    let receive = || {
         let mut message = [0; 64];
         let length = socket.recv(&mut message).unwrap();
         String::from_utf8(message[..length].to_vec()).unwrap()
     };
     let served = Served::start(&env, &["--linger", "1ms"]);
-    assert_eq!(told(), "READY=1");
+    assert_eq!(receive(), "READY=1");
     served.signal(Signal::TERM);
-    assert_eq!(told(), "STOPPING=1");
-    assert_eq!(served.ended().0, Some(0));
+    assert_eq!(receive(), "STOPPING=1");
+    assert_eq!(served.wait().0, Some(0));
 }
 
 #[test]
-fn a_connection_that_says_nothing_is_no_news() {
+fn tcp_health_checks_are_not_logged() {
     let env = TestEnv::embedded();
     let served = Served::start(&env, &["--linger", "1ms"]);
     for address in [served.redis, served.postgres, served.http] {
         drop(std::net::TcpStream::connect(address).unwrap());
     }
     served.signal(Signal::TERM);
-    let (code, log) = served.ended();
+    let (code, log) = served.wait();
     assert_eq!(code, Some(0));
     assert!(!log.contains("connection"), "{log}");
-    assert!(log.contains("\"message\":\"stopping\""), "the log is on: {log}");
+    assert!(log.contains("\"message\":\"stopping\""), "logging should be enabled: {log}");
 }

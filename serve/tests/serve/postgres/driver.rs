@@ -1,4 +1,4 @@
-//! A driver that many programs use, as it comes.
+//! Tests with a real driver, sqlx.
 
 use std::collections::HashSet;
 
@@ -7,9 +7,9 @@ use lamport_seq_serve::Options;
 use sqlx::postgres::{PgConnectOptions, PgDatabaseError, PgPool, PgPoolOptions};
 use tokio::task::JoinSet;
 
-use crate::Running;
+use crate::TestServer;
 
-async fn pool(running: &Running, password: &str) -> Result<PgPool, sqlx::Error> {
+async fn pool(running: &TestServer, password: &str) -> Result<PgPool, sqlx::Error> {
     let options = PgConnectOptions::new_without_pgpass()
         .host("127.0.0.1")
         .port(running.postgres.port())
@@ -24,9 +24,9 @@ fn code(error: &sqlx::Error) -> String {
 }
 
 #[tokio::test]
-async fn a_pool_of_connections_gets_each_id_once() {
+async fn connection_pool_receives_no_duplicates() {
     let options = Options { password: Some("it's a secret".to_owned()), ..Options::default() };
-    let running = Running::start(options).await;
+    let running = TestServer::start(options).await;
     let pool = pool(&running, "it's a secret").await.unwrap();
     let mut callers = JoinSet::new();
     for _ in 0..16 {
@@ -51,16 +51,16 @@ async fn a_pool_of_connections_gets_each_id_once() {
     running.stop().await;
 }
 
-/// The hint was to create a sequence in small letters, which gave the ids of the other one again.
+/// A hint to create the lowercase name would lead to the original sequence's IDs being reissued.
 #[tokio::test]
-async fn a_sequence_with_a_capital_that_is_asked_for_without_quotes_is_not_to_be_created_anew() {
-    let running = Running::start(Options::default()).await;
+async fn unquoted_mixed_case_name_gets_a_quoting_hint() {
+    let running = TestServer::start(Options::default()).await;
     Catalog::new(&running.store).create("Invoices", Definition::default()).await.unwrap();
     let pool = pool(&running, "").await.unwrap();
     let refused = sqlx::query("SELECT nextval('Invoices')").execute(&pool).await.unwrap_err();
     let refused = refused.into_database_error().unwrap().downcast::<PgDatabaseError>();
     let hint = refused.hint().unwrap();
-    assert!(hint.starts_with("a name with capitals stands in double quotes"), "{hint}");
+    assert!(hint.starts_with("double-quote names that contain uppercase"), "{hint}");
     let quoted = "SELECT nextval('\"Invoices\"')";
     assert_eq!(sqlx::query_scalar::<_, i64>(quoted).fetch_one(&pool).await.unwrap(), 1);
     pool.close().await;
@@ -70,7 +70,7 @@ async fn a_sequence_with_a_capital_that_is_asked_for_without_quotes_is_not_to_be
 #[tokio::test]
 async fn a_wrong_password_gets_no_id() {
     let options = Options { password: Some("lab".to_owned()), ..Options::default() };
-    let running = Running::start(options).await;
+    let running = TestServer::start(options).await;
     for wrong in ["", "Lab", "lab "] {
         assert_eq!(code(&pool(&running, wrong).await.unwrap_err()), "28P01", "{wrong}");
     }

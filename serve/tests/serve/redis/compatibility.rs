@@ -1,15 +1,15 @@
-//! What users of other servers have reported, asked of this one.
+//! Scenarios from bug reports against similar servers.
 
 use lamport_seq::{Catalog, Definition};
 use lamport_seq_serve::Options;
 
 use super::{Client, array, start};
-use crate::{Running, orders_seq};
+use crate::{TestServer, orders_seq};
 
 #[tokio::test]
-async fn two_servers_behind_one_balancer_never_give_an_id_twice() {
-    let one = Running::start(Options::default()).await;
-    let other = Running::over(one.store.clone(), Options::default()).await;
+async fn two_servers_issue_no_duplicates() {
+    let one = TestServer::start(Options::default()).await;
+    let other = TestServer::with_store(one.store.clone(), Options::default()).await;
     let mut clients = [Client::new(&one).await, Client::new(&other).await];
     let mut ids = Vec::new();
     for _ in 0..2000 {
@@ -26,47 +26,46 @@ async fn two_servers_behind_one_balancer_never_give_an_id_twice() {
 }
 
 #[tokio::test]
-async fn a_strict_sequence_is_in_order_over_all_servers() {
-    let one = Running::start(Options::default()).await;
+async fn strict_sequence_is_ordered_across_servers() {
+    let one = TestServer::start(Options::default()).await;
     let strict = Definition::builder().strict(true).build().unwrap();
     Catalog::new(&one.store).create("invoices", strict).await.unwrap();
-    let other = Running::over(one.store.clone(), Options::default()).await;
+    let other = TestServer::with_store(one.store.clone(), Options::default()).await;
     let mut clients = [Client::new(&one).await, Client::new(&other).await];
     for id in 1..=100 {
-        clients[id % 2].ask("INCR invoices", &format!(":{id}\r\n")).await;
+        clients[id % 2].exchange("INCR invoices", &format!(":{id}\r\n")).await;
     }
     one.stop().await;
     other.stop().await;
 }
 
 #[tokio::test]
-async fn a_count_that_is_none_is_an_error_and_takes_no_id() {
+async fn invalid_count_is_rejected_without_allocating() {
     let (running, mut client) = start(Options::default()).await;
     for count in
         ["0", "-1", "1.5", "18446744073709551616", "9223372036854775807", "10001", "", " 1", "x"]
     {
         client.send(array(&["INCRBY", "orders", count])).await;
-        let answer = client.line().await;
-        assert!(answer.starts_with("-ERR "), "{count}: {answer}");
+        let response = client.line().await;
+        assert!(response.starts_with("-ERR "), "{count}: {response}");
     }
-    client.ask("INCR orders", ":1\r\n").await;
+    client.exchange("INCR orders", ":1\r\n").await;
     running.stop().await;
 }
 
 #[tokio::test]
-async fn who_asks_for_more_than_is_left_gets_none() {
+async fn request_beyond_the_remaining_ids_allocates_nothing() {
     let (running, mut client) = start(Options::default()).await;
     let ten = Definition::builder().max_value(10).build().unwrap();
     Catalog::new(&running.store).create("few", ten).await.unwrap();
-    client.problem("INCRBY few 11", "10 IDs remain").await;
-    client.ask("INCRBY few 10", ":10\r\n").await;
-    client.problem("INCR few", "exhausted").await;
+    client.expect_error("INCRBY few 11", "10 IDs remain").await;
+    client.exchange("INCRBY few 10", ":10\r\n").await;
+    client.expect_error("INCR few", "exhausted").await;
     running.stop().await;
 }
 
-/// The second call was refused, with 70 ids left.
 #[tokio::test]
-async fn a_sequence_that_gives_neighbours_gives_them_to_its_end() {
+async fn incrby_can_consume_a_sequence_completely() {
     let (running, mut client) = start(Options::default()).await;
     let small = Definition::builder().max_value(120).build().unwrap();
     Catalog::new(&running.store).create("small", small).await.unwrap();
@@ -76,61 +75,62 @@ async fn a_sequence_that_gives_neighbours_gives_them_to_its_end() {
         ("INCR small", 101),
         ("INCRBY small 19", 120),
     ] {
-        client.ask(line, &format!(":{last}\r\n")).await;
+        client.exchange(line, &format!(":{last}\r\n")).await;
     }
     running.stop().await;
 }
 
 #[tokio::test]
-async fn hello_3_is_answered_with_a_map() {
+async fn hello_negotiates_the_protocol_version() {
     let (running, mut client) = start(Options::default()).await;
-    let answer = |head, version| {
+    let response = |head, version| {
         let texts = "$6\r\nserver\r\n$5\r\nredis\r\n$7\r\nversion\r\n$5\r\n7.2.0\r\n\
                      $4\r\nmode\r\n$10\r\nstandalone\r\n$4\r\nrole\r\n$6\r\nmaster\r\n";
         format!(
-            "{head}\r\n{texts}$5\r\nproto\r\n:{version}\r\n$2\r\nid\r\n:1\r\n$7\r\nmodules\r\n*0\r\n"
+            "{head}\r\n{texts}$5\r\nproto\r\n:{version}\r\n$2\r\nid\r\n:1\r\n\
+             $7\r\nmodules\r\n*0\r\n"
         )
     };
-    client.ask("HELLO 3 AUTH default lab", &answer("%7", 3)).await;
-    client.ask("GET ordres", "_\r\n").await;
-    client.ask("HELLO", &answer("%7", 3)).await;
-    client.ask("HELLO 2", &answer("*14", 2)).await;
-    client.ask("GET ordres", "$-1\r\n").await;
-    client.problem("HELLO 4", "-NOPROTO").await;
+    client.exchange("HELLO 3 AUTH default lab", &response("%7", 3)).await;
+    client.exchange("GET ordres", "_\r\n").await;
+    client.exchange("HELLO", &response("%7", 3)).await;
+    client.exchange("HELLO 2", &response("*14", 2)).await;
+    client.exchange("GET ordres", "$-1\r\n").await;
+    client.expect_error("HELLO 4", "-NOPROTO").await;
     running.stop().await;
 }
 
 #[tokio::test]
-async fn info_says_that_the_server_is_ready() {
+async fn info_reports_a_ready_primary() {
     let (running, mut client) = start(Options::default()).await;
     client.send("INFO\r\nQUIT\r\n").await;
-    let info = client.end().await;
+    let info = client.read_until_closed().await;
     for line in ["redis_version:7.2.0", "loading:0", "role:master"] {
-        assert!(info.lines().any(|said| said == line), "{info}");
+        assert!(info.lines().any(|field| field == line), "{info}");
     }
     running.stop().await;
 }
 
 #[tokio::test]
-async fn a_client_that_asks_again_after_a_timeout_gets_another_id() {
+async fn retried_request_gets_a_new_id() {
     let (running, mut impatient) = start(Options::default()).await;
     impatient.send("INCR orders\r\n").await;
     let mut again = Client::new(&running).await;
     again.send("INCR orders\r\n").await;
-    // The answer that the client did not wait for.
+    // Also read the reply that the first client gave up on.
     let (late, second) = (impatient.line().await, again.line().await);
     assert_ne!(late, second);
     running.stop().await;
 }
 
-/// It was told to create the sequence, which would have given ids that `orders` had given.
+/// A hint to create a sequence with the view's name would lead to duplicate IDs.
 #[tokio::test]
-async fn who_asks_for_a_view_is_sent_to_its_sequence() {
+async fn request_for_a_view_points_to_its_sequence() {
     let options = Options { views: vec![orders_seq()], ..Options::default() };
     let (running, mut client) = start(options).await;
     for line in ["INCR orders_seq", "INCRBY orders_seq 10", "GET orders_seq"] {
-        client.problem(line, "ERR `orders_seq` is a view of `orders`, for PostgreSQL").await;
+        client.expect_error(line, "ERR `orders_seq` is a view of `orders`, for PostgreSQL").await;
     }
-    client.ask("INCR orders", ":1\r\n").await;
+    client.exchange("INCR orders", ":1\r\n").await;
     running.stop().await;
 }

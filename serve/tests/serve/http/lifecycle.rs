@@ -1,4 +1,4 @@
-//! Probes, and how a server ends.
+//! Health probes and shutdown.
 
 use std::time::Duration;
 
@@ -9,13 +9,13 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 
-use super::{Answer, ask};
-use crate::Running;
+use super::{Response, fetch};
+use crate::TestServer;
 
-/// Readiness stayed up after SIGTERM, and balancers went on sending clients.
+/// Load balancers keep sending clients to a stopping server unless its readiness probe fails.
 #[tokio::test]
-async fn a_server_that_was_told_to_stop_is_not_ready_and_gives_ids_all_the_same() {
-    let running = Running::start(Options::default()).await;
+async fn draining_server_is_not_ready_but_still_issues_ids() {
+    let running = TestServer::start(Options::default()).await;
     let options = Options {
         http: "127.0.0.1:0".parse().ok(),
         linger: Duration::from_secs(3600),
@@ -27,27 +27,31 @@ async fn a_server_that_was_told_to_stop_is_not_ready_and_gives_ids_all_the_same(
     let server = tokio::spawn(server.run(async {
         let _ = stopped.await;
     }));
-    while ask(http, "GET /readyz", "").await.status != 200 {
+    while fetch(http, "GET /readyz", "").await.status != 200 {
         tokio::task::yield_now().await;
     }
     drop(stop);
-    while ask(http, "GET /readyz", "").await.status != 503 {
+    while fetch(http, "GET /readyz", "").await.status != 503 {
         tokio::task::yield_now().await;
     }
     let mut client = TcpStream::connect(http).await.unwrap();
     client.write_all(b"POST /v1/sequences/orders/ids HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
     let mut text = String::new();
     client.read_to_string(&mut text).await.unwrap();
-    let answer = Answer::parse(&text);
-    assert_eq!((answer.status, answer.header("connection")), (200, Some("close")), "{answer:?}");
-    assert_eq!(ask(http, "GET /healthz", "").await.status, 200);
+    let response = Response::parse(&text);
+    assert_eq!(
+        (response.status, response.header("connection")),
+        (200, Some("close")),
+        "{response:?}"
+    );
+    assert_eq!(fetch(http, "GET /healthz", "").await.status, 200);
     server.abort();
     running.stop().await;
 }
 
 #[tokio::test]
-async fn an_idle_connection_ends_with_the_server() {
-    let running = Running::start(Options::default()).await;
+async fn shutdown_closes_idle_connections() {
+    let running = TestServer::start(Options::default()).await;
     let mut fresh = TcpStream::connect(running.http).await.unwrap();
     let mut used = TcpStream::connect(running.http).await.unwrap();
     used.write_all(b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
@@ -60,38 +64,39 @@ async fn an_idle_connection_ends_with_the_server() {
 }
 
 #[tokio::test]
-async fn readiness_goes_when_all_sequences_have_stopped() {
+async fn readiness_fails_when_all_sequences_have_stopped() {
     let memory = MemoryStore::new();
-    let running = Running::over(StoreHandle::new(memory.clone()), Options::default()).await;
+    let running =
+        TestServer::with_store(StoreHandle::new(memory.clone()), Options::default()).await;
     let post = "POST /v1/sequences/orders/ids";
-    assert_eq!(ask(running.http, post, "").await.status, 200);
+    assert_eq!(fetch(running.http, post, "").await.status, 200);
     let orders: SequenceName = "orders".parse().unwrap();
     memory.tamper(&orders, None);
-    // The buffer is still there; the store is asked when it ends.
+    // The missing row is only noticed at the next reservation.
     let stopped = loop {
-        let answer = ask(running.http, &format!("{post}?count=1000"), "").await;
-        if answer.status != 200 {
-            break answer;
+        let response = fetch(running.http, &format!("{post}?count=1000"), "").await;
+        if response.status != 200 {
+            break response;
         }
     };
     assert_eq!(stopped.status, 500, "{stopped:?}");
-    let ready = ask(running.http, "GET /readyz", "").await;
+    let ready = fetch(running.http, "GET /readyz", "").await;
     assert_eq!(ready.status, 503);
     assert!(ready.problem().contains("all sequences have stopped"));
-    assert_eq!(ask(running.http, "GET /healthz", "").await.status, 200);
+    assert_eq!(fetch(running.http, "GET /healthz", "").await.status, 200);
     running.stop().await;
 }
 
-/// A probe that a full server fails would have it restarted.
+/// A failed liveness probe would get a busy server restarted.
 #[tokio::test]
-async fn a_full_server_says_so_and_is_alive() {
-    let running = Running::start(Options { connections: 1, ..Options::default() }).await;
+async fn probes_succeed_at_the_connection_limit() {
+    let running = TestServer::start(Options { connections: 1, ..Options::default() }).await;
     let mut first = TcpStream::connect(running.http).await.unwrap();
     first.write_all(b"GET /healthz HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
     assert!(first.read(&mut [0; 1000]).await.unwrap() > 0);
-    let refused = ask(running.http, "POST /v1/sequences/orders/ids", "").await;
+    let refused = fetch(running.http, "POST /v1/sequences/orders/ids", "").await;
     assert_eq!((refused.status, refused.header("retry-after")), (503, Some("1")));
-    assert_eq!(ask(running.http, "GET /healthz", "").await.status, 200);
+    assert_eq!(fetch(running.http, "GET /healthz", "").await.status, 200);
     drop(first);
     running.stop().await;
 }

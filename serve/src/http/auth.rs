@@ -1,31 +1,31 @@
-//! Who is answered.
+//! HTTP authentication and cross-origin request checks.
 
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use hyper::StatusCode;
 use hyper::header::{AUTHORIZATION, HOST, HeaderMap, ORIGIN};
 
-use super::answer::Problem;
+use super::response::HttpError;
 use crate::password::Password;
 
 /// Refuses whoever does not know the password, if there is one.
-pub(super) fn check(password: Option<&Password>, headers: &HeaderMap) -> Result<(), Problem> {
+pub(super) fn check(password: Option<&Password>, headers: &HeaderMap) -> Result<(), HttpError> {
     let Some(password) = password else { return Ok(()) };
     let Some(header) = headers.get(AUTHORIZATION) else {
-        return Err(Problem::no_password("this server wants a password").hint(
+        return Err(HttpError::unauthorized("this server wants a password").hint(
             "`Authorization: Bearer PASSWORD`, or Basic with any user: `curl -u :PASSWORD`",
         ));
     };
-    match given(header.as_bytes()) {
-        Some(given) if password.is(&given) => Ok(()),
-        _ => Err(Problem::no_password("the password is wrong")),
+    match credentials(header.as_bytes()) {
+        Some(credentials) if password.is(&credentials) => Ok(()),
+        _ => Err(HttpError::unauthorized("the password is wrong")),
     }
 }
 
-/// The password in an `Authorization` header.
-pub(super) fn given(header: &[u8]) -> Option<Vec<u8>> {
-    let blank = header.iter().position(|byte| *byte == b' ')?;
-    let (scheme, rest) = header.split_at(blank);
+/// Extracts the password from an `Authorization` header.
+pub(super) fn credentials(header: &[u8]) -> Option<Vec<u8>> {
+    let space = header.iter().position(|byte| *byte == b' ')?;
+    let (scheme, rest) = header.split_at(space);
     let rest = rest.trim_ascii();
     if scheme.eq_ignore_ascii_case(b"Bearer") {
         return Some(rest.to_vec());
@@ -38,15 +38,16 @@ pub(super) fn given(header: &[u8]) -> Option<Vec<u8>> {
     Some(decoded[colon + 1..].to_vec())
 }
 
-/// Refuses what a page of another site makes a browser send, with the password that the browser keeps.
-pub(super) fn check_origin(headers: &HeaderMap) -> Result<(), Problem> {
+/// Refuses what a page of another site makes a browser send, with the password that the browser
+/// keeps.
+pub(super) fn check_origin(headers: &HeaderMap) -> Result<(), HttpError> {
     let Some(origin) = headers.get(ORIGIN) else { return Ok(()) };
     let origin = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
     let host = headers.get(HOST).and_then(|host| host.to_str().ok());
     if origin.is_some_and(|(_, origin)| Some(origin) == host) {
         return Ok(());
     }
-    Err(Problem::new(StatusCode::FORBIDDEN, "a page of another site asks for ids")
+    Err(HttpError::new(StatusCode::FORBIDDEN, "a page of another site asks for ids")
         .hint("ask from a program, not from a browser: one click there could use up a sequence"))
 }
 
@@ -57,25 +58,25 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_password_comes_as_bearer_or_as_basic_with_any_user() {
+    fn parses_bearer_and_basic_credentials() {
         for header in ["Bearer a:b", "bearer  a:b ", "Basic OmE6Yg==", "basic eDphOmI="] {
-            assert_eq!(given(header.as_bytes()).unwrap(), b"a:b", "{header}");
+            assert_eq!(credentials(header.as_bytes()).unwrap(), b"a:b", "{header}");
         }
         for header in ["", "Bearer", "Basic a:b", "Basic YQ==", "Digest a:b"] {
-            assert_eq!(given(header.as_bytes()), None, "{header}");
+            assert_eq!(credentials(header.as_bytes()), None, "{header}");
         }
     }
 
     proptest! {
         #[test]
-        fn any_password_is_read_back(user in "[^:]{0,9}", password in ".{0,40}") {
+        fn basic_credentials_round_trip(user in "[^:]{0,9}", password in ".{0,40}") {
             let basic = format!("Basic {}", BASE64_STANDARD.encode(format!("{user}:{password}")));
-            prop_assert_eq!(given(basic.as_bytes()), Some(password.into_bytes()));
+            prop_assert_eq!(credentials(basic.as_bytes()), Some(password.into_bytes()));
         }
 
         #[test]
-        fn no_header_breaks_it(header in prop::collection::vec(any::<u8>(), 0..60)) {
-            let _ = given(&header);
+        fn arbitrary_headers_do_not_panic(header in prop::collection::vec(any::<u8>(), 0..60)) {
+            let _ = credentials(&header);
         }
     }
 }

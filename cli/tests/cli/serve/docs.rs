@@ -1,6 +1,4 @@
-//! What docs/serve.md shows to operators. `cargo xtask clients` runs its examples for programs.
-
-use std::process::Command;
+//! Runs the operator examples in docs/serve.md. `cargo xtask clients` runs the client examples.
 
 use super::Served;
 use super::start_and_stop;
@@ -16,23 +14,18 @@ fn live_a_column_takes_its_default_from_the_server() {
     database.run("CREATE TABLE orders (id bigint PRIMARY KEY)");
     let (_, rest) = PAGE.split_once("```sql\n").unwrap();
     let (code, _) = rest.split_once("```").unwrap();
-    database.run(&served.at_its_ports(code));
+    database.run(&served.substitute_ports(code));
     let insert = "INSERT INTO orders VALUES (DEFAULT), (DEFAULT) RETURNING id";
     assert_eq!(database.session().ids(insert), [1, 2]);
 }
 
 #[test]
-fn the_servers_of_the_page_start() {
+fn documented_server_commands_start() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders"]);
     env.write("serve-password", "secret\n");
-    let certificate = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=localhost \
-        -keyout key.pem -out cert.pem";
-    let openssl = Command::new("openssl")
-        .args(certificate.split_whitespace())
-        .current_dir(env.path(""))
-        .output();
-    assert!(openssl.unwrap().status.success());
+    env.write("cert.pem", include_str!("../../../../serve/tests/serve/tls/certificate.pem"));
+    env.write("key.pem", include_str!("../../../../serve/tests/serve/tls/key.pem"));
     let servers = PAGE.lines().filter_map(|line| line.strip_prefix("lseq "));
     let count = servers.map(|options| start_and_stop(&env, options.split(' '))).count();
     assert_eq!(count, 2);

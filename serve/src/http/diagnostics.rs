@@ -1,0 +1,48 @@
+//! A cached `lseq doctor` report for the status page.
+
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use lamport_seq::__private::lock;
+use lamport_seq::StoreHandle;
+use lamport_seq_doctor::{Options, Report, examine};
+use serde_json::{Value, json};
+use tokio::time::Instant;
+
+/// How long a report is cached. Producing one queries every node.
+const CACHE_TTL: Duration = Duration::from_secs(600);
+
+/// The latest report, refreshed in the background.
+#[derive(Clone, Default)]
+pub(super) struct Diagnostics(Arc<Mutex<Cached>>);
+
+#[derive(Default)]
+struct Cached {
+    started: Option<Instant>,
+    report: Option<(Instant, Report)>,
+}
+
+impl Diagnostics {
+    /// Returns the cached report, or `null` if there is none yet. Starts a refresh if it is stale.
+    pub(super) fn render(&self, store: &StoreHandle) -> Value {
+        let mut last = lock(&self.0);
+        if last.started.is_none_or(|started| started.elapsed() >= CACHE_TTL) {
+            last.started = Some(Instant::now());
+            tokio::spawn(self.clone().examine(store.clone()));
+        }
+        last.report.as_ref().map_or(Value::Null, |(at, report)| {
+            json!({
+                "seconds_ago": at.elapsed().as_secs(),
+                "verdict": report.verdict().to_string(),
+                "findings": report.findings,
+            })
+        })
+    }
+
+    async fn examine(self, store: StoreHandle) {
+        match examine(&store, Options::default()).await {
+            Ok(report) => lock(&self.0).report = Some((Instant::now(), report)),
+            Err(error) => tracing::warn!(%error, "store diagnostics failed"),
+        }
+    }
+}

@@ -1,0 +1,63 @@
+//! Protocol-independent allocation errors.
+
+use lamport_seq::{Error, SequenceName};
+
+/// A failed allocation or lookup. No ID was issued.
+#[derive(Clone, Debug, thiserror::Error)]
+pub(crate) enum AllocError {
+    /// The requested count is invalid.
+    #[error("{0}")]
+    Count(String),
+    #[error("this server does not serve `{0}`: it is not listed in `--only`")]
+    NotServed(SequenceName),
+    /// A Redis or HTTP client requested a block view, and would mistake the result for one ID.
+    #[error("`{name}` is a view of `{sequence}`, for PostgreSQL clients only; use `{sequence}`")]
+    View { name: SequenceName, sequence: SequenceName },
+    /// A view has the name of a sequence, whose clients would receive duplicate IDs.
+    #[error("`{name}` is a sequence and cannot also be a view of `{sequence}`; rename the view")]
+    NameTaken { name: SequenceName, sequence: SequenceName },
+    #[error(transparent)]
+    Ids(#[from] Error),
+}
+
+/// The error categories that each protocol maps to its own codes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum ErrorKind {
+    /// The sequence does not exist or is not served.
+    NotFound,
+    /// The request is for zero or too many IDs.
+    Count,
+    /// Fewer IDs remain than were requested.
+    Exhausted,
+    /// A temporary failure, such as a store outage with no IDs buffered. A retry may succeed.
+    Unavailable,
+    /// An operator must act: the sequence has stopped, the store rejects requests, or the server is
+    /// misconfigured.
+    Stopped,
+}
+
+impl AllocError {
+    pub(crate) fn kind(&self) -> ErrorKind {
+        match self {
+            Self::Count(_) | Self::Ids(Error::JumpTooFar { .. }) => ErrorKind::Count,
+            Self::NotServed(_)
+            | Self::View { .. }
+            | Self::Ids(Error::InvalidName(_) | Error::NotFound { .. }) => ErrorKind::NotFound,
+            Self::Ids(error) if error.is_exhausted() => ErrorKind::Exhausted,
+            Self::Ids(error) if error.is_retryable() || error.is_unknown() => {
+                ErrorKind::Unavailable
+            }
+            Self::NameTaken { .. } | Self::Ids(_) => ErrorKind::Stopped,
+        }
+    }
+
+    /// Returns the suggested fix, if there is one.
+    pub(crate) fn hint(&self) -> Option<String> {
+        let Self::Ids(error) = self else { return None };
+        let is_unavailable = self.kind() == ErrorKind::Unavailable;
+        error.hint().or_else(|| {
+            is_unavailable
+                .then(|| "try again, or run `lseq doctor` to diagnose the store".to_owned())
+        })
+    }
+}
