@@ -89,7 +89,7 @@ impl Plan {
     }
 
     /// Returns the records whose plan entries have been removed.
-    pub(crate) fn without_line(&self) -> impl Iterator<Item = (&str, &SeedRecord)> {
+    pub(crate) fn orphaned_records(&self) -> impl Iterator<Item = (&str, &SeedRecord)> {
         let planned: BTreeSet<&str> =
             self.sequences.iter().map(|planned| planned.name.as_str()).collect();
         let seeded = self.seeded.iter().flat_map(|seeded| &seeded.sequences);
@@ -126,7 +126,7 @@ impl Plan {
             return Ok(());
         }
         let start = planned.definition.start_value();
-        match self.without_line().find(|(_, record)| record.start(planned) == Some(start)) {
+        match self.orphaned_records().find(|(_, record)| record.start(planned) == Some(start)) {
             Some((former, _)) => Err(format!(
                 "this plan was seeded with `{former}`, which has the same start and no longer \
                  has an entry: if you renamed it, restore the name to avoid duplicate IDs; \

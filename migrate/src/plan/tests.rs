@@ -131,5 +131,5 @@ fn seed_records_of_a_large_plan_are_checked() {
     for planned in &plan.sequences {
         plan.check_seed_record(planned, Some("7")).unwrap();
     }
-    assert_eq!(plan.without_line().count(), 0);
+    assert_eq!(plan.orphaned_records().count(), 0);
 }

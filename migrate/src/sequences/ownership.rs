@@ -78,7 +78,7 @@ impl Sequences {
     /// their fences.
     pub(crate) async fn orphaned(&self, plan: &Plan) -> Vec<Problem> {
         let mut problems = Vec::new();
-        for (name, record) in plan.without_line() {
+        for (name, record) in plan.orphaned_records() {
             let Ok(name) = SequenceName::new(name) else { continue };
             match StoredSequence::get(&self.catalog(), &name).await {
                 Ok(stored) if stored.info.retired || !record.matches(&stored.identity) => {}
@@ -176,8 +176,8 @@ pub(crate) async fn check_ownership(
         Some(Ok(stored)) if is_owned(plan, planned, stored) => Ok(()),
         Some(Ok(stored)) => {
             let (last, value) = (planned.last_of_source(), stored.info.timestamp.value);
-            let line = planned.direction().furthest(last, value);
-            let is_limited = is_limited(planned, line, source).await;
+            let boundary = planned.direction().furthest(last, value);
+            let is_limited = is_limited(planned, boundary, source).await;
             if let Some(start) = plan.start_of(planned, &stored.identity).filter(|_| is_limited) {
                 return Err(format!(
                     "the sequence was seeded and fenced to start at {start}, and the plan was \
@@ -283,8 +283,8 @@ fn check_adoptable(
 
 /// Returns whether the source has a fence at or before `boundary`. PostgreSQL fences are detected
 /// at any position.
-async fn is_limited(planned: &Planned, line: i64, source: &mut Source) -> bool {
-    let reopen = Limit::Reopen { last: planned.direction().before_all(), line };
+async fn is_limited(planned: &Planned, boundary: i64, source: &mut Source) -> bool {
+    let reopen = Limit::Reopen { last: planned.direction().before_all(), boundary };
     let statements = source.statements(&planned.supply, planned.fence, reopen).await;
     statements.is_ok_and(|statements| !statements.is_empty())
 }
@@ -292,9 +292,9 @@ async fn is_limited(planned: &Planned, line: i64, source: &mut Source) -> bool {
 /// Returns whether the source is fenced exactly at this entry's boundary, as it is when a lost plan
 /// is rewritten.
 async fn is_fenced_at_boundary(planned: &Planned, source: &mut Source) -> bool {
-    let line = planned.last_of_source();
-    let nearer = line.saturating_sub(planned.direction().unit());
-    source.holds(&planned.supply, planned.fence, Limit::Fence(line)).await
+    let boundary = planned.last_of_source();
+    let nearer = boundary.saturating_sub(planned.direction().unit());
+    source.holds(&planned.supply, planned.fence, Limit::Fence(boundary)).await
         && !source.holds(&planned.supply, planned.fence, Limit::Fence(nearer)).await
 }
 

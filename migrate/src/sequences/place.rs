@@ -131,7 +131,7 @@ pub(crate) fn is_missing(error: &Error) -> bool {
 }
 
 fn check_definition(found: &SequenceInfo, wanted: &Definition) -> Result<(), Error> {
-    if fits(&found.definition, wanted) {
+    if is_compatible(&found.definition, wanted) {
         return Ok(());
     }
     let sequence = found.name.clone();
@@ -139,7 +139,7 @@ fn check_definition(found: &SequenceInfo, wanted: &Definition) -> Result<(), Err
 }
 
 /// Returns whether `found` has the increment of `wanted` and ends within its bounds.
-pub(crate) fn fits(found: &Definition, wanted: &Definition) -> bool {
+pub(crate) fn is_compatible(found: &Definition, wanted: &Definition) -> bool {
     let ends_within = if wanted.increment_by() > 0 {
         found.max_value() <= wanted.max_value()
     } else {
@@ -161,10 +161,13 @@ mod tests {
         };
         let end = i32::MIN.into();
         let descending = definition(2_000_000_000, -1, end, 2_000_000_000);
-        assert!(fits(&descending, &definition(1_990_000_000, -1, end, 1_990_000_000)));
-        assert!(!fits(&descending, &definition(1_990_000_000, -1, -30_000, 1_990_000_000)));
+        assert!(is_compatible(&descending, &definition(1_990_000_000, -1, end, 1_990_000_000)));
+        assert!(!is_compatible(
+            &descending,
+            &definition(1_990_000_000, -1, -30_000, 1_990_000_000)
+        ));
         let ascending = definition(-50, 1, -50, 100);
-        assert!(fits(&ascending, &definition(7, 1, 1, 100)));
-        assert!(!fits(&ascending, &definition(7, 1, 1, 99)));
+        assert!(is_compatible(&ascending, &definition(7, 1, 1, 100)));
+        assert!(!is_compatible(&ascending, &definition(7, 1, 1, 99)));
     }
 }

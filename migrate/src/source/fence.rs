@@ -141,7 +141,7 @@ pub(super) struct Table {
 pub(super) trait Dialect {
     /// Returns statements that fail if the table has an ID beyond `last`. IDs beyond `boundary`
     /// came from the target and are ignored.
-    fn check(&self, last: i64, line: Option<i64>) -> Vec<String>;
+    fn check(&self, last: i64, boundary: Option<i64>) -> Vec<String>;
     /// Returns a statement that fails if the counter is beyond `last`.
     fn check_counter(&self, last: i64) -> String;
     fn create(&self, trigger: &FenceTrigger) -> Vec<String>;
@@ -181,7 +181,7 @@ impl Table {
         dialect: &dyn Dialect,
     ) -> Vec<String> {
         let (rejects, last) = match (fence, limit) {
-            (_, Limit::Reopen { last, line }) => return self.reopen(last, line, dialect),
+            (_, Limit::Reopen { last, boundary }) => return self.reopen(last, boundary, dialect),
             // Repairing the fence of a closed table must keep it closed.
             (Fence::Counter, Limit::Fence(last)) if self.triggers.closed_boundary().is_some() => {
                 (Rejects::MissingId, last)
@@ -213,13 +213,14 @@ impl Table {
             return if leftovers.is_empty() { leftovers } else { dialect.exclusively(leftovers) };
         }
         let new = FenceTrigger::new(&format!("{marker}{table}"), rejects, last);
-        let line = self.triggers.closed_boundary().filter(|_| rejects != Rejects::BeyondBoundary);
+        let boundary =
+            self.triggers.closed_boundary().filter(|_| rejects != Rejects::BeyondBoundary);
         let (same, old): (Vec<_>, Vec<_>) = self
             .triggers
             .main
             .iter()
             .partition(|trigger| trigger.name.eq_ignore_ascii_case(&new.name));
-        let mut statements = dialect.check(last, line);
+        let mut statements = dialect.check(last, boundary);
         // Rows may have been inserted and deleted since the last read. Skip the check on a fenced
         // table, where rejected rows also advance the counter.
         if fence == Fence::Counter && self.triggers.main.is_empty() && self.counter.is_some() {
@@ -235,14 +236,14 @@ impl Table {
 
     /// Advances the counter to `last` and drops the fence. Triggers beyond `boundary` belong to a
     /// later plan and are kept.
-    fn reopen(&self, last: i64, line: i64, dialect: &dyn Dialect) -> Vec<String> {
+    fn reopen(&self, last: i64, boundary: i64, dialect: &dyn Dialect) -> Vec<String> {
         let mut statements = match self.counter {
             Some(counter) if counter < last => dialect.advance(last),
             _ => Vec::new(),
         };
         let main = self.triggers.main.iter().map(|trigger| (&trigger.name, trigger.last));
         let helpers = self.triggers.helpers.iter().map(|(name, last)| (name, *last));
-        let own = main.chain(helpers).filter(|(_, own)| *own <= line || *own == NO_BOUNDARY);
+        let own = main.chain(helpers).filter(|(_, own)| *own <= boundary || *own == NO_BOUNDARY);
         statements.extend(own.map(|(name, _)| dialect.drop(name)));
         statements.extend(dialect.drop_strays());
         if statements.is_empty() { statements } else { dialect.exclusively(statements) }
@@ -268,8 +269,8 @@ mod tests {
     struct TestDialect;
 
     impl Dialect for TestDialect {
-        fn check(&self, last: i64, line: Option<i64>) -> Vec<String> {
-            vec![format!("check {last} {line:?}")]
+        fn check(&self, last: i64, boundary: Option<i64>) -> Vec<String> {
+            vec![format!("check {last} {boundary:?}")]
         }
         fn check_counter(&self, last: i64) -> String {
             format!("check counter {last}")
@@ -308,8 +309,8 @@ mod tests {
             ["check 50 None", "check counter 50", "create lseq_fence_50_t"]
         );
         assert_eq!(statements(&unfenced, Limit::Close(50))[2], "create lseq_closed_50_t");
-        assert_eq!(statements(&unfenced, Limit::Reopen { last: 50, line: 50 }), ["raise 50"]);
-        assert_eq!(statements(&unfenced, Limit::Reopen { last: 7, line: 50 }), [""; 0]);
+        assert_eq!(statements(&unfenced, Limit::Reopen { last: 50, boundary: 50 }), ["raise 50"]);
+        assert_eq!(statements(&unfenced, Limit::Reopen { last: 7, boundary: 50 }), [""; 0]);
         let fenced = table(&["lseq_fence_50_t"], Some(60), Some(7));
         assert_eq!(fenced.reading().counter, Some(50), "the reading is capped at the fence");
         assert_eq!(statements(&fenced, Limit::Fence(50)), [""; 0]);
@@ -323,7 +324,7 @@ mod tests {
             ["check 50 None", "create lseq_closed_50_t", "drop lseq_fence_50_t"]
         );
         assert_eq!(
-            statements(&fenced, Limit::Reopen { last: 90, line: 50 }),
+            statements(&fenced, Limit::Reopen { last: 90, boundary: 50 }),
             ["raise 90", "drop lseq_fence_50_t"]
         );
         let closed = table(&["lseq_closed_50_t"], Some(7), Some(7));
@@ -339,7 +340,7 @@ mod tests {
             let leftovers = ["drop lseq_fence_50_t", "drop lseq_early_50_t.id"];
             assert_eq!(statements(&half_closed, limit), leftovers);
         }
-        let rollback = Limit::Reopen { last: 7, line: 50 };
+        let rollback = Limit::Reopen { last: 7, boundary: 50 };
         let half_open = table(&["lseq_moves_50_t.id"], Some(7), Some(7));
         assert_eq!(statements(&half_open, rollback), ["drop lseq_moves_50_t.id"]);
         let of_a_later_plan = table(&["lseq_fence_90_t", "lseq_moves_90_t.id"], Some(7), Some(7));
@@ -359,7 +360,7 @@ mod tests {
     fn application_triggers_are_not_mistaken_for_fences() {
         let own = table(&["lseq_fence_mine", "LSEQxfence_7_t"], Some(7), Some(7));
         assert_eq!(statements(&own, Limit::Fence(50))[2..], ["create lseq_fence_50_t"]);
-        assert_eq!(statements(&own, Limit::Reopen { last: 7, line: 50 }), [""; 0]);
+        assert_eq!(statements(&own, Limit::Reopen { last: 7, boundary: 50 }), [""; 0]);
     }
 
     #[test]

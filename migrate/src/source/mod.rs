@@ -224,8 +224,8 @@ pub(crate) enum Limit {
     Fence(i64),
     /// Keep this boundary, and stop issuing IDs altogether.
     Close(i64),
-    /// Resume after `last`, removing any fence at or before the boundary `line`.
-    Reopen { last: i64, line: i64 },
+    /// Resume after `last`, removing any fence at or before the boundary `boundary`.
+    Reopen { last: i64, boundary: i64 },
 }
 
 /// Identifies the database that a plan belongs to.

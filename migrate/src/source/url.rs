@@ -89,13 +89,13 @@ fn invalid(problem: impl Into<String>) -> Error {
 
 /// Splits a URL into its lowercase scheme and the rest, trimming the quotes and whitespace that
 /// `.env` files leave. The name of an existing file is used verbatim.
-fn split(given: &str) -> Result<(String, &str), Error> {
-    if let Some((kind @ ("sqlite" | "csv"), file)) = given.split_once(':')
+fn split(input: &str) -> Result<(String, &str), Error> {
+    if let Some((kind @ ("sqlite" | "csv"), file)) = input.split_once(':')
         && Path::new(file).exists()
     {
         return Ok((kind.to_owned(), file));
     }
-    let url = text::value(given).map_err(|why| invalid(format!("the source's URL {why}")))?;
+    let url = text::value(input).map_err(|why| invalid(format!("the source URL {why}")))?;
     let (kind, rest) = url.split_once(':').unwrap_or_default();
     Ok((kind.to_ascii_lowercase(), rest))
 }
@@ -114,17 +114,20 @@ mod tests {
 
     #[test]
     fn url_case_quotes_and_trailing_slashes_are_normalized() {
-        for (given, kind, url) in [
+        for (input, kind, url) in [
             ("\"Postgres://shop@db1/shop/\"\r", "postgres", "postgres://shop@db1/shop"),
             ("mariadb://db1/shop/?charset=utf8", "mariadb", "mariadb://db1/shop?charset=utf8"),
             ("CSV:nowhere.csv\r\n", "csv", "csv:nowhere.csv"),
         ] {
-            let (found, rest) = split(given).unwrap();
+            let (found, rest) = split(input).unwrap();
             assert_eq!((found.as_str(), server_url(kind, rest).as_str()), (kind, url));
         }
-        for (given, why) in [("postgres://db1/${SHOP}", "a variable"), ("csv:a\u{200b}", "200b")] {
-            let error = split(given).unwrap_err().to_string();
-            assert!(error.starts_with("the source's URL holds ") && error.contains(why), "{error}");
+        for (input, why) in [("postgres://db1/${SHOP}", "variable"), ("csv:a\u{200b}", "200b")] {
+            let error = split(input).unwrap_err().to_string();
+            assert!(
+                error.starts_with("the source URL contains ") && error.contains(why),
+                "{error}"
+            );
         }
     }
 }

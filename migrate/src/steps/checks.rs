@@ -7,7 +7,7 @@ use lamport_seq::{Error as StoreError, StoreHandle};
 use super::measure::{Measured, measure_plan};
 use crate::error::{Error, ErrorKind, Problem};
 use crate::plan::{Plan, Planned};
-use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, fits};
+use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, is_compatible};
 use crate::source::{Found, Source, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
@@ -176,7 +176,7 @@ fn value(plan: &Plan, planned: &Planned, lookup: Lookup) -> Result<i64, String> 
             --add-to`"
             .to_owned());
     }
-    if !fits(&info.definition, &planned.definition) {
+    if !is_compatible(&info.definition, &planned.definition) {
         return Err(format!(
             "the sequence is defined as {}, but its columns need {}",
             info.definition, planned.definition

@@ -47,17 +47,17 @@ impl Measured {
     /// Discards IDs that the source did not issue: target IDs reserved up to `value`, and counter
     /// values that the table rejected.
     pub(super) fn without_target_ids(self, source: &Source, planned: &Planned, value: i64) -> Self {
-        let (direction, line) = (planned.direction(), planned.last_of_source());
+        let (direction, boundary) = (planned.direction(), planned.last_of_source());
         let is_target_id =
-            |id: &i64| direction.is_beyond(*id, line) && !direction.is_beyond(*id, value);
+            |id: &i64| direction.is_beyond(*id, boundary) && !direction.is_beyond(*id, value);
         // An accepted table has no trigger fence before cutover, so target IDs advance its counter.
         let is_unfenced = planned.accepted.is_some() && !source.limits_counters();
         let source_only = |reading: Reading| match (planned.fence, reading.counter) {
             (Fence::Table, Some(counter)) => {
-                Reading { counter: Some(direction.nearest(counter, line)), ..reading }
+                Reading { counter: Some(direction.nearest(counter, boundary)), ..reading }
             }
             (Fence::Counter, Some(counter)) if is_unfenced => Reading {
-                counter: Some(direction.nearest(counter, line)),
+                counter: Some(direction.nearest(counter, boundary)),
                 stored: reading.stored.filter(|id| !is_target_id(id)),
             },
             // Trust the counter: explicit IDs do not move a PostgreSQL sequence or the reading of a

@@ -126,9 +126,9 @@ async fn has_resumed(
     source: &mut Source,
     info: &SequenceInfo,
 ) -> Result<bool, Error> {
-    let line = Limit::Fence(planned.last_of_source());
+    let boundary = Limit::Fence(planned.last_of_source());
     if is_unused(info) {
-        return Ok(!source.holds(&planned.supply, planned.fence, line).await);
+        return Ok(!source.holds(&planned.supply, planned.fence, boundary).await);
     }
     let reading = source.read(&planned.supply).await?;
     let furthest = reading.counter.or(reading.stored);
@@ -173,7 +173,7 @@ async fn seeded_sequence(
 fn reopen(planned: &Planned, info: &SequenceInfo) -> Limit {
     let last =
         if is_unused(info) { planned.direction().before_all() } else { info.timestamp.value };
-    Limit::Reopen { last, line: planned.last_of_source() }
+    Limit::Reopen { last, boundary: planned.last_of_source() }
 }
 
 /// Requires confirmation for ID generators that this tool cannot advance. `accepted` must contain

@@ -14,7 +14,7 @@ fn planned(live: &Live, tables: usize) -> TestEnv {
         )
     });
     change(&env, &tables.collect::<String>());
-    env.done(&["migrate", "discover", "--head-room", "1000", "-o", "plan.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "1000", "-o", "plan.toml"]);
     env
 }
 

@@ -20,7 +20,7 @@ fn duplicate_csv_rows_are_rejected_by_every_step() {
 
 #[test]
 fn spreadsheet_exports_produce_the_same_plan() {
-    let discover = ["migrate", "discover", "--head-room", "10", "--json"];
+    let discover = ["migrate", "discover", "--headroom", "10", "--json"];
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "\"CSV:columns.csv\"\r");
     env.write("columns.csv", CSV);
     let expected = env.done(&discover);
@@ -39,7 +39,7 @@ fn spreadsheet_exports_produce_the_same_plan() {
 #[test]
 fn seed_preserves_line_endings_and_the_byte_order_mark() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)");
-    env.done(&["migrate", "discover", "--head-room", "10", "-o", "plan.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "10", "-o", "plan.toml"]);
     let plan = env.plan();
     let saved = format!("\u{feff}{}", plan.replace('\n', "\r\n"));
     env.write("plan.toml", &saved);
@@ -79,7 +79,7 @@ fn plan_edits_preserve_comments_in_any_toml_layout() {
         let scope = "[scope] # after [seeded]\nignored = ['main.c.id']\n";
         env.write("plan.toml", &(env.plan() + scope));
         change(&env, "CREATE TABLE b (id INTEGER PRIMARY KEY); CREATE TABLE c (id INT UNIQUE)");
-        env.done(&["migrate", "discover", "--head-room", "5", "--add-to", "plan.toml"]);
+        env.done(&["migrate", "discover", "--headroom", "5", "--add-to", "plan.toml"]);
         env.seed_and_fence();
         assert_eq!(env.done(&["alloc", "b"]), "6\n");
         let plan = env.plan();

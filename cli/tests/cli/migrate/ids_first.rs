@@ -28,7 +28,7 @@ fn sources_postgresql_accepts_target_ids_before_and_after_cutover() {
     assert!(watch.contains("the source is at 3, 10 IDs left"), "{watch}");
     // An ID that the target never reserved fails verification.
     database.run("INSERT INTO orders VALUES (16)");
-    env.refuses(1, "orders: the source has come to 16", &VERIFY);
+    env.refuses(1, "orders: the source has reached 16", &VERIFY);
     database.run("DELETE FROM orders WHERE id = 16");
 
     env.done(&CUTOVER);

@@ -88,7 +88,8 @@ fn assert_fence_resumes(server: &Server) {
     let env = &server.database.env;
     server.kill_halfway(&FENCE);
     let output = env.run(&VERIFY);
-    let unfenced = |table: &&str| output.contains(&format!("error: {table}: nothing keeps"));
+    let unfenced =
+        |table: &&str| output.contains(&format!("error: {table}: the source is not fenced"));
     assert_eq!(TABLES.into_iter().filter(unfenced).collect::<Vec<_>>(), ["t2", "t3", "t4"]);
     let again = env.done(&FENCE);
     assert_eq!(again.matches(": already fenced").count(), 2, "{again}");
@@ -180,7 +181,7 @@ fn sources_killed_mysql_rollback_can_be_resumed() {
 }
 
 fn discover(plan: &str) -> [&str; 6] {
-    ["migrate", "discover", "--head-room", "1000", "-o", plan]
+    ["migrate", "discover", "--headroom", "1000", "-o", plan]
 }
 
 fn read(env: &TestEnv, plan: &str) -> String {

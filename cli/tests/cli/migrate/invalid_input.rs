@@ -146,9 +146,9 @@ fn missing_output_directory_is_reported_before_measuring() {
 #[test]
 fn invalid_option_points_to_the_subcommand_help() {
     let env = TestEnv::embedded();
-    assert_snapshot!(env.run(&["migrate", "discover", "--head-room", "-1"]), @"
+    assert_snapshot!(env.run(&["migrate", "discover", "--headroom", "-1"]), @"
     --- exit 2
-    error: invalid value '-1' for '--head-room <N>': invalid digit found in string
+    error: invalid value '-1' for '--headroom <N>': invalid digit found in string
 
     hint: `lseq migrate discover --help` shows details
     ");
@@ -176,7 +176,7 @@ fn configured_timeout_applies_to_the_source() {
 #[test]
 fn a_configuration_from_a_pipe_is_read_once() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY)").without("LSEQ_STORE");
-    env.done(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
     let seed = ["migrate", "seed", "plan.toml", "--execute", "--config", "/dev/stdin"];
     let mut seed = env.command(&seed).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     seed.stdin.take().unwrap().write_all(b"store = 'sqlite:ids.db'").unwrap();

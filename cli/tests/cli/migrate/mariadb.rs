@@ -69,7 +69,7 @@ fn sources_mysql_discovery_finds_exactly_the_id_columns() {
         database.run(
         "CREATE TABLE plain (id int PRIMARY KEY); CREATE VIEW seen AS SELECT * FROM int_signed_new",
     );
-        let discover = ["migrate", "discover", "--json", "--head-room", "0"];
+        let discover = ["migrate", "discover", "--json", "--headroom", "0"];
         let found = objects(&database.env.done(&discover), "source");
         let mut found: Vec<(String, i64)> = found
             .into_iter()
@@ -120,7 +120,10 @@ fn sources_unsupported_mariadb_objects_are_reported() {
     let output = database.env.run(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
     let output = output.replace(database.name(), "shop");
     assert!(output.starts_with("good: starts at 1000001"), "{output}");
-    assert!(output.contains("shop.beyond.id: 9223372036854775810 is no bigint"), "{output}");
+    assert!(
+        output.contains("shop.beyond.id: 9223372036854775810 is not a valid bigint"),
+        "{output}"
+    );
     assert!(
         output.contains("shop.numbers is a sequence object that no column's default asks"),
         "{output}"
@@ -148,7 +151,7 @@ fn sources_mariadb_keys_without_auto_increment_get_table_fences() {
          CREATE TRIGGER ticks BEFORE INSERT ON clocks FOR EACH ROW SET NEW.id = UUID_SHORT()",
     );
     let env = &database.env;
-    let discovered = env.run(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
+    let discovered = env.run(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
     assert!(discovered.contains("unused is a sequence object that no column's default asks"));
     let plan = env.plan();
     assert_eq!(plan.matches(", fence = \"table\" }").count(), 3, "{plan}");

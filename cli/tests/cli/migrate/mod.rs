@@ -51,13 +51,13 @@ impl TestEnv {
 
     /// Writes `plan.toml` with the given headroom and seeds it.
     fn plan_and_seed(&self, headroom: &str) {
-        self.done(&["migrate", "discover", "--head-room", headroom, "-o", "plan.toml"]);
+        self.done(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
         self.done(&SEED);
     }
 
     /// Writes `plan.toml` with the given headroom, then seeds, fences and verifies it.
     fn plan_and_fence(&self, headroom: &str) {
-        self.done(&["migrate", "discover", "--head-room", headroom, "-o", "plan.toml"]);
+        self.done(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
         self.seed_and_fence();
     }
 

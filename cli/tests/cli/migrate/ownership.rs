@@ -7,7 +7,7 @@ const ORDERS: &str = "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT,
     INSERT INTO orders (x) VALUES (1), (1), (1), (1), (1), (1), (1), (1), (1), (1);";
 
 fn discover(env: &TestEnv, plan: &str) {
-    env.done(&["migrate", "discover", "--head-room", "5", "-o", plan]);
+    env.done(&["migrate", "discover", "--headroom", "5", "-o", plan]);
 }
 
 /// Inserts up to `limit` rows, stopping at the first error, and returns their IDs.
@@ -93,7 +93,7 @@ fn plan_cannot_claim_another_plans_sequence() {
     std::fs::copy(env.path("first.db"), env.path("other.db")).unwrap();
     let other = ["--source", "sqlite:other.db"];
     let step = |arguments: &[&'static str]| [&["migrate"], arguments, &other].concat();
-    env.done(&step(&["discover", "--head-room", "5", "-o", "other.toml"]));
+    env.done(&step(&["discover", "--headroom", "5", "-o", "other.toml"]));
     let seed = step(&["seed", "other.toml", "--execute"]);
     for _ in 0..2 {
         env.refuses(1, "rename the plan entry, for example to `other-orders`", &seed);
@@ -120,7 +120,7 @@ fn interrupted_rollback_blocks_a_new_plan() {
     // Simulate a rollback that was killed after dropping the sequence.
     env.done(&["drop", "orders", "--yes"]);
     env.refuses(1, "orders: the sequence was dropped by a rollback", &SEED);
-    env.done(&["migrate", "discover", "--head-room", "100", "-o", "new.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "100", "-o", "new.toml"]);
     let seed = ["migrate", "seed", "new.toml", "--execute", "--adopt"];
     env.refuses(1, "with the plan that dropped it", &seed);
     env.done(&ROLLBACK);
@@ -137,7 +137,7 @@ fn new_plan_requires_rolling_back_the_old_fence() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
     env.done(&FENCE);
-    env.done(&["migrate", "discover", "--head-room", "100", "-o", "new.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "100", "-o", "new.toml"]);
     let seed = ["migrate", "seed", "new.toml", "--execute", "--adopt"];
     env.refuses(1, "the source is fenced by an earlier plan", &seed);
     env.done(&ROLLBACK);
@@ -176,11 +176,11 @@ fn rolled_back_sequence_can_rejoin_the_plan() {
     let mut issued = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
     env.done(&[&ROLLBACK[..], &["--only", "orders"]].concat());
     issued.extend(insert(&env, 3));
-    env.refuses(1, "have `lseq migrate discover --add-to` draw a new one", &VERIFY);
+    env.refuses(1, "run `lseq migrate discover --add-to`", &VERIFY);
     let plan = env.plan();
     let is_kept = |line: &&str| !line.starts_with("orders = { start_value");
     env.write("plan.toml", &plan.lines().filter(is_kept).collect::<Vec<_>>().join("\n"));
-    env.done(&["migrate", "discover", "--add-to", "plan.toml", "--head-room", "5"]);
+    env.done(&["migrate", "discover", "--add-to", "plan.toml", "--headroom", "5"]);
     env.seed_and_fence();
     issued.extend(insert(&env, 9));
     issued.extend(ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes()));
@@ -196,7 +196,7 @@ fn lost_plan_can_be_rewritten_with_the_same_start() {
     env.done(&["alloc", "orders", "--count", "3"]);
     std::fs::remove_file(env.path("plan.toml")).unwrap();
     discover(&env, "plan.toml");
-    env.done(&["migrate", "discover", "--head-room", "100", "-o", "new.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "100", "-o", "new.toml"]);
     let seed = ["migrate", "seed", "new.toml", "--execute", "--adopt"];
     env.refuses(1, "if that plan is lost, set `start_value = 16`", &seed);
     let new = std::fs::read_to_string(env.path("new.toml")).unwrap();
@@ -224,7 +224,7 @@ fn unseeded_entry_does_not_block_rollback() {
     let env = shop(&format!("{ORDERS} CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT)"));
     discover(&env, "plan.toml");
     change(&env, "INSERT INTO items VALUES (50)");
-    env.refuses(1, "items: the source has come to 50", &SEED);
+    env.refuses(1, "items: the source has reached 50", &SEED);
     env.done(&ROLLBACK);
 }
 
@@ -278,14 +278,14 @@ fn fence_behind_the_source_is_rejected() {
     discover(&env, "plan.toml");
     let plan = env.plan();
     env.write("plan.toml", &plan.replace("columns", "increment_by = 10, columns"));
-    env.refuses(1, "its last id by the plan is 6", &SEED);
+    env.refuses(1, "the plan's boundary is 6", &SEED);
     env.refuses(1, "", &FENCE);
     let descending = plan
         .replace("columns", "increment_by = -1, max_value = 9, columns")
         .replace("start_value = 16", "start_value = 9");
     env.write("plan.toml", &descending);
-    env.refuses(1, "would not go the same way", &SEED);
-    env.refuses(1, "would not go the same way", &FENCE);
+    env.refuses(1, "runs in the opposite direction", &SEED);
+    env.refuses(1, "runs in the opposite direction", &FENCE);
     change(&env, "INSERT INTO orders (x) VALUES (1)");
 }
 
@@ -294,6 +294,6 @@ fn source_without_id_columns_is_rejected() {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
     env.write("columns.csv", "table,column,type,max_id,counter\n");
     let discover = ["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"];
-    env.refuses(1, "nothing in the source takes ids", &discover);
+    env.refuses(1, "no ID columns or counters were found", &discover);
     assert!(!crate::env::exists(&env.path("plan.toml")));
 }

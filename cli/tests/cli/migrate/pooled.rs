@@ -60,10 +60,10 @@ fn sources_standby_requires_the_replica_flag() {
     let database = Database::postgres();
     let env = &database.env;
     database.run("CREATE TABLE orders (id serial PRIMARY KEY)");
-    env.done(&["migrate", "discover", "--head-room", "10", "-o", PLAN]);
+    env.done(&["migrate", "discover", "--headroom", "10", "-o", PLAN]);
     let standby = database.through("LSEQ_TEST_STANDBY");
     let source = without_password(&standby);
-    let discover = ["migrate", "discover", "--head-room", "10", "--source", &source];
+    let discover = ["migrate", "discover", "--headroom", "10", "--source", &source];
     wait_until("the standby has the table", || {
         let output = env.output(&[&discover[..], &["--replica"]].concat());
         let plan = String::from_utf8(output.stdout).unwrap();

@@ -236,7 +236,7 @@ fn sources_postgresql_discovery_finds_exactly_the_id_columns() {
     let columns = sources.filter(|path| path.matches('.').count() == 2).count();
     assert!(columns >= 40, "{columns}");
     let database = populated_database();
-    let discover = ["migrate", "discover", "--json", "--head-room", "0"];
+    let discover = ["migrate", "discover", "--json", "--headroom", "0"];
     let found = objects(&database.env.done(&discover), "source");
     let mut found: Vec<(&str, i64)> = found
         .iter()
@@ -267,15 +267,15 @@ fn sources_a_plan_for_postgresql_is_seeded_and_verified() {
     assert_eq!(env.done(&["alloc", "down"]), "-1000002\n");
     database.run("CREATE TABLE new (id serial PRIMARY KEY); INSERT INTO serial8 VALUES (2000000)");
     let output = env.run(&VERIFY);
-    assert!(output.contains("public.new.id: takes ids, and the plan does not know it"), "{output}");
+    assert!(output.contains("public.new.id: uses IDs but is not in the plan"), "{output}");
     assert!(
         output.contains(
-            "serial8: the source has come to 2000000 in public.serial8.id, and the new side \
+            "serial8: the source has reached 2000000 in public.serial8.id, but the target \
              starts at 1000001"
         ),
         "{output}"
     );
-    assert!(output.contains("error: not right: 2"), "{output}");
+    assert!(output.contains("error: verification failed: 2"), "{output}");
 }
 
 /// pgloader#1180: unreadable or ambiguous columns are reported without blocking the rest.

@@ -8,6 +8,14 @@ const ORDERS: &str = "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT,
      orders (x) VALUES (1);
     CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT)";
 
+fn postgres_with_one_order() -> Database {
+    let database = Database::postgres();
+    database.run("CREATE TABLE orders (id serial PRIMARY KEY, x int)");
+    database.run("INSERT INTO orders (x) VALUES (1)");
+    database
+}
+
+/// Replaces the first `from` in the plan with `to`, and returns the original plan.
 fn edit(env: &TestEnv, from: &str, to: &str) -> String {
     let plan = env.plan();
     let edited = plan.replacen(from, to, 1);
@@ -62,8 +70,8 @@ fn renamed_table_gets_no_second_sequence() {
     let env = shop(ORDERS);
     env.plan_and_fence("2");
     change(&env, "ALTER TABLE orders RENAME TO sales");
-    env.refuses(1, "if it was renamed, write its new names into the line that it had", &VERIFY);
-    let add = ["migrate", "discover", "--head-room", "2", "--add-to", "plan.toml"];
+    env.refuses(1, "if it was renamed, update its plan entry", &VERIFY);
+    let add = ["migrate", "discover", "--headroom", "2", "--add-to", "plan.toml"];
     env.refuses(1, "orders: ", &add);
     edit(&env, "\"orders\", \"id\"", "\"sales\", \"id\"");
     env.done(&FENCE);
@@ -172,7 +180,7 @@ fn sources_rollback_rejects_a_replaced_counter() {
          SELECT setval('wide_id_seq', 2); ALTER TABLE orders RENAME TO narrow; ALTER TABLE wide \
          RENAME TO orders",
     );
-    let advice = "public.orders.id takes its ids from public.wide_id_seq now: write `counter = \
+    let advice = "public.orders.id now takes its IDs from public.wide_id_seq: set `counter = \
          [\"public\", \"wide_id_seq\"]`";
     for step in [&VERIFY[..], &ROLLBACK] {
         env.refuses(1, advice, step);
@@ -186,10 +194,7 @@ fn sources_rollback_rejects_a_replaced_counter() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_rollback_rejects_a_changed_default() {
-    let database = Database::postgres();
-    database.run(
-        "CREATE TABLE orders (id serial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES (1)",
-    );
+    let database = postgres_with_one_order();
     let env = &database.env;
     env.plan_and_fence("5");
     env.done(&["alloc", "orders", "--count", "3"]);
@@ -197,7 +202,7 @@ fn sources_rollback_rejects_a_changed_default() {
         "CREATE FUNCTION next_id() RETURNS int LANGUAGE sql AS 'SELECT max(id) + 1 FROM orders';
          ALTER TABLE orders ALTER id SET DEFAULT next_id()",
     );
-    env.refuses(1, "public.orders.id: its ids are not its counter's values", &ROLLBACK);
+    env.refuses(1, "public.orders.id: a counter fence does not limit its IDs", &ROLLBACK);
     assert_eq!(env.done(&["alloc", "orders"]), "10\n", "the sequence must not be dropped");
 }
 
@@ -205,10 +210,7 @@ fn sources_rollback_rejects_a_changed_default() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_rollback_without_privileges_drops_nothing() {
-    let database = Database::postgres();
-    database.run(
-        "CREATE TABLE orders (id serial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES (1)",
-    );
+    let database = postgres_with_one_order();
     let env = &database.env;
     env.plan_and_fence("5");
     let reader = format!("reader_{}", database.name());
@@ -229,13 +231,10 @@ fn sources_rollback_without_privileges_drops_nothing() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_second_plan_detects_a_fence_at_any_boundary() {
-    let database = Database::postgres();
-    database.run(
-        "CREATE TABLE orders (id serial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES (1)",
-    );
+    let database = postgres_with_one_order();
     let env = &database.env;
     env.plan_and_fence("1000");
-    env.done(&["migrate", "discover", "--head-room", "100", "-o", "second.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "100", "-o", "second.toml"]);
     env.done(&["init", "--store", "sqlite:other.db"]);
     let second = ["migrate", "seed", "second.toml", "--execute", "--store", "sqlite:other.db"];
     env.refuses(1, "the source is already fenced or bounded", &second);
@@ -269,7 +268,7 @@ fn sources_hibernate_entity_and_sequence_share_one_entry() {
          INSERT INTO customer SELECT value, 1 FROM nextval('customer_seq') AS value",
     );
     let env = &database.env;
-    env.done(&["migrate", "discover", "--head-room", "100", "-o", "plan.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "100", "-o", "plan.toml"]);
     let plan = env.plan();
     assert_eq!(plan.matches("start_value = ").count(), 1, "{plan}");
     assert!(plan.contains("counter = [\"public\", \"customer_seq\"]"), "{plan}");

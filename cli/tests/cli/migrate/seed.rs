@@ -12,7 +12,7 @@ CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO items VAL
 /// Creates a SQLite source, its plan and an empty store.
 fn planned(sql: &str) -> TestEnv {
     let env = shop(sql);
-    env.done(&["migrate", "discover", "--head-room", "1000", "-o", "plan.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "1000", "-o", "plan.toml"]);
     env.done(&["init"]);
     env
 }
@@ -24,7 +24,7 @@ fn sequences_start_beyond_the_source() {
     --- exit 1
     error: items: it was not seeded
     error: orders: it was not seeded
-    error: not right: 2
+    error: verification failed: 2
 
     hint: docs/migration.md says how to go on
     ");
@@ -46,9 +46,9 @@ fn sequences_start_beyond_the_source() {
     "#);
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: nothing keeps the source from the ids of the new side: fence it
-    error: orders: nothing keeps the source from the ids of the new side: fence it
-    error: not right: 2
+    error: items: the source is not fenced: fence it
+    error: orders: the source is not fenced: fence it
+    error: verification failed: 2
 
     hint: docs/migration.md says how to go on
     ");
@@ -64,16 +64,16 @@ fn failed_entry_is_reported_and_the_rest_are_seeded() {
     assert_snapshot!(env.run(&SEED), @r#"
     items: created, starts at 1071; the source is at 70 (0 issued since discovery, 1000 left)
     --- exit 1
-    error: orders: the source has come to 7000 in main.orders.id, and the new side starts at 6001: an id may be there twice; if its ids are another table's, name it in `ignored`, and if not, discover again
+    error: orders: the source has reached 7000 in main.orders.id, but the target starts at 6001: an id may be there twice; if its ids are another table's, name it in `ignored`, and if not, discover again
     error: seeding incomplete: 1 problem
 
     hint: fix the errors above and retry; completed work is kept
     "#);
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: nothing keeps the source from the ids of the new side: fence it
+    error: items: the source is not fenced: fence it
     error: orders: it was not seeded
-    error: not right: 2
+    error: verification failed: 2
 
     hint: docs/migration.md says how to go on
     ");
@@ -90,7 +90,7 @@ fn a_sequence_that_is_behind_and_was_used_is_refused() {
     --- exit 1
     error: items: it was not seeded
     error: orders: it stands at 1, and must start at 6001: seed it
-    error: not right: 2
+    error: verification failed: 2
 
     hint: docs/migration.md says how to go on
     ");
@@ -122,7 +122,7 @@ fn incompatible_existing_sequence_is_rejected() {
         "columns.csv",
         "table,column,type,max_id,counter\norders,id,int,41,\nitems,id,int,41,\n",
     );
-    env.done(&["migrate", "discover", "--head-room", "0", "-o", "plan.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "0", "-o", "plan.toml"]);
     env.done(&["create", "orders"]);
     env.done(&["create", "items", "--increment", "-1"]);
     assert_snapshot!(env.run(&SEED), @"
@@ -215,7 +215,7 @@ fn column_missing_from_the_plan_fails_verification() {
     let env = planned(TABLES);
     env.done(&SEED);
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
-    env.refuses(1, "main.late.id: takes ids, and the plan does not know it", &VERIFY);
+    env.refuses(1, "main.late.id: uses IDs but is not in the plan", &VERIFY);
     let plan = env.plan();
     env.write("plan.toml", &plan.replace("ignored = []", "ignored = [\"main.late.id\"]"));
     env.done(&FENCE);
@@ -248,7 +248,7 @@ fn concurrent_seed_runs_recreate_dropped_sequences() {
         env.done(&["alloc", "t7"]);
         env.done(&ROLLBACK);
         std::fs::remove_file(env.path("plan.toml")).unwrap();
-        env.done(&["migrate", "discover", "--head-room", headroom, "-o", "plan.toml"]);
+        env.done(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
         let seed = [&SEED[..], &["--timeout", "60s"]].concat();
         env.run_concurrently(&seed);
         env.done(&FENCE);
@@ -269,4 +269,13 @@ fn killed_seed_can_be_resumed() {
     env.done(&FENCE);
     env.done(&VERIFY);
     assert_eq!(env.done(&["list", "--json"]).lines().count(), 200);
+}
+
+#[test]
+fn head_room_is_an_alias_of_headroom() {
+    let env = shop(TABLES);
+    for flag in ["--headroom", "--head-room"] {
+        let plan = env.done(&["migrate", "discover", flag, "7"]);
+        assert!(plan.contains("start_value = 5008"), "{flag}: {plan}");
+    }
 }

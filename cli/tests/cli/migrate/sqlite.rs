@@ -28,9 +28,9 @@ fn the_source_stops_at_the_fence() {
     let env = seeded("3");
     assert_snapshot!(env.run(&VERIFY), @r#"
     --- exit 1
-    error: old "items: nothing keeps the source from the ids of the new side: fence it
-    error: orders: nothing keeps the source from the ids of the new side: fence it
-    error: not right: 2
+    error: old "items: the source is not fenced: fence it
+    error: orders: the source is not fenced: fence it
+    error: verification failed: 2
 
     hint: docs/migration.md says how to go on
     "#);
@@ -96,7 +96,7 @@ fn no_statement_generates_an_id_beyond_the_boundary() {
         ),
     ] {
         let env = shop(&schema);
-        env.done(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
+        env.done(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
         env.done(&SEED);
         env.done(&FENCE);
         let boundary = env.done(&["alloc", "users"]).trim().parse::<i64>().unwrap() - 1;
@@ -158,7 +158,7 @@ fn recreated_table_can_be_fenced_and_rolled_back() {
          new (id, x) SELECT id, x FROM Orders;
         DROP TABLE Orders; ALTER TABLE new RENAME TO Orders;";
     change(&env, recreate);
-    env.refuses(1, "nothing keeps the source from the ids of the new side", &VERIFY);
+    env.refuses(1, "the source is not fenced", &VERIFY);
     env.done(&FENCE);
     env.done(&VERIFY);
     assert_eq!(env.done(&["alloc", "Orders", "--count", "2"]), "8\n9\n");
@@ -188,7 +188,7 @@ fn source_with_a_hot_journal_is_recovered() {
     for file in ["shop.db", "shop.db-journal"] {
         std::fs::rename(env.path(&format!("left-{file}")), env.path(file)).unwrap();
     }
-    let found = env.done(&["migrate", "discover", "--head-room", "5", "--json"]);
+    let found = env.done(&["migrate", "discover", "--headroom", "5", "--json"]);
     assert!(found.contains("\"furthest\":0"), "{found}");
 }
 
@@ -205,7 +205,7 @@ fn concurrent_fence_runs_all_succeed() {
 #[test]
 fn fence_errors_name_the_table() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
-    env.done(&["migrate", "discover", "--head-room", "3", "-o", "plan.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "3", "-o", "plan.toml"]);
     let plan = env.plan();
     env.write("plan.toml", &plan.replace("\norders = {", "\nsales = {"));
     env.done(&SEED);
@@ -214,7 +214,7 @@ fn fence_errors_name_the_table() {
     let fence = [&FENCE[..6], &["--lock-timeout", "100ms"]].concat();
     env.refuses(1, "sales: main.orders.id: the source is busy", &fence);
     source.execute_batch("INSERT INTO orders VALUES (7); COMMIT").unwrap();
-    env.refuses(1, "sales: the source has come to 7 in main.orders.id, and", &FENCE);
+    env.refuses(1, "sales: the source has reached 7 in main.orders.id, but", &FENCE);
     source.execute_batch("ALTER TABLE orders RENAME TO others").unwrap();
     env.refuses(1, "sales: main.orders.id: cannot read the source: no such table", &FENCE);
 }
@@ -260,7 +260,7 @@ fn cutover_closes_nothing_if_any_check_fails() {
     let output = crate::env::finish(running);
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1));
-    assert!(stderr.contains("main.late.id: takes ids, and the plan does not know it"), "{stderr}");
+    assert!(stderr.contains("main.late.id: uses IDs but is not in the plan"), "{stderr}");
     assert!(stderr.contains("orders: the source issued "), "{stderr}");
     assert!(insert(&env, "orders").is_ok(), "nothing was closed");
 }
@@ -347,7 +347,7 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     // Migrate again with a new plan.
     env.refuses(1, "discover again", &SEED);
     std::fs::remove_file(env.path("plan.toml")).unwrap();
-    env.done(&["migrate", "discover", "--head-room", "1000", "-o", "plan.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "1000", "-o", "plan.toml"]);
     env.refuses(1, "retry with --adopt", &SEED);
     env.done(&[&SEED[..], &["--adopt"]].concat());
     let start = reserved["value"].as_i64().unwrap() + 1 + 1000 + 1;
@@ -377,7 +377,7 @@ fn long_table_names_with_a_common_prefix_are_both_fenced() {
         "CREATE TABLE {name}1 (id INTEGER PRIMARY KEY); CREATE TABLE {name}2 (id INTEGER PRIMARY \
          KEY);"
     ));
-    env.done(&["migrate", "discover", "--head-room", "3", "-o", "plan.toml"]);
+    env.done(&["migrate", "discover", "--headroom", "3", "-o", "plan.toml"]);
     env.seed_and_fence();
 }
 

@@ -331,13 +331,24 @@ mod tests {
     }
 
     proptest! {
+        #![proptest_config(ProptestConfig {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..ProptestConfig::default()
+        })]
+
         #[test]
-        fn corrupted_input_never_yields_an_invented_id(at in 0..PLAIN.len(), with in "[ -~\n\t]{0,2}") {
-            let changed = [&PLAIN[..at], &with, &PLAIN[at..]].concat();
+        fn corrupted_input_never_yields_an_invented_id(
+            at in 0..PLAIN.len(),
+            inserted in "[ -~\n\t]{0,2}",
+        ) {
+            let changed = [&PLAIN[..at], &inserted, &PLAIN[at..]].concat();
             match parse(&changed) {
-                Ok(entries) => for number in entries.iter().flat_map(|entry| [entry.max_id, entry.counter]).flatten() {
-                    prop_assert!(changed.contains(&number.to_string()), "{changed}: {number}");
-                },
+                Ok(entries) => {
+                    let ids = entries.iter().flat_map(|entry| [entry.max_id, entry.counter]);
+                    for id in ids.flatten() {
+                        prop_assert!(changed.contains(&id.to_string()), "{changed}: {id}");
+                    }
+                }
                 Err(problem) => prop_assert!(!problem.contains('\n'), "{problem}"),
             }
         }

@@ -65,7 +65,7 @@ impl<'c> Checks<'c> {
         let local = self.fences.iter().filter(|constraint| !constraint.is_inherited);
         let Some(last) = last else { return local.map(drop).collect() };
         let mut boundaries = self.fences.iter().filter_map(|constraint| constraint.last);
-        if boundaries.any(|line| !direction.is_beyond(line, last)) {
+        if boundaries.any(|boundary| !direction.is_beyond(boundary, last)) {
             return Vec::new();
         }
         // Drop broken fences first, because one may have the name of the new constraint.

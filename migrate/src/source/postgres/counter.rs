@@ -54,7 +54,7 @@ impl State {
         match limit {
             Limit::Fence(last) => self.fence(path, last),
             Limit::Close(last) => self.close(path, last),
-            Limit::Reopen { last, line } => self.reopen(path, last, line),
+            Limit::Reopen { last, boundary } => self.reopen(path, last, boundary),
         }
     }
 
@@ -97,13 +97,13 @@ impl State {
         statements
     }
 
-    fn reopen(&self, path: &str, last: i64, line: i64) -> Vec<String> {
+    fn reopen(&self, path: &str, last: i64, boundary: i64) -> Vec<String> {
         let direction = self.direction();
         let (comment, before) = self.parse_comment();
-        let comment = comment.strip_suffix(&closed_marker(line)).map_or(comment, str::trim_end);
+        let comment = comment.strip_suffix(&closed_marker(boundary)).map_or(comment, str::trim_end);
         // A cycling bound is never a fence.
-        let line = if self.bound.cycles { last } else { direction.furthest(line, last) };
-        let is_limited = !direction.is_beyond(self.bound.end, line);
+        let boundary = if self.bound.cycles { last } else { direction.furthest(boundary, last) };
+        let is_limited = !direction.is_beyond(self.bound.end, boundary);
         let is_behind = self.next().is_none_or(|next| !direction.is_beyond(next, last));
         let mut statements = Vec::new();
         if is_limited || before.is_some() {
@@ -228,9 +228,9 @@ mod tests {
         let fence = state().statements("s", Limit::Fence(50));
         assert_eq!(fence, ["ALTER SEQUENCE s MAXVALUE 50 NO CYCLE", SAVE_BOUND]);
         assert_eq!(ends_at(50).statements("s", Limit::Fence(50)), [""; 0]);
-        assert_eq!(state().statements("s", Limit::Reopen { last: 6, line: 50 }), [""; 0]);
+        assert_eq!(state().statements("s", Limit::Reopen { last: 6, boundary: 50 }), [""; 0]);
         let raise = "SELECT setval('s', greatest(last_value, 60)) FROM s";
-        let rollback = Limit::Reopen { last: 60, line: 50 };
+        let rollback = Limit::Reopen { last: 60, boundary: 50 };
         assert_eq!(ends_at(50).statements("s", rollback), ["ALTER SEQUENCE s NO MAXVALUE", raise]);
         let lock = format!("ALTER SEQUENCE s MAXVALUE {} NO CYCLE", i64::MAX);
         assert_eq!(state().statements("s", rollback), [&lock, raise]);
@@ -239,9 +239,9 @@ mod tests {
     #[test]
     fn cycling_bound_is_not_mistaken_for_a_fence() {
         let cycling = State { bound: Bound { end: 40, cycles: true }, ..state() };
-        let unused = Limit::Reopen { last: i64::MIN, line: 50 };
+        let unused = Limit::Reopen { last: i64::MIN, boundary: 50 };
         assert_eq!(cycling.statements("s", unused), [""; 0]);
-        let rollback = Limit::Reopen { last: 60, line: 50 };
+        let rollback = Limit::Reopen { last: 60, boundary: 50 };
         assert_eq!(cycling.statements("s", rollback)[0], "ALTER SEQUENCE s NO MAXVALUE");
     }
 
@@ -254,7 +254,7 @@ mod tests {
             end_here,
             "a fence must not be saved as the original bound"
         );
-        let unused = Limit::Reopen { last: i64::MIN, line: 50 };
+        let unused = Limit::Reopen { last: i64::MIN, boundary: 50 };
         assert_eq!(ends_at(7).statements("s", close), [""; 0]);
         assert_eq!(ends_at(7).statements("s", Limit::Fence(50)), [""; 0]);
         assert_eq!(ends_at(7).statements("s", unused), ["ALTER SEQUENCE s NO MAXVALUE"]);
@@ -285,10 +285,10 @@ mod tests {
             "the saved bound must not be overwritten"
         );
         assert_eq!(
-            fenced.statements("s", Limit::Reopen { last: i64::MIN, line: 50 }),
+            fenced.statements("s", Limit::Reopen { last: i64::MIN, boundary: 50 }),
             ["ALTER SEQUENCE s MAXVALUE 2000000000 CYCLE", "COMMENT ON SEQUENCE s IS 'it''s ours'"]
         );
-        let beyond = fenced.statements("s", Limit::Reopen { last: 3_000_000_000, line: 50 });
+        let beyond = fenced.statements("s", Limit::Reopen { last: 3_000_000_000, boundary: 50 });
         assert_eq!(beyond[0], "ALTER SEQUENCE s NO MAXVALUE");
     }
 
@@ -301,7 +301,7 @@ mod tests {
         assert_eq!(fence[1], SAVE_BOUND);
         let comment = "[lseq: before the fence NO MAXVALUE]".to_owned();
         let wide = State { comment, ..ends_at(50) };
-        let rollback = wide.statements("s", Limit::Reopen { last: i64::MIN, line: 50 });
+        let rollback = wide.statements("s", Limit::Reopen { last: i64::MIN, boundary: 50 });
         assert_eq!(rollback, ["ALTER SEQUENCE s NO MAXVALUE", "COMMENT ON SEQUENCE s IS ''"]);
     }
 

@@ -52,12 +52,13 @@ pub(super) fn belongs(name: &str, fenced: &str) -> bool {
 }
 
 impl Dialect for SqliteDialect {
-    fn check(&self, last: i64, line: Option<i64>) -> Vec<String> {
+    fn check(&self, last: i64, boundary: Option<i64>) -> Vec<String> {
         if self.is_borrowed {
             return Vec::new();
         }
         let (table, column) = (quoted(&self.table), quoted(&self.column));
-        let until = line.map(|line| format!(" AND {column} <= {line}")).unwrap_or_default();
+        let until =
+            boundary.map(|boundary| format!(" AND {column} <= {boundary}")).unwrap_or_default();
         // An invalid JSON path raises an error that quotes the path.
         vec![format!(
             "SELECT CASE WHEN EXISTS (SELECT 1 FROM {table} WHERE {column} > {last}{until}) \

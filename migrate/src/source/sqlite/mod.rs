@@ -159,7 +159,7 @@ impl Sqlite {
 
     fn table(&self, dialect: &SqliteDialect) -> rusqlite::Result<Table> {
         let triggers = FenceTriggers::new(dialect.triggers.keys().map(String::as_str));
-        let line = triggers.closed_boundary().unwrap_or(i64::MAX);
+        let boundary = triggers.closed_boundary().unwrap_or(i64::MAX);
         let (table, column) = (quoted(&dialect.table), quoted(&dialect.column));
         let sql = format!(
             "SELECT (SELECT max({column}) FROM {table}) AS largest, \
@@ -167,7 +167,7 @@ impl Sqlite {
         );
         let (largest, own) = self
             .connection
-            .query_row(&sql, [line], |row| Ok((row.get("largest")?, row.get("generated")?)))?;
+            .query_row(&sql, [boundary], |row| Ok((row.get("largest")?, row.get("generated")?)))?;
         let counter = self.counter(&dialect.table, &dialect.column)?;
         Ok(Table { triggers, counter, largest, own })
     }
