@@ -98,6 +98,8 @@ impl From<ChangeArgs> for Change {
 
 /// Formats statements for the source's SQL client, with `summary` as a leading comment.
 fn script(summary: &str, source: &mut Source, statements: &[String]) -> String {
+    // A line break in a trigger name would end the comment.
+    let summary = summary.replace(char::is_control, " ");
     let script = source.script(statements);
     format!("-- {summary}{}{script}", if script.is_empty() { "" } else { "\n" })
 }

@@ -85,3 +85,15 @@ fn sources_dry_run_script_works_in_psql() {
         client
     });
 }
+
+#[test]
+fn line_break_in_a_trigger_name_stays_inside_the_comment() {
+    let env = shop(
+        "CREATE TABLE log (id INTEGER PRIMARY KEY, x); CREATE TABLE t (x);
+         CREATE TRIGGER \"two\nlines\" AFTER INSERT ON t BEGIN INSERT INTO log (x) VALUES (1); END",
+    );
+    env.plan_and_fence("5");
+    let script = env.done(&["migrate", "cutover", "plan.toml", "--measure", "1ms"]);
+    assert!(script.contains("trigger two"), "{script}");
+    assert!(script.lines().all(|line| line.starts_with("--")), "{script}");
+}
