@@ -100,7 +100,7 @@ fn counter_mismatch(planned: &Planned, found: &Found) -> Option<String> {
     let (column, [schema, name]) = (dotted(column), counter);
     Some(format!(
         "{column} now takes its IDs from {}: set `counter = [\"{schema}\", \"{name}\"]` in its \
-         plan entry"
+         plan entry",
         dotted(counter)
     ))
 }
