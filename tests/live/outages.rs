@@ -58,7 +58,7 @@ async fn live_nodes_s13_a_client_starts_with_a_node_paused() {
     let newcomer = blocks_of_ten(&keyspace.connect().await, "newcomer").await.unwrap();
     assert!(newcomer.next_id().await.unwrap() > 10);
     let took = started.elapsed();
-    println!("a client that started with the first replica paused had an id after {took:?}");
+    println!("first ID with a paused replica took {took:?}");
     assert!(took < Duration::from_secs(20), "{took:?}");
 }
 
@@ -91,7 +91,7 @@ async fn live_nodes_s13_calls_meet_their_deadlines_and_recover_after_a_full_outa
             Err(error) => assert!(started.elapsed() < Duration::from_secs(30), "{error:?}"),
         }
     };
-    println!("id {id} came {:?} after the cluster was back", started.elapsed());
+    println!("ID {id} was issued {:?} after the cluster resumed", started.elapsed());
     assert!(id > 10);
     drop(guard);
     let log = log.text();

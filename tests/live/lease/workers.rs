@@ -86,8 +86,7 @@ fn check_ids(ids: &[Printed]) -> (usize, Vec<String>) {
     let mut former: HashMap<usize, i64> = HashMap::new();
     for &(process, id) in ids {
         if let Some(other) = first.insert(id, process) {
-            violations
-                .push(format!("id {id} came from process {other} and from process {process}"));
+            violations.push(format!("processes {other} and {process} both issued ID {id}"));
         }
         let worker = id >> 12 & 0x3ff;
         match holder.insert(worker, process) {
