@@ -28,6 +28,9 @@ pub struct Usage {
     pub conflicts: u64,
     /// How many ids the sequence has left.
     pub left: u64,
+    /// The number of IDs issued recently: since a reservation at least 30 seconds ago, or since
+    /// the generator was opened.
+    pub recently_issued: u64,
 }
 
 /// The default: a block lasts about ten seconds, between a floor and a ceiling.
@@ -58,6 +61,8 @@ const GROWTH: u64 = 8;
 const LONGEST: Duration = Duration::from_secs(60);
 /// The part of what is left that one block may take.
 const SHARE: u64 = 1024;
+/// How long demand must last before it counts in full as sustained load.
+const BURST_WINDOW: Duration = Duration::from_secs(30);
 
 impl BlockPolicy for Adaptive {
     fn next_block(&self, usage: &Usage) -> u64 {
@@ -81,7 +86,12 @@ impl BlockPolicy for Stock {
 
 fn adapted(usage: &Usage, sizes: &RangeInclusive<u64>, lasts: Duration) -> u64 {
     let demand = whole(usage.ids_per_second * lasts.as_secs_f64());
+    // The rate during a burst says little about future demand, so also average it over the burst
+    // window. For blocks that last up to a minute, this allows twice the recently issued IDs.
+    let sustained_rate = per_second(usage.recently_issued, BURST_WINDOW);
+    let burst_limit = whole(sustained_rate * lasts.max(LONGEST).as_secs_f64());
     demand
+        .min(burst_limit)
         .min(usage.last_block.saturating_mul(GROWTH))
         .max(*sizes.start())
         .min(*sizes.end())
@@ -129,6 +139,11 @@ pub(crate) struct Gauge {
     /// When demand was measured last, and how many ids had been given by then.
     measured: (Instant, u64),
     ids_per_second: f64,
+    /// The start of the current burst window, and the total issued at that time.
+    window: (Instant, u64),
+    /// The total issued at the start of the previous burst window.
+    previous_window: u64,
+    recently_issued: u64,
     last_block: u64,
     conflicts: u64,
     /// The slowest reservation lately.
@@ -147,6 +162,9 @@ impl Gauge {
             began: now,
             measured: (now, 0),
             ids_per_second: 0.0,
+            window: (now, 0),
+            previous_window: 0,
+            recently_issued: 0,
             last_block: 0,
             conflicts: 0,
             slowest: Duration::ZERO,
@@ -165,11 +183,15 @@ impl Gauge {
             self.ids_per_second = per_second(ids, time);
             self.measured = (now, given);
         }
+        if now - self.window.0 >= BURST_WINDOW {
+            (_, self.previous_window) = std::mem::replace(&mut self.window, (now, given));
+        }
+        self.recently_issued = given.saturating_sub(self.previous_window);
     }
 
     pub(crate) fn usage(&self, left: u64) -> Usage {
-        let Self { last_block, ids_per_second, conflicts, .. } = *self;
-        Usage { last_block, ids_per_second, conflicts, left }
+        let Self { last_block, ids_per_second, conflicts, recently_issued, .. } = *self;
+        Usage { last_block, ids_per_second, conflicts, left, recently_issued }
     }
 
     /// The reservation that began last has brought a block.

@@ -26,6 +26,47 @@ async fn take(sequence: &Sequence, per_second: u32, lasts: Duration) -> u32 {
     waits
 }
 
+/// Takes 30,000 IDs at `per_ms` per millisecond, checking throughout what a restart would burn.
+async fn assert_burst_burns_little(sequence: &Sequence, per_ms: u64, allowance: u64) {
+    for burst in 1..=30_000 {
+        sequence.next_id().await.unwrap();
+        if burst % per_ms == 0 {
+            sleep(SECOND / 1000).await;
+            let unused = sequence.buffered() + sequence.burned();
+            assert!(unused <= 4 * burst + allowance, "{unused} unused after a burst of {burst}");
+        }
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_burst_burns_at_most_four_times_its_size_plus_one_minimum_block() {
+    for (ahead, per_ms, latency_ms) in [(60, 5, 0), (60, 100, 0), (60, 20, 10), (3, 20, 0)] {
+        let store = FaultyStore::new();
+        store.delay_swaps(latency_ms);
+        let sequence = open(&store).ahead(ahead * SECOND).await.unwrap();
+        assert_burst_burns_little(&sequence, per_ms, 100).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn hours_of_light_load_do_not_raise_the_burst_limit() {
+    let sequence = open(&FaultyStore::new()).ahead(60 * SECOND).await.unwrap();
+    take(&sequence, 1, 20_000 * SECOND).await;
+    // Up to two minimum blocks of the light load still count as recent demand.
+    assert_burst_burns_little(&sequence, 20, 4 * 200 + 100).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn sustained_load_never_waits_while_outage_cover_builds_up() {
+    let store = FaultyStore::new();
+    store.delay_swaps(50);
+    let sequence = open(&store).ahead(60 * SECOND).await.unwrap();
+    take(&sequence, 500, SECOND).await;
+    assert_eq!(take(&sequence, 500, 60 * SECOND).await, 0);
+    store.set_unavailable(true);
+    assert_eq!(take(&sequence, 500, 59 * SECOND).await, 0);
+}
+
 /// The caller takes its ids from another thread than the one that has just brought them.
 #[tokio::test(flavor = "multi_thread")]
 async fn no_id_is_lost_to_those_who_count() {
