@@ -14,12 +14,22 @@ pub use self::store::{StoreError, StoreErrorKind};
 use crate::text;
 use crate::values::{Definition, InvalidDefinition, InvalidName, SequenceName};
 
-/// Why a call gave no ids, or changed nothing.
+/// The error type of this crate.
 ///
-/// There are three classes. *Refused*: asking again gives the same answer. *Not applied*
-/// ([`is_retryable`](Self::is_retryable)): nothing was changed, try again. *Unknown*
-/// ([`is_unknown`](Self::is_unknown)): something may have been changed; what was reserved is burned, never handed
-/// out, and the next call is safe.
+/// Retrying a failed call never causes a duplicate ID. Two independent predicates describe a
+/// failure:
+///
+/// | [`is_retryable`] | [`is_unknown`] | Meaning |
+/// |---|---|---|
+/// | no | no | Permanent: the same call fails again until the cause is fixed. |
+/// | yes | no | Transient: a later call may succeed. |
+/// | no | yes | A write may have been applied. Any IDs it reserved are burned. |
+/// | yes | yes | [`TimedOut`](Self::TimedOut) after a reservation whose outcome is unknown. |
+///
+/// To ride out outages, retry when either is true.
+///
+/// [`is_retryable`]: Self::is_retryable
+/// [`is_unknown`]: Self::is_unknown
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
@@ -48,7 +58,8 @@ pub enum Error {
         /// The store that was asked.
         location: Arc<str>,
     },
-    /// The row is there and its creation record is not: the table was made by hand. Nothing was changed.
+    /// The row is there and its creation record is not: the table was made by hand. Nothing was
+    /// changed.
     #[error(
         "sequence `{sequence}` in {location} has a row but no creation record; its table was created manually"
     )]
@@ -100,7 +111,8 @@ pub enum Error {
         /// How many were asked for.
         wanted: u64,
     },
-    /// The jump would use up a large share of what is left, and can't be undone (S12). Nothing was changed.
+    /// The jump would use up a large share of what is left, and can't be undone (S12). Nothing was
+    /// changed.
     #[error(
         "sequence `{sequence}` has {left} IDs left, and this would consume {ids} of them at once"
     )]
@@ -112,13 +124,15 @@ pub enum Error {
         /// How many are left.
         left: u64,
     },
-    /// The sequence is strict, and was to be opened with blocks: its ids are not buffered (S15). Nothing was changed.
+    /// The sequence is strict, and was to be opened with blocks: its ids are not buffered (S15).
+    /// Nothing was changed.
     #[error("sequence `{sequence}` is strict: its IDs cannot be reserved in blocks")]
     Strict {
         /// The sequence.
         sequence: SequenceName,
     },
-    /// The sequence has stopped for good on this store handle (S5). Nothing was changed by this call.
+    /// The sequence has stopped for good on this store handle (S5). Nothing was changed by this
+    /// call.
     #[error(transparent)]
     Stopped(#[from] Arc<Stop>),
     /// The generator was closed. Nothing was changed by this call.
@@ -158,8 +172,8 @@ pub enum Error {
         /// What it said last; `None` if it said nothing at all.
         source: Option<StoreError>,
     },
-    /// The caller's deadline passed while ids were being reserved. No id was given to this caller; what is
-    /// reserved goes to the next.
+    /// The caller's deadline passed while ids were being reserved. No id was given to this caller;
+    /// what is reserved goes to the next.
     #[error("sequence `{sequence}`: timed out waiting for an ID after {:?}", rounded(*waited))]
     TimedOut {
         /// The sequence.
@@ -169,7 +183,8 @@ pub enum Error {
         /// What held the reservation up, where that is known.
         source: Option<Arc<Error>>,
     },
-    /// The outcome of a write is not known (S3). A range may have been reserved; it is burned, never handed out.
+    /// The outcome of a write is not known (S3). A range may have been reserved; it is burned,
+    /// never handed out.
     #[error("{location}: the outcome of the last write is unknown; any IDs it reserved are burned")]
     Unknown {
         /// The store.
@@ -185,7 +200,8 @@ pub enum Error {
         /// Who holds it, in its own words.
         holder: String,
     },
-    /// The lease was lost: another client may hold it by now. What was done under it may not be finished.
+    /// The lease was lost: another client may hold it by now. What was done under it may not be
+    /// finished.
     #[error("lease `{lease}` was lost: {cause}")]
     LeaseLost {
         /// The lease.
@@ -193,8 +209,8 @@ pub enum Error {
         /// How it was lost.
         cause: LeaseLoss,
     },
-    /// The outcome of a write to a lease is not known (S3). Nobody may hold the lease for up to its ttl; it ends by
-    /// itself.
+    /// The outcome of a write to a lease is not known (S3). Nobody may hold the lease for up to its
+    /// ttl; it ends by itself.
     #[error("{location}: the outcome of the last write to lease `{lease}` is unknown")]
     LeaseUnknown {
         /// The lease.
@@ -232,7 +248,10 @@ impl Error {
         }
     }
 
-    /// Whether trying again later may succeed, with nothing changed by this call.
+    /// Returns whether the failure is transient, so that the same call may succeed later.
+    ///
+    /// This does not imply that the store is unchanged: a [`TimedOut`](Self::TimedOut) call may
+    /// leave a reservation in flight, and can also be [`is_unknown`](Self::is_unknown).
     pub fn is_retryable(&self) -> bool {
         matches!(
             self,
@@ -243,7 +262,9 @@ impl Error {
         )
     }
 
-    /// Whether something may have been changed in the store. Trying again is safe; ids may have been burned.
+    /// Returns whether a write ended with an unknown outcome and may have been applied.
+    ///
+    /// Retrying is safe, but IDs may have been burned.
     pub fn is_unknown(&self) -> bool {
         match self {
             Self::Unknown { .. } | Self::LeaseUnknown { .. } => true,

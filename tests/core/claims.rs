@@ -128,6 +128,16 @@ async fn s3_if_the_read_back_gets_no_answer_the_range_is_burned_and_the_error_is
     assert_eq!(sequence.next_id().await.unwrap(), 11);
 }
 
+#[tokio::test(start_paused = true)]
+async fn s3_a_timeout_after_an_unknown_outcome_is_both_retryable_and_unknown() {
+    let (store, sequence) = opened().await;
+    store.next_swaps([Fault::RequestLost, Fault::Forbidden, Fault::Hang]);
+    let error = sequence.next_id().await.unwrap_err();
+    assert!(matches!(error, Error::TimedOut { .. }), "{error:?}");
+    assert!(error.is_retryable() && error.is_unknown(), "{error:?}");
+    assert_eq!(sequence.next_id().await.unwrap(), 1);
+}
+
 /// The first write may still land when the deadline passes, whatever failed after it.
 #[tokio::test(start_paused = true)]
 async fn s3_a_write_in_doubt_stays_in_doubt_at_the_deadline() {
