@@ -1,9 +1,11 @@
-//! What an id costs that is in memory, beside an atomic addition and beside generators that need no store.
+//! Measures the cost of issuing a buffered ID, compared with an atomic counter, a mutex and
+//! generators that need no store.
 //!
-//!     cargo bench --bench hot_path
+//!     cargo bench -p lamport-seq-bench --bench hot_path
 //!
-//! Every sample takes half a million ids in a row on each thread; the throughput is that of one thread. The store is in
-//! memory and blocks are large, so that a reservation happens now and then, as in production, and is of no account.
+//! Every benchmark runs on 1, 2 and 4 threads and reports throughput per thread. The threads
+//! contend for one generator, except in `plain_add`, `local` and the UUID benchmarks. Blocks may
+//! grow to 2^30 IDs, 1,024 times the default, so that reservations do not affect the result.
 
 use std::hint::black_box;
 use std::sync::Mutex;
@@ -17,31 +19,39 @@ use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Definition, Sequence, StoreHandle};
 use uuid::{NoContext, Timestamp, Uuid};
 
-/// Long enough for threads to meet.
-const IDS: usize = 500_000;
+/// IDs per thread and sample. A sample must span several scheduler time slices, or the threads may
+/// run one after another and never contend.
+const IDS: usize = 5_000_000;
 
 fn main() {
     divan::main();
 }
 
-/// A sequence that has come to large blocks.
+/// Returns a sequence that has warmed up to large blocks.
 fn sequence() -> Sequence {
     let sequence = Sequence::open(&StoreHandle::new(MemoryStore::new()), "orders")
         .block_sizes(100..=1 << 30)
         .create_if_missing(Definition::default())
         .open_blocking();
-    let Ok(sequence) = sequence else { unreachable!("a store in memory is always there") };
+    let Ok(sequence) = sequence else { unreachable!("the in-memory store cannot fail") };
     for _ in 0..20_000_000 {
         take(&sequence);
     }
     sequence
 }
 
+#[expect(clippy::inline_always, reason = "the `fetch_add` baseline is inlined too")]
+#[inline(always)]
 fn take(sequence: &Sequence) -> i64 {
-    sequence.try_next_id().or_else(|_| sequence.blocking_next_id()).unwrap_or_default()
+    sequence.try_next_id().unwrap_or_else(|_| wait_for_id(sequence))
 }
 
-/// Takes `ids` ids from `next` in each sample.
+#[cold]
+fn wait_for_id(sequence: &Sequence) -> i64 {
+    sequence.blocking_next_id().expect("the in-memory store cannot fail")
+}
+
+/// Calls `next` `ids` times per sample.
 fn bench<T>(bencher: Bencher<'_, '_>, ids: usize, next: impl Fn() -> T + Sync) {
     bencher.counter(ItemsCount::new(ids)).bench(|| {
         for _ in 0..ids {
@@ -50,20 +60,20 @@ fn bench<T>(bencher: Bencher<'_, '_>, ids: usize, next: impl Fn() -> T + Sync) {
     });
 }
 
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn a_fetch_add(bencher: Bencher<'_, '_>) {
     let counter = AtomicU64::new(0);
     bench(bencher, IDS, || counter.fetch_add(1, Ordering::Relaxed));
 }
 
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn b_try_next_id(bencher: Bencher<'_, '_>) {
     let sequence = sequence();
     bench(bencher, IDS, || take(&sequence));
 }
 
-/// In a task of a tokio runtime.
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+/// Awaits each ID on a Tokio runtime.
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn c_next_id(bencher: Bencher<'_, '_>) {
     let sequence = sequence();
     bencher
@@ -82,8 +92,8 @@ fn c_next_id(bencher: Bencher<'_, '_>) {
         });
 }
 
-/// An addition to a number that the compiler can't keep in a register.
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+/// Increments a counter that the compiler cannot keep in a register.
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn d_plain_add(bencher: Bencher<'_, '_>) {
     bencher.counter(ItemsCount::new(IDS)).with_inputs(|| 0_i64).bench_refs(|counter| {
         for _ in 0..IDS {
@@ -92,10 +102,10 @@ fn d_plain_add(bencher: Bencher<'_, '_>) {
     });
 }
 
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn e_local(bencher: Bencher<'_, '_>) {
     let sequence = sequence();
-    // A handle that has been in use for a while.
+    // Warm up each handle to its largest batch size.
     let used = || {
         let mut local = sequence.local();
         (0..150_000).for_each(|_| drop(local.try_next_id()));
@@ -108,8 +118,8 @@ fn e_local(bencher: Bencher<'_, '_>) {
     });
 }
 
-/// A thousand ids as ranges in each call.
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+/// Allocates 1,000 IDs per call.
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn f_next_ids(bencher: Bencher<'_, '_>) {
     let sequence = sequence();
     bencher
@@ -125,17 +135,18 @@ fn f_next_ids(bencher: Bencher<'_, '_>) {
         });
 }
 
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn g_mutex(bencher: Bencher<'_, '_>) {
     let counter = Mutex::new(0_i64);
     bench(bencher, IDS, || {
-        let mut counter = counter.lock().unwrap_or_else(std::sync::PoisonError::into_inner);
+        let mut counter = lamport_seq::__private::lock(&counter);
         *counter += 1;
         *counter
     });
 }
 
-/// A layout with room for four million ids a millisecond: the usual 4096 would be what is measured.
+/// A Snowflake layout with four million IDs per millisecond. The usual limit of 4,096 would
+/// dominate the measurement.
 mod layout {
     #![allow(missing_docs, reason = "the macro writes no documentation")]
 
@@ -148,22 +159,22 @@ mod layout {
     );
 }
 
-/// 64 bits, by the clock and a worker's number.
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+/// Generates 64-bit IDs from the clock and a worker number.
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn h_ferroid_snowflake(bencher: Bencher<'_, '_>) {
     let generator =
         AtomicSnowflakeGenerator::<layout::Roomy, _>::new(0, MonotonicClock::<1>::default());
     bench(bencher, IDS, || generator.next_id(|_| std::thread::yield_now()));
 }
 
-/// 128 bits, by chance.
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+/// Generates random 128-bit IDs.
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn i_uuid_v4(bencher: Bencher<'_, '_>) {
     bench(bencher, IDS / 100, Uuid::new_v4);
 }
 
-/// 128 bits, by the clock and by chance.
-#[divan::bench(threads = [1, 2, 4], sample_count = 50, sample_size = 1)]
+/// Generates time-ordered, random 128-bit IDs.
+#[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn j_uuid_v7(bencher: Bencher<'_, '_>) {
     bench(bencher, IDS / 100, || Uuid::new_v7(Timestamp::now(NoContext)));
 }

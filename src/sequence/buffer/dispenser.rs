@@ -32,8 +32,8 @@ pub(crate) struct Dispenser {
     generation: AtomicU64,
     /// Which range this is: even while it is published, odd in between.
     number: AtomicU64,
-    /// The range's last id.
-    last: AtomicI64,
+    /// The ID that a count of 0 maps to, modulo 2^64. It lies before a range shorter than `MOST`.
+    base: AtomicI64,
     /// Tickets of another range than the one that their caller had read.
     lost: AtomicU64,
     increment: NonZeroI64,
@@ -54,7 +54,7 @@ impl Dispenser {
             ticket: CachePadded(AtomicU64::new(ticket(1, ALL))),
             generation: AtomicU64::new(NONE),
             number: AtomicU64::new(1),
-            last: AtomicI64::new(0),
+            base: AtomicI64::new(0),
             lost: AtomicU64::new(0),
             // A definition's increment is never 0, and its getter does not say so.
             increment: NonZeroI64::new(increment).unwrap_or(NonZeroI64::MIN),
@@ -67,26 +67,29 @@ impl Dispenser {
         if self.generation.load(Ordering::Acquire) != generation {
             return None;
         }
-        // Read before the ticket is taken: if it is of this number, so is `last`, since both are written while the
-        // ticket has another.
+        // If the ticket turns out to carry `number`, then `base` belongs to the same range: both
+        // are read first, and `base` is only written while the ticket carries another number.
         let number = self.number.load(Ordering::Acquire);
-        let last = self.last.load(Ordering::Acquire);
+        let base = self.base.load(Ordering::Acquire);
+        // Loads cannot move up past the `fetch_add`, and work that waits for it delays the next
+        // call, giving another core time to take the cache line. So prepare everything here.
+        let (first_ticket, increment) = (ticket(number, 0), self.increment.get());
         let taken = self.ticket.0.fetch_add(1, Ordering::AcqRel);
-        let count = taken & (ticket(1, 0) - 1);
+        // One comparison checks both fields: a different range number leaves high bits set.
+        let count = taken.wrapping_sub(first_ticket);
         if count >= ALL {
-            return None;
+            return self.reject(taken);
         }
-        if taken >> COUNTING != number {
-            return self.lose();
-        }
-        // Wrapping, and exact: the result is an id of the range, whose ends were computed with checks (S12).
-        let after = (ALL - 1 - count).cast_signed();
-        Some(last.wrapping_sub(after.wrapping_mul(self.increment.get())))
+        // S12: wrapping is exact, because the result lies in a range with checked bounds.
+        Some(base.wrapping_add(count.cast_signed().wrapping_mul(increment)))
     }
 
+    /// Handles an unusable ticket. If it claimed an ID of another range, that ID is burned.
     #[cold]
-    fn lose(&self) -> Option<i64> {
-        self.lost.fetch_add(1, Ordering::Relaxed);
+    fn reject(&self, taken: u64) -> Option<i64> {
+        if count_of(taken) < ALL {
+            self.lost.fetch_add(1, Ordering::Relaxed);
+        }
         None
     }
 
@@ -97,7 +100,8 @@ impl Dispenser {
             return false;
         }
         debug_assert!(range.len() <= MOST && range.increment() == self.increment.get());
-        self.last.store(range.last(), Ordering::Release);
+        let span = (ALL - 1).cast_signed().wrapping_mul(self.increment.get());
+        self.base.store(range.last().wrapping_sub(span), Ordering::Release);
         self.ticket.0.swap(ticket(number, ALL - range.len()), Ordering::AcqRel);
         self.number.store(number, Ordering::Release);
         self.generation.store(generation, Ordering::Release);
@@ -114,13 +118,16 @@ impl Dispenser {
         let number = self.number.load(Ordering::Relaxed) + 1;
         let taken = self.ticket.0.swap(ticket(number, ALL), Ordering::AcqRel);
         self.number.store(number, Ordering::Release);
-        let count = taken & (ticket(1, 0) - 1);
-        Retracted { left: ALL.saturating_sub(count), lost }
+        Retracted { left: ALL.saturating_sub(count_of(taken)), lost }
     }
 }
 
 const fn ticket(number: u64, count: u64) -> u64 {
     number << COUNTING | count
+}
+
+const fn count_of(ticket: u64) -> u64 {
+    ticket & ((1 << COUNTING) - 1)
 }
 
 #[cfg(test)]
