@@ -1,23 +1,28 @@
-//! Unique integer ids for applications on Apache Cassandra and ScyllaDB, with no coordinator and no clock.
+//! Unique integer IDs for Apache Cassandra, with no coordinator and no reliance on clocks.
 //!
-//! A table holds one Lamport timestamp per named sequence. A client advances it with a lightweight transaction, and so
-//! owns the ids in between, which it hands out from memory. No id is given twice, by any number of processes, under any
-//! faults of network, clients and a minority of replicas. An id in doubt is never given: a gap. The README says what
-//! this is good for and what it is not, `docs/design.md` which rules make it safe, `docs/protocol.md` what is sent.
+//! A table holds one Lamport timestamp per named sequence. A client reserves a block of IDs by
+//! advancing the timestamp with a lightweight transaction, then issues them from memory. IDs stay
+//! unique across any number of processes, despite network faults, client crashes and the failure of
+//! a minority of replicas. When ownership of a block is uncertain, the block is *burned*: it leaves
+//! a gap rather than risk a duplicate.
 //!
-//! # Tour
+//! Labels such as S3 and L4 refer to the safety rules in `docs/design.md`. The statements sent to
+//! the database are specified in `docs/protocol.md`.
 //!
-//! - [`StoreHandle::connect`] takes a URL; `store::cql::CqlStore::from_session` takes the driver session that
-//!   an application already has.
-//! - [`Sequence::open`] opens a sequence: [`next_id`](Sequence::next_id) and [`try_next_id`](Sequence::try_next_id) for
-//!   single ids, [`next_ids`](Sequence::next_ids) and [`reserve`](Sequence::reserve) for many,
-//!   [`observe`](Sequence::observe) to stay beyond what another process has given,
-//!   [`state`](Sequence::state) for a readiness probe. [`SequenceBuilder`] has every option.
-//! - [`Definition`] says which ids a sequence gives. [`Catalog`] creates, shows, advances, widens and drops sequences.
-//! - [`Lease::acquire`] lets one client at a time do something, with a fencing token that a resource can check:
-//!   [`Fence`] does so in memory.
-//! - [`Error`] says what happened and what was changed. After a [`Stop`], a person has to look.
-//! - [`store::Store`] is for authors of stores: implement it to keep sequences elsewhere.
+//! # Overview
+//!
+//! - [`StoreHandle::connect`] connects to a store by URL. To reuse an existing driver session, see
+//!   `store::cql::CqlStore::from_session`.
+//! - [`Sequence`] issues IDs, [singly](Sequence::next_id) or [in bulk](Sequence::next_ids).
+//!   [`SequenceBuilder`] lists its options.
+//! - [`Definition`] sets a sequence's start, increment and bounds.
+//! - [`Catalog`] creates, inspects, advances, widens and drops sequences.
+//! - [`Lease`] provides mutual exclusion with fencing tokens, which a [`Fence`] can check.
+//! - [`Error`] reports what failed and whether the store may have changed. A [`Stop`] needs an
+//!   operator.
+//! - [`store::Store`] is the trait to implement for another storage backend.
+//!
+//! # Examples
 //!
 //! ```no_run
 //! use lamport_seq::{Definition, Sequence, StoreHandle};
@@ -32,15 +37,18 @@
 //!
 //! # Features
 //!
-//! A feature only adds.
+//! All features are additive.
 //!
-//! - `cassandra` (default): Apache Cassandra and ScyllaDB, through the `scylla` driver.
-//! - `tls`: TLS for it, by rustls.
-//! - `sqlite`: an embedded file, for one machine.
-//! - `testing`: a store in memory, and the conformance suite for stores.
-//! - `history`: a recorder of what happens to ids, and checkers that judge what it recorded.
-//! - `metrics`: counters for the [`metrics`](https://docs.rs/metrics) facade; docs/operations.md lists them.
-//! - `serde`: `Serialize` for [`Definition`], and both ways for [`LamportTimestamp`].
+//! - `cassandra` (default): the CQL store, using the `scylla` driver. It is also written for
+//!   ScyllaDB, but has not been run against it.
+//! - `tls`: TLS for the CQL store, using rustls.
+//! - `sqlite`: an embedded store for a single machine.
+//! - `testing`: an in-memory store and the store conformance suite.
+//! - `history`: a recorder and checker for operation histories.
+//! - `metrics`: reporting to the [`metrics`](https://docs.rs/metrics) facade; see
+//!   `docs/operations.md`.
+//! - `serde`: `Serialize` for [`Definition`]; `Serialize` and `Deserialize` for
+//!   [`LamportTimestamp`].
 
 mod catalog;
 mod error;
@@ -62,7 +70,6 @@ pub use self::catalog::{
     Advance, Advanced, Catalog, CorruptSequence, Explained, IdStatus, RecordAuthor, SequenceInfo,
 };
 // The original names of these types.
-#[doc(hidden)]
 pub use self::catalog::{IdStatus as Fate, RecordAuthor as Witness};
 pub use self::error::{Error, LeaseLoss, Stop, StopCause};
 pub use self::lease::{
@@ -70,6 +77,7 @@ pub use self::lease::{
     WorkerIdBuilder,
 };
 pub use self::protocol::Verify;
+// Paths from earlier releases. Workspace crates use `__private` instead.
 #[doc(hidden)]
 pub use self::runtime::clock::{monotonic, since_boot};
 #[doc(hidden)]

@@ -1,10 +1,10 @@
-//! An id goes down the folders of `src/`, and each imports only from those below it.
+//! Checks that each top-level module of `src/` imports only from lower layers.
 
 use std::path::Path;
 use std::{fs, io};
 
-/// From the top down; those of one line know nothing of each other.
-const FOLDERS: [&str; 11] = [
+/// Layers from top to bottom. Modules in the same layer must not import each other.
+const LAYERS: [&str; 11] = [
     "testing",
     "sequence catalog",
     "lease",
@@ -18,14 +18,14 @@ const FOLDERS: [&str; 11] = [
     "text",
 ];
 
-fn floor(folder: &str) -> usize {
-    let found = FOLDERS.iter().position(|names| names.split(' ').any(|name| name == folder));
-    found.unwrap_or_else(|| panic!("`{folder}` is no folder of src/: import from where it is"))
+fn layer(module: &str) -> usize {
+    let found = LAYERS.iter().position(|names| names.split(' ').any(|name| name == module));
+    found.unwrap_or_else(|| panic!("`{module}` is not a layer; import from the defining module"))
 }
 
-fn check(path: &Path, folder: &str, upward: &mut Vec<String>) -> io::Result<()> {
+fn check(path: &Path, module: &str, upward: &mut Vec<String>) -> io::Result<()> {
     if path.is_dir() {
-        return fs::read_dir(path)?.try_for_each(|entry| check(&entry?.path(), folder, upward));
+        return fs::read_dir(path)?.try_for_each(|entry| check(&entry?.path(), module, upward));
     }
     let text = fs::read_to_string(path)?;
     let is_code = |line: &&str| !line.trim_start().starts_with("//") && !line.contains("doc = ");
@@ -33,9 +33,9 @@ fn check(path: &Path, folder: &str, upward: &mut Vec<String>) -> io::Result<()> 
     for import in code.flat_map(|line| line.split("crate::").skip(1)) {
         let end = import.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(import.len());
         let from = &import[..end];
-        // A macro is exported by the crate, wherever it is written.
+        // Exported macros live at the crate root, regardless of where they are defined.
         let is_macro = import[end..].starts_with('!');
-        if !is_macro && from != folder && floor(from) <= floor(folder) {
+        if !is_macro && from != module && layer(from) <= layer(module) {
             upward.push(format!("{} imports from `{from}`", path.display()));
         }
     }
@@ -43,7 +43,7 @@ fn check(path: &Path, folder: &str, upward: &mut Vec<String>) -> io::Result<()> 
 }
 
 #[test]
-fn no_import_points_up() {
+fn modules_import_only_from_lower_layers() {
     let mut upward = Vec::new();
     for entry in fs::read_dir(Path::new(env!("CARGO_MANIFEST_DIR")).join("src")).unwrap() {
         let path = entry.unwrap().path();

@@ -1,6 +1,6 @@
-//! The test vectors of docs/protocol.md, read from the page itself.
+//! Runs the test vectors published in `docs/protocol.md`.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
 use std::sync::Arc;
 
@@ -31,10 +31,10 @@ async fn the_published_vectors_hold() {
     for row in rows() {
         let [defined, value, floor, n, expected, new_value] = row[..] else { panic!("{row:?}") };
         let (memory, name) = (MemoryStore::new(), SequenceName::new("s").unwrap());
-        let birth = Uuid::from_u128(1);
-        memory.write_birth(&name, birth, None, Instant::now()).await.unwrap();
+        let identity = Uuid::from_u128(1);
+        memory.write_birth(&name, identity, None, Instant::now()).await.unwrap();
         let definition = definition(defined);
-        let created = definition.map(|_| birth);
+        let created = definition.map(|_| identity);
         let timestamp = LamportTimestamp::from(value.parse::<i64>().unwrap());
         let stored = Row { timestamp, created, definition, retired: false, written: None };
         memory.tamper(&name, Some(stored));
@@ -59,7 +59,7 @@ async fn the_published_vectors_hold() {
 }
 
 #[tokio::test]
-async fn the_published_attempt_has_these_bits() {
+async fn the_attempt_uuid_matches_the_published_layout() {
     struct Ones;
     impl Entropy for Ones {
         fn fill(&self, bytes: &mut [u8]) -> Result<(), String> {

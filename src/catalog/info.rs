@@ -1,26 +1,25 @@
-//! What an operator asks for, and is told.
+//! Argument and result types of catalog operations.
 
 use uuid::Uuid;
 
 use crate::store::Row;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
-/// What the store knows of one sequence.
+/// The stored state of a sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct SequenceInfo {
-    /// Its name.
+    /// The sequence's name.
     pub name: SequenceName,
-    /// How far it has come, and which attempt took it there.
+    /// The last reserved ID, and the attempt that reserved it.
     pub timestamp: LamportTimestamp,
-    /// What it is.
+    /// The sequence's start, increment and bounds.
     pub definition: Definition,
-    /// Whether the definition is stored; a table that was made by hand and adopted has none.
+    /// Whether the definition is stored. It is not in an adopted, manually created table.
     pub defined: bool,
-    /// Whether it was dropped.
+    /// Whether the sequence was dropped.
     pub retired: bool,
-    /// The identity that it was created with, which no other sequence has anywhere; `None` in a table that was made by
-    /// hand and adopted.
+    /// The globally unique identity assigned at creation, or `None` in an adopted table.
     pub created: Option<Uuid>,
 }
 
@@ -36,12 +35,12 @@ impl SequenceInfo {
         }
     }
 
-    /// How many ids no client has reserved yet.
+    /// Returns the number of IDs that no client has reserved yet.
     pub fn remaining(&self) -> u64 {
         self.definition.remaining(self.timestamp.value)
     }
 
-    /// The share of its ids that has been reserved, in percent, 0 to 100.
+    /// Returns the percentage of the sequence's IDs that are reserved, counted from its start.
     pub fn used_percent(&self) -> f64 {
         self.definition.used_percent(self.remaining())
     }
@@ -53,18 +52,18 @@ impl SequenceInfo {
     }
 }
 
-/// A row that is not a sequence's (S9).
+/// A listed sequence whose row is invalid (S9).
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("sequence `{name}` is corrupt: {problem}")]
 #[non_exhaustive]
 pub struct CorruptSequence {
-    /// The sequence.
+    /// The sequence's name.
     pub name: SequenceName,
-    /// What is wrong with its row.
+    /// A description of the corruption.
     pub problem: String,
 }
 
-/// How to advance a sequence: beyond which id, and with which consent.
+/// Options for [`Catalog::advance`](crate::Catalog::advance).
 #[derive(Clone, Copy, Debug)]
 #[must_use]
 pub struct Advance {
@@ -75,45 +74,49 @@ pub struct Advance {
 }
 
 impl Advance {
-    /// Every id after it lies beyond `id`. Without more, a large jump is refused (S12).
+    /// Advances the sequence so that all later reservations lie beyond `id`.
+    ///
+    /// A large jump is refused unless [`max_jump`](Self::max_jump) allows it (S12).
     pub fn above(id: i64) -> Self {
         Self { above: id, max_jump: None, dry_run: false, recreate: None }
     }
 
-    /// Consents to using up as many as `ids` ids at once, which can't be undone.
+    /// Allows the advance to skip up to `ids` IDs. Skipped IDs cannot be recovered.
     pub fn max_jump(mut self, ids: u64) -> Self {
         self.max_jump = Some(ids);
         self
     }
 
-    /// Only says what would be done.
+    /// Reports the result without changing the sequence.
     pub fn dry_run(mut self) -> Self {
         self.dry_run = true;
         self
     }
 
-    /// Brings back a sequence that was dropped, or whose row is missing (S6), and creates one that the store does not
-    /// know, as after the loss of the whole store. A dropped sequence keeps its definition; one without a row gets this
-    /// one. Stop all clients before: those that knew the old one may still give ids from memory.
+    /// Recreates the sequence if it was dropped, lost its row (S6) or is unknown to the store, for
+    /// example after the whole store was lost.
+    ///
+    /// A dropped sequence keeps its definition; one without a row gets `definition`. Stop all
+    /// clients first, because they may still issue buffered IDs of the old sequence.
     pub fn recreate(mut self, definition: Definition) -> Self {
         self.recreate = Some(definition);
         self
     }
 }
 
-/// What an advance did, or would do.
+/// The result of an advance or its dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Advanced {
-    /// The value before; `None` if there was no row.
+    /// The previous value, or `None` if there was no row.
     pub before: Option<i64>,
-    /// The value after: the next id is one increment further. Equal to `before` if there was nothing to do.
+    /// The new value, one increment before the next ID. Equals `before` if it did not move.
     pub after: i64,
-    /// The next id, if the sequence has one.
+    /// The next ID, or `None` if the sequence is exhausted.
     pub next: Option<i64>,
-    /// Whether the sequence was created anew (S6), even if that did not move its value.
+    /// Whether the sequence was recreated (S6), even if its value did not move.
     pub recreated: bool,
-    /// What the sequence is.
+    /// The sequence's definition.
     pub definition: Definition,
 }
 

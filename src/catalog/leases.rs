@@ -1,4 +1,4 @@
-//! What operators do with leases: look, list, break.
+//! Lease administration: inspect, list and break.
 
 use tokio::time::Instant;
 
@@ -10,11 +10,14 @@ use crate::store::LeaseRow;
 use crate::values::{InvalidName, SequenceName};
 
 impl Catalog {
-    /// What the store knows of a lease. `None`: it was never held, or was freed a long time ago. One serial read.
+    /// Returns the stored state of a lease, using one serial read.
+    ///
+    /// Returns `None` if the lease was never held, or was released so long ago that its row
+    /// expired.
     ///
     /// # Errors
     ///
-    /// [`Error::Unavailable`], [`Error::Refused`]. Nothing was changed.
+    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
     pub async fn lease<N>(&self, name: N) -> Result<Option<LeaseInfo>, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -24,11 +27,11 @@ impl Catalog {
         Ok(found.map(|row| LeaseInfo::new(name, row)))
     }
 
-    /// Up to `limit` leases in the store's own order, free ones included, from the one after `after` on.
+    /// Lists up to `limit` leases that follow `after` in the store's order, including free ones.
     ///
     /// # Errors
     ///
-    /// [`Error::Unavailable`], [`Error::Refused`]. Nothing was changed.
+    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
     pub async fn leases(
         &self,
         after: Option<&SequenceName>,
@@ -40,15 +43,17 @@ impl Catalog {
         Ok(listed.into_iter().map(lease::listed).collect())
     }
 
-    /// Frees a lease whose holder lives and hangs. The holder loses it at its next renewal, within a third of the ttl;
-    /// until then two may hold it, and only the fencing token keeps them apart.
+    /// Forcibly releases a lease, for example because its holder hangs but keeps renewing.
     ///
-    /// Returns the lease as it was held. `None`: nobody held it, or its holder has changed meanwhile.
+    /// The holder finds out at its next renewal, within a third of the TTL. Until then two clients
+    /// may hold the lease, and only the fencing token protects the resource.
+    ///
+    /// Returns the broken lease, or `None` if it was free or its holder changed concurrently.
     ///
     /// # Errors
     ///
-    /// [`Error::Unavailable`], [`Error::Refused`]: nothing was changed. [`Error::LeaseUnknown`]: it may have been freed;
-    /// call again.
+    /// - [`Error::Unavailable`] or [`Error::Refused`]: nothing was changed.
+    /// - [`Error::LeaseUnknown`]: the lease may have been released; call again.
     pub async fn break_lease<N>(&self, name: N) -> Result<Option<LeaseInfo>, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -58,7 +63,7 @@ impl Catalog {
         let Some(held) = found.filter(|row| !row.is_free()) else { return Ok(None) };
         let (store, location) = (self.store.clone(), self.store.location_arc());
         let breaking = async move {
-            // It goes on until it notices.
+            // The holder may keep working until its lease would have expired.
             let worked_until = held.renewed() + held.ttl();
             let freeing = lease::free(&store, &rng, &name, &held, worked_until, deadline);
             let broken = freeing.await?;
@@ -67,7 +72,7 @@ impl Catalog {
         runtime::detached(location, deadline, breaking).await
     }
 
-    /// The row of a lease, and what a write needs that follows.
+    /// Reads a lease row, and returns the RNG and deadline for a follow-up write.
     async fn read_lease(
         &self,
         name: &SequenceName,

@@ -1,10 +1,10 @@
-//! What operators do with sequences: create, look, list, advance, widen, drop.
+//! Sequence administration: create, inspect, list, advance, widen and drop.
 
-mod call;
 mod explain;
 mod info;
 mod leases;
 mod missing;
+mod operation;
 
 use std::fmt;
 use std::sync::Arc;
@@ -12,9 +12,9 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use self::call::Call;
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
+use self::operation::Operation;
 use crate::error::Error;
 use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
@@ -22,11 +22,29 @@ use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, deadline};
 use crate::store::{Listed, Row, StoreHandle};
 use crate::values::{Definition, InvalidName, SequenceName};
 
-/// The sequences of a store, for operators and for set-up code.
+/// Administers the sequences and leases of a store.
 ///
-/// All methods take anything that can be a [`SequenceName`]. Each is bounded by the catalog's timeout, and ends
-/// with [`Error::Unavailable`], [`Error::Contended`] or [`Error::Unknown`] at the latest then; the variants say
-/// what changed. A future that is dropped does not end its work half way: it goes on in a task of its own.
+/// Methods accept anything that converts to a [`SequenceName`]. A call that cannot finish within
+/// the [timeout](Self::timeout) fails with [`Error::Unavailable`], [`Error::Contended`] or
+/// [`Error::Unknown`].
+///
+/// # Cancel safety
+///
+/// Writes run in their own task, so dropping a future never leaves an operation half done.
+///
+/// # Examples
+///
+/// ```no_run
+/// use lamport_seq::{Advance, Catalog, Definition, StoreHandle};
+///
+/// # async fn example(store: StoreHandle) -> Result<(), lamport_seq::Error> {
+/// let catalog = Catalog::new(&store);
+/// catalog.create("orders", Definition::default()).await?;
+/// let advanced = catalog.advance("orders", Advance::above(5000)).await?;
+/// assert_eq!(advanced.next, Some(5001));
+/// # Ok(())
+/// # }
+/// ```
 #[derive(Clone)]
 pub struct Catalog {
     store: StoreHandle,
@@ -36,21 +54,21 @@ pub struct Catalog {
 }
 
 impl Catalog {
-    /// The catalog of `store`, with a timeout of 10 seconds a call.
+    /// Creates a catalog for `store`, with a timeout of 10 seconds per call.
     pub fn new(store: &StoreHandle) -> Self {
         let entropy = Arc::new(OsEntropy);
         Self { store: store.clone(), timeout: TIMEOUT, recorder: MaybeRecorder::default(), entropy }
     }
 
-    /// How long a call may take, 1 ms to 1 h.
+    /// Sets the timeout of each call, from 1 ms to 1 hour.
     #[must_use]
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Records what advances and alters do, for [`history::check`](crate::history::check()) to judge. By default
-    /// nothing is recorded.
+    /// Records advances and bound changes for [`history::check`](crate::history::check()). Off by
+    /// default.
     #[cfg(feature = "history")]
     #[must_use]
     pub fn record(mut self, recorder: &crate::history::Recorder) -> Self {
@@ -58,7 +76,7 @@ impl Catalog {
         self
     }
 
-    /// Where uuids come from. The default is the operating system (S2).
+    /// Sets the source of UUIDs (S2). Defaults to the operating system.
     #[cfg(feature = "testing")]
     #[must_use]
     pub fn entropy(mut self, entropy: Arc<dyn Entropy>) -> Self {
@@ -66,64 +84,69 @@ impl Catalog {
         self
     }
 
-    /// Creates a sequence. Two conditional writes, and reads that need every replica (S6).
+    /// Creates a sequence.
+    ///
+    /// This takes two conditional writes, and reads that need every replica (S6).
     ///
     /// # Errors
     ///
-    /// [`Error::AlreadyExists`]: nothing was changed. [`Error::Unavailable`]: nothing was changed, but a sequence
-    /// that was announced and has no row if it says so at the second write; see docs/operations.md.
+    /// - [`Error::AlreadyExists`]: nothing was changed.
+    /// - [`Error::Unavailable`]: if the store failed between the two writes, the sequence has a
+    ///   creation record but no row. See `docs/operations.md` for recovery.
     pub async fn create<N>(&self, name: N, definition: Definition) -> Result<SequenceInfo, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.carry_out(name, |call| async move {
-            match call.create(definition).await? {
-                (row, true) => Ok(SequenceInfo::new(call.protocol.name().clone(), &row)),
-                (_, false) => Err(call.exists()),
+        self.run(name, |operation| async move {
+            match operation.create(definition).await? {
+                (row, true) => Ok(SequenceInfo::new(operation.protocol.name().clone(), &row)),
+                (_, false) => Err(operation.exists()),
             }
         })
         .await
     }
 
-    /// Creates a sequence unless one of the same definition is there. Whether this call created it.
+    /// Creates a sequence unless an identical one exists. Returns whether this call created it.
     ///
     /// # Errors
     ///
-    /// [`Error::DefinitionMismatch`] if another one is there. Otherwise as [`create`](Self::create).
+    /// [`Error::DefinitionMismatch`] if the sequence exists with a different definition. Otherwise
+    /// see [`create`](Self::create).
     pub async fn create_if_missing<N>(&self, name: N, definition: Definition) -> Result<bool, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.carry_out(name, |call| async move {
-            let (row, is_new) = call.create(definition).await?;
+        self.run(name, |operation| async move {
+            let (row, is_new) = operation.create(definition).await?;
             if is_new || row.satisfies(&definition) {
                 return Ok(is_new);
             }
-            let (sequence, found) = (call.protocol.name().clone(), row.definition());
+            let (sequence, found) = (operation.protocol.name().clone(), row.definition());
             Err(Error::DefinitionMismatch { sequence, expected: definition, found })
         })
         .await
     }
 
-    /// What the store knows of a sequence, dropped ones included. Two serial reads.
+    /// Returns the stored state of a sequence, even a dropped one, using two serial reads.
     ///
     /// # Errors
     ///
-    /// [`Error::NotFound`], [`Error::NotAdopted`]; [`Error::Stopped`] if it was created and its row is missing or
-    /// corrupt. Nothing was changed.
+    /// [`Error::NotFound`], [`Error::NotAdopted`], or [`Error::Stopped`] if the sequence was
+    /// created but its row is missing or corrupt.
     pub async fn get<N>(&self, name: N) -> Result<SequenceInfo, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.carry_out(name, |call| async move { call.info().await }).await
+        self.run(name, |operation| async move { operation.info().await }).await
     }
 
-    /// Up to `limit` sequences in the store's own order, from the one after `after` on; all the rest is found by
-    /// calling again with the last name of the page. Rows that can't be read are listed with what is wrong.
+    /// Lists up to `limit` sequences that follow `after` in the store's order.
+    ///
+    /// Pass the last name of one page to get the next. Invalid rows appear as [`CorruptSequence`].
     ///
     /// # Errors
     ///
-    /// [`Error::Unavailable`], [`Error::Refused`]. Nothing was changed.
+    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
     pub async fn list(
         &self,
         after: Option<&SequenceName>,
@@ -139,41 +162,43 @@ impl Catalog {
         Ok(listed.into_iter().map(info).collect())
     }
 
-    /// Moves a sequence on, so that every id reserved after it lies beyond the given one. Only ever forward.
+    /// Advances a sequence so that later reservations lie beyond a given ID. Never moves it back.
     ///
-    /// Generators that are opened through the same handle give no lower id any more. Others give what they have
-    /// buffered first.
+    /// Generators on the same store handle discard buffered IDs up to that ID. Other generators
+    /// still issue the IDs they have buffered.
     ///
     /// # Errors
     ///
-    /// [`Error::JumpTooFar`] without consent (S12), [`Error::InvalidOption`] beyond the sequence's end,
-    /// [`Error::NotFound`], [`Error::Stopped`]: nothing was changed. [`Error::Unknown`]: it may have been moved, now
-    /// or later, which is harmless; call again.
+    /// - [`Error::JumpTooFar`] for an unconfirmed large jump (S12), [`Error::InvalidOption`] for an
+    ///   ID past the sequence's end, [`Error::NotFound`] or [`Error::Stopped`]: nothing was
+    ///   changed.
+    /// - [`Error::Unknown`]: the advance may take effect, now or later. Calling again is safe.
     pub async fn advance<N>(&self, name: N, advance: Advance) -> Result<Advanced, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.carry_out(name, |mut call| async move {
+        self.run(name, |mut operation| async move {
             if let Some(definition) = advance.recreate
-                && let Some(recreated) = call.recreate(advance, definition).await?
+                && let Some(recreated) = operation.recreate(advance, definition).await?
             {
                 return Ok(recreated);
             }
-            let row = call.existing().await?;
-            call.record(&row);
-            call.advance(advance).await
+            let row = operation.existing().await?;
+            operation.record(&row);
+            operation.advance(advance).await
         })
         .await
     }
 
-    /// Widens a sequence's bounds; `None` leaves one as it is. The definition after it.
+    /// Widens a sequence's bounds and returns the new definition. `None` keeps the current bound.
     ///
     /// Restart clients that expect the old definition.
     ///
     /// # Errors
     ///
-    /// [`Error::NotWider`], [`Error::InvalidDefinition`], [`Error::NotFound`], [`Error::Stopped`]: nothing was
-    /// changed. [`Error::Unknown`]: it may have been widened, now or later; call again.
+    /// - [`Error::NotWider`], [`Error::InvalidDefinition`], [`Error::NotFound`] or
+    ///   [`Error::Stopped`]: nothing was changed.
+    /// - [`Error::Unknown`]: the change may take effect, now or later; call again.
     pub async fn alter<N>(
         &self,
         name: N,
@@ -183,24 +208,25 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.carry_out(name, |call| async move { call.alter(min_value, max_value).await }).await
+        self.run(name, |operation| async move { operation.alter(min_value, max_value).await }).await
     }
 
-    /// Drops a sequence: it refuses everything from now on. Its row stays, so that no id can come again (S6).
+    /// Drops a sequence, so that further reservations fail. Its row is kept to prevent its IDs from
+    /// being reissued (S6).
     ///
     /// # Errors
     ///
-    /// [`Error::NotFound`], [`Error::Stopped`] (also if it was dropped before): nothing was changed.
-    /// [`Error::Unknown`]: it may have been dropped, now or later; call again.
+    /// - [`Error::NotFound`], or [`Error::Stopped`] (also if already dropped): nothing was changed.
+    /// - [`Error::Unknown`]: the drop may take effect, now or later; call again.
     pub async fn drop<N>(&self, name: N) -> Result<SequenceInfo, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.carry_out(name, |call| async move { call.retire().await }).await
+        self.run(name, |operation| async move { operation.retire().await }).await
     }
 
-    /// Carries out a call about one sequence, to its end even if its caller has gone.
-    async fn carry_out<N, T, F>(&self, name: N, work: impl FnOnce(Call) -> F) -> Result<T, Error>
+    /// Runs an operation on one sequence to completion, even if the caller is canceled.
+    async fn run<N, T, F>(&self, name: N, work: impl FnOnce(Operation) -> F) -> Result<T, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
         T: Send + 'static,
@@ -209,8 +235,8 @@ impl Catalog {
         let name = name.try_into().map_err(Into::into)?;
         let (rng, deadline) = self.begin().await?;
         let protocol = Protocol::new(&self.store, &name, rng, Verify::Always);
-        let call = Call { protocol, deadline, recorder: self.recorder.clone() };
-        runtime::detached(self.store.location_arc(), deadline, work(call)).await
+        let operation = Operation { protocol, deadline, recorder: self.recorder.clone() };
+        runtime::detached(self.store.location_arc(), deadline, work(operation)).await
     }
 
     async fn begin(&self) -> Result<(ClientRng, Instant), Error> {

@@ -1,13 +1,15 @@
-//! How a lease is lost.
+//! Reasons for losing a lease.
 
-/// Why a client does not hold its lease any more.
+/// The reason a client no longer holds its lease.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, thiserror::Error)]
 #[non_exhaustive]
 pub enum LeaseLoss {
-    /// No renewal was confirmed in time: the store did not answer, or this process or its machine stood still.
+    /// No renewal was confirmed in time, because the store was unavailable or the process or
+    /// machine was suspended.
     #[error("it was not renewed in time")]
     Expired,
-    /// The row shows another grant, or none: an operator broke the lease, or the row was lost or restored.
+    /// The row no longer shows this grant: an operator broke the lease, or the row was lost or
+    /// restored.
     #[error("another client changed its row")]
     Taken,
 }

@@ -1,4 +1,4 @@
-//! The one error type of the library: what happened, and what changed in the store.
+//! Error types, and hints on how to recover from them.
 
 mod lease;
 mod stop;
@@ -33,208 +33,212 @@ use crate::values::{Definition, InvalidDefinition, InvalidName, SequenceName};
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Error {
-    /// Not a name. Nothing was changed.
+    /// The name is invalid. Nothing was changed.
     #[error(transparent)]
     InvalidName(#[from] InvalidName),
-    /// Not a definition. Nothing was changed.
+    /// The definition is invalid. Nothing was changed.
     #[error(transparent)]
     InvalidDefinition(#[from] InvalidDefinition),
-    /// An option's value is out of its bounds. Nothing was changed.
+    /// An option or argument is out of range. Nothing was changed.
     #[error("{0}")]
     InvalidOption(String),
-    /// There never was a sequence of this name. Nothing was changed.
+    /// The sequence was never created. Nothing was changed.
     #[error("sequence `{sequence}` does not exist in {location}")]
     NotFound {
-        /// The name that was asked for.
+        /// The requested name.
         sequence: SequenceName,
-        /// The store that was asked.
+        /// The store's location.
         location: Arc<str>,
     },
-    /// A sequence of this name is there already. Nothing was changed.
+    /// A sequence with this name already exists. Nothing was changed.
     #[error("sequence `{sequence}` already exists in {location}")]
     AlreadyExists {
-        /// The name that was asked for.
+        /// The requested name.
         sequence: SequenceName,
-        /// The store that was asked.
+        /// The store's location.
         location: Arc<str>,
     },
-    /// The row is there and its creation record is not: the table was made by hand. Nothing was
-    /// changed.
+    /// The row has no creation record, because its table was created manually and has not been
+    /// adopted. Nothing was changed. changed.
     #[error(
-        "sequence `{sequence}` in {location} has a row but no creation record; its table was created manually"
+        "sequence `{sequence}` in {location} has a row but no creation record; its table was \
+         created manually"
     )]
     NotAdopted {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
-        /// The store.
+        /// The store's location.
         location: Arc<str>,
     },
-    /// The sequence is defined otherwise than the caller expects (S10). Nothing was changed.
+    /// The stored definition differs from the expected one (S10). Nothing was changed.
     #[error("sequence `{sequence}` is defined as {found}, not as {expected}")]
     DefinitionMismatch {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
-        /// What the caller expects.
+        /// The definition that the caller expected.
         expected: Definition,
-        /// What is stored.
+        /// The stored definition.
         found: Definition,
     },
-    /// Bounds can only be widened (S10). Nothing was changed.
+    /// The requested bounds are narrower than the stored ones (S10). Nothing was changed.
     #[error("the bounds of sequence `{sequence}` can only be widened: they are {found}")]
     NotWider {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
-        /// What is stored.
+        /// The stored definition.
         found: Definition,
     },
-    /// The row is behind the id that the caller vouches for. Nothing was changed.
+    /// The row is behind the ID passed to [`not_below`](crate::SequenceBuilder::not_below). Nothing
+    /// was changed.
     #[error("sequence `{sequence}` is at {value}, behind the already issued ID {not_below}")]
     Behind {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
         /// The value in the row.
         value: i64,
-        /// What the caller knows from elsewhere.
+        /// An ID that the caller knows was issued.
         not_below: i64,
     },
-    /// There are fewer ids left than were asked for; the last one is `end`. Nothing was changed.
+    /// Fewer IDs remain than were requested. Nothing was changed.
     #[error(
-        "sequence `{sequence}` is exhausted: {left} IDs remain before its limit {end}, {wanted} requested"
+        "sequence `{sequence}` is exhausted: {left} IDs remain before its limit {end}, \
+         {wanted} requested"
     )]
     Exhausted {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
-        /// The bound that it moves towards.
+        /// The bound that the sequence moves toward.
         end: i64,
-        /// How many ids are left.
+        /// The number of IDs remaining.
         left: u64,
-        /// How many were asked for.
+        /// The number of IDs requested.
         wanted: u64,
     },
-    /// The jump would use up a large share of what is left, and can't be undone (S12). Nothing was
-    /// changed.
+    /// The call would irreversibly consume a large share of the remaining IDs (S12). Nothing was
+    /// changed. changed.
     #[error(
         "sequence `{sequence}` has {left} IDs left, and this would consume {ids} of them at once"
     )]
     JumpTooFar {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
-        /// How many ids it would use.
+        /// The number of IDs that the call would consume.
         ids: u64,
-        /// How many are left.
+        /// The number of IDs remaining.
         left: u64,
     },
-    /// The sequence is strict, and was to be opened with blocks: its ids are not buffered (S15).
+    /// A block size was set for a strict sequence, which never buffers (S15). Nothing was changed.
     /// Nothing was changed.
     #[error("sequence `{sequence}` is strict: its IDs cannot be reserved in blocks")]
     Strict {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
     },
-    /// The sequence has stopped for good on this store handle (S5). Nothing was changed by this
+    /// The sequence has stopped permanently on this store handle (S5). This call changed nothing.
     /// call.
     #[error(transparent)]
     Stopped(#[from] Arc<Stop>),
     /// The generator was closed. Nothing was changed by this call.
     #[error("sequence `{sequence}` was closed")]
     Closed {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
     },
-    /// The operating system has no randomness to name an attempt with. Nothing was changed.
+    /// The operating system's random source failed. Nothing was changed.
     #[error("failed to generate an attempt UUID: {0}")]
     NoEntropy(String),
-    /// The store refuses for good. Nothing was changed.
+    /// The store rejected the request with a permanent error. Nothing was changed.
     #[error("{location} rejected the request")]
     Refused {
-        /// The store.
+        /// The store's location.
         location: Arc<str>,
-        /// Why.
+        /// The store's error.
         source: StoreError,
     },
-    /// Other clients were first until the deadline. Nothing was changed.
-    #[error("sequence `{sequence}`: timed out after {conflicts} conflicts with other clients in {:?}", rounded(*waited))]
+    /// Every attempt before the deadline conflicted with another client. Nothing was changed.
+    #[error("sequence `{sequence}`: timed out after {conflicts} conflicts with other clients \
+         in {:?}", rounded(*waited))]
     Contended {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
-        /// How often another client was first.
+        /// The number of conflicts.
         conflicts: u32,
-        /// How long it was tried.
+        /// The time spent trying.
         waited: Duration,
     },
-    /// The store could not be reached, or refused for now, until the deadline. Nothing was changed.
+    /// The store was unreachable or failed transiently until the deadline. Nothing was changed.
     #[error("{location} was not available for {:?}", rounded(*waited))]
     Unavailable {
-        /// The store.
+        /// The store's location.
         location: Arc<str>,
-        /// How long it was tried.
+        /// The time spent trying.
         waited: Duration,
-        /// What it said last; `None` if it said nothing at all.
+        /// The store's last error, or `None` if it never responded.
         source: Option<StoreError>,
     },
-    /// The caller's deadline passed while ids were being reserved. No id was given to this caller;
-    /// what is reserved goes to the next.
+    /// The deadline passed while the caller waited for a reservation. No ID was issued to this
+    /// caller. The reservation may still complete and serve later calls.
     #[error("sequence `{sequence}`: timed out waiting for an ID after {:?}", rounded(*waited))]
     TimedOut {
-        /// The sequence.
+        /// The sequence's name.
         sequence: SequenceName,
         /// How long the caller waited.
         waited: Duration,
-        /// What held the reservation up, where that is known.
+        /// The failure that delayed the reservation, if known.
         source: Option<Arc<Error>>,
     },
-    /// The outcome of a write is not known (S3). A range may have been reserved; it is burned,
+    /// The outcome of a write is unknown (S3). Any IDs it reserved are burned.
     /// never handed out.
     #[error("{location}: the outcome of the last write is unknown; any IDs it reserved are burned")]
     Unknown {
-        /// The store.
+        /// The store's location.
         location: Arc<str>,
-        /// What it said last.
+        /// The store's last error.
         source: StoreError,
     },
     /// Another client holds the lease. Nothing was changed.
     #[error("lease `{lease}` is held by {}", text::visible(holder))]
     Held {
-        /// The lease.
+        /// The lease's name.
         lease: SequenceName,
-        /// Who holds it, in its own words.
+        /// The holder's self-description.
         holder: String,
     },
-    /// The lease was lost: another client may hold it by now. What was done under it may not be
-    /// finished.
+    /// The lease was lost, and another client may now hold it. The protected work may be
+    /// incomplete. finished.
     #[error("lease `{lease}` was lost: {cause}")]
     LeaseLost {
-        /// The lease.
+        /// The lease's name.
         lease: SequenceName,
-        /// How it was lost.
+        /// The reason for the loss.
         cause: LeaseLoss,
     },
-    /// The outcome of a write to a lease is not known (S3). Nobody may hold the lease for up to its
-    /// ttl; it ends by itself.
+    /// The outcome of a lease write is unknown (S3). The lease may stay blocked until its TTL
+    /// expires.
     #[error("{location}: the outcome of the last write to lease `{lease}` is unknown")]
     LeaseUnknown {
-        /// The lease.
+        /// The lease's name.
         lease: SequenceName,
-        /// The store.
+        /// The store's location.
         location: Arc<str>,
-        /// What it said last.
+        /// The store's last error.
         source: StoreError,
     },
 }
 
-/// The error for an option that can't be used.
+/// Creates an [`Error::InvalidOption`].
 pub(crate) fn invalid(message: impl Into<String>) -> Error {
     Error::InvalidOption(message.into())
 }
 
-/// In whole milliseconds, for people.
+/// Truncates `time` to whole milliseconds for display, with a minimum of 1 ms.
 pub(crate) fn rounded(time: Duration) -> Duration {
     let millis = u64::try_from(time.as_millis()).unwrap_or(u64::MAX);
     Duration::from_millis(millis.max(1))
 }
 
 impl Error {
-    /// The error of a question that has changed nothing, `waited` after it began.
+    /// Converts the error of a read that failed after `waited`.
     #[cfg(any(feature = "cassandra", feature = "sqlite"))]
     pub(crate) fn from_read_error(
         location: Arc<str>,
@@ -273,12 +277,12 @@ impl Error {
         }
     }
 
-    /// Whether the sequence has no ids left.
+    /// Returns whether the sequence has too few IDs left for the request.
     pub fn is_exhausted(&self) -> bool {
         matches!(self, Self::Exhausted { .. })
     }
 
-    /// The stop, if this is one (S5).
+    /// Returns the details of the stop, if this is [`Error::Stopped`] (S5).
     pub fn stop(&self) -> Option<&Stop> {
         match self {
             Self::Stopped(stop) => Some(stop),
@@ -286,11 +290,14 @@ impl Error {
         }
     }
 
-    /// What to do about it, where there is something to do.
+    /// Returns human-readable advice on resolving the error, if there is any.
+    ///
+    /// Advice for operators quotes `lseq` commands. The wording may change between releases.
     pub fn hint(&self) -> Option<String> {
         let hint = match self {
             Self::NotFound { sequence, .. } if text::is_deceptive(sequence.as_str()) => {
-                "the name has a leading or trailing space or an invisible character; remove it, or compare the name with `lseq list`"
+                "the name has a leading or trailing space or an invisible character; remove \
+                 it, or compare the name with `lseq list`"
                     .to_owned()
             }
             Self::InvalidName(InvalidName::Deceptive(_)) => {
@@ -299,11 +306,14 @@ impl Error {
             Self::NotFound { sequence, .. } => {
                 let name = sequence.shell_argument();
                 format!(
-                    "`lseq create {name}` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`"
+                    "`lseq create {name}` creates it, starting at 1; if your data already has \
+                     IDs, find their sequence with `lseq list`, or start beyond them with \
+                     `lseq create --start N`"
                 )
             }
             Self::NotAdopted { location, .. } => {
-                let adopt = "`lseq init --adopt` writes the creation records; review its output first";
+                let adopt = "`lseq init --adopt` writes the creation records; review its \
+                     output first";
                 match repair(location) {
                     Some(repair) => {
                         format!("if replicas were added, run {repair}. Otherwise {adopt}")
@@ -313,30 +323,37 @@ impl Error {
             }
             Self::AlreadyExists { sequence, .. } => {
                 let name = sequence.shell_argument();
-                format!("`lseq status {name}` shows its definition; use `create_if_missing` to accept an identical sequence")
+                format!(
+                    "`lseq status {name}` shows its definition; use `create_if_missing` \
+                     to accept an identical sequence"
+                )
             }
             Self::DefinitionMismatch { sequence, .. } => format!(
-                "a definition is immutable, but `lseq alter --max N {}` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition",
+                "a definition is immutable, but `lseq alter --max N {}` widens its bounds, \
+                 provided no other system issues those IDs; otherwise use the stored definition",
                 sequence.shell_argument()
             ),
             Self::Behind { sequence, .. } => format!(
-                "if a backup was restored, {STOP_ALL}, then advance the sequence beyond every ID ever issued: `lseq advance --above N {}`",
+                "if a backup was restored, {STOP_ALL}, then advance the sequence beyond every \
+                 ID ever issued: `lseq advance --above N {}`",
                 sequence.shell_argument()
             ),
             Self::Exhausted { end: i64::MAX | i64::MIN, .. } => {
-                "the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`"
+                "the sequence ends at the bigint limit; create another with non-overlapping \
+                 bounds: `lseq create --min N --max N NAME`"
                     .to_owned()
             }
             Self::Exhausted { sequence, .. } => format!(
-                "`lseq alter --max N {}` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it",
+                "`lseq alter --max N {}` (`--min` if descending) widens the bounds; first \
+                 check that the ID column can hold the new range and that no other system \
+                 issues IDs in it",
                 sequence.shell_argument()
             ),
             Self::JumpTooFar { .. } => {
                 "this cannot be undone; set `max_jump` to allow it".to_owned()
             }
             Self::Strict { .. } => {
-                "open it without a block size; concurrent callers share one reservation"
-                    .to_owned()
+                "open it without a block size; concurrent callers share one reservation".to_owned()
             }
             Self::Stopped(stop) => stop.hint(),
             Self::Refused { source, .. } | Self::Unknown { source, .. } => {

@@ -1,4 +1,4 @@
-//! Why a sequence has stopped for good on one store handle (S5).
+//! Stops: permanent failures of a sequence on one store handle (S5).
 
 use std::sync::Arc;
 
@@ -6,48 +6,51 @@ use uuid::Uuid;
 
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
-/// A stop: what the store shows can't be reconciled with what this client knows, so no more ids are given.
+/// A safety stop: the store contradicts what this client has seen, so it issues no more IDs.
 ///
-/// It is final for this sequence on this store handle: every generator opened through it returns this same
-/// error from every call, and ids that were buffered are burned. When the cause is understood and mended,
-/// start the process again (or connect anew), and not before: it knows nothing of the stop then, and may give ids a second
-/// time. docs/operations.md says how a stopped sequence is revived.
+/// A stop is permanent for this sequence on this store handle. Every generator opened through the
+/// handle burns its buffered IDs and returns the same error from every call.
+///
+/// Fix the cause *before* restarting the process or reconnecting: a new handle does not know about
+/// the stop and may issue duplicates. See `docs/operations.md` for the recovery procedure.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("sequence `{sequence}` in {location} has stopped: {cause}; buffered IDs are burned")]
 pub struct Stop {
     /// The sequence that stopped.
     pub sequence: SequenceName,
-    /// Where it lives.
+    /// The store's location.
     pub location: Arc<str>,
-    /// Why.
+    /// The inconsistency that caused the stop.
     pub cause: StopCause,
-    /// What the store itself says is to be done.
+    /// The store's own recovery hint.
     pub(crate) advice: Option<String>,
-    /// What the sequence was, where this client knows it.
+    /// The last known definition.
     pub(crate) definition: Option<Definition>,
 }
 
-/// What a stop has found.
+/// The inconsistency that caused a [`Stop`].
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum StopCause {
-    /// The row is not there, though the sequence was created.
+    /// The sequence was created, but its row is missing.
     #[error("its row is missing (was it deleted, truncated, expired or not restored?)")]
     Missing,
-    /// The row is behind what this client has seen, or at the same value by another hand (S4).
+    /// The row is behind this client's watermark, or has the same value from a different attempt
+    /// (S4).
     #[error(
-        "its row holds {found}, but this client has seen {seen} (was a backup restored, or a replica lost?)"
+        "its row holds {found}, but this client has seen {seen} (was a backup restored, or a \
+         replica lost?)"
     )]
     Regressed {
-        /// The furthest timestamp that this client has seen.
+        /// The most advanced timestamp that this client has seen.
         seen: LamportTimestamp,
-        /// What the row holds.
+        /// The timestamp in the row.
         found: LamportTimestamp,
     },
-    /// The sequence was created anew, with another identity (S4, S6).
+    /// The sequence was recreated with a different identity (S4, S6).
     #[error("{}", recreated(*seen, *found))]
     Recreated {
-        /// The identity that this client knows.
+        /// The identity that this client expected.
         seen: Option<Uuid>,
         /// The identity in the row.
         found: Option<Uuid>,
@@ -55,31 +58,32 @@ pub enum StopCause {
     /// The sequence was dropped.
     #[error("it was dropped")]
     Retired,
-    /// A conditional write was applied, and the row does not show it (S7).
+    /// A conditional write was applied, but the row does not reflect it (S7).
     #[error(
-        "{written} was applied and the row holds {found} (was the row written without a condition, or rolled back?)"
+        "{written} was applied and the row holds {found} (was the row written without a \
+         condition, or rolled back?)"
     )]
     Shadowed {
-        /// What was applied.
+        /// The timestamp that was written.
         written: LamportTimestamp,
-        /// What the row holds.
+        /// The timestamp in the row.
         found: LamportTimestamp,
     },
-    /// The write times tell of a write that was not a lightweight transaction (S7).
+    /// The row's write times reveal a write that was not a lightweight transaction (S7).
     #[error("its row was written without a condition: {0}")]
     PlainWrite(String),
-    /// The definition changed in a way that no `alter` makes (S10).
+    /// The definition changed other than by widening its bounds (S10).
     #[error("its definition was {seen}, and is now {found}")]
     Redefined {
-        /// The definition that this client knows.
+        /// The definition that this client expected.
         seen: String,
         /// The definition in the row.
         found: String,
     },
-    /// The row is not a sequence's (S9).
+    /// The row is not a valid sequence row (S9).
     #[error("its row is corrupt: {0}")]
     Corrupt(String),
-    /// The place where the sequence lives has gone, or is another one now (S16).
+    /// The underlying storage was removed or replaced (S16).
     #[error("its store was removed or replaced: {0}")]
     Gone(String),
 }
@@ -89,7 +93,7 @@ fn recreated(seen: Option<Uuid>, found: Option<Uuid>) -> String {
         (Some(seen), Some(found)) => {
             format!("it was recreated: its identity is {found}, but this client expected {seen}")
         }
-        // Nothing takes an identity away. Replicas that never had it may have answered.
+        // No operation removes an identity, so the read probably hit replicas that never had it.
         (Some(seen), None) => {
             format!("its row has lost its identity {seen} (was a replica added and not repaired?)")
         }
@@ -100,7 +104,7 @@ fn recreated(seen: Option<Uuid>, found: Option<Uuid>) -> String {
     }
 }
 
-/// The command that brings all replicas up to date, where `location` is a cluster.
+/// Returns the instruction to repair all replicas, if `location` is a cluster.
 pub(crate) fn repair(location: &str) -> Option<String> {
     let (scheme, rest) = location.split_once("://")?;
     let (_, keyspace) =
@@ -109,24 +113,26 @@ pub(crate) fn repair(location: &str) -> Option<String> {
     Some(format!("`nodetool repair --full {keyspace}` on every node"))
 }
 
-/// What comes before a row is set by hand. Other clients don't know yet, and their ids would come again.
+/// The first step of any manual recovery. Clients that have not noticed the problem would otherwise
+/// issue duplicates.
 pub(crate) const STOP_ALL: &str = "stop all clients (some may still issue buffered IDs)";
 
 impl Stop {
-    /// What to do about it.
+    /// Returns human-readable recovery instructions for an operator.
     pub fn hint(&self) -> String {
         let remedy = match (&self.advice, &self.cause) {
             (None, _) | (_, StopCause::Gone(_)) => self.remedy(),
             (Some(advice), _) => format!("{advice}. Then restart the clients"),
         };
-        // What a replica lacks looks like what somebody has taken away, and a repair brings it back.
-        let is_lack = !matches!(
+        // Data missing from a replica looks like deleted data, but a repair restores it.
+        let may_be_unrepaired = !matches!(
             self.cause,
             StopCause::Retired | StopCause::PlainWrite(_) | StopCause::Gone(_)
         );
-        match repair(&self.location).filter(|_| is_lack) {
+        match repair(&self.location).filter(|_| may_be_unrepaired) {
             Some(repair) => format!(
-                "if replicas were added, replaced or restored, first run {repair} and restart the clients. Otherwise {remedy}"
+                "if replicas were added, replaced or restored, first run {repair} and restart \
+                 the clients. Otherwise {remedy}"
             ),
             None => remedy,
         }
@@ -136,53 +142,66 @@ impl Stop {
         let name = self.sequence.shell_argument();
         match &self.cause {
             StopCause::Retired => format!(
-                "leave it dropped if it moved to another store or `lseq migrate rollback` dropped it, because another database issues its IDs until you migrate again. Otherwise recreate it: `lseq advance --above N --recreate {name}` with N beyond every ID ever issued"
+                "leave it dropped if it moved to another store or `lseq migrate rollback` \
+                 dropped it, because another database issues its IDs until you migrate again. \
+                 Otherwise recreate it: `lseq advance --above N --recreate {name}` with N \
+                 beyond every ID ever issued"
             ),
-            StopCause::Missing => format!("{}, and restart the clients", self.anew()),
+            StopCause::Missing => {
+                format!("{}, and restart the clients", self.recreate_instructions())
+            }
             StopCause::Gone(_) => {
-                // The store tells how that is prevented.
+                // The store's advice explains how to prevent a recurrence.
                 let advice =
                     self.advice.as_ref().map_or_else(String::new, |advice| format!("; {advice}"));
                 format!(
-                    "put the file back unchanged, then restart the clients{advice}. If it is lost or only an older copy exists, {}, do the same for its other sequences, and restart the clients",
-                    self.anew()
+                    "put the file back unchanged, then restart the clients{advice}. If it is \
+                     lost or only an older copy exists, {}, do the same for its other \
+                     sequences, and restart the clients",
+                    self.recreate_instructions()
                 )
             }
             StopCause::Recreated { .. } => {
-                "restart the clients if the sequence was deliberately recreated beyond every ID ever issued"
+                "restart the clients if the sequence was deliberately recreated beyond every \
+                 ID ever issued"
                     .to_owned()
             }
             StopCause::Corrupt(_) => {
-                "stop its clients, find out what wrote the row, and fix it manually with a conditional update that sets `value` beyond every ID ever issued; `lseq` never modifies a corrupt row (see docs/protocol.md for the columns)"
+                "stop its clients, find out what wrote the row, and fix it manually with a \
+                 conditional update that sets `value` beyond every ID ever issued; `lseq` \
+                 never modifies a corrupt row (see docs/protocol.md for the columns)"
                     .to_owned()
             }
             _ => format!(
-                "{STOP_ALL}, find out what wrote the row, then advance the sequence beyond every ID ever issued \
-                 (`lseq advance --above N {name}`) and restart the clients"
+                "{STOP_ALL}, find out what wrote the row, then advance the sequence beyond \
+                 every ID ever issued (`lseq advance --above N {name}`) and restart the \
+                 clients"
             ),
         }
     }
 
-    /// How the sequence is made anew beyond its ids.
-    fn anew(&self) -> String {
+    /// Returns instructions for recreating the sequence beyond its issued IDs.
+    fn recreate_instructions(&self) -> String {
         let name = self.sequence.shell_argument();
         match &self.definition {
             Some(definition) => {
                 let last = if definition.increment_by() > 0 { "largest" } else { "smallest" };
                 let flags = flags(definition);
                 format!(
-                    "{STOP_ALL}, find the {last} ID in your data, then run `lseq advance --above N --recreate {flags}{name}` \
-                     with N beyond it"
+                    "{STOP_ALL}, find the {last} ID in your data, then run \
+                     `lseq advance --above N --recreate {flags}{name}` with N beyond it"
                 )
             }
             None => format!(
-                "{STOP_ALL}, find the largest ID in your data (the smallest if descending), then run `lseq advance --above N --recreate {name}` with N beyond it and the original `lseq create` flags"
+                "{STOP_ALL}, find the largest ID in your data (the smallest if descending), \
+                 then run `lseq advance --above N --recreate {name}` with N beyond it and the \
+                 original `lseq create` flags"
             ),
         }
     }
 }
 
-/// The flags of `lseq create` for what is not the default, with a blank after each.
+/// Returns the `lseq create` flags that reproduce `definition`, each followed by a space.
 fn flags(definition: &Definition) -> String {
     let (min, max) = (definition.min_value(), definition.max_value());
     let defaults =
@@ -193,8 +212,9 @@ fn flags(definition: &Definition) -> String {
         ("max", max, defaults.1),
         ("start", definition.start_value(), defaults.2),
     ];
-    let given = numbers.into_iter().filter(|(_, number, default)| number != default);
-    let mut flags: Vec<_> = given.map(|(flag, number, _)| format!("--{flag} {number} ")).collect();
+    let non_default = numbers.into_iter().filter(|(_, number, default)| number != default);
+    let mut flags: Vec<_> =
+        non_default.map(|(flag, number, _)| format!("--{flag} {number} ")).collect();
     if definition.is_strict() {
         flags.push("--strict ".to_owned());
     }
@@ -211,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn where_replicas_may_lack_a_row_a_repair_comes_first() {
+    fn hint_recommends_repair_first_when_replicas_may_lack_data() {
         let cluster = "cassandra://db1,db2:9142/shop?prefix=x_";
         let lost = StopCause::Recreated { seen: Some(Uuid::from_u128(7)), found: None };
         assert!(lost.to_string().contains("lost its identity"), "{lost}");
@@ -224,9 +244,9 @@ mod tests {
         assert!(!hint("sqlite:/var/ids.db", StopCause::Missing).contains("repair"));
     }
 
-    /// Others give ids from memory until they look at the row again.
+    /// Other clients keep issuing buffered IDs until they next read the row.
     #[test]
-    fn a_sequence_is_moved_by_hand_only_when_all_its_clients_have_stopped() {
+    fn hint_says_to_stop_all_clients_before_advancing() {
         let [seen, found] = [7, 5].map(LamportTimestamp::from);
         for cause in [
             StopCause::Missing,
@@ -243,13 +263,13 @@ mod tests {
     }
 
     #[test]
-    fn the_flags_of_a_definition_are_those_that_make_it() {
+    fn flags_reproduce_the_definition() {
         let flags_of = |builder: crate::values::DefinitionBuilder| flags(&builder.build().unwrap());
         let new = Definition::builder;
         assert_eq!(flags_of(new()), "");
         assert_eq!(flags_of(new().increment_by(-1)), "--increment -1 ");
         assert_eq!(flags_of(new().int().start_value(7)), "--max 2147483647 --start 7 ");
-        let falling = new().increment_by(-5).min_value(1).max_value(1000).strict(true);
-        assert_eq!(flags_of(falling), "--increment -5 --min 1 --max 1000 --strict ");
+        let descending = new().increment_by(-5).min_value(1).max_value(1000).strict(true);
+        assert_eq!(flags_of(descending), "--increment -5 --min 1 --max 1000 --strict ");
     }
 }

@@ -1,8 +1,8 @@
-//! What a store says when something went wrong.
+//! Errors reported by a store.
 
 use std::sync::Arc;
 
-/// What went wrong in a store, and above all whether anything may have been written.
+/// An error from a store. Its [kind](Self::kind) says whether a write may have been applied.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("{message}")]
 pub struct StoreError {
@@ -12,29 +12,31 @@ pub struct StoreError {
     source: Option<Arc<dyn std::error::Error + Send + Sync>>,
 }
 
-/// The classes of [`StoreError`]: what a caller may conclude.
+/// The category of a [`StoreError`], which determines what the caller may assume.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 #[non_exhaustive]
 pub enum StoreErrorKind {
-    /// Certainly not applied, now or later; trying again may help. Nothing was changed.
+    /// A transient failure. The write was not applied and never will be.
     NotApplied,
-    /// A write may have been applied, or may be applied later (S3). Of a read: no answer, try again.
+    /// The write may have been applied, or may be applied later (S3). For a read, this is a
+    /// transient failure.
     Unknown,
-    /// Refused for good: no rights, no such table, wrong version, wrong password. Nothing was changed.
+    /// A permanent failure, such as a missing privilege or table, an unsupported version or a wrong
+    /// password. Nothing was changed.
     Refused,
-    /// What is stored is not a sequence's row (S9). Nothing was changed.
+    /// The stored row is invalid (S9). Nothing was changed.
     Corrupt,
-    /// The place where sequences are stored has gone or is another one now (S16): a stop.
+    /// The underlying storage was removed or replaced (S16). This stops the sequence.
     Gone,
 }
 
 impl StoreError {
-    /// An error of this kind; `message` says what happened, without the cause's own words.
+    /// Creates an error. `message` should not repeat the text of its [source](Self::with_source).
     pub fn new(kind: StoreErrorKind, message: impl Into<String>) -> Self {
         Self { kind, message: message.into(), hint: None, source: None }
     }
 
-    /// Adds what to do about it.
+    /// Adds advice on resolving the error.
     #[must_use]
     pub fn with_hint(mut self, hint: impl Into<String>) -> Self {
         self.hint = Some(hint.into());
@@ -51,17 +53,17 @@ impl StoreError {
         self
     }
 
-    /// What a caller may conclude.
+    /// Returns the error's category.
     pub fn kind(&self) -> StoreErrorKind {
         self.kind
     }
 
-    /// Whether trying again may help.
+    /// Returns whether a retry may succeed.
     pub(crate) fn is_transient(&self) -> bool {
         matches!(self.kind, StoreErrorKind::NotApplied | StoreErrorKind::Unknown)
     }
 
-    /// What to do about it, where the store knows.
+    /// Returns the store's advice on resolving the error, if any.
     pub fn hint(&self) -> Option<&str> {
         self.hint.as_deref()
     }

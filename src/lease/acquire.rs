@@ -1,32 +1,32 @@
-//! Waiting for a lease that another client holds, for as long as the caller wants to.
+//! The acquisition loop, which polls held leases according to the caller's wait policy.
 
 use std::time::Duration;
 
 use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
-use super::contender::{Contender, Holder, Settled, Target};
+use super::contender::{Acquisition, Contender, Holder, Target};
 use super::{Lease, timing};
 use crate::error::Error;
-use crate::runtime::{TIMEOUT, nap};
+use crate::runtime::{TIMEOUT, sleep_interval};
 use crate::values::SequenceName;
 
 /// How long a caller waits for a lease that another client holds.
 #[derive(Clone, Copy, Debug)]
-pub(super) enum Patience {
-    /// Until its future is dropped, and through outages of the store.
-    Endless,
+pub(super) enum WaitPolicy {
+    /// Wait until the future is dropped, even through store outages.
+    Forever,
     Until(Instant),
-    /// Only as long as the holder may have gone.
+    /// Wait only while the holder might be dead.
     UnlessAlive,
 }
 
-impl Patience {
-    /// By when something has to go on that begins now.
+impl WaitPolicy {
+    /// Returns the deadline for an operation that starts now.
     pub(super) fn deadline(self) -> Instant {
         match self {
             Self::Until(deadline) => deadline,
-            Self::Endless | Self::UnlessAlive => Instant::now() + TIMEOUT,
+            Self::Forever | Self::UnlessAlive => Instant::now() + TIMEOUT,
         }
     }
 
@@ -34,117 +34,120 @@ impl Patience {
         matches!(self, Self::Until(deadline) if deadline <= Instant::now())
     }
 
-    /// Whether the caller waits for the end of this trouble.
-    pub(super) fn outlasts(self, error: &Error) -> bool {
+    /// Returns whether to keep waiting despite `error`.
+    pub(super) fn tolerates(self, error: &Error) -> bool {
         let is_transient = matches!(error, Error::Unavailable { .. } | Error::LeaseUnknown { .. });
-        matches!(self, Self::Endless) && is_transient
+        matches!(self, Self::Forever) && is_transient
     }
 }
 
-/// The shortest time between two looks of one client, where it looks at many leases.
-const SHORTEST_PAUSE: Duration = Duration::from_millis(10);
+/// The minimum delay between polls, which limits the load when a client polls many leases.
+const MIN_POLL_DELAY: Duration = Duration::from_millis(10);
 
 impl Contender {
-    /// Acquires one of the leases `names`, tried in a circle from a random start. Returns which one.
+    /// Acquires one of `names`, trying them round-robin from a random start. Returns its index and
+    /// the lease.
     pub(super) async fn acquire(
         &self,
         names: Vec<SequenceName>,
-        patience: Patience,
+        policy: WaitPolicy,
     ) -> Result<(usize, Lease), Error> {
-        let mut wanted: Vec<_> = names.into_iter().map(Wanted::new).collect();
-        let count = wanted.len();
+        let mut candidates: Vec<_> = names.into_iter().map(Candidate::new).collect();
+        let count = candidates.len();
         let start = self.rng.below(count);
         let mut is_warned = false;
-        self.stay_away(&wanted[start].target.name, patience).await;
+        self.wait_for_cooldown(&candidates[start].target.name, policy).await;
         for tried in 0.. {
             let at = (start + tried) % count;
-            let Wanted { target, liveness } = &mut wanted[at];
-            let holder = match self.settle(target, patience.deadline()).await {
-                Ok(Settled::Granted(lease)) => return Ok((at, lease)),
-                Ok(Settled::Held(holder)) => holder,
-                Err(error) if patience.outlasts(&error) => {
+            let Candidate { target, liveness } = &mut candidates[at];
+            let holder = match self.try_acquire(target, policy.deadline()).await {
+                Ok(Acquisition::Granted(lease)) => return Ok((at, lease)),
+                Ok(Acquisition::Held(holder)) => holder,
+                Err(error) if policy.tolerates(&error) => {
                     if !std::mem::replace(&mut is_warned, true) {
-                        tracing::warn!(lease = %target.name, "still waiting for the lease: {error}");
+                        tracing::warn!(lease = %target.name, "retrying acquisition: {error}");
                     }
                     continue;
                 }
                 Err(error) => return Err(error),
             };
             let refuses =
-                matches!(patience, Patience::UnlessAlive) && liveness.is_alive(self, &holder);
-            if refuses && !holder.is_certain {
-                // A replica that lags must not turn the caller away.
-                target.is_certain = true;
+                matches!(policy, WaitPolicy::UnlessAlive) && liveness.is_alive(self, &holder);
+            if refuses && !holder.is_linearizable {
+                // Confirm with a linearizable read, so a lagging replica cannot cause a refusal.
+                target.is_linearizable = true;
                 continue;
             }
             let lease = target.name.clone();
-            let is_refused = refuses && wanted.iter().all(|wanted| wanted.liveness.is_shown);
-            // All are looked at once before the caller waits.
+            let is_refused =
+                refuses && candidates.iter().all(|candidate| candidate.liveness.is_proven);
+            // Poll every lease once before the first sleep.
             if !is_refused && tried + 1 >= count {
-                self.wait(&holder, count, patience).await;
+                self.wait(&holder, count, policy).await;
             }
-            if is_refused || patience.is_over() {
+            if is_refused || policy.is_over() {
                 return Err(Error::Held { lease, holder: holder.row.holder });
             }
         }
-        unreachable!("the circle has no end")
+        unreachable!("the loop only exits by returning")
     }
 
-    /// Lets others have their turn, if a lease of this name was just released on this store handle.
-    async fn stay_away(&self, name: &SequenceName, patience: Patience) {
+    /// Waits out the cooldown after this handle released the lease, so other clients get a turn.
+    async fn wait_for_cooldown(&self, name: &SequenceName, policy: WaitPolicy) {
         let until = self.store.watch(name).cooldown_end();
-        while self.now() < until && !patience.is_over() {
-            self.nap(until, patience).await;
+        while self.now() < until && !policy.is_over() {
+            self.sleep_until(until, policy).await;
         }
     }
 
-    /// Waits for the next look: for a random time, so that many clients don't look at once.
-    async fn wait(&self, holder: &Holder, count: usize, patience: Patience) {
-        let interval = timing::look(holder.row.ttl()).mul_f64(0.5 + self.rng.fraction());
+    /// Sleeps until the next poll, with jitter so that clients do not poll in lockstep.
+    async fn wait(&self, holder: &Holder, count: usize, policy: WaitPolicy) {
+        let interval = timing::poll_interval(holder.row.ttl()).mul_f64(0.5 + self.rng.fraction());
         let share = interval / u32::try_from(count).unwrap_or(u32::MAX);
-        self.nap(holder.until.min(self.now() + share.max(SHORTEST_PAUSE)), patience).await;
+        self.sleep_until(holder.until.min(self.now() + share.max(MIN_POLL_DELAY)), policy).await;
     }
 
-    async fn nap(&self, until: Duration, patience: Patience) {
-        let wait = nap(&**self.store.clock(), until.saturating_sub(self.now()));
-        sleep_until((Instant::now() + wait).min(patience.deadline())).await;
+    async fn sleep_until(&self, until: Duration, policy: WaitPolicy) {
+        let wait = sleep_interval(&**self.store.clock(), until.saturating_sub(self.now()));
+        sleep_until((Instant::now() + wait).min(policy.deadline())).await;
     }
 }
 
-/// A lease that a caller wants, and what it has seen of its holder.
-struct Wanted {
+/// A lease being polled, and the evidence about its holder.
+struct Candidate {
     target: Target,
     liveness: Liveness,
 }
 
-impl Wanted {
+impl Candidate {
     fn new(name: SequenceName) -> Self {
         Self { target: Target::new(name), liveness: Liveness::default() }
     }
 }
 
-/// Whether a holder lives, for a caller that does not wait for it then.
+/// Tracks whether a holder is alive, for `no_wait` callers.
 #[derive(Default)]
 struct Liveness {
-    /// The renewal that the first look has shown, and until when a caller waits that does not wait for the living.
+    /// The renewal seen by the first poll, and the time at which the caller stops waiting.
     first: Option<(Uuid, Duration)>,
-    is_shown: bool,
+    is_proven: bool,
 }
 
 impl Liveness {
-    /// The holder lives if it has renewed the lease since the first look, or if its renewal was young then. That goes by
-    /// the clocks of two machines. If one is wrong, a caller may be turned away once.
+    /// Returns whether the holder has renewed since the first poll, or had just renewed before it.
+    /// The latter compares two machines' clocks, so skew can cause one spurious refusal.
     ///
-    /// A number whose last holder's clock is too far ahead is not free before this caller's patience ends.
+    /// A worker ID also counts as held if its last holder's clock is so far ahead that it will not
+    /// become available before the caller stops waiting.
     fn is_alive(&mut self, contender: &Contender, holder: &Holder) -> bool {
         let row = &holder.row;
-        let (first, patience) = *self.first.get_or_insert_with(|| {
+        let (first, give_up_at) = *self.first.get_or_insert_with(|| {
             let now = contender.store.clock().time_of_day();
-            self.is_shown = now.abs_diff(row.renewed()) < row.ttl() / 2;
+            self.is_proven = now.abs_diff(row.renewed()) < row.ttl() / 2;
             let own = Duration::from_millis(contender.ttl_ms.into());
-            (row.renewal, contender.now() + timing::watch(row.ttl().max(own)))
+            (row.renewal, contender.now() + timing::takeover_delay(row.ttl().max(own)))
         });
-        self.is_shown |= first != row.renewal || holder.until > patience;
-        self.is_shown
+        self.is_proven |= first != row.renewal || holder.until > give_up_at;
+        self.is_proven
     }
 }

@@ -1,4 +1,4 @@
-//! Acquiring a lease: every option, with its default and its bounds.
+//! Options for acquiring a lease.
 
 use std::fmt;
 use std::future::IntoFuture;
@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::acquire::Patience;
+use super::acquire::WaitPolicy;
 use super::contender::Contender;
 use super::{Lease, timing};
 use crate::error::{Error, invalid};
@@ -14,7 +14,7 @@ use crate::runtime::{ClientRng, Entropy, OsEntropy, end_of, process};
 use crate::store::StoreHandle;
 use crate::values::{InvalidName, SequenceName};
 
-/// How a lease is wanted.
+/// The options shared by the lease and worker ID builders.
 #[derive(Clone)]
 pub(super) struct Options {
     pub(super) store: StoreHandle,
@@ -26,93 +26,95 @@ pub(super) struct Options {
 
 #[derive(Clone, Copy)]
 pub(super) enum Wait {
-    Endless,
+    Forever,
     For(Duration),
     UnlessAlive,
 }
 
-/// The longest text that says who holds a lease, in bytes.
-const MAX_HOLDER: usize = 255;
+/// The maximum length of a holder description, in bytes.
+const MAX_HOLDER_BYTES: usize = 255;
 
 impl Options {
     pub(super) fn new(store: &StoreHandle) -> Self {
         Self {
             store: store.clone(),
-            ttl: timing::TTL,
-            wait: Wait::Endless,
+            ttl: timing::DEFAULT_TTL,
+            wait: Wait::Forever,
             holder: None,
             entropy: Arc::new(OsEntropy),
         }
     }
 
-    /// Checks the options, and then the store.
-    pub(super) async fn contender(self) -> Result<(Contender, Patience), Error> {
+    /// Validates the options, checks the store and creates the contender.
+    pub(super) async fn contender(self) -> Result<(Contender, WaitPolicy), Error> {
         let Self { store, ttl, wait, holder, entropy } = self;
-        if !timing::TTLS.contains(&ttl) {
+        if !timing::TTL_RANGE.contains(&ttl) {
             return Err(invalid(format!("TTL {ttl:?} is not between 3 s and 10 min")));
         }
         let holder = holder.unwrap_or_else(this_process);
-        if holder.len() > MAX_HOLDER || holder.chars().any(char::is_control) {
-            let what = "holder description exceeds 255 bytes or contains control characters";
-            return Err(invalid(what));
+        if holder.len() > MAX_HOLDER_BYTES || holder.chars().any(char::is_control) {
+            let message = "holder description exceeds 255 bytes or contains control characters";
+            return Err(invalid(message));
         }
-        let patience = match wait {
-            Wait::Endless => Patience::Endless,
-            Wait::UnlessAlive => Patience::UnlessAlive,
-            Wait::For(time) => Patience::Until(end_of(time)?),
+        let policy = match wait {
+            Wait::Forever => WaitPolicy::Forever,
+            Wait::UnlessAlive => WaitPolicy::UnlessAlive,
+            Wait::For(time) => WaitPolicy::Until(end_of(time)?),
         };
         let rng = ClientRng::draw(entropy)?;
-        while let Err(error) = store.check(&rng, patience.deadline()).await {
-            if !patience.outlasts(&error) {
+        while let Err(error) = store.check(&rng, policy.deadline()).await {
+            if !policy.tolerates(&error) {
                 return Err(error);
             }
         }
         let ttl_ms = u32::try_from(ttl.as_millis()).unwrap_or(u32::MAX);
-        let goes_by_clock = false;
-        Ok((Contender { store, rng, ttl_ms, holder, goes_by_clock }, patience))
+        let waits_for_wall_clock = false;
+        Ok((Contender { store, rng, ttl_ms, holder, waits_for_wall_clock }, policy))
     }
 }
 
-/// Who this is, for people.
+/// Returns the default holder description.
 fn this_process() -> String {
     format!("{}, process {}", process::host(), std::process::id())
 }
 
-/// The options that a lease has wherever it is acquired.
+/// Defines the setters shared by the lease and worker ID builders.
 macro_rules! options {
     () => {
-        /// For how long a renewal holds the lease, 3 s to 10 min. The default is 30 s.
+        /// Sets the lease's time to live, from 3 seconds to 10 minutes. Defaults to 30 seconds.
         ///
-        /// So long a crash of the holder blocks the others. It says nothing of how long the work takes: the lease is
-        /// renewed every third of it.
+        /// The TTL determines how long a crashed holder blocks other clients. It does not limit the
+        /// duration of the work, because the lease is renewed every third of the TTL.
         pub fn ttl(mut self, ttl: Duration) -> Self {
             self.options.ttl = ttl;
             self
         }
 
-        /// Waits up to `time` if another client holds the lease, and then fails with [`Error::Held`]. The default is to
-        /// wait until the future is dropped.
+        /// Waits up to `time` for a held lease, then fails with [`Error::Held`]. By default,
+        /// acquisition waits until the future is dropped.
         pub fn wait(mut self, time: Duration) -> Self {
             self.options.wait = Wait::For(time);
             self
         }
 
-        /// Fails with [`Error::Held`] if another client holds the lease and lives.
+        /// Fails with [`Error::Held`] if a live client holds the lease.
         ///
-        /// A holder that has crashed is not seen at once. If its last renewal is older than half its ttl, this waits for a
-        /// sign of life: up to a ttl and a tenth. Then the lease is this client's.
+        /// A crash cannot be detected immediately. If the last renewal is older than half the TTL,
+        /// this waits up to 1.1 times the TTL for another, and takes over the lease if none
+        /// arrives.
         pub fn no_wait(mut self) -> Self {
             self.options.wait = Wait::UnlessAlive;
             self
         }
 
-        /// Who this is, for people: up to 255 bytes. The default names this host and this process.
+        /// Sets a human-readable description of the holder, up to 255 bytes. Defaults to the host
+        /// name and process ID.
         pub fn holder(mut self, holder: impl Into<String>) -> Self {
             self.options.holder = Some(holder.into());
             self
         }
 
-        /// Where uuids and jitter come from. The default is the operating system (S2).
+        /// Sets the source of UUIDs and jitter (S2). Defaults to the operating system.
         #[cfg(feature = "testing")]
         pub fn entropy(mut self, entropy: Arc<dyn Entropy>) -> Self {
             self.options.entropy = entropy;
@@ -122,7 +124,7 @@ macro_rules! options {
 }
 pub(super) use options;
 
-/// Acquires a [`Lease`]; made by [`Lease::acquire`]. Await it.
+/// A builder that acquires a [`Lease`] when awaited. Created by [`Lease::acquire`].
 #[derive(Clone)]
 #[must_use = "nothing is acquired until it is awaited"]
 pub struct LeaseBuilder {
@@ -131,8 +133,9 @@ pub struct LeaseBuilder {
 }
 
 impl Lease {
-    /// Starts acquiring the lease `name` in `store`; await the builder. Names obey the rules of [`SequenceName`]. A lease
-    /// and a sequence of one name have nothing to do with each other.
+    /// Returns a builder that acquires the lease `name` in `store` when awaited.
+    ///
+    /// Lease names follow the rules of [`SequenceName`], but have their own namespace.
     pub fn acquire<N>(store: &StoreHandle, name: N) -> LeaseBuilder
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -147,8 +150,8 @@ impl LeaseBuilder {
     async fn acquire(self) -> Result<Lease, Error> {
         let name = self.name?;
         name.check_new()?;
-        let (contender, patience) = self.options.contender().await?;
-        Ok(contender.acquire(vec![name], patience).await?.1)
+        let (contender, policy) = self.options.contender().await?;
+        Ok(contender.acquire(vec![name], policy).await?.1)
     }
 }
 
@@ -158,11 +161,16 @@ impl IntoFuture for LeaseBuilder {
 
     /// Acquires the lease.
     ///
-    /// Its errors are [`Error::Held`], and [`Error::Unavailable`] if the store does not answer within 10 s or the wait:
-    /// nothing was changed. [`Error::LeaseUnknown`]: nobody may hold the lease for a ttl. [`Error::Refused`]: above all,
-    /// there is no table for leases yet; `lseq init` makes it.
+    /// # Errors
     ///
-    /// Dropping the future gives up. A lease that is on its way is released when it comes.
+    /// - [`Error::Held`], or [`Error::Unavailable`] if the store does not respond within the wait
+    ///   (10 seconds with `no_wait`): nothing was changed.
+    /// - [`Error::LeaseUnknown`]: the lease may stay blocked for one TTL.
+    /// - [`Error::Refused`]: most often the lease table is missing; `lseq init` creates it.
+    ///
+    /// # Cancel safety
+    ///
+    /// If the future is dropped while a grant is in flight, the lease is released when it arrives.
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.acquire())
     }

@@ -1,41 +1,43 @@
-//! A client that wants a lease: it looks at the row, watches its holder, and takes the lease when nobody holds it.
+//! Reads a lease row, watches its holder, and takes the lease once it is free or expired.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use super::attempt::Attempt;
-use super::{Lease, timing};
-use crate::error::{Error, StoreError};
-use crate::runtime::{self, Backoff, ClientRng};
-use crate::store::{LeaseObservation, LeaseRow, StoreHandle};
+use super::renewal::Grant;
+use super::send::send;
+use super::{Lease, timing, token};
+use crate::error::{Error, StoreError, StoreErrorKind};
+use crate::runtime::{self, Backoff, ClientRng, GRACE, TIMEOUT};
+use crate::store::{LeaseChange, LeaseObservation, LeaseRow, StoreHandle, Swapped};
 use crate::values::SequenceName;
 
-/// A client that wants leases, and how it wants them.
+/// A client that is trying to acquire a lease.
 #[derive(Clone, Debug)]
 pub(super) struct Contender {
     pub(super) store: StoreHandle,
     pub(super) rng: ClientRng,
     pub(super) ttl_ms: u32,
     pub(super) holder: String,
-    /// Whether a lease is only taken when this machine's time of day has passed that of its last holder.
-    pub(super) goes_by_clock: bool,
+    /// Whether to wait until the local wall clock has passed the last holder's, as worker IDs need.
+    pub(super) waits_for_wall_clock: bool,
 }
 
-/// A lease that a client wants, and what it knows of it.
+/// A contender's state for one lease.
 #[derive(Debug)]
 pub(super) struct Target {
     pub(super) name: SequenceName,
-    /// Whether the next look has to be linearizable.
-    pub(super) is_certain: bool,
-    /// Attempts without an answer. If one lands later, this client knows that nobody works under it.
+    /// Whether the next read must be linearizable.
+    pub(super) is_linearizable: bool,
+    /// Attempts with an unknown outcome. If one is applied late, it has no active holder and this
+    /// client can replace it immediately.
     in_doubt: Vec<(Uuid, StoreError)>,
 }
 
-/// Who has the lease.
+/// The result of trying to take a lease.
 #[derive(Debug)]
-pub(super) enum Settled {
+pub(super) enum Acquisition {
     Granted(Lease),
     Held(Holder),
 }
@@ -44,15 +46,24 @@ pub(super) enum Settled {
 #[derive(Debug)]
 pub(super) struct Holder {
     pub(super) row: LeaseRow,
-    /// Until when it can't be taken for dead.
+    /// The earliest time at which the lease can be taken over.
     pub(super) until: Duration,
-    /// Whether a linearizable read has shown it.
-    pub(super) is_certain: bool,
+    /// Whether `row` came from a linearizable read.
+    pub(super) is_linearizable: bool,
+}
+
+/// The outcome of an attempt.
+enum Attempt {
+    Granted(Lease),
+    /// Another client won the race, or the store failed transiently.
+    NotApplied(Option<StoreError>),
+    /// The grant may have been applied, or may be applied later (S3).
+    InDoubt(StoreError),
 }
 
 impl Target {
     pub(super) fn new(name: SequenceName) -> Self {
-        Self { name, is_certain: false, in_doubt: Vec::new() }
+        Self { name, is_linearizable: false, in_doubt: Vec::new() }
     }
 }
 
@@ -62,64 +73,68 @@ impl Contender {
     }
 
     /// Takes the lease, unless another client holds it.
-    pub(super) async fn settle(
+    pub(super) async fn try_acquire(
         &self,
         target: &mut Target,
         deadline: Instant,
-    ) -> Result<Settled, Error> {
+    ) -> Result<Acquisition, Error> {
         let (began, mut backoff) = (Instant::now(), Backoff::default());
         loop {
-            let seen = self.look(target, deadline).await?;
-            let seen = match seen.map(|seen| self.judge(target, seen)) {
-                Some(Err(holder)) => return Ok(Settled::Held(holder)),
+            let seen = self.poll_row(target, deadline).await?;
+            let seen = match seen.map(|seen| self.check_available(target, seen)) {
+                Some(Err(holder)) => return Ok(Acquisition::Held(holder)),
                 Some(Ok(row)) => Some(row),
                 None => None,
             };
-            let trouble = match self.take(target, seen, deadline).await? {
-                Ok(lease) => return Ok(Settled::Granted(lease)),
-                Err(trouble) => trouble,
+            let last_error = match self.take(target, seen, deadline).await? {
+                Ok(lease) => return Ok(Acquisition::Granted(lease)),
+                Err(last_error) => last_error,
             };
             if !backoff.wait(&self.rng, deadline).await {
-                return Err(self.missed(target, trouble, began.elapsed()));
+                return Err(self.timeout_error(target, last_error, began.elapsed()));
             }
         }
     }
 
-    /// The row as it is known after a look, and since when.
-    async fn look(
+    /// Polls the lease, and returns the latest known row and when it was first seen.
+    async fn poll_row(
         &self,
         target: &mut Target,
         deadline: Instant,
     ) -> Result<Option<LeaseObservation>, Error> {
         let (store, watch) = (self.store.store(), self.store.watch(&target.name));
         loop {
-            let look = || {
-                if target.is_certain {
+            let poll_row = || {
+                if target.is_linearizable {
                     store.read_lease(&target.name, deadline)
                 } else {
                     store.peek_lease(&target.name, deadline)
                 }
             };
-            let found = self.store.retry_read(&self.rng, deadline, look).await?;
-            if let Ok(known) = watch.observe(found, self.now(), target.is_certain) {
+            let found = self.store.retry_read(&self.rng, deadline, poll_row).await?;
+            if let Ok(known) = watch.observe(found, self.now(), target.is_linearizable) {
                 return Ok(known);
             }
-            target.is_certain = true;
+            target.is_linearizable = true;
         }
     }
 
-    /// The row, if the lease can be taken from it; otherwise its holder.
-    fn judge(&self, target: &mut Target, seen: LeaseObservation) -> Result<LeaseRow, Holder> {
+    /// Returns the row if the lease can be taken, or its current holder if not.
+    fn check_available(
+        &self,
+        target: &mut Target,
+        seen: LeaseObservation,
+    ) -> Result<LeaseRow, Holder> {
         let LeaseObservation { row, since } = seen;
-        let is_certain = std::mem::take(&mut target.is_certain);
+        let is_linearizable = std::mem::take(&mut target.is_linearizable);
         let is_own = target.in_doubt.iter().any(|(node, _)| *node == row.node);
-        let mut holder = Holder { row, until: Duration::ZERO, is_certain };
-        // L4: the whole ttl, and the holder's own, which is in the row.
-        holder.until = since + timing::watch(holder.row.ttl());
+        let mut holder = Holder { row, until: Duration::ZERO, is_linearizable };
+        // L4: wait for the holder's full TTL as stored in the row, not this client's TTL.
+        holder.until = since + timing::takeover_delay(holder.row.ttl());
         if !holder.row.is_free() && !is_own && holder.until > self.now() {
             return Err(holder);
         }
-        if self.goes_by_clock
+        if self.waits_for_wall_clock
             && let Some(ahead) = self.clock_ahead(&holder)
         {
             holder.until = self.now() + ahead;
@@ -129,14 +144,15 @@ impl Contender {
         Ok(holder.row)
     }
 
-    /// How far the time up to which the last holder may have worked is ahead of this machine's time of day, if it is. A
-    /// free row tells when it was released.
+    /// Returns how far the last holder's latest possible working time is ahead of the local wall
+    /// clock, if at all. A free row stores its release time.
     fn clock_ahead(&self, holder: &Holder) -> Option<Duration> {
         let worked_until = holder.row.renewed() + holder.row.ttl() + Duration::from_millis(1);
         worked_until.checked_sub(self.store.clock().time_of_day()).filter(|time| !time.is_zero())
     }
 
-    /// Takes the lease if its row still is what was seen. Otherwise returns the trouble that the store has, if any.
+    /// Takes the lease if its row still equals `seen`. The inner error means "not acquired", and
+    /// holds the store's transient error, if any.
     async fn take(
         &self,
         target: &mut Target,
@@ -144,13 +160,13 @@ impl Contender {
         deadline: Instant,
     ) -> Result<Result<Lease, Option<StoreError>>, Error> {
         let node = self.rng.attempt()?;
-        // S11: a task of its own. If the caller gives up, the lease that it gets is dropped, and so released.
+        // S11: run detached. If the caller is canceled, the lease is dropped and thus released.
         let attempt = self.clone().attempt(target.name.clone(), seen, node);
         let outcome = runtime::detached(self.store.location_arc(), deadline, attempt).await;
-        target.is_certain = true;
+        target.is_linearizable = true;
         match outcome {
             Ok(Attempt::Granted(lease)) => Ok(Ok(lease)),
-            Ok(Attempt::NotApplied(trouble)) => Ok(Err(trouble)),
+            Ok(Attempt::NotApplied(last_error)) => Ok(Err(last_error)),
             Ok(Attempt::InDoubt(doubt)) | Err(Error::Unknown { source: doubt, .. }) => {
                 target.in_doubt.push((node, doubt));
                 Ok(Err(None))
@@ -159,14 +175,95 @@ impl Contender {
         }
     }
 
-    /// The error of a client that has not got a lease that nobody holds.
-    fn missed(&self, target: &Target, trouble: Option<StoreError>, waited: Duration) -> Error {
+    /// Returns the error for failing to acquire an available lease before the deadline.
+    fn timeout_error(
+        &self,
+        target: &Target,
+        last_error: Option<StoreError>,
+        waited: Duration,
+    ) -> Error {
         let location = self.store.location_arc().clone();
         match target.in_doubt.last() {
             Some((_, doubt)) => {
                 Error::LeaseUnknown { lease: target.name.clone(), location, source: doubt.clone() }
             }
-            None => Error::Unavailable { location, waited, source: trouble },
+            None => Error::Unavailable { location, waited, source: last_error },
         }
+    }
+
+    /// Writes a grant, and confirms it.
+    async fn attempt(
+        self,
+        name: SequenceName,
+        seen: Option<LeaseRow>,
+        node: Uuid,
+    ) -> Result<Attempt, Error> {
+        let row = self.granted(seen.as_ref(), node)?;
+        let change = LeaseChange::Grant { seen, row: row.clone() };
+        let ttl = row.ttl();
+        // L2: the TTL starts when the write is sent.
+        let sent = self.now();
+        let until = Instant::now() + timing::renewal_interval(ttl).min(TIMEOUT);
+        let doubt = match send(&self.store, &name, &change, until, until + GRACE).await {
+            Ok(Swapped::Applied) => None,
+            Ok(Swapped::NotApplied { .. }) => return Ok(Attempt::NotApplied(None)),
+            Err(error) if error.kind() == StoreErrorKind::Unknown => Some(error),
+            Err(error) if error.is_transient() => return Ok(Attempt::NotApplied(Some(error))),
+            Err(source) => return Err(self.store.refused(source)),
+        };
+        // S3, S7: only reading the row proves that this client holds the lease.
+        let until =
+            Instant::now() + ttl.saturating_sub(self.now().saturating_sub(sent)).min(TIMEOUT);
+        let read = || self.store.store().read_lease(&name, until);
+        let found = match (self.store.retry_read(&self.rng, until, read).await, doubt) {
+            (Ok(found), None) => found,
+            (Ok(Some(found)), Some(_)) if found.is_same_grant(&row) => Some(found),
+            (Ok(_), Some(doubt)) => return Ok(Attempt::InDoubt(doubt)),
+            (Err(_), doubt) => {
+                let unconfirmed = "the lease was granted, but the confirming read failed";
+                let unconfirmed = StoreError::new(StoreErrorKind::Unknown, unconfirmed);
+                return Ok(Attempt::InDoubt(doubt.unwrap_or(unconfirmed)));
+            }
+        };
+        match found {
+            Some(found) if found.is_same_grant(&row) => {
+                drop(self.store.watch(&name).observe(Some(found), self.now(), true));
+                let lease = Lease::begin(Grant::new(self.store, name, self.rng, row, sent));
+                // The lease may have expired before the response arrived.
+                let is_over = lease.remaining().is_zero();
+                Ok(if is_over { Attempt::NotApplied(None) } else { Attempt::Granted(lease) })
+            }
+            // A larger token or a missing row means the lease was since broken, taken over or
+            // deleted. Anything else means the write was shadowed.
+            Some(found) if found.fencing_token <= row.fencing_token => Err(self.shadowed(&name)),
+            _ => Ok(Attempt::NotApplied(None)),
+        }
+    }
+
+    /// Builds the row that makes this client the holder.
+    fn granted(&self, seen: Option<&LeaseRow>, node: Uuid) -> Result<LeaseRow, Error> {
+        let now = self.store.clock().time_of_day();
+        // L1: the token increases in the same write that sets the node.
+        let token = token::next(seen.map(|row| row.fencing_token), now);
+        let exhausted = || {
+            let message = "the stored fencing token is at its maximum value";
+            let hint = "clients never write this token; find out what did, then delete the row";
+            self.store.refused(StoreError::new(StoreErrorKind::Corrupt, message).with_hint(hint))
+        };
+        Ok(LeaseRow {
+            fencing_token: token.ok_or_else(exhausted)?,
+            node,
+            renewal: self.rng.renewal(now)?,
+            ttl_ms: self.ttl_ms,
+            holder: self.holder.clone(),
+        })
+    }
+
+    /// Returns the error for an applied write that the row does not reflect (S7).
+    fn shadowed(&self, name: &SequenceName) -> Error {
+        let message = format!("the row of lease `{name}` does not show a write that was applied");
+        let hint = "the row was restored, or written unconditionally with a future timestamp; \
+                    delete the row with a later timestamp";
+        self.store.refused(StoreError::new(StoreErrorKind::Corrupt, message).with_hint(hint))
     }
 }

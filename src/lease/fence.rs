@@ -1,4 +1,4 @@
-//! A resource in memory that refuses holders of the past.
+//! An in-memory resource that rejects stale fencing tokens.
 
 use std::fmt;
 use std::ops::{Deref, DerefMut};
@@ -6,15 +6,15 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 
 use crate::runtime::lock;
 
-/// A value that only the latest holder of a lease can use.
+/// A mutex that admits only the most recent holder of a lease.
 ///
-/// It is for a service that keeps something for clients which hold leases, each with its own
-/// [fencing token](crate::Lease::fencing_token). A client that was paused and goes on after another one has taken over is
-/// refused. Where all clients are threads of one process, a plain mutex is enough.
+/// Use it in a service whose clients send their [fencing token](crate::Lease::fencing_token) with
+/// each request. A client that resumes after another has taken over its lease is rejected. If all
+/// clients are threads of one process, a plain mutex is enough.
 ///
-/// A panic while a [`FenceGuard`] is held leaves the value as it is at that moment.
+/// A fence is not poisoned by a panic: the value keeps any changes made before it.
 ///
-/// # Example
+/// # Examples
 ///
 /// ```
 /// use lamport_seq::Fence;
@@ -23,58 +23,59 @@ use crate::runtime::lock;
 /// *balance.enter(33)? += 1;
 /// *balance.enter(33)? += 1;
 /// *balance.enter(34)? += 1;
-/// assert!(balance.enter(32).is_err(), "34 has been here");
+/// assert!(balance.enter(32).is_err(), "32 is stale");
 /// assert_eq!(balance.into_inner(), 103);
 /// # Ok::<(), lamport_seq::Fenced>(())
 /// ```
 #[derive(Debug, Default)]
 pub struct Fence<T> {
-    inside: Mutex<Inside<T>>,
+    state: Mutex<State<T>>,
 }
 
 #[derive(Debug, Default)]
-struct Inside<T> {
+struct State<T> {
     highest: Option<i64>,
     value: T,
 }
 
 impl<T> Fence<T> {
-    /// A value that nobody has used yet: it takes any token.
+    /// Creates a fence that accepts any first token.
     pub const fn new(value: T) -> Self {
-        Self { inside: Mutex::new(Inside { highest: None, value }) }
+        Self { state: Mutex::new(State { highest: None, value }) }
     }
 
-    /// Waits until nobody else uses the value, and lets this holder in. From then on, every lower token is refused.
+    /// Locks the value, blocking until it is available. All lower tokens are rejected from then on.
     ///
-    /// A new holder has to enter before it reads (L9). One call does both, so it can't be forgotten.
+    /// Reading also requires entering, so a previous holder cannot change a value that the new
+    /// holder has read (L9).
     ///
     /// # Errors
     ///
-    /// [`Fenced`]: a holder with a larger token has been here. The lease was lost, so stop.
+    /// [`Fenced`] if a higher token has entered. The caller has lost its lease and must stop.
     pub fn enter(&self, fencing_token: i64) -> Result<FenceGuard<'_, T>, Fenced> {
-        let mut inside = lock(&self.inside);
-        // L9: a lower one is refused. An equal one is the same holder again.
-        if let Some(highest) = inside.highest.filter(|highest| fencing_token < *highest) {
+        let mut state = lock(&self.state);
+        // L9: reject lower tokens. An equal token belongs to the same holder.
+        if let Some(highest) = state.highest.filter(|highest| fencing_token < *highest) {
             return Err(Fenced { fencing_token, highest });
         }
-        inside.highest = Some(fencing_token);
-        Ok(FenceGuard(inside))
+        state.highest = Some(fencing_token);
+        Ok(FenceGuard(state))
     }
 
-    /// The largest token that has been here.
+    /// Returns the highest token that has entered, if any.
     pub fn highest(&self) -> Option<i64> {
-        lock(&self.inside).highest
+        lock(&self.state).highest
     }
 
-    /// The value, for whoever owns the fence.
+    /// Consumes the fence and returns its value.
     pub fn into_inner(self) -> T {
-        self.inside.into_inner().unwrap_or_else(PoisonError::into_inner).value
+        self.state.into_inner().unwrap_or_else(PoisonError::into_inner).value
     }
 }
 
-/// The value of a [`Fence`]. Until it is dropped, all others wait.
-#[must_use = "dropping it lets the others in"]
-pub struct FenceGuard<'a, T>(MutexGuard<'a, Inside<T>>);
+/// Exclusive access to the value of a [`Fence`], released on drop.
+#[must_use = "dropping the guard unlocks the fence"]
+pub struct FenceGuard<'a, T>(MutexGuard<'a, State<T>>);
 
 impl<T> Deref for FenceGuard<'_, T> {
     type Target = T;
@@ -96,15 +97,16 @@ impl<T: fmt::Debug> fmt::Debug for FenceGuard<'_, T> {
     }
 }
 
-/// A holder of the past was refused. Nothing was changed.
+/// The error for a stale fencing token. Nothing was changed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
-    "fencing token {fencing_token} is stale (highest seen: {highest}): the lease was lost, or its row was lost and this holder's clock is behind"
+    "fencing token {fencing_token} is stale (highest seen: {highest}): the lease was lost, or \
+     its row was lost and this holder's clock is behind"
 )]
 #[non_exhaustive]
 pub struct Fenced {
     /// The token that was refused.
     pub fencing_token: i64,
-    /// The largest one that has been here.
+    /// The highest token that has entered the fence.
     pub highest: i64,
 }

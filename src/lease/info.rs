@@ -1,24 +1,24 @@
-//! What an operator is told of a lease.
+//! Lease state as reported by the catalog.
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
 use crate::store::{LeaseRow, ListedLease};
 use crate::values::SequenceName;
 
-/// What the store knows of one lease.
+/// The stored state of a lease.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct LeaseInfo {
-    /// Its name.
+    /// The lease's name.
     pub name: SequenceName,
-    /// The largest token that was given; releasing the lease raises it too.
+    /// The highest token issued. Releasing the lease also increases it.
     pub fencing_token: i64,
-    /// Who holds the lease, or held it last.
+    /// The current or most recent holder.
     pub holder: String,
-    /// For how long a renewal holds the lease. `None`: it is free.
+    /// The lease's time to live, or `None` if it is free.
     pub ttl: Option<Duration>,
-    /// When it was acquired, renewed or released last, by the clock of the client that did it; later, if its holder may have
-    /// worked up to then.
+    /// When the lease was last acquired, renewed or released, by that client's clock. If the holder
+    /// may have worked until a later time, this is that time.
     pub renewed: SystemTime,
 }
 
@@ -30,18 +30,18 @@ impl LeaseInfo {
     }
 }
 
-/// A row that is not a lease's.
+/// A listed lease whose row is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("lease `{name}` is corrupt: {problem}")]
 #[non_exhaustive]
 pub struct CorruptLease {
     /// The lease.
     pub name: SequenceName,
-    /// What is wrong with its row.
+    /// A description of the corruption.
     pub problem: String,
 }
 
-/// A line of a listing, for people.
+/// Converts a store's listing entry to its public form.
 pub(crate) fn listed(line: ListedLease) -> Result<LeaseInfo, CorruptLease> {
     let ListedLease { name, row } = line;
     match row {

@@ -1,40 +1,39 @@
-//! Leases with fencing tokens: one client at a time does something. Read this first.
+//! Leases with fencing tokens, for mutual exclusion between clients.
 //!
-//! The row of a lease holds its `fencing_token`, the `node` that raised it, a `renewal` that is new in every write, and
-//! for how long a renewal holds the lease. To acquire a lease, a client does this:
+//! A lease row holds a `fencing_token`, the `node` that set it, a `renewal` UUID that changes with
+//! every write, and the TTL. To acquire a lease, a client:
 //!
-//! 1. It looks at the row. Nobody holds the lease: it goes on with 3.
-//! 2. Another client holds it: it watches the row. Nothing has changed for the whole ttl and a tenth more: that client
-//!    has gone.
-//! 3. It writes a larger token and its own node, on condition that the row is still what it saw.
-//! 4. It reads the row. The row shows the write: the lease is this client's own, for the ttl from when the write was sent.
+//! 1. Reads the row. If the lease is free, it skips to step 3.
+//! 2. Polls the row. If nothing changes for 1.1 times the TTL, the holder is presumed dead.
+//! 3. Writes a higher token and its own node, on condition that the row is unchanged.
+//! 4. Reads the row back. If it shows the write, the client holds the lease for one TTL from when
+//!    the write was sent.
 //!
-//! It renews the lease every third of the ttl. A paused holder can't be stopped: only the resource can refuse it, by the
-//! token ([`Fence`]). The rules S1, S2, S3, S7, S8, S13 and S16 hold here as for sequences. docs/design.md says what
-//! happens without each of these:
+//! The holder renews the lease every third of the TTL. A paused holder cannot be stopped, so the
+//! resource must reject its stale token (see [`Fence`]). Rules S1, S2, S3, S7, S8, S13 and S16
+//! apply as for sequences. `docs/design.md` explains why each of the following is needed.
 //!
-//! | rule | in short | where |
+//! | Rule | Summary | Code |
 //! |---|---|---|
-//! | L1 | every grant raises the token, in the same write | `attempt.rs` |
-//! | L2 | the holder's time counts from when it sent the write | `attempt.rs`, `grant.rs` |
-//! | L3 | a renewal without an answer changes nothing | `grant.rs` |
-//! | L4 | a rival watches for the whole ttl, from when its first look was answered | `contender.rs`, `store/lease_watch.rs` |
-//! | L5 | taking over is conditional on the very renewal that was watched | `store/lease.rs`, `store/cql/` |
-//! | L6 | every renewal has a new uuid | `runtime/rng.rs` |
-//! | L7 | a renewal writes `renewal` alone, and a release moves the token | `store/lease.rs`, `free.rs` |
-//! | L8 | a token is never below the time of day in milliseconds | `token.rs` |
-//! | L9 | the resource refuses a lower token than it has seen, and takes an equal one | `fence.rs` |
-//! | L10 | a rival waits a tenth longer than the ttl | `timing.rs` |
+//! | L1 | Every grant increases the token in the same write | `contender.rs` |
+//! | L2 | The holder's TTL starts when it sends the write | `contender.rs`, `renewal.rs` |
+//! | L3 | An unacknowledged renewal does not extend the lease | `renewal.rs` |
+//! | L4 | A contender waits a full TTL from the response to its first read | `contender.rs`, `store/lease_watch.rs` |
+//! | L5 | A takeover is conditional on the observed renewal | `store/lease.rs`, `store/cql/` |
+//! | L6 | Every renewal has a new UUID | `runtime/rng.rs` |
+//! | L7 | A renewal writes only `renewal`; a release increases the token | `store/lease.rs`, `release.rs` |
+//! | L8 | A token is at least the Unix time in milliseconds | `token.rs` |
+//! | L9 | The resource rejects lower tokens and accepts equal ones | `fence.rs` |
+//! | L10 | A contender waits 10% longer than the TTL | `timing.rs` |
 
 mod acquire;
-mod attempt;
 mod builder;
 mod contender;
 mod fence;
-mod free;
-mod grant;
 mod info;
 mod quorum;
+mod release;
+mod renewal;
 mod send;
 mod term;
 mod timing;
@@ -50,28 +49,29 @@ use std::time::Duration;
 
 pub use self::builder::LeaseBuilder;
 pub use self::fence::{Fence, FenceGuard, Fenced};
-pub(crate) use self::free::free;
-use self::grant::Grant;
 pub(crate) use self::info::listed;
 pub use self::info::{CorruptLease, LeaseInfo};
+pub(crate) use self::release::free;
+use self::renewal::Grant;
 pub use self::worker::{WorkerId, WorkerIdBuilder};
 use crate::error::Error;
 use crate::runtime;
 use crate::values::SequenceName;
 
-/// A lease that this process holds: no other client has it until it is lost, released or dropped.
+/// An exclusive lease, held until it is released, dropped or lost.
 ///
-/// A task renews it in the background, on the runtime on which it was acquired. It is lost if that fails until its
-/// deadline, because the store does not answer or this process stands still, and if an operator breaks it.
+/// A background task renews the lease on the runtime that acquired it. The lease is lost if an
+/// operator breaks it, or if no renewal succeeds within the TTL because the store is unavailable or
+/// the process is suspended.
 ///
-/// Nothing can stop a process that was paused and wakes up after the deadline. So hand the
-/// [`fencing_token`](Self::fencing_token) to what the lease protects, and let it refuse lower ones: [`Fence`] does that
-/// in memory, docs/leases.md shows how a database does it.
+/// A suspended process can resume after its lease has expired. To stay safe, pass the
+/// [`fencing_token`](Self::fencing_token) to the protected resource and have it reject lower
+/// tokens. [`Fence`] does this in memory, and `docs/leases.md` shows how to do it in a database.
 ///
-/// Dropping a lease releases it in the background. A process that ends at once has to await [`release`](Self::release),
-/// or the others wait for a ttl.
+/// Dropping a lease releases it in the background. Await [`release`](Self::release) before the
+/// process exits, or other clients must wait for the TTL to expire.
 ///
-/// # Example
+/// # Examples
 ///
 /// ```no_run
 /// use lamport_seq::{Lease, StoreHandle};
@@ -91,47 +91,50 @@ pub struct Lease {
 }
 
 impl Lease {
-    /// The lease of a grant, which is renewed from now on.
+    /// Wraps a grant and starts renewing it.
     fn begin(grant: Grant) -> Self {
         let grant = Arc::new(grant);
-        runtime::spawn(grant.clone().keep());
+        runtime::spawn(grant.clone().keep_alive());
         Self { grant }
     }
 
-    /// What it is called.
+    /// Returns the lease's name.
     pub fn name(&self) -> &SequenceName {
         self.grant.name()
     }
 
-    /// The token of this lease: larger than that of every earlier holder. It never changes during a lease.
+    /// Returns the fencing token, which is higher than every earlier holder's and constant for the
+    /// life of the lease.
     pub fn fencing_token(&self) -> i64 {
         self.grant.fencing_token()
     }
 
-    /// How long this client holds the lease for certain, if no renewal succeeds any more. Zero: it is lost.
+    /// Returns how long the lease remains valid without another renewal, or zero if it is lost.
     pub fn remaining(&self) -> Duration {
         self.grant.term.remaining()
     }
 
-    /// Ends when the lease is lost: at its deadline at the latest, or within a second of waking if the machine has slept
-    /// beyond it.
+    /// Waits until the lease is lost.
+    ///
+    /// Completes no later than the lease's expiry, or within a second of resuming if the machine
+    /// was suspended past it.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future changes nothing.
+    /// This method is cancel safe.
     pub async fn lost(&self) {
         self.grant.term.over().await;
     }
 
-    /// Does `work` while the lease is held, and releases it afterwards.
+    /// Runs `work` while holding the lease, then releases the lease.
     ///
-    /// If the lease is lost, `work` is dropped where it awaits something. Work that blocks its thread is not: do that in
-    /// `spawn_blocking`, and check [`remaining`](Self::remaining) in it. If only the release fails, the result of `work`
-    /// is returned, and the lease ends by itself.
+    /// If the lease is lost, `work` is canceled at its current await point. Blocking code cannot be
+    /// canceled: run it in `spawn_blocking` and have it check [`remaining`](Self::remaining). If
+    /// only the release fails, the result of `work` is returned and the lease expires on its own.
     ///
     /// # Errors
     ///
-    /// [`Error::LeaseLost`]: `work` was not finished under the lease.
+    /// [`Error::LeaseLost`] if the lease was lost before `work` finished.
     pub async fn run<T>(self, work: impl Future<Output = T>) -> Result<T, Error> {
         let done = {
             let (mut lost, mut work) = (pin!(self.lost()), pin!(work));
@@ -149,13 +152,14 @@ impl Lease {
         }
     }
 
-    /// Releases the lease, so that others need not wait for its end. It goes on in the background if the future is
-    /// dropped.
+    /// Releases the lease, so that other clients need not wait for it to expire. If the future is
+    /// dropped, the release continues in the background.
     ///
     /// # Errors
     ///
-    /// [`Error::LeaseLost`]: the lease was lost before. [`Error::LeaseUnknown`], [`Error::Refused`]: the store gives no
-    /// answer or refuses; the lease ends by itself within its ttl.
+    /// - [`Error::LeaseLost`] if the lease had already been lost.
+    /// - [`Error::LeaseUnknown`] or [`Error::Refused`] if the write failed. The lease then expires
+    ///   within its TTL.
     pub async fn release(self) -> Result<(), Error> {
         self.grant.release().await
     }

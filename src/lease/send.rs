@@ -1,4 +1,4 @@
-//! One write to the row of a lease.
+//! Sends a lease write with a timeout.
 
 use tokio::time::{Instant, timeout_at};
 
@@ -6,7 +6,8 @@ use crate::error::{StoreError, StoreErrorKind};
 use crate::store::{LeaseChange, StoreHandle, Swapped};
 use crate::values::SequenceName;
 
-/// Sends a write, for which the store has until `deadline`. S3: without an answer by `until`, nobody knows what became of it.
+/// Sends a write with the store deadline `deadline`. S3: if there is no response by `until`, the
+/// outcome is unknown.
 pub(super) async fn send(
     store: &StoreHandle,
     name: &SequenceName,
@@ -15,6 +16,6 @@ pub(super) async fn send(
     until: Instant,
 ) -> Result<Swapped, StoreError> {
     let sending = store.store().swap_lease(name, change, deadline);
-    let silent = |_| Err(StoreError::new(StoreErrorKind::Unknown, "no answer in time"));
-    timeout_at(until, sending).await.unwrap_or_else(silent)
+    let timed_out = |_| Err(StoreError::new(StoreErrorKind::Unknown, "the write timed out"));
+    timeout_at(until, sending).await.unwrap_or_else(timed_out)
 }

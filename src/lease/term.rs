@@ -1,4 +1,4 @@
-//! Until when a lease is held, by the clock of its holder.
+//! Tracks a lease's expiry by the holder's clock.
 
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
@@ -7,9 +7,9 @@ use tokio::sync::Notify;
 use tokio::time::timeout;
 
 use crate::error::LeaseLoss;
-use crate::runtime::{Clock, lock, nap};
+use crate::runtime::{Clock, lock, sleep_interval};
 
-/// The time of one grant.
+/// The validity period of one grant.
 #[derive(Debug)]
 pub(super) struct Term {
     clock: Arc<dyn Clock>,
@@ -23,7 +23,7 @@ struct State {
     end: Option<End>,
 }
 
-/// How a grant has ended. It stays so.
+/// The reason a grant ended. It never changes once set.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum End {
     Lost(LeaseLoss),
@@ -36,8 +36,8 @@ impl Term {
         Self { clock, state, ended: Notify::new() }
     }
 
-    /// The state as it is now, and how much time is left. The clock is read under the lock, so that nobody is told of an
-    /// end and then of more time.
+    /// Returns the current state and the time left. The clock is read under the lock, so a lease
+    /// that was reported as expired can never appear valid again.
     fn now(&self) -> (MutexGuard<'_, State>, Duration) {
         let mut state = lock(&self.state);
         let left = state.ends_at.saturating_sub(self.clock.elapsed());
@@ -48,18 +48,18 @@ impl Term {
         (state, left)
     }
 
-    /// How much time is left. Zero: it has ended.
+    /// Returns the time left, or zero if the term has ended.
     pub(super) fn remaining(&self) -> Duration {
         self.now().1
     }
 
-    /// Ends it now, unless it has ended before.
+    /// Ends the term, unless it has already ended.
     pub(super) fn end(&self, end: End) {
         self.now().0.end.get_or_insert(end);
         self.ended.notify_waiters();
     }
 
-    /// How it was lost, if it was.
+    /// Returns the reason the lease was lost, if it was.
     pub(super) fn loss(&self) -> Option<LeaseLoss> {
         match self.now().0.end {
             Some(End::Lost(loss)) => Some(loss),
@@ -67,19 +67,19 @@ impl Term {
         }
     }
 
-    /// Lets it end at `ends_at`. `false`: it has ended before.
-    pub(super) fn prolong(&self, ends_at: Duration) -> bool {
+    /// Extends the term to `ends_at`. Returns `false` if it has already ended.
+    pub(super) fn extend(&self, ends_at: Duration) -> bool {
         let (mut state, left) = self.now();
         state.ends_at = state.ends_at.max(ends_at);
         !left.is_zero()
     }
 
-    /// Ends when the time is over.
+    /// Waits until the term ends.
     pub(super) async fn over(&self) {
         while self.lasts_until(Duration::MAX).await {}
     }
 
-    /// Waits until `moment`. `false`: the time is over before.
+    /// Waits until `moment`. Returns `false` if the term ends first.
     pub(super) async fn lasts_until(&self, moment: Duration) -> bool {
         loop {
             let ended = self.ended.notified();
@@ -91,8 +91,8 @@ impl Term {
             if wait.is_zero() {
                 return true;
             }
-            // The clock is read again soon: it may go on while the timer stands still.
-            drop(timeout(nap(&*self.clock, left.min(wait)), ended).await);
+            // Recheck the clock regularly: it advances during system suspend, but timers do not.
+            drop(timeout(sleep_interval(&*self.clock, left.min(wait)), ended).await);
         }
     }
 }

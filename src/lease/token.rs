@@ -1,22 +1,24 @@
-//! The next fencing token.
+//! Fencing token generation.
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
 
-/// The milliseconds since the beginning of 1970 that a clock may show: from 2026 to 2200.
-const SANE_MS: RangeInclusive<i64> = 1_767_225_600_000..=7_258_118_400_000;
+/// Plausible Unix times in milliseconds: the years 2026 to 2200.
+const PLAUSIBLE_MS: RangeInclusive<i64> = 1_767_225_600_000..=7_258_118_400_000;
 
-/// The token after `old`. `None`: there is no larger one.
+/// Returns the token that follows `old`, or `None` on overflow.
 ///
-/// L8: the time of day, if that is larger. So a row that was lost or restored does not bring a used token back.
+/// L8: a token is at least the Unix time in milliseconds, so losing or restoring the row does not
+/// reissue one.
 pub(super) fn next(old: Option<i64>, time_of_day: Duration) -> Option<i64> {
     let after_old = old.map_or(Some(1), |old| old.checked_add(1))?;
     let clock_ms = i64::try_from(time_of_day.as_millis()).unwrap_or(i64::MAX);
-    // S12: a clock that is that wrong would use up the tokens.
-    if !SANE_MS.contains(&clock_ms) {
+    // S12: a clock far in the future would exhaust the tokens.
+    if !PLAUSIBLE_MS.contains(&clock_ms) {
         tracing::warn!(
             clock_ms,
-            "ignoring an implausible system clock for this fencing token; this is safe unless the lease row is lost"
+            "ignoring an implausible system clock for this fencing token; this is safe unless \
+             the lease row is lost"
         );
         return Some(after_old);
     }
@@ -34,7 +36,7 @@ mod tests {
     }
 
     #[test]
-    fn l8_a_token_is_the_larger_of_the_next_one_and_the_clock() {
+    fn l8_a_token_exceeds_the_last_and_is_at_least_the_unix_time() {
         assert_eq!(next(None, at(NOW_MS)), Some(NOW_MS));
         assert_eq!(next(Some(7), at(NOW_MS)), Some(NOW_MS));
         assert_eq!(next(Some(NOW_MS), at(NOW_MS)), Some(NOW_MS + 1));
@@ -42,7 +44,7 @@ mod tests {
     }
 
     #[test]
-    fn s12_a_clock_that_can_not_be_right_is_ignored() {
+    fn s12_an_implausible_clock_is_ignored() {
         for clock in [Duration::ZERO, at(1_700_000_000_000), at(8_000_000_000_000), Duration::MAX] {
             assert_eq!(next(None, clock), Some(1));
             assert_eq!(next(Some(NOW_MS), clock), Some(NOW_MS + 1));

@@ -1,4 +1,4 @@
-//! Numbers for generators of ids that need one each, as Snowflake's do.
+//! Leased worker numbers for Snowflake-style ID generators.
 
 use std::fmt;
 use std::future::IntoFuture;
@@ -16,18 +16,18 @@ use crate::runtime::Entropy;
 use crate::store::StoreHandle;
 use crate::values::{InvalidName, SequenceName};
 
-/// How many numbers a pool can have.
-const COUNTS: RangeInclusive<u32> = 1..=65_536;
+const POOL_SIZES: RangeInclusive<u32> = 1..=65_536;
 
-/// A number that no other process of its pool has, for as long as the [`Lease`] behind it is held.
+/// A worker number that is unique within its pool while the underlying [`Lease`] is held.
 ///
-/// It is for generators that put a worker's number and the time of day into every id. Stop the generator when the lease
-/// is [`lost`](Lease::lost): from then on another process may have the number.
+/// Use it with generators that build IDs from a worker number and the wall clock. Stop the
+/// generator when the lease is [`lost`](Lease::lost), because another process may then acquire the
+/// number.
 ///
-/// A number is given only when this machine's clock has passed all times that its last holder may have worked at, also if
-/// that one's clock was set back. Otherwise the two could give the same ids.
+/// To prevent duplicate IDs, a number is granted only once the local clock has passed every time at
+/// which its last holder may have worked, even if that holder's clock was set back.
 ///
-/// # Example
+/// # Examples
 ///
 /// ```no_run
 /// # use lamport_seq::{StoreHandle, WorkerId};
@@ -40,15 +40,17 @@ const COUNTS: RangeInclusive<u32> = 1..=65_536;
 /// # }
 /// ```
 #[derive(Debug)]
-#[must_use = "dropping it gives the number back"]
+#[must_use = "dropping a worker ID releases it"]
 pub struct WorkerId {
     number: u32,
     lease: Lease,
 }
 
 impl WorkerId {
-    /// Starts acquiring one of the numbers 0 to `count - 1` of `pool`; await the builder. `count` is 1 to 65,536, the same
-    /// in all processes. The numbers are the leases `POOL/0`, `POOL/1` and so on, tried from a random one on.
+    /// Returns a builder that acquires a number in `0..count` from `pool` when awaited.
+    ///
+    /// `count` must be from 1 to 65,536 and the same in all processes. The numbers are backed by
+    /// the leases `POOL/0`, `POOL/1` and so on, which are tried from a random start.
     pub fn acquire<N>(store: &StoreHandle, pool: N, count: u32) -> WorkerIdBuilder
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -57,12 +59,12 @@ impl WorkerId {
         WorkerIdBuilder { options: Options::new(store), pool, count }
     }
 
-    /// The number: 0 or more, and less than the pool's count.
+    /// Returns the worker number, which is less than the pool size.
     pub fn number(&self) -> u32 {
         self.number
     }
 
-    /// The lease behind the number.
+    /// Returns the underlying lease.
     pub fn into_lease(self) -> Lease {
         self.lease
     }
@@ -76,7 +78,7 @@ impl Deref for WorkerId {
     }
 }
 
-/// Acquires a [`WorkerId`]; made by [`WorkerId::acquire`]. Await it.
+/// A builder that acquires a [`WorkerId`] when awaited. Created by [`WorkerId::acquire`].
 #[derive(Clone)]
 #[must_use = "nothing is acquired until it is awaited"]
 pub struct WorkerIdBuilder {
@@ -91,14 +93,14 @@ impl WorkerIdBuilder {
     async fn acquire(self) -> Result<WorkerId, Error> {
         let pool = self.pool?;
         pool.check_new()?;
-        if !COUNTS.contains(&self.count) {
+        if !POOL_SIZES.contains(&self.count) {
             return Err(invalid(format!("pool size {} is not between 1 and 65,536", self.count)));
         }
         let name = |number| SequenceName::new(format!("{pool}/{number}"));
         let names = (0..self.count).map(name).collect::<Result<_, _>>()?;
-        let (mut contender, patience) = self.options.contender().await?;
-        contender.goes_by_clock = true;
-        let (at, lease) = contender.acquire(names, patience).await?;
+        let (mut contender, policy) = self.options.contender().await?;
+        contender.waits_for_wall_clock = true;
+        let (at, lease) = contender.acquire(names, policy).await?;
         Ok(WorkerId { number: u32::try_from(at).unwrap_or(u32::MAX), lease })
     }
 }
@@ -107,8 +109,12 @@ impl IntoFuture for WorkerIdBuilder {
     type Output = Result<WorkerId, Error>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
-    /// Acquires a number. Its errors are those of a [`LeaseBuilder`](super::LeaseBuilder); [`Error::Held`] means that all
-    /// numbers are taken, or were by holders whose clocks are ahead of this machine's.
+    /// Acquires a worker number.
+    ///
+    /// # Errors
+    ///
+    /// See [`LeaseBuilder`](super::LeaseBuilder). [`Error::Held`] means that every number is in
+    /// use, or was last held by a process whose clock is ahead of this machine's.
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(self.acquire())
     }

@@ -1,4 +1,4 @@
-//! Waiting for this client's turn, while other clients move the row.
+//! Delays a write while another client is taking its turn on the row.
 
 use tokio::time::Instant;
 
@@ -7,25 +7,25 @@ use crate::error::Error;
 use crate::store::Row;
 
 impl Protocol {
-    /// Waits for this client's turn, and updates `row` by cheap reads: a write that can only lose would hold up the
-    /// others.
+    /// Waits for this client's turn, refreshing `row` with cheap reads. A write that is bound to
+    /// conflict would only slow down the other clients.
     ///
-    /// A turn begins when the row stands still between two reads.
+    /// The turn starts once two consecutive reads return the same timestamp.
     pub(super) async fn await_turn(&self, row: &mut Row, retry: &mut Retry) -> Result<(), Error> {
-        let Some((away, patience)) = self.turns.stays_away(&self.rng) else {
+        let Some((delay, max_wait)) = self.turns.next_wait(&self.rng) else {
             return Ok(());
         };
-        // S13: half of the time is for writing.
+        // S13: keep half of the remaining time for the write.
         let now = Instant::now();
-        let latest = now + patience.min(retry.deadline.saturating_duration_since(now) / 2);
-        let (mut wait, mut before, mut is_listening) = (away, None, false);
+        let latest = now + max_wait.min(retry.deadline.saturating_duration_since(now) / 2);
+        let (mut wait, mut before, mut is_checking_idle) = (delay, None, false);
         loop {
             tokio::time::sleep_until(latest.min(Instant::now() + wait)).await;
             let Some(peek) = self.store.peek(self.name(), retry.deadline) else {
                 *row = self.read_row(retry).await?;
                 return Ok(());
             };
-            // Without an answer, the write that follows finds out.
+            // If the peek fails, proceed: the write will surface any real problem.
             let Some(found) = peek.await.ok().flatten() else { return Ok(()) };
             self.turns.saw(found.node, &self.rng);
             *row = hinted(row, found).unwrap_or(*row);
@@ -33,14 +33,14 @@ impl Protocol {
                 return Ok(());
             }
             if Instant::now() >= latest {
-                self.turns.insist();
+                self.turns.force_write();
                 return Ok(());
             }
-            is_listening = !is_listening;
-            wait = if is_listening {
-                self.turns.silence(&self.rng)
+            is_checking_idle = !is_checking_idle;
+            wait = if is_checking_idle {
+                self.turns.idle_threshold(&self.rng)
             } else {
-                self.turns.patience(&self.rng)
+                self.turns.poll_delay(&self.rng)
             };
         }
     }

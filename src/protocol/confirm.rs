@@ -1,4 +1,4 @@
-//! S7, the cross-check: whether the row shows a write that was applied.
+//! Confirms that the row reflects an applied write (S7).
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -10,11 +10,11 @@ use crate::runtime::{Clock as _, OsClock};
 use crate::store::{Row, WriteTimes};
 use crate::values::LamportTimestamp;
 
-/// How far ahead of this machine's clock a write time may be before it is logged.
-const MAX_AHEAD: Duration = Duration::from_secs(60);
+/// The clock skew beyond which a write time in the future is logged.
+const MAX_CLOCK_SKEW: Duration = Duration::from_secs(60);
 
 impl Protocol {
-    /// After `applied = true` the row must show this attempt or a value further on.
+    /// Checks that after an applied write, the row shows this attempt or a later value.
     pub(super) async fn cross_check(
         &self,
         target: LamportTimestamp,
@@ -22,16 +22,16 @@ impl Protocol {
     ) -> Result<(), Error> {
         retry.note_doubt("the write was applied, but the confirming read failed");
         let sent = self.watermark.row();
-        let found = self.read_unjudged(retry).await?;
+        let found = self.read_unchecked(retry).await?;
         let found = self.watermark.check_confirmation(target, sent.as_ref(), found)?;
         Ok(self.check_write_times(&found)?)
     }
 
-    /// Value and node must have been written at the same time.
+    /// Stops the sequence unless `value` and `node` have the same write time.
     pub(super) fn check_write_times(&self, row: &Row) -> Result<(), Arc<Stop>> {
         let Some(WriteTimes { value_us, node_us }) = row.written else { return Ok(()) };
         if value_us == node_us {
-            self.warn_of_clocks(value_us.unwrap_or_default());
+            self.warn_of_clock_skew(value_us.unwrap_or_default());
             return Ok(());
         }
         let at = |us: Option<i64>| {
@@ -41,15 +41,17 @@ impl Protocol {
         Err(self.watermark.stop(StopCause::PlainWrite(evidence)))
     }
 
-    /// Logs once that a clock is wrong. That is no reason to stop: a node whose clock is ahead writes sound rows. A
-    /// plain write with a time in the future shadows the next write, and the cross-check notices that.
-    fn warn_of_clocks(&self, written_us: i64) {
+    /// Warns once about a write time in the future. This is not a stop, because a node with a fast
+    /// clock still writes valid rows. An unconditional write with a future timestamp shadows the
+    /// next write, which the cross-check detects.
+    fn warn_of_clock_skew(&self, written_us: i64) {
         let now = OsClock.time_of_day();
-        let limit = i64::try_from((now + MAX_AHEAD).as_micros()).unwrap_or(i64::MAX);
-        if written_us > limit && !self.warned_of_clocks.swap(true, Ordering::Relaxed) {
+        let limit = i64::try_from((now + MAX_CLOCK_SKEW).as_micros()).unwrap_or(i64::MAX);
+        if written_us > limit && !self.warned_of_clock_skew.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 sequence = %self.name(), location = %self.watermark.location, written_us,
-                "the row was written more than a minute ahead of this machine's clock: check the clocks of the store's nodes, and look for writes with explicit timestamps"
+                "the row was written more than a minute ahead of this machine's clock: check \
+                 the clocks of the store's nodes, and look for writes with explicit timestamps"
             );
         }
     }

@@ -1,4 +1,4 @@
-//! How a sequence comes into being, and how an existing one is found (S6).
+//! Sequence creation and lookup (S6).
 
 use std::time::Duration;
 
@@ -13,35 +13,36 @@ use crate::store::{Row, Swapped};
 use crate::values::{Definition, LamportTimestamp};
 
 impl Protocol {
-    /// Finds the sequence; `None` if it was never created.
+    /// Returns the sequence's row, or `None` if it was never created.
     ///
-    /// S6: a creation record without a row means that the row is missing, for every client, and one of another identity that
-    /// it was created anew. Before that, another client that is creating the sequence or bringing it back right now gets the time
-    /// for its second write.
+    /// S6: a creation record without a row means the row was lost, and mismatched identities mean
+    /// the sequence was recreated. Both are first retried, in case another client is between its
+    /// two creation writes.
     pub(crate) async fn find(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let mut backoff = Backoff::default();
-        let patience = Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
-        let soon = soon(deadline);
+        let missing_row_deadline =
+            Instant::now() + deadline.saturating_duration_since(Instant::now()) / 2;
+        let creation_grace = creation_grace(deadline);
         loop {
-            let row = self.look(deadline).await?;
+            let row = self.read_optional(deadline).await?;
             let record = self.read_creation(deadline).await?;
             match (row, record) {
                 (Some(row), Some(created)) => {
                     let is_own = row.created.is_none_or(|own| own == created);
-                    if is_own || !backoff.wait(&self.rng, soon).await {
-                        return self.belonging(row, created).map(Some);
+                    if is_own || !backoff.wait(&self.rng, creation_grace).await {
+                        return self.check_identity(row, created).map(Some);
                     }
                 }
                 (None, None) => return Ok(None),
                 (None, Some(_)) => {
-                    if !backoff.wait(&self.rng, patience).await {
+                    if !backoff.wait(&self.rng, missing_row_deadline).await {
                         return Err(self.watermark.describe(StopCause::Missing).into());
                     }
                 }
-                // A row that stays without a creation record was made by hand. Or replicas that were added and not
-                // repaired have answered for the record alone: others are asked next.
+                // Either the row was created manually, or the record was read from new, unrepaired
+                // replicas. A retry may reach other replicas.
                 (Some(_), None) => {
-                    if !backoff.wait(&self.rng, soon).await {
+                    if !backoff.wait(&self.rng, creation_grace).await {
                         return Err(self.not_adopted());
                     }
                 }
@@ -49,8 +50,8 @@ impl Protocol {
         }
     }
 
-    /// The row, if it belongs to the creation record that holds `recorded`.
-    fn belonging(&self, row: Row, recorded: Uuid) -> Result<Row, Error> {
+    /// Returns `row` if its identity matches the creation record, and stops the sequence otherwise.
+    fn check_identity(&self, row: Row, recorded: Uuid) -> Result<Row, Error> {
         // S6: an adopted row has no identity of its own. Its creation record is enough.
         match row.created {
             Some(created) if created != recorded => {
@@ -61,7 +62,8 @@ impl Protocol {
         }
     }
 
-    /// Creates the sequence, which had no creation record a moment ago, and returns its row. `None`: there is one.
+    /// Creates a sequence that had no creation record when last read. Returns its row, or `None` if
+    /// it now exists.
     pub(crate) async fn create(
         &self,
         definition: Definition,
@@ -71,7 +73,7 @@ impl Protocol {
         self.create_at(unused, definition, deadline).await
     }
 
-    /// The same with ids that begin after `timestamp`.
+    /// Like [`create`](Self::create), but the first ID follows `timestamp`.
     pub(crate) async fn create_at(
         &self,
         timestamp: LamportTimestamp,
@@ -79,10 +81,11 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<Option<Row>, Error> {
         self.name().check_new()?;
-        // S6: serial reads ask a majority. A replica outside of it that remembers the sequence forbids a new start.
+        // S6: serial reads reach only a majority. If any replica has the sequence, it must not
+        // restart.
         let mut retry = Retry::until(deadline);
-        if !self.ask(&mut retry, |p, until| p.store.confirm_absent(p.name(), until)).await? {
-            // Unless another client is creating it at this very moment.
+        if !self.retry_read(&mut retry, |p, until| p.store.confirm_absent(p.name(), until)).await? {
+            // The data may belong to a concurrent creation.
             return match self.find(deadline).await? {
                 Some(_) => Ok(None),
                 None => Err(self.watermark.describe(StopCause::Missing).into()),
@@ -99,7 +102,8 @@ impl Protocol {
         Ok(Some(row))
     }
 
-    /// Writes creation record and row in one step, where the store can: nothing is ever half created there.
+    /// Writes the creation record and row atomically. Returns whether this call created them, or
+    /// `None` if the store does not support it.
     async fn create_at_once(&self, row: &Row, deadline: Instant) -> Result<Option<bool>, Error> {
         let mut retry = Retry::until(deadline);
         loop {
@@ -108,7 +112,7 @@ impl Protocol {
             };
             match creating.await {
                 Ok(Swapped::Applied) => return Ok(Some(true)),
-                // S3: an earlier try of this loop may have been applied; the identity tells.
+                // S3: an earlier attempt may have been applied, so compare identities.
                 Ok(Swapped::NotApplied { .. }) => {
                     return Ok(Some(self.read_creation(deadline).await? == row.created));
                 }
@@ -118,7 +122,7 @@ impl Protocol {
         }
     }
 
-    /// Writes the creation record. `false`: another one is there.
+    /// Writes the creation record. Returns `false` if a conflicting record exists.
     pub(crate) async fn record_creation(
         &self,
         created: Uuid,
@@ -128,30 +132,30 @@ impl Protocol {
         let mut retry = Retry::until(deadline);
         let write = self
             .write(&mut retry, |p, until| p.store.write_birth(p.name(), created, replaces, until));
-        // S3: an earlier try may have been applied; the identity tells.
+        // S3: an earlier attempt may have been applied, so compare identities.
         Ok(write.await? || self.read_creation(deadline).await? == Some(created))
     }
 
-    /// Inserts the row that belongs to a creation record of this client.
+    /// Inserts the row for a creation record that this client wrote.
     ///
-    /// Repeated until the deadline: the identity makes all tries one and the same insertion.
+    /// Retries until the deadline. The row's identity makes the insert idempotent.
     pub(crate) async fn insert(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
         let mut retry = Retry::until(deadline);
         let insert = self.write(&mut retry, |p, until| p.store.insert(p.name(), row, until));
         if insert.await? {
             return Ok(());
         }
-        let found = self.look(deadline).await?.and_then(|found| found.created);
+        let found = self.read_optional(deadline).await?.and_then(|found| found.created);
         if found == row.created {
             return Ok(());
         }
         Err(self.watermark.describe(StopCause::Recreated { seen: row.created, found }).into())
     }
 
-    /// The identity in the creation record.
+    /// Reads the identity in the creation record.
     pub(crate) async fn read_creation(&self, deadline: Instant) -> Result<Option<Uuid>, Error> {
         let mut retry = Retry::until(deadline);
-        self.ask(&mut retry, |p, until| p.store.read_birth(p.name(), until)).await
+        self.retry_read(&mut retry, |p, until| p.store.read_birth(p.name(), until)).await
     }
 
     pub(crate) fn not_found(&self) -> Error {
@@ -165,8 +169,8 @@ impl Protocol {
     }
 }
 
-/// Until when another client gets the time for its second write, if its first one has been seen.
-pub(crate) fn soon(deadline: Instant) -> Instant {
+/// Returns the deadline for a concurrent creator to finish its second write.
+pub(crate) fn creation_grace(deadline: Instant) -> Instant {
     let left = deadline.saturating_duration_since(Instant::now());
     Instant::now() + Duration::from_millis(500).min(left / 2)
 }

@@ -1,39 +1,41 @@
-//! The algorithm: how ids become one client's own. Read this first.
+//! The reservation algorithm, by which a client gains exclusive ownership of a range of IDs.
 //!
-//! The row of a sequence holds its `value`, the last id that was reserved, and `node`, the uuid of the attempt that
-//! reserved it. To reserve ids, a client does this until its deadline:
+//! A sequence's row holds `value`, the last reserved ID, and `node`, the UUID of the attempt that
+//! reserved it. A client repeats these steps until it succeeds or its deadline passes:
 //!
-//! 1. It takes the row as it saw it last: `old`. If other clients move the row too, it waits for its turn.
-//! 2. It plans: the wanted ids come after `old.value`, and `new` is the last of them.
-//! 3. It draws a uuid for the attempt, and sends `UPDATE .. SET node = uuid, value = new .. IF value = old.value ..`.
-//! 4. *Applied*: it reads the row. The row shows the attempt, or a value further on: the ids are this client's own.
-//! 5. *Not applied*: another client was first. The row as that one has left it is the new `old`.
-//! 6. *No clear answer*: it reads the row. The row shows the attempt: the ids are this client's own. Otherwise no client
-//!    ever uses them, since the write may still be applied, and a value further on proves nothing here. The row that was
-//!    read is the new `old`.
-//! 7. Whenever the row lies behind what the client has seen, or is gone, the client stops for good.
+//! 1. Start from the last known row, `old`. Under contention, wait for a turn.
+//! 2. Compute `new`, the last of the requested IDs after `old.value`.
+//! 3. Generate a UUID and send `UPDATE .. SET node = uuid, value = new .. IF value = old.value ..`.
+//! 4. If *applied*, read the row. If it shows this attempt or a later value, the client owns the
+//!    IDs.
+//! 5. If *not applied*, another client won the race. Retry from the row that it wrote.
+//! 6. If the outcome is *unknown*, read the row. The client owns the IDs only if the row shows this
+//!    exact attempt; a later value proves nothing. Otherwise abandon the attempt, which may still
+//!    be applied, and retry from the row just read.
 //!
-//! That no id is given twice rests on these rules. docs/design.md says what happens without each, and code cites a rule
-//! where it relies on it.
+//! If the row is ever missing or behind what the client has seen, the client stops permanently.
 //!
-//! | rule | in short | where |
+//! Uniqueness depends on the rules below. `docs/design.md` explains why each is needed, and code
+//! cites the rules it relies on.
+//!
+//! | Rule | Summary | Code |
 //! |---|---|---|
-//! | S1 | ids are used after a clean *applied*, or a serial read that shows this very attempt; otherwise never | here |
-//! | S2 | each attempt has a uuid of its own | `runtime/rng.rs` |
-//! | S3 | an unknown outcome is not a failure: the write may still be applied | here, `failure.rs` of each store |
-//! | S4 | the row never goes back; a client that sees it go back stops | `store/watermark.rs` |
-//! | S5 | a stop is final, for all generators of the sequence on the store handle | `store/watermark.rs` |
-//! | S6 | a sequence is created once, and its row is never deleted | `create.rs` |
-//! | S7 | a read confirms every applied write, unless the application gives that up | `confirm.rs` |
-//! | S8 | the driver repeats nothing and weakens no consistency level | `store/cql/statements.rs` |
-//! | S9 | only conditional writes touch the tables; half a row is refused | `store/cql/` |
-//! | S10 | a definition never changes, but its bounds can be widened | `values/definition.rs`, `store/watermark.rs` |
-//! | S11 | a generator has one reservation in flight, in a task that no caller can end | `sequence/in_flight.rs` |
-//! | S12 | arithmetic is checked, and a large jump needs consent | `values/`, `request.rs`, `store/watermark.rs` |
-//! | S13 | every wait and every retry ends at a deadline | `retry.rs`, `runtime/deadline.rs` |
-//! | S14 | after `observe(t)`, every id lies beyond `t` | `request.rs`, `sequence/buffer/` |
-//! | S15 | ids of a strict sequence go only to callers that asked before the write was sent | `sequence/refill.rs` |
-//! | S16 | an embedded file is written by one transaction per change, and must stay the same file | `store/sqlite/` |
+//! | S1 | IDs are used only after an *applied* response, or a serial read that shows this exact attempt | here |
+//! | S2 | Every attempt has its own UUID | `runtime/rng.rs` |
+//! | S3 | An unknown outcome is not a failure: the write may still be applied | here, and each store's error classification |
+//! | S4 | The row never moves backward; a client that sees it do so stops | `store/watermark.rs` |
+//! | S5 | A stop is permanent for all of the sequence's generators on the store handle | `store/watermark.rs` |
+//! | S6 | A sequence is created once, and its row is never deleted | `create.rs` |
+//! | S7 | A read confirms every applied write, unless the application opts out | `confirm.rs` |
+//! | S8 | The driver never retries or downgrades consistency | `store/cql/statements.rs` |
+//! | S9 | All writes are conditional, and partial rows are rejected | `store/cql/` |
+//! | S10 | A definition is immutable, except that its bounds can be widened | `values/definition.rs`, `store/watermark.rs` |
+//! | S11 | A generator has one reservation in flight, in a task that callers cannot cancel | `sequence/in_flight.rs` |
+//! | S12 | Arithmetic is checked, and a large jump needs confirmation | `values/`, `request.rs`, `store/watermark.rs` |
+//! | S13 | Every wait and retry has a deadline | `retry.rs`, `runtime/deadline.rs` |
+//! | S14 | After `observe(t)`, every ID lies beyond `t` | `request.rs`, `sequence/buffer/` |
+//! | S15 | Strict IDs go only to callers that were waiting before the write was sent | `sequence/refill.rs` |
+//! | S16 | An embedded store uses one transaction per change, and its file must not be replaced | `store/sqlite/` |
 
 mod await_turn;
 mod confirm;
@@ -49,7 +51,7 @@ use std::sync::atomic::Ordering;
 
 use tokio::time::Instant;
 
-pub(crate) use self::create::soon;
+pub(crate) use self::create::creation_grace;
 use self::pending::Pending;
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
@@ -60,7 +62,7 @@ use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped
 use crate::values::{LamportTimestamp, Reservation};
 
 impl Protocol {
-    /// Reserves ids. `request` says how many, each time an attempt is about to be sent.
+    /// Reserves a range of IDs. `request` is called before each attempt to size it.
     pub(crate) async fn reserve(
         &self,
         request: impl Fn(&Row) -> Request,
@@ -72,7 +74,8 @@ impl Protocol {
         Ok(Reservation { range, node: timestamp.node })
     }
 
-    /// Moves the row as `plan` says, as often as another client is first. Returns the row's new timestamp too.
+    /// Advances the row according to `plan`, replanning after each conflict. Returns the plan's
+    /// output and the row's new timestamp.
     pub(crate) async fn propose<T>(
         &self,
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
@@ -80,7 +83,7 @@ impl Protocol {
     ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
         let mut row = match self.watermark.row() {
-            Some(mark) => mark,
+            Some(known_row) => known_row,
             None => self.read_row(&mut retry).await?,
         };
         let mut is_fresh = false;
@@ -88,11 +91,11 @@ impl Protocol {
         loop {
             self.watermark.check()?;
             row = self.watermark.latest(row);
-            let (value, gives, note) = match plan(&row) {
-                Ok(Plan::Move { value, gives, note }) => (value, gives, note),
-                Ok(Plan::Keep(gives)) if is_fresh => return Ok((gives, row.timestamp)),
+            let (value, output, note) = match plan(&row) {
+                Ok(Plan::Move { value, output, note }) => (value, output, note),
+                Ok(Plan::Keep(output)) if is_fresh => return Ok((output, row.timestamp)),
                 Err(error) if is_fresh => return Err(error),
-                // The remembered row may be old: only a row that was just read can say no.
+                // The cached row may be stale, so only a fresh read justifies not writing.
                 Ok(Plan::Keep(_)) | Err(_) => {
                     row = self.read_row(&mut retry).await?;
                     is_fresh = true;
@@ -100,16 +103,16 @@ impl Protocol {
                 }
             };
             is_fresh = false;
-            // S2: a uuid of its own for every attempt.
+            // S2: every attempt gets a new UUID.
             let target = LamportTimestamp::new(value, self.rng.attempt()?);
             let history = self.recording.sent(&row.definition(), row.timestamp.value, target);
-            let record = self.notes.draft(note, row.timestamp, target);
+            let record = self.records.draft(note, row.timestamp, target);
             let increment = row.definition().increment_by();
-            let mut pending = Pending::new(history, &self.notes, record, increment);
+            let mut pending = Pending::new(history, &self.records, record, increment);
             let attempted = self.attempt(&row, target, &mut retry, &mut pending).await;
             pending.end(matches!(attempted, Ok(Attempt::Ours)));
             match attempted? {
-                Attempt::Ours => return Ok((gives, target)),
+                Attempt::Ours => return Ok((output, target)),
                 Attempt::NotOurs { row: found } => {
                     retry.check(&self.watermark)?;
                     row = found;
@@ -124,7 +127,7 @@ impl Protocol {
         }
     }
 
-    /// One conditional write, and what became of it.
+    /// Sends one conditional write and determines its outcome.
     async fn attempt(
         &self,
         row: &Row,
@@ -135,17 +138,18 @@ impl Protocol {
         let name = &self.watermark.sequence;
         let change = Change::Move { to: target };
         let began = Instant::now();
-        // Where it can be, the write is one transaction with its record: in a file, but not on a cluster.
+        // SQLite can write the reservation record in the same transaction; a cluster cannot.
         let with_record = pending.swap_and_record(&*self.store, name, row, retry.deadline);
         let swap =
             with_record.unwrap_or_else(|| self.store.swap(name, row, change, retry.deadline));
         match swap.await {
             Ok(Swapped::Applied) => {
                 self.outage.succeeded(&self.watermark);
-                // S1: the first of the two proofs. S4: an applied write raises the mark.
+                // S1: the first proof of ownership. S4: an applied write raises the watermark.
                 if !self.watermark.check_write(row, row.changed(change))? {
                     retry.note_doubt(
-                        "the write was applied, but a later value was observed before its response arrived",
+                        "the write was applied, but a later value was observed before its \
+                         response arrived",
                     );
                     return Ok(Attempt::ReadAgain);
                 }
@@ -162,7 +166,7 @@ impl Protocol {
                 self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
                 self.turns.lost();
                 let found = found.inspect(|found| self.turns.saw(found.node, &self.rng));
-                // S1: a clean `false` is never claimed.
+                // S1: never claim a write that was reported as not applied.
                 Ok(match found.and_then(|found| hinted(row, found)) {
                     Some(row) => Attempt::NotOurs { row },
                     None => Attempt::ReadAgain,
@@ -175,7 +179,7 @@ impl Protocol {
         }
     }
 
-    /// What became of an attempt that has ended with an error.
+    /// Determines the outcome of an attempt that returned an error.
     async fn read_back(
         &self,
         error: StoreError,
@@ -189,41 +193,41 @@ impl Protocol {
             return Ok(Attempt::ReadAgain);
         }
         self.counts.unknown.fetch_add(1, Ordering::Relaxed);
-        // S3: unknown is not failed. Read back, and claim only by S1.
+        // S3: the write may have been applied. Read the row, and claim the range only under S1.
         let found = self.read_row(retry).await?;
         if found.timestamp == target {
-            // S1: the second proof, this very attempt's uuid and its value in a SERIAL read.
+            // S1: the second proof of ownership, a serial read of this attempt's UUID and value.
             self.check_write_times(&found)?;
             return Ok(Attempt::Ours);
         }
-        // S3: it may still be applied, so the range is never used.
+        // S3: the write may still be applied later, so this attempt is never claimed.
         Ok(Attempt::NotOurs { row: found })
     }
 
-    /// Reads the row until it answers or the deadline passes, and judges it (S4).
+    /// Reads the row, retrying until the deadline, and checks it against the watermark (S4).
     async fn read_row(&self, retry: &mut Retry) -> Result<Row, Error> {
         let sent = self.watermark.row();
-        let found = self.read_unjudged(retry).await?;
+        let found = self.read_unchecked(retry).await?;
         let row = self.watermark.check_read(sent.as_ref(), found)?;
         self.turns.saw(row.timestamp.node, &self.rng);
         Ok(row)
     }
 
-    async fn read_unjudged(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
-        self.ask(retry, |p, deadline| p.store.read(p.name(), deadline)).await
+    async fn read_unchecked(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+        self.retry_read(retry, |p, deadline| p.store.read(p.name(), deadline)).await
     }
 
-    /// A read, repeated until it answers or the deadline passes: it changes nothing.
-    pub(crate) async fn ask<'a, T>(
+    /// Retries a read until it succeeds or the deadline passes.
+    pub(crate) async fn retry_read<'a, T>(
         &'a self,
         retry: &mut Retry,
         read: impl Fn(&'a Self, Instant) -> StoreFuture<'a, T>,
     ) -> Result<T, Error> {
         loop {
             match read(self, retry.deadline).await {
-                Ok(answer) => {
+                Ok(response) => {
                     self.outage.succeeded(&self.watermark);
-                    return Ok(answer);
+                    return Ok(response);
                 }
                 Err(error) => {
                     self.outage.failed(&error, &self.watermark);
@@ -234,10 +238,10 @@ impl Protocol {
         }
     }
 
-    /// A write that says the same however often it is made, repeated until it is answered or the deadline passes. Whether
-    /// it was applied.
+    /// Retries an idempotent write until the store responds or the deadline passes. Returns whether
+    /// the last attempt was applied.
     ///
-    /// S3: if it was not, an earlier try of this call may have been, and may have been applied late.
+    /// S3: even after `false`, an earlier attempt may have been applied, possibly late.
     pub(crate) async fn write<'a>(
         &'a self,
         retry: &mut Retry,
@@ -252,30 +256,31 @@ impl Protocol {
         }
     }
 
-    /// Reads the row for a caller that knows nothing of it yet: `None` is an answer.
-    pub(crate) async fn look(&self, deadline: Instant) -> Result<Option<Row>, Error> {
+    /// Reads a row that may not exist. A missing row is an error only if this handle has seen it.
+    pub(crate) async fn read_optional(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let mut retry = Retry::until(deadline);
         let sent = self.watermark.row();
-        match self.read_unjudged(&mut retry).await? {
+        match self.read_unchecked(&mut retry).await? {
             None if sent.is_none() => Ok(None),
             found => Ok(Some(self.watermark.check_read(sent.as_ref(), found)?)),
         }
     }
 }
 
-/// The row with the timestamp that a hint gives. S4: a hint raises no mark, and counts only if it lies ahead, because a
-/// row that went back has to be judged by a serial read.
+/// Returns `row` updated with a timestamp from a non-serial source, if that is ahead.
+///
+/// S4: such hints never raise the watermark, and only a serial read can establish a regression.
 fn hinted(row: &Row, found: LamportTimestamp) -> Option<Row> {
     let ahead = row.definition().is_beyond(found.value, row.timestamp.value);
     ahead.then_some(Row { timestamp: found, ..*row })
 }
 
-/// What became of one attempt.
+/// The outcome of one attempt.
 enum Attempt {
-    /// The range is this client's own (S1).
+    /// This client owns the range (S1).
     Ours,
-    /// The range is never used. `row` is what a read or a hint (S4) has shown since.
+    /// The attempt is abandoned. `row` is the latest state from a read or a hint (S4).
     NotOurs { row: Row },
-    /// The range is never used. The row has to be read before the next attempt.
+    /// The attempt is abandoned, and the row must be read before the next one.
     ReadAgain,
 }

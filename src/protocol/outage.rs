@@ -1,4 +1,4 @@
-//! Whether the store answers: for readiness probes, and for one log line per outage.
+//! Tracks store outages for readiness probes, and logs the start and end of each.
 
 use std::sync::{Mutex, MutexGuard};
 use std::time::Duration;
@@ -8,49 +8,50 @@ use tokio::time::Instant;
 use crate::runtime::lock;
 use crate::store::{StoreError, Watermark};
 
-/// The outage that one client sees, if there is one.
+/// Tracks whether one client's requests to the store are failing.
 #[derive(Debug, Default)]
-pub(crate) struct Outage {
-    /// In a box: there is hardly ever one.
-    current: Mutex<Option<Box<Trouble>>>,
+pub(crate) struct OutageTracker {
+    /// Boxed to keep generators small, since outages are rare.
+    current: Mutex<Option<Box<Outage>>>,
 }
 
-/// What is wrong with the store, and since when.
+/// The start time and latest error of an outage.
 #[derive(Clone, Debug)]
-pub(crate) struct Trouble {
+pub(crate) struct Outage {
     pub(crate) since: Instant,
     pub(crate) cause: StoreError,
 }
 
-impl Outage {
-    fn lock(&self) -> MutexGuard<'_, Option<Box<Trouble>>> {
+impl OutageTracker {
+    fn lock(&self) -> MutexGuard<'_, Option<Box<Outage>>> {
         lock(&self.current)
     }
 
-    pub(crate) fn current(&self) -> Option<Trouble> {
+    pub(crate) fn current(&self) -> Option<Outage> {
         self.lock().as_deref().cloned()
     }
 
-    /// Notes that a statement has failed, and logs the first one in a row.
+    /// Records a failed request, and logs it if it starts an outage.
     pub(crate) fn failed(&self, cause: &StoreError, watermark: &Watermark) {
         let is_first = {
             let mut current = self.lock();
-            let since = current.as_ref().map_or_else(Instant::now, |trouble| trouble.since);
-            current.replace(Box::new(Trouble { since, cause: cause.clone() })).is_none()
+            let since = current.as_ref().map_or_else(Instant::now, |outage| outage.since);
+            current.replace(Box::new(Outage { since, cause: cause.clone() })).is_none()
         };
-        // Not under the lock: the application's logger may ask for the state.
+        // Log outside the lock, because a subscriber may query the state. Operators alert on this
+        // exact message, so it must not change.
         if is_first {
             let Watermark { sequence, location, .. } = watermark;
             tracing::warn!(%sequence, %location, "the store does not answer as it should: {cause}");
         }
     }
 
-    /// Notes that a statement has succeeded, and logs the end of an outage.
+    /// Records a successful request, and logs it if it ends an outage.
     pub(crate) fn succeeded(&self, watermark: &Watermark) {
         let ended = self.lock().take();
-        if let Some(trouble) = ended {
+        if let Some(outage) = ended {
             let Watermark { sequence, location, .. } = watermark;
-            let lasted = trouble.since.elapsed().as_millis();
+            let lasted = outage.since.elapsed().as_millis();
             let lasted = Duration::from_millis(u64::try_from(lasted).unwrap_or(u64::MAX));
             tracing::warn!(%sequence, %location, "the store answers again after {lasted:?}");
         }

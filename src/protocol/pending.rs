@@ -1,4 +1,4 @@
-//! One attempt, and those who write down what becomes of it: a history, and the store's records.
+//! Reports an attempt's outcome to the history and to the store's reservation records.
 
 use crate::recording::PendingWrite;
 use crate::store::{
@@ -6,30 +6,31 @@ use crate::store::{
 };
 use crate::values::SequenceName;
 
-/// One attempt, until it ends.
+/// An attempt whose outcome has not been reported yet.
 pub(super) struct Pending<'a> {
     history: PendingWrite,
-    notes: &'a RecordWriter,
-    /// `None`: the store keeps no records.
+    records: &'a RecordWriter,
+    /// `None` if the store does not support records.
     record: Option<Record>,
     increment: i64,
-    /// Whether the store writes the record with the row.
+    /// Whether the store writes the record in the same transaction as the row.
     is_recorded: bool,
-    /// Whether it is certain that nothing was changed.
+    /// Whether the write is known not to have been applied.
     has_failed: bool,
 }
 
 impl<'a> Pending<'a> {
     pub(super) fn new(
         history: PendingWrite,
-        notes: &'a RecordWriter,
+        records: &'a RecordWriter,
         record: Option<Record>,
         increment: i64,
     ) -> Self {
-        Self { history, notes, record, increment, is_recorded: false, has_failed: false }
+        Self { history, records, record, increment, is_recorded: false, has_failed: false }
     }
 
-    /// The write together with its record, in one transaction. `None`: the store can't, as on Cassandra.
+    /// Writes the row and its record in one transaction. Returns `None` if that is unsupported, as
+    /// on Cassandra.
     pub(super) fn swap_and_record<'b>(
         &'b mut self,
         store: &'b dyn Store,
@@ -37,14 +38,14 @@ impl<'a> Pending<'a> {
         row: &'b Row,
         deadline: tokio::time::Instant,
     ) -> Option<StoreFuture<'b, Swapped>> {
-        // The records of a strict sequence are drawn together: there is one for each reservation.
+        // Strict sequences reserve too often for one record each, so their records are coalesced.
         let record = self.record.as_ref().filter(|record| record.kind != RecordKind::Among)?;
         let sent = store.records()?.swap_and_record(name, row, record, deadline)?;
         self.is_recorded = true;
         Some(sent)
     }
 
-    /// Another client was first.
+    /// Records that another client won the race.
     pub(super) fn conflict(&mut self) {
         self.history.conflict();
         self.has_failed = true;
@@ -52,18 +53,18 @@ impl<'a> Pending<'a> {
 
     pub(super) fn failed(&mut self, kind: StoreErrorKind) {
         self.history.failed(kind);
-        // S3: unknown is not failed.
+        // S3: an unknown outcome is not a failure.
         self.has_failed = !matches!(kind, StoreErrorKind::Unknown | StoreErrorKind::Gone);
     }
 
-    /// The end: what was reserved is this client's own, or is never used (S1).
+    /// Records the final outcome: the client either owns the range or abandons it (S1).
     pub(super) fn end(self, is_ours: bool) {
         self.history.end(is_ours);
         let Some(record) = self.record else { return };
         if !is_ours && !self.has_failed {
-            self.notes.write(Record { kind: RecordKind::Doubt, ..record }, self.increment);
+            self.records.write(Record { kind: RecordKind::Doubt, ..record }, self.increment);
         } else if is_ours && !self.is_recorded {
-            self.notes.write(record, self.increment);
+            self.records.write(record, self.increment);
         }
     }
 }

@@ -1,36 +1,36 @@
-//! What a caller asks of a sequence, and the new value of the row that follows from it.
+//! Turns a request for IDs into a planned write.
 
 use crate::error::Error;
 use crate::store::{RecordFields, RecordKind, Row, Watermark};
 use crate::values::IdRange;
 
-/// What to write over a row, and what the caller gets for it.
+/// The write to perform, and the output to return once it succeeds.
 #[derive(Debug)]
 pub(crate) enum Plan<T> {
-    /// Moves the value on.
-    Move { value: i64, gives: T, note: RecordFields },
-    /// Writes nothing (S4: a write that would not move the value is not made).
+    /// Advance the row to `value`.
+    Move { value: i64, output: T, note: RecordFields },
+    /// Leave the row unchanged. S4: a write must always advance the value.
     Keep(T),
 }
 
-/// What a caller wants reserved: `wanted` ids beyond `floor`, fewer only at the sequence's end, and never fewer than
-/// `least`.
+/// A request for a range of IDs.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Request {
-    /// How many ids, if there are as many.
+    /// The number of IDs to reserve, if that many remain.
     pub(crate) wanted: u64,
-    /// With fewer than this many left it is refused.
+    /// The fewest IDs that satisfy the request.
     pub(crate) least: u64,
-    /// Ids up to this one are not wanted (S14).
+    /// The range must lie beyond this ID (S14).
     pub(crate) floor: Option<i64>,
-    /// The largest jump that was consented to (S12).
+    /// The largest jump that the caller has confirmed (S12).
     pub(crate) max_jump: Option<u64>,
-    /// Whether the ids go straight to the callers that wait for them, and not into a buffer.
-    pub(crate) is_given: bool,
+    /// Whether the IDs go directly to waiting callers instead of the buffer.
+    pub(crate) is_issued: bool,
 }
 
 impl Request {
-    /// The range to reserve over `row`. S14: the old value stays as it was read, and the ids start beyond the floor.
+    /// Plans the range to reserve after `row`. S14: the floor moves the start of the range, but the
+    /// write stays conditional on the value that was read.
     pub(super) fn plan(&self, watermark: &Watermark, row: &Row) -> Result<Plan<IdRange>, Error> {
         let definition = row.definition();
         let value = row.timestamp.value;
@@ -41,12 +41,12 @@ impl Request {
             let (sequence, end) = (watermark.sequence.clone(), definition.end());
             return Err(Error::Exhausted { sequence, end, left, wanted: self.least });
         };
-        // S12: what is skipped counts as well as what is taken.
+        // S12: skipped IDs count toward the jump as well as reserved ones.
         let ids = definition.remaining(value) - definition.remaining(range.last());
         watermark.check_jump(&definition, value, ids, self.max_jump)?;
         let kind = if definition.is_strict() { RecordKind::Among } else { RecordKind::Reserved };
-        let given = if self.is_given { range.last() } else { self.floor.unwrap_or(value) };
+        let given = if self.is_issued { range.last() } else { self.floor.unwrap_or(value) };
         let note = RecordFields { kind, first: range.first(), given };
-        Ok(Plan::Move { value: range.last(), gives: range, note })
+        Ok(Plan::Move { value: range.last(), output: range, note })
     }
 }

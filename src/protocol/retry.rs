@@ -1,4 +1,4 @@
-//! One call's tries until its deadline, and the error if it passes (S13).
+//! Retry state of one call, and the error to report at its deadline (S13).
 
 use std::time::Duration;
 
@@ -8,17 +8,17 @@ use crate::error::Error;
 use crate::runtime::{Backoff, ClientRng};
 use crate::store::{StoreError, StoreErrorKind, Watermark};
 
-/// What one call has met with until now.
+/// The deadline, backoff and failures of one call.
 #[derive(Debug)]
 pub(crate) struct Retry {
     began: Instant,
     pub(crate) deadline: Instant,
     backoff: Backoff,
-    /// How often another client was first.
     pub(crate) conflicts: u32,
     /// The last failure that changed nothing.
-    pub(crate) trouble: Option<StoreError>,
-    /// The failure of a write that may still be applied (S3): once there, it is the call's error.
+    pub(crate) last_error: Option<StoreError>,
+    /// The error of a write that may still be applied (S3). It takes precedence over other
+    /// failures.
     pub(crate) doubt: Option<StoreError>,
 }
 
@@ -26,10 +26,10 @@ impl Retry {
     pub(crate) fn until(deadline: Instant) -> Self {
         let began = Instant::now();
         let backoff = Backoff::default();
-        Self { began, deadline, backoff, conflicts: 0, trouble: None, doubt: None }
+        Self { began, deadline, backoff, conflicts: 0, last_error: None, doubt: None }
     }
 
-    /// Waits before the next try; the error if there is no time for one.
+    /// Backs off before the next attempt, or fails at the deadline.
     pub(crate) async fn wait(&mut self, rng: &ClientRng, at: &Watermark) -> Result<(), Error> {
         if self.backoff.wait(rng, self.deadline).await {
             return Ok(());
@@ -37,12 +37,12 @@ impl Retry {
         Err(self.give_up(at))
     }
 
-    /// The error if there is no time for another try.
+    /// Fails if the deadline has passed.
     pub(crate) fn check(&mut self, at: &Watermark) -> Result<(), Error> {
         if Instant::now() < self.deadline { Ok(()) } else { Err(self.give_up(at)) }
     }
 
-    /// Notes the failure of a write, or returns a refusal that no retry mends.
+    /// Records a failed write. Returns an error if the failure is permanent.
     pub(crate) fn note_write(&mut self, error: StoreError, at: &Watermark) -> Result<(), Error> {
         if error.kind() != StoreErrorKind::Unknown {
             return self.note_read(error, at);
@@ -51,26 +51,26 @@ impl Retry {
         Ok(())
     }
 
-    /// Notes that what was written can't be used yet, and perhaps never.
+    /// Records that a write is not yet confirmed, so a timeout reports an unknown outcome.
     pub(crate) fn note_doubt(&mut self, why: &str) {
         self.doubt.get_or_insert_with(|| StoreError::new(StoreErrorKind::Unknown, why));
     }
 
-    /// Notes a failure that has changed nothing, such as that of a read, or returns a refusal that no retry mends.
+    /// Records a failure that changed nothing. Returns an error if the failure is permanent.
     pub(crate) fn note_read(&mut self, error: StoreError, at: &Watermark) -> Result<(), Error> {
         match error.kind() {
-            StoreErrorKind::Unknown | StoreErrorKind::NotApplied => self.trouble = Some(error),
-            // A refusal after a write in doubt leaves the doubt.
+            StoreErrorKind::Unknown | StoreErrorKind::NotApplied => self.last_error = Some(error),
+            // A refusal does not resolve an earlier write's unknown outcome.
             StoreErrorKind::Refused if self.doubt.is_some() => return Err(self.give_up(at)),
             _ => return Err(at.refusal(error)),
         }
         Ok(())
     }
 
-    /// The error at the deadline: the gravest of what was met with.
+    /// Returns the most severe failure seen so far.
     fn give_up(&mut self, at: &Watermark) -> Error {
         let (location, waited) = (at.location.clone(), self.waited());
-        match (self.doubt.take(), self.trouble.take()) {
+        match (self.doubt.take(), self.last_error.take()) {
             (Some(source), _) => Error::Unknown { location, source },
             (None, None) if self.conflicts > 0 => {
                 let (sequence, conflicts) = (at.sequence.clone(), self.conflicts);

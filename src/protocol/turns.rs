@@ -1,7 +1,8 @@
-//! How clients of one row take turns: each makes some writes in a row, and looks at the row before it begins a turn.
+//! Fairness under contention: clients take turns of several consecutive writes.
 //!
-//! The row tells which clients there are: a node begins with its client's tag (S2). A client that counted its own
-//! conflicts instead could always be first, see no conflict and never wait, while the others starve.
+//! Clients discover each other through the row, whose `node` starts with the writer's tag (S2).
+//! Counting conflicts would not work: a client that always wins sees none, never yields, and
+//! starves the others.
 
 use std::collections::BTreeMap;
 use std::sync::{Mutex, MutexGuard};
@@ -12,61 +13,60 @@ use uuid::Uuid;
 
 use crate::runtime::{ClientRng, Tag, lock};
 
-/// A rival that was not seen for this long has gone.
-const GONE: Duration = Duration::from_secs(20);
-/// More rivals than these are not counted: they can't all be seen within that time.
-const MOST: usize = 1024;
-/// How many writes in a row are one turn. Longer turns waste less time on hand-over, and make the others wait longer.
-const TURN: u32 = 24;
-/// How long a write is assumed to take before one was measured. The first measurement counts for little, because a fault
-/// may have held it up.
-const SERVICE: Duration = Duration::from_millis(10);
-/// The longest time that a client stays away after its turn.
-const LONGEST: Duration = Duration::from_secs(5);
+/// How long a rival is remembered after it was last seen.
+const RIVAL_EXPIRY: Duration = Duration::from_secs(20);
+/// More rivals than this could not all be seen within [`RIVAL_EXPIRY`].
+const MAX_RIVALS: usize = 1024;
+/// Longer turns waste less time on handovers, but make other clients wait longer.
+const WRITES_PER_TURN: u32 = 24;
+/// The initial estimate of write latency. The first sample does not replace it, because a fault may
+/// have inflated that sample.
+const INITIAL_LATENCY: Duration = Duration::from_millis(10);
+/// The longest that a client yields after its turn.
+const MAX_ROUND: Duration = Duration::from_secs(5);
 
-/// When this client may write.
+/// Decides when this client may write.
 #[derive(Debug, Default)]
 pub(crate) struct Turns(Mutex<Rivals>);
 
 #[derive(Debug)]
 struct Rivals {
-    /// The other clients that have moved the row, and when that was seen last.
+    /// When each other client was last seen to have written the row.
     seen: BTreeMap<Tag, Instant>,
-    /// How long a reservation takes, on average lately.
-    service: Duration,
-    /// How many more writes belong to this turn.
+    /// The moving average of reservation latency.
+    latency: Duration,
+    /// The writes remaining in this turn.
     left: u32,
-    /// Whether another client was first since the last turn began.
+    /// Whether a write has conflicted since this turn began.
     lost: bool,
-    /// Whether this client writes although the row has not stood still.
-    insists: bool,
-    /// Whether it has just lost such a write. It knows the other's write now, and comes before the next one if it tries
-    /// again at once.
-    again: bool,
-    /// When this client wrote last.
-    wrote: Option<Instant>,
+    /// Whether this client is writing without having seen the row idle.
+    is_forced: bool,
+    /// Whether a forced write has just conflicted. The conflict revealed the current row, so an
+    /// immediate retry can beat the rival's next write.
+    retry_now: bool,
+    last_write: Option<Instant>,
 }
 
 impl Default for Rivals {
     fn default() -> Self {
         Self {
             seen: BTreeMap::new(),
-            service: SERVICE,
-            left: TURN,
+            latency: INITIAL_LATENCY,
+            left: WRITES_PER_TURN,
             lost: false,
-            insists: true,
-            again: false,
-            wrote: None,
+            is_forced: true,
+            retry_now: false,
+            last_write: None,
         }
     }
 }
 
 impl Rivals {
-    /// How long it takes until every rival that was seen lately has had a turn.
+    /// Returns the time needed for every active rival to take one turn.
     fn round(&mut self) -> Duration {
-        self.seen.retain(|_, seen| seen.elapsed() < GONE);
+        self.seen.retain(|_, seen| seen.elapsed() < RIVAL_EXPIRY);
         let rivals = u32::try_from(self.seen.len()).unwrap_or(u32::MAX);
-        self.service.saturating_mul(rivals).saturating_mul(TURN).min(LONGEST)
+        self.latency.saturating_mul(rivals).saturating_mul(WRITES_PER_TURN).min(MAX_ROUND)
     }
 }
 
@@ -75,73 +75,73 @@ impl Turns {
         lock(&self.0)
     }
 
-    /// Notes that `node` has moved the row.
+    /// Records that `node` wrote the row.
     pub(crate) fn saw(&self, node: Uuid, rng: &ClientRng) {
         let tag = Tag::of(node);
         if node.is_nil() || tag == rng.tag() {
             return;
         }
         let mut rivals = self.lock();
-        if rivals.seen.len() < MOST || rivals.seen.contains_key(&tag) {
+        if rivals.seen.len() < MAX_RIVALS || rivals.seen.contains_key(&tag) {
             rivals.seen.insert(tag, Instant::now());
         }
     }
 
-    /// Notes that another client was first: its turn has begun, and this client's turn is over.
+    /// Records a conflict, which ends this client's turn unless the write was forced.
     pub(crate) fn lost(&self) {
         let mut rivals = self.lock();
-        if std::mem::take(&mut rivals.insists) {
-            rivals.again = true;
+        if std::mem::take(&mut rivals.is_forced) {
+            rivals.retry_now = true;
         } else {
             (rivals.left, rivals.lost) = (0, true);
         }
     }
 
-    /// Notes that this client has waited for its turn as long as it can, and writes now.
-    pub(crate) fn insist(&self) {
-        self.lock().insists = true;
+    /// Forces the next write, because this client cannot wait any longer for its turn.
+    pub(crate) fn force_write(&self) {
+        self.lock().is_forced = true;
     }
 
-    /// Notes that a reservation was done, and how long it took.
+    /// Records a successful reservation and its latency.
     pub(crate) fn won(&self, took: Duration) {
         let mut rivals = self.lock();
         rivals.left = rivals.left.saturating_sub(1);
-        rivals.insists = false;
-        rivals.wrote = Some(Instant::now());
-        // A fault may have held it up.
-        rivals.service = (rivals.service * 7 + took.min(rivals.service * 4)) / 8;
+        rivals.is_forced = false;
+        rivals.last_write = Some(Instant::now());
+        // Clamp the sample, since a fault may have inflated it.
+        rivals.latency = (rivals.latency * 7 + took.min(rivals.latency * 4)) / 8;
     }
 
-    /// How long to stay away before looking for a turn, and after how long to write anyway; `None` if this client is
-    /// alone or has its turn.
+    /// Returns the delay before polling for a turn and the time after which to force a write, or
+    /// `None` if this client may write now.
     ///
-    /// A client that has just had a turn stays away for a random part of a round. One that has been away for so long
-    /// can look at once. A client that has seen no rival never pauses. A rival that has waited too long writes anyway,
-    /// and so becomes visible.
-    pub(crate) fn stays_away(&self, rng: &ClientRng) -> Option<(Duration, Duration)> {
+    /// After its turn, a client yields for a random fraction of a round, less any time it has been
+    /// idle. A client that has seen no rival never yields; rivals make themselves visible by
+    /// forcing a write.
+    pub(crate) fn next_wait(&self, rng: &ClientRng) -> Option<(Duration, Duration)> {
         let mut rivals = self.lock();
         let round = rivals.round();
-        let away = rivals.wrote.map(|wrote| wrote.elapsed());
-        // A rival with the same tag (S2) is never seen, and can still be first.
+        let idle = rivals.last_write.map(|last_write| last_write.elapsed());
+        // A rival with the same tag (S2) is invisible, but still causes conflicts.
         let is_alone = round.is_zero() && !rivals.lost;
-        let goes_on = rivals.left > 0 && away.is_none_or(|away| away < 2 * rivals.service);
-        if std::mem::take(&mut rivals.again) || is_alone || goes_on {
+        let has_turn = rivals.left > 0 && idle.is_none_or(|idle| idle < 2 * rivals.latency);
+        if std::mem::take(&mut rivals.retry_now) || is_alone || has_turn {
             return None;
         }
-        (rivals.left, rivals.lost) = (TURN, false);
-        let wait = round.mul_f64(rng.fraction()).saturating_sub(away.unwrap_or(round));
-        Some((wait, wait + round + rivals.service * TURN))
+        (rivals.left, rivals.lost) = (WRITES_PER_TURN, false);
+        let wait = round.mul_f64(rng.fraction()).saturating_sub(idle.unwrap_or(round));
+        Some((wait, wait + round + rivals.latency * WRITES_PER_TURN))
     }
 
-    /// How long the row has to stand still before a turn is over. Writes don't all take the same time, and breaking
-    /// into a turn costs more than waiting.
-    pub(crate) fn silence(&self, rng: &ClientRng) -> Duration {
-        self.lock().service.mul_f64(3.0 + rng.fraction())
+    /// Returns how long the row must be idle before a rival's turn counts as over. It is generous
+    /// because latency varies, and interrupting a turn costs more than waiting.
+    pub(crate) fn idle_threshold(&self, rng: &ClientRng) -> Duration {
+        self.lock().latency.mul_f64(3.0 + rng.fraction())
     }
 
-    /// How long to wait while another client has its turn: on average as long as one lasts.
-    pub(crate) fn patience(&self, rng: &ClientRng) -> Duration {
-        (self.lock().service * 2 * TURN).mul_f64(rng.fraction())
+    /// Returns a random delay between polls that averages one turn.
+    pub(crate) fn poll_delay(&self, rng: &ClientRng) -> Duration {
+        (self.lock().latency * 2 * WRITES_PER_TURN).mul_f64(rng.fraction())
     }
 }
 
@@ -160,7 +160,7 @@ mod tests {
     /// Writes until the turn is over, and returns how many writes it had.
     async fn turn(turns: &Turns, own: &ClientRng) -> u32 {
         for write in 0.. {
-            if write > 0 && turns.stays_away(own).is_some() {
+            if write > 0 && turns.next_wait(own).is_some() {
                 return write;
             }
             tokio::time::advance(5 * MS).await;
@@ -170,69 +170,78 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_is_alone_never_waits() {
+    async fn an_uncontended_client_never_waits() {
         let (turns, own) = (Turns::default(), client());
         turns.saw(own.attempt().unwrap(), &own);
         turns.saw(Uuid::nil(), &own);
-        for _ in 0..10 * TURN {
-            assert_eq!(turns.stays_away(&own), None);
+        for _ in 0..10 * WRITES_PER_TURN {
+            assert_eq!(turns.next_wait(&own), None);
             turns.won(5 * MS);
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_turn_is_some_writes_in_a_row_and_then_all_others_can_have_theirs() {
+    async fn a_client_yields_to_its_rivals_after_each_turn() {
         let (turns, own) = (Turns::default(), client());
         for _ in 0..3 {
             turns.saw(client().attempt().unwrap(), &own);
         }
-        assert_eq!(turn(&turns, &own).await, TURN);
-        assert_eq!(turn(&turns, &own).await, TURN);
+        assert_eq!(turn(&turns, &own).await, WRITES_PER_TURN);
+        assert_eq!(turn(&turns, &own).await, WRITES_PER_TURN);
         let round = turns.lock().round();
-        assert!(round > 3 * TURN * 5 * MS && round <= 3 * TURN * SERVICE, "{round:?}");
+        assert!(
+            round > 3 * WRITES_PER_TURN * 5 * MS && round <= 3 * WRITES_PER_TURN * INITIAL_LATENCY,
+            "{round:?}"
+        );
         tokio::time::advance(round).await;
         assert_eq!(
-            turns.stays_away(&own).unwrap().0,
+            turns.next_wait(&own).unwrap().0,
             Duration::ZERO,
-            "it has been away for a round"
+            "the client was idle for a full round"
         );
-        tokio::time::advance(GONE).await;
-        assert_eq!(turns.lock().round(), Duration::ZERO, "the others have gone");
+        tokio::time::advance(RIVAL_EXPIRY).await;
+        assert_eq!(turns.lock().round(), Duration::ZERO, "the rivals have expired");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn s2_a_rival_with_the_same_tag_ends_a_turn_all_the_same() {
+    async fn s2_a_rival_with_the_same_tag_still_ends_a_turn() {
         let (turns, own) = (Turns::default(), client());
         turns.won(5 * MS);
         turns.saw(own.attempt().unwrap(), &own);
         turns.lost();
-        assert_eq!(turns.stays_away(&own).unwrap().0, Duration::ZERO);
-        assert!(turns.silence(&own) >= 5 * MS && turns.patience(&own) <= 2 * TURN * SERVICE);
+        assert_eq!(turns.next_wait(&own).unwrap().0, Duration::ZERO);
+        assert!(
+            turns.idle_threshold(&own) >= 5 * MS
+                && turns.poll_delay(&own) <= 2 * WRITES_PER_TURN * INITIAL_LATENCY
+        );
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_client_that_insists_tries_again_at_once_and_then_waits_like_all() {
+    async fn a_forced_write_is_retried_once_before_yielding() {
         let (turns, own) = (Turns::default(), client());
         turns.saw(client().attempt().unwrap(), &own);
-        for insists in ["its first write", "a turn that never came"] {
+        for is_forced in ["its first write", "a turn that never came"] {
             turns.lost();
-            assert_eq!(turns.stays_away(&own), None, "{insists}");
+            assert_eq!(turns.next_wait(&own), None, "{is_forced}");
             turns.lost();
-            let (wait, patience) = turns.stays_away(&own).unwrap();
-            assert!(wait <= patience && patience <= 4 * TURN * SERVICE, "{patience:?}");
-            turns.insist();
+            let (wait, max_wait) = turns.next_wait(&own).unwrap();
+            assert!(
+                wait <= max_wait && max_wait <= 4 * WRITES_PER_TURN * INITIAL_LATENCY,
+                "{max_wait:?}"
+            );
+            turns.force_write();
         }
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_slow_write_tells_little_and_all_waits_are_bounded() {
+    async fn latency_outliers_are_clamped_and_waits_are_bounded() {
         let (turns, own) = (Turns::default(), client());
         turns.won(Duration::from_secs(100));
-        assert!(turns.lock().service < 2 * SERVICE);
-        for _ in 0..MOST + 10 {
+        assert!(turns.lock().latency < 2 * INITIAL_LATENCY);
+        for _ in 0..MAX_RIVALS + 10 {
             turns.saw(Uuid::new_v4(), &own);
         }
         let mut rivals = turns.lock();
-        assert_eq!((rivals.seen.len(), rivals.round()), (MOST, LONGEST));
+        assert_eq!((rivals.seen.len(), rivals.round()), (MAX_RIVALS, MAX_ROUND));
     }
 }

@@ -1,11 +1,14 @@
-//! What the core tells a recorder. Without feature `history` there is none, and all of it is nothing.
+//! Hooks that report operations to a history recorder. They are no-ops without the `history`
+//! feature.
 
 #[cfg(not(feature = "history"))]
-mod off;
+mod disabled;
 #[cfg(feature = "history")]
-mod on;
+mod enabled;
 
 #[cfg(not(feature = "history"))]
-pub(crate) use self::off::{MaybeRecorder, PendingWrite, Recorded, Recording, SharedRecording};
+pub(crate) use self::disabled::{
+    MaybeRecorder, PendingWrite, Recorded, Recording, SharedRecording,
+};
 #[cfg(feature = "history")]
-pub(crate) use self::on::{MaybeRecorder, PendingWrite, Recorded, Recording, SharedRecording};
+pub(crate) use self::enabled::{MaybeRecorder, PendingWrite, Recorded, Recording, SharedRecording};

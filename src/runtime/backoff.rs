@@ -1,4 +1,4 @@
-//! How long to wait before the next attempt: full jitter, bounded by the caller's deadline (S13).
+//! Exponential backoff with full jitter, bounded by the caller's deadline (S13).
 
 use std::time::Duration;
 
@@ -6,21 +6,21 @@ use tokio::time::Instant;
 
 use super::rng::ClientRng;
 
-/// The bound of the first wait; it doubles with each wait in a row.
-const FIRST: Duration = Duration::from_millis(5);
-/// How often it doubles: up to 640 ms, about the time in which a server settles a contended write.
-const DOUBLINGS: u32 = 7;
+/// The upper bound of the first delay. It doubles with each retry.
+const INITIAL_DELAY: Duration = Duration::from_millis(5);
+/// Caps the bound at 640 ms, roughly the time a server needs to resolve a contended write.
+const MAX_DOUBLINGS: u32 = 7;
 
-/// Waits between attempts of one operation.
+/// The backoff state of one operation.
 #[derive(Debug, Default)]
 pub(crate) struct Backoff {
     waits: u32,
 }
 
 impl Backoff {
-    /// Sleeps for a random time below the bound, and never beyond `deadline`. Whether there is time left.
+    /// Sleeps for a random delay, at most until `deadline`. Returns whether any time remains.
     pub(crate) async fn wait(&mut self, rng: &ClientRng, deadline: Instant) -> bool {
-        let bound = FIRST * (1 << self.waits.min(DOUBLINGS));
+        let bound = INITIAL_DELAY * (1 << self.waits.min(MAX_DOUBLINGS));
         self.waits = self.waits.saturating_add(1);
         let until = Instant::now() + bound.mul_f64(rng.fraction());
         tokio::time::sleep_until(until.min(deadline)).await;

@@ -1,6 +1,6 @@
-//! The clocks of the machine, and those that a lease goes by.
+//! System clocks, and the clock abstraction used by leases.
 //!
-//! `Instant` and tokio's timers stand still while a Linux machine sleeps, and a lease does not.
+//! On Linux, `Instant` and Tokio's timers pause during system suspend, but a lease still expires.
 
 use std::fmt;
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
@@ -8,19 +8,19 @@ use std::time::{Duration, SystemTime, UNIX_EPOCH};
 #[cfg(unix)]
 use rustix::time::{ClockId, clock_gettime};
 
-/// The longest wait before a clock is read again: a timer that was set before the machine slept comes late.
-const NAP: Duration = Duration::from_secs(1);
+/// The longest sleep between clock reads, because a timer set before a suspend fires late.
+const MAX_SLEEP: Duration = Duration::from_secs(1);
 
-/// The clocks of one machine. The operating system's, but for simulations.
+/// A machine's clocks. Simulations substitute their own implementation.
 #[cfg_attr(not(feature = "testing"), expect(unreachable_pub, reason = "exported for tests"))]
 pub trait Clock: Send + Sync + 'static {
-    /// The time since a fixed moment. It never goes back, and goes on while the machine sleeps.
+    /// Returns monotonic time since an arbitrary origin, including time spent suspended.
     fn elapsed(&self) -> Duration;
 
-    /// The time of day, since the beginning of 1970 in UTC. It may be wrong, and jump.
+    /// Returns wall-clock time since the Unix epoch, which may be wrong or jump.
     fn time_of_day(&self) -> Duration;
 
-    /// How long a timer of tokio has to run until [`elapsed`](Self::elapsed) has grown by `time`.
+    /// Returns how long a Tokio timer must run for [`elapsed`](Self::elapsed) to advance by `time`.
     fn timer(&self, time: Duration) -> Duration {
         time
     }
@@ -32,9 +32,9 @@ impl fmt::Debug for dyn Clock {
     }
 }
 
-/// For how long to set a timer if `left` is to pass: the clock is to be read again after it.
-pub(crate) fn nap(clock: &dyn Clock, left: Duration) -> Duration {
-    clock.timer(left.min(NAP))
+/// Returns how long to sleep before rechecking `clock`, when `left` remains to wait.
+pub(crate) fn sleep_interval(clock: &dyn Clock, left: Duration) -> Duration {
+    clock.timer(left.min(MAX_SLEEP))
 }
 
 /// The operating system's clocks.
@@ -51,32 +51,30 @@ impl Clock for OsClock {
     }
 }
 
-/// The time since the machine has started, sleep included. All its processes share this clock.
-///
-/// Hidden: it is for the packages beside the library.
+/// Returns the time since boot, including suspend. All processes on a machine share this clock.
 #[cfg(unix)]
 pub fn since_boot() -> Duration {
     #[cfg(target_os = "linux")]
     const CLOCK: ClockId = ClockId::Boottime;
-    // On macOS the monotonic clock counts sleep. Elsewhere nobody can tell.
+    // The monotonic clock includes suspend on macOS. Other systems make no guarantee.
     #[cfg(not(target_os = "linux"))]
     const CLOCK: ClockId = ClockId::Monotonic;
     read(CLOCK)
 }
 
-/// Where there is no such clock: the time since this process has first asked.
+/// Returns the time since this process first read the clock, for lack of a boot clock.
 #[cfg(not(unix))]
 pub fn since_boot() -> Duration {
     monotonic()
 }
 
-/// The monotonic clock, which stands still while the machine sleeps. On Linux, all processes share it.
+/// Reads the monotonic clock. On Linux it is shared by all processes and pauses during suspend.
 #[cfg(unix)]
 pub fn monotonic() -> Duration {
     read(ClockId::Monotonic)
 }
 
-/// The same for this process alone.
+/// Returns the time since this process first read the clock.
 #[cfg(not(unix))]
 pub fn monotonic() -> Duration {
     static BEGAN: std::sync::LazyLock<std::time::Instant> =

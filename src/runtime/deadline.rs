@@ -1,4 +1,4 @@
-//! How long a call may take (S13).
+//! Timeouts and deadlines (S13).
 
 use std::ops::RangeInclusive;
 use std::time::Duration;
@@ -7,23 +7,23 @@ use tokio::time::Instant;
 
 use crate::error::{Error, invalid};
 
-/// How long a call may take, if its caller says nothing.
+/// The default timeout of a call.
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
-/// Which timeouts a caller can set.
-const TIMEOUTS: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3600);
+const TIMEOUT_RANGE: RangeInclusive<Duration> =
+    Duration::from_millis(1)..=Duration::from_secs(3600);
 
-/// By when a call that begins now has to end; the error if `timeout` is out of its bounds.
+/// Returns the deadline of a call that starts now, or an error if `timeout` is out of range.
 pub(crate) fn deadline(timeout: Duration) -> Result<Instant, Error> {
-    if TIMEOUTS.contains(&timeout) {
+    if TIMEOUT_RANGE.contains(&timeout) {
         return Ok(Instant::now() + timeout);
     }
     Err(invalid(format!("timeout {timeout:?} is not between 1 ms and 1 h")))
 }
 
-/// When a wait is over that begins now and may be of any length; the error if there is no such moment.
+/// Returns the end of a wait of any length that starts now, or an error on overflow.
 pub(crate) fn end_of(wait: Duration) -> Result<Instant, Error> {
     Instant::now().checked_add(wait).ok_or_else(|| invalid("the wait is too long"))
 }
 
-/// How long after its deadline something is given up: a store ends by its deadline or soon after.
+/// How far a store may overrun a deadline before the call is abandoned.
 pub(crate) const GRACE: Duration = Duration::from_secs(1);

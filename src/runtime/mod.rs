@@ -1,4 +1,4 @@
-//! What a call needs around it: a task that outlives its caller, a deadline, waits with jitter, uuids for attempts.
+//! Runtime support: detached tasks, deadlines, backoff, clocks and randomness.
 
 pub(crate) mod atomic;
 mod backoff;
@@ -17,7 +17,7 @@ use tokio::runtime::{Builder, Handle};
 use tokio::time::{Instant, timeout_at};
 
 pub(crate) use self::backoff::Backoff;
-pub(crate) use self::clock::{Clock, OsClock, nap};
+pub(crate) use self::clock::{Clock, OsClock, sleep_interval};
 pub(crate) use self::deadline::{GRACE, TIMEOUT, deadline, end_of};
 pub use self::lock::lock;
 pub(crate) use self::rng::{ClientRng, Entropy, OsEntropy, Tag};
@@ -32,20 +32,20 @@ pub fn compiled_here<'a, T>(future: impl Future<Output = T> + Send + 'a) -> BoxF
     Box::pin(future)
 }
 
-/// Runs `future` on the library's own thread and blocks this thread until it is done.
+/// Runs `future` on the library's background thread and blocks until it completes.
 ///
-/// The thread is started by the first call and shared by all.
+/// The first call starts the thread, and later calls share it.
 ///
 /// # Panics
 ///
-/// If the operating system has no thread to give, or `future` panics.
+/// Panics if the thread cannot be started or `future` panics.
 pub(crate) fn block_on<F>(future: F) -> F::Output
 where
     F: Future<Output: Send> + Send + 'static,
 {
     let (sender, receiver) = mpsc::sync_channel(1);
     let future: BoxFuture<'static, ()> = Box::pin(async move {
-        // Without a receiver, the thread that waited has panicked.
+        // Sending fails only if the waiting thread panicked.
         drop(sender.send(future.await));
     });
     background().spawn(future);
@@ -53,13 +53,13 @@ where
     output
 }
 
-/// Starts a task on the caller's runtime, or on the library's own thread if the caller has none.
+/// Spawns a task on the current runtime, or on the library's background thread if there is none.
 ///
 /// # Panics
 ///
-/// If the operating system has no thread to give.
+/// Panics if the background thread cannot be started.
 pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) {
-    // One type for all: the runtime's part takes long to compile for each.
+    // Erase the type, because monomorphizing Tokio's task code for each future slows compilation.
     let future: BoxFuture<'static, ()> = Box::pin(future);
     match Handle::try_current() {
         Ok(own) => own.spawn(future),
@@ -67,12 +67,12 @@ pub(crate) fn spawn(future: impl Future<Output = ()> + Send + 'static) {
     };
 }
 
-/// Carries out `call`, which ends by `deadline`, in a task of its own, so that dropping the caller's future does not
-/// end it half way (S11).
+/// Runs `call` in its own task, so that canceling the caller does not interrupt it (S11). `call`
+/// must finish by `deadline`.
 ///
 /// # Panics
 ///
-/// If `call` does.
+/// Propagates a panic from `call`.
 pub(crate) async fn detached<T: Send + 'static>(
     location: &Arc<str>,
     deadline: Instant,
@@ -80,14 +80,15 @@ pub(crate) async fn detached<T: Send + 'static>(
 ) -> Result<T, Error> {
     let call: BoxFuture<'static, _> = Box::pin(call);
     match timeout_at(deadline + GRACE, tokio::spawn(call)).await {
-        Ok(Ok(answer)) => answer,
+        Ok(Ok(result)) => result,
         Ok(Err(error)) if error.is_panic() => std::panic::resume_unwind(error.into_panic()),
-        _ => Err(unended(location)),
+        _ => Err(abandoned(location)),
     }
 }
 
-/// S13: the error of a call that has not ended, because of its store or its runtime. It may have changed something (S3).
-pub(crate) fn unended(location: &Arc<str>) -> Error {
+/// Returns the error for a call that overran its deadline (S13) or lost its runtime. Its outcome is
+/// unknown (S3).
+pub(crate) fn abandoned(location: &Arc<str>) -> Error {
     let why = "the call overran its deadline, or its runtime shut down";
     let source = StoreError::new(StoreErrorKind::Unknown, why);
     Error::Unknown { location: location.clone(), source }

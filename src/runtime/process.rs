@@ -1,20 +1,20 @@
-//! Who this process is, for people.
+//! Human-readable identification of the current process.
 
 use std::sync::LazyLock;
 
-/// The name of this machine.
+/// Returns the host name.
 #[cfg(unix)]
 pub(crate) fn host() -> String {
     rustix::system::uname().nodename().to_string_lossy().escape_debug().to_string()
 }
 
-/// The name of this machine.
+/// Returns the host name.
 #[cfg(not(unix))]
 pub(crate) fn host() -> String {
     std::env::var("COMPUTERNAME").unwrap_or_else(|_| "a host".to_owned())
 }
 
-/// Host, process and program, as in `web-1 (process 4711, shop)`.
+/// Returns the host, process ID and program name, as in `web-1 (process 4711, shop)`.
 pub(crate) fn client() -> &'static str {
     static CLIENT: LazyLock<String> = LazyLock::new(|| {
         let program = std::env::current_exe().ok();

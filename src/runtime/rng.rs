@@ -1,4 +1,4 @@
-//! The name of an attempt: a uuid that no other attempt ever has (S2).
+//! Randomness for attempt UUIDs (S2) and jitter.
 
 use std::fmt;
 use std::sync::Arc;
@@ -8,10 +8,10 @@ use uuid::Uuid;
 
 use crate::error::Error;
 
-/// Where attempt uuids and jitter come from. The operating system, but for simulations.
+/// A source of randomness for UUIDs and jitter. Simulations substitute their own implementation.
 #[cfg_attr(not(feature = "testing"), expect(unreachable_pub, reason = "exported for tests"))]
 pub trait Entropy: Send + Sync + 'static {
-    /// Fills `bytes` with bits that no other client will draw, or says why it can't.
+    /// Fills `bytes` with random data that no other client will generate, or describes the failure.
     fn fill(&self, bytes: &mut [u8]) -> Result<(), String>;
 }
 
@@ -26,19 +26,19 @@ impl Entropy for OsEntropy {
     }
 }
 
-/// One incarnation of one generator: a tag that the row shows, and a source of attempt uuids.
+/// Generates one client's UUIDs and jitter.
 #[derive(Clone)]
 pub(crate) struct ClientRng {
     tag: Tag,
     entropy: Arc<dyn Entropy>,
 }
 
-/// What the uuids of one incarnation begin with, so that the row shows which client wrote it.
+/// The common prefix of a client's attempt UUIDs, which identifies the writer of a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Tag([u8; 6]);
 
 impl Tag {
-    /// The tag of the client whose attempt this is.
+    /// Extracts the tag from an attempt UUID.
     pub(crate) fn of(node: Uuid) -> Self {
         let [tag @ .., _, _, _, _, _, _, _, _, _, _] = node.into_bytes();
         Self(tag)
@@ -46,14 +46,13 @@ impl Tag {
 }
 
 impl ClientRng {
-    /// Draws a tag from `entropy`.
+    /// Creates an RNG with a random tag.
     pub(crate) fn draw(entropy: Arc<dyn Entropy>) -> Result<Self, Error> {
         let mut tag = [0; 6];
         fill(&*entropy, &mut tag)?;
         Ok(Self::with_tag(tag, entropy))
     }
 
-    /// A generator with this very tag.
     pub(crate) fn with_tag(tag: [u8; 6], entropy: Arc<dyn Entropy>) -> Self {
         Self { tag: Tag(tag), entropy }
     }
@@ -62,7 +61,7 @@ impl ClientRng {
         self.tag
     }
 
-    /// The uuid of one attempt. S2: new bits every time, so that no retry and no sibling shares it.
+    /// Generates an attempt UUID. S2: fresh random bits keep retries and other generators distinct.
     pub(crate) fn attempt(&self) -> Result<Uuid, Error> {
         let mut bytes = [0; 16];
         fill(&*self.entropy, &mut bytes)?;
@@ -70,14 +69,14 @@ impl ClientRng {
         Ok(uuid::Builder::from_custom_bytes(bytes).into_uuid())
     }
 
-    /// A uuid for a creation record (S6): all bits drawn.
+    /// Generates an untagged UUID for a creation record (S6).
     pub(crate) fn creation(&self) -> Result<Uuid, Error> {
         let mut bytes = [0; 16];
         fill(&*self.entropy, &mut bytes)?;
         Ok(uuid::Builder::from_custom_bytes(bytes).into_uuid())
     }
 
-    /// A uuid for one renewal of a lease (L6): a `UUIDv7`, which shows the writer's time of day.
+    /// Generates the UUIDv7 for a lease renewal (L6), which embeds the writer's wall-clock time.
     pub(crate) fn renewal(&self, time_of_day: Duration) -> Result<Uuid, Error> {
         let mut random = [0; 10];
         fill(&*self.entropy, &mut random)?;
@@ -85,14 +84,15 @@ impl ClientRng {
         Ok(uuid::Builder::from_unix_timestamp_millis(millis, &random).into_uuid())
     }
 
-    /// A fraction in 0..1, for jitter. Without entropy there is no jitter, which is slow and not unsafe.
+    /// Returns a random fraction for jitter, or 1 if the random source fails, which is slow but
+    /// safe.
     pub(crate) fn fraction(&self) -> f64 {
         let mut bytes = [0; 4];
         let drawn = self.entropy.fill(&mut bytes).map(|()| u32::from_le_bytes(bytes));
         f64::from(drawn.unwrap_or(u32::MAX)) / f64::from(u32::MAX)
     }
 
-    /// A number below `count`, to begin with. Without entropy it is 0.
+    /// Returns a random index below `count`, or 0 if the random source fails.
     pub(crate) fn below(&self, count: usize) -> usize {
         let mut bytes = [0; 8];
         let drawn = self.entropy.fill(&mut bytes).map(|()| u64::from_le_bytes(bytes));
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn without_entropy_there_is_no_attempt() {
+    fn a_failing_random_source_is_an_error() {
         struct Empty;
         impl Entropy for Empty {
             fn fill(&self, _: &mut [u8]) -> Result<(), String> {

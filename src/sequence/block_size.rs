@@ -1,4 +1,4 @@
-//! How many ids to reserve, and when: a generator measures what it gives, and reserves ahead of need.
+//! Block sizing and prefetch thresholds, based on measured demand.
 
 use std::fmt;
 use std::ops::RangeInclusive;
@@ -6,46 +6,47 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-/// Proposes how many ids a reservation asks for.
+/// Chooses how many IDs each reservation requests.
 ///
-/// The generator raises what is proposed to what callers wait for, and lowers it to what needs no consent and to what the
-/// sequence has left. For a strict sequence the application's policy is not asked: an id is reserved for each caller that
-/// waits.
+/// The generator raises the result to cover all waiting callers, and caps it at the IDs remaining
+/// and at the largest jump that needs no confirmation (S12). Strict sequences ignore the policy and
+/// reserve one ID per waiting caller.
 pub trait BlockPolicy: Send + Sync + 'static {
-    /// The size of the next block, in ids; 0 counts as 1.
+    /// Returns the number of IDs in the next block. Zero is treated as 1.
     fn next_block(&self, usage: &Usage) -> u64;
 }
 
-/// What a generator knows when it is about to reserve.
+/// The measurements available to a [`BlockPolicy`].
 #[derive(Clone, Copy, Debug, PartialEq)]
 #[non_exhaustive]
 pub struct Usage {
-    /// What the last reservation has brought, in ids; 0 before the first.
+    /// The size of the previous block, or 0 before the first reservation.
     pub last_block: u64,
-    /// How many ids a second were given since then.
+    /// The most recently measured rate of issuing IDs.
     pub ids_per_second: f64,
-    /// How often another client was first during the last reservation.
+    /// The number of conflicts during the previous reservation.
     pub conflicts: u64,
-    /// How many ids the sequence has left.
+    /// The number of IDs remaining in the sequence.
     pub left: u64,
     /// The number of IDs issued recently: since a reservation at least 30 seconds ago, or since
     /// the generator was opened.
     pub recently_issued: u64,
 }
 
-/// The default: a block lasts about ten seconds, between a floor and a ceiling.
+/// The default [`BlockPolicy`], which sizes each block to last about ten seconds.
 ///
-/// - It follows demand, and is at most eight times the block before, so that a burst of a moment is not taken for a
-///   habit. An idle generator comes down to the floor, so that a restart burns little.
-/// - Each conflict during a reservation makes the next block last ten seconds more, up to a minute: where clients are
-///   in each other's way, each comes less often. Unknown outcomes have no part in it.
-/// - Near the sequence's end it is no more than a 1024th of what is left, floor or not, so that one client can't starve
-///   the rest.
+/// - A block is at most twice the [recently issued](Usage::recently_issued) IDs and eight times the
+///   previous block, so a short burst does not reserve far more than it needs. Under light load,
+///   blocks shrink to the minimum, so a restart burns few IDs.
+/// - Each conflict during a reservation makes the next block last one more period, up to a minute,
+///   so contending clients reserve less often. Unknown outcomes have no effect.
+/// - A block never exceeds 1/1024 of the remaining IDs, even if that is below the minimum, so one
+///   client cannot starve the others near the end of the sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Adaptive {
-    /// The smallest and the largest block, in ids. The default is 100 to 2^20.
+    /// The minimum and maximum block size. Defaults to `100..=1 << 20`.
     pub sizes: RangeInclusive<u64>,
-    /// How long a block should last, one second to one minute. The default is 10 seconds.
+    /// How long a block should last, from one second to one minute. Defaults to 10 seconds.
     pub lasts: Duration,
 }
 
@@ -55,50 +56,50 @@ impl Default for Adaptive {
     }
 }
 
-/// The most that a block may be larger than the one before.
-const GROWTH: u64 = 8;
-/// No block is meant to last longer.
-const LONGEST: Duration = Duration::from_secs(60);
-/// The part of what is left that one block may take.
-const SHARE: u64 = 1024;
+/// The maximum ratio between consecutive block sizes.
+const MAX_GROWTH: u64 = 8;
+/// The longest that an [`Adaptive`] block is sized to last.
+const MAX_DURATION: Duration = Duration::from_secs(60);
+/// A block takes at most the remaining IDs divided by this.
+const REMAINING_DIVISOR: u64 = 1024;
 /// How long demand must last before it counts in full as sustained load.
 const BURST_WINDOW: Duration = Duration::from_secs(30);
 
 impl BlockPolicy for Adaptive {
     fn next_block(&self, usage: &Usage) -> u64 {
         let periods = u32::try_from(usage.conflicts).unwrap_or(u32::MAX).saturating_add(1);
-        adapted(usage, &self.sizes, self.lasts.saturating_mul(periods).min(LONGEST))
+        adaptive_size(usage, &self.sizes, self.lasts.saturating_mul(periods).min(MAX_DURATION))
     }
 }
 
-/// Blocks that last as long as the application wants to be ahead of its need.
+/// Sizes each block to last for the application's lookahead.
 #[derive(Clone, Debug)]
-pub(crate) struct Stock {
+pub(crate) struct LookaheadPolicy {
     pub(crate) sizes: RangeInclusive<u64>,
     pub(crate) lasts: Duration,
 }
 
-impl BlockPolicy for Stock {
+impl BlockPolicy for LookaheadPolicy {
     fn next_block(&self, usage: &Usage) -> u64 {
-        adapted(usage, &self.sizes, self.lasts)
+        adaptive_size(usage, &self.sizes, self.lasts)
     }
 }
 
-fn adapted(usage: &Usage, sizes: &RangeInclusive<u64>, lasts: Duration) -> u64 {
-    let demand = whole(usage.ids_per_second * lasts.as_secs_f64());
+fn adaptive_size(usage: &Usage, sizes: &RangeInclusive<u64>, lasts: Duration) -> u64 {
+    let demand = ceil_to_u64(usage.ids_per_second * lasts.as_secs_f64());
     // The rate during a burst says little about future demand, so also average it over the burst
     // window. For blocks that last up to a minute, this allows twice the recently issued IDs.
     let sustained_rate = per_second(usage.recently_issued, BURST_WINDOW);
-    let burst_limit = whole(sustained_rate * lasts.max(LONGEST).as_secs_f64());
+    let burst_limit = ceil_to_u64(sustained_rate * lasts.max(MAX_DURATION).as_secs_f64());
     demand
         .min(burst_limit)
-        .min(usage.last_block.saturating_mul(GROWTH))
+        .min(usage.last_block.saturating_mul(MAX_GROWTH))
         .max(*sizes.start())
         .min(*sizes.end())
-        .min((usage.left / SHARE).max(1))
+        .min((usage.left / REMAINING_DIVISOR).max(1))
 }
 
-/// Blocks that are all of one size.
+/// Uses the same size for every block.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Fixed(pub(crate) u64);
 
@@ -114,29 +115,30 @@ impl fmt::Debug for dyn BlockPolicy {
     }
 }
 
-/// Decides how many ids the next reservation asks for.
+/// Returns the number of IDs for the next reservation to request.
 ///
-/// `demand` is what callers wait for. `most` is the largest block that needs no consent (S12). None is larger, since the
-/// callers that could consent may have gone by then. A caller that wants more than `most` waits for several reservations.
+/// `demand` is the total that callers are waiting for, and `limit` is the largest jump that needs
+/// no confirmation (S12). The cap applies even to confirmed requests, because their callers may
+/// have been canceled; such requests take several reservations.
 ///
-/// Near the sequence's end `Request::plan` takes fewer. For a strict sequence [`Fixed`] stands in for the application's
-/// policy, with one id, so that `demand` decides.
-pub(crate) fn size(policy: &dyn BlockPolicy, usage: &Usage, demand: u64, most: u64) -> u64 {
-    policy.next_block(usage).max(1).max(demand).min(most)
+/// `Request::plan` reserves fewer near the end of the sequence. Strict sequences use `Fixed(1)`, so
+/// `demand` decides.
+pub(crate) fn size(policy: &dyn BlockPolicy, usage: &Usage, demand: u64, limit: u64) -> u64 {
+    policy.next_block(usage).max(1).max(demand).min(limit)
 }
 
-/// A whole number of ids; 0 if it is not a number.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it saturates")]
-fn whole(ids: f64) -> u64 {
+/// Rounds up to an integer, saturating. NaN becomes 0.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "the cast saturates")]
+fn ceil_to_u64(ids: f64) -> u64 {
     ids.ceil() as u64
 }
 
-/// What one generator has measured.
+/// Measures one generator's demand and reservation latency.
 #[derive(Debug)]
-pub(crate) struct Gauge {
+pub(crate) struct DemandTracker {
     /// When the last reservation began.
     began: Instant,
-    /// When demand was measured last, and how many ids had been given by then.
+    /// When the rate was last measured, and the total issued at that time.
     measured: (Instant, u64),
     ids_per_second: f64,
     /// The start of the current burst window, and the total issued at that time.
@@ -146,16 +148,16 @@ pub(crate) struct Gauge {
     recently_issued: u64,
     last_block: u64,
     conflicts: u64,
-    /// The slowest reservation lately.
+    /// A decaying maximum of reservation latency.
     slowest: Duration,
 }
 
-/// A reservation is begun when what is left lasts for this many reservations,
+/// Prefetching starts when the buffer would last this many times the reservation latency.
 const REFILLS_AHEAD: u32 = 4;
-/// and for at least this time.
-pub(crate) const LEAST_AHEAD: Duration = Duration::from_secs(3);
+/// The minimum and default lookahead.
+pub(crate) const MIN_LOOKAHEAD: Duration = Duration::from_secs(3);
 
-impl Gauge {
+impl DemandTracker {
     pub(crate) fn new() -> Self {
         let now = Instant::now();
         Self {
@@ -171,22 +173,22 @@ impl Gauge {
         }
     }
 
-    /// A reservation begins; `given` is how many ids were given until now.
-    pub(crate) fn begin(&mut self, given: u64) {
+    /// Records the start of a reservation. `issued` is the total number of IDs issued so far.
+    pub(crate) fn begin(&mut self, issued: u64) {
         let now = Instant::now();
         self.began = now;
         let (since, before) = self.measured;
-        let (time, ids) = (now - since, given.saturating_sub(before));
-        // A few ids in a short time give no usable rate.
+        let (time, ids) = (now - since, issued.saturating_sub(before));
+        // A few IDs over a short interval are too small a sample.
         let is_usable = time >= Duration::from_secs(1) || ids > self.last_block / 4;
         if is_usable && !time.is_zero() {
             self.ids_per_second = per_second(ids, time);
-            self.measured = (now, given);
+            self.measured = (now, issued);
         }
         if now - self.window.0 >= BURST_WINDOW {
-            (_, self.previous_window) = std::mem::replace(&mut self.window, (now, given));
+            (_, self.previous_window) = std::mem::replace(&mut self.window, (now, issued));
         }
-        self.recently_issued = given.saturating_sub(self.previous_window);
+        self.recently_issued = issued.saturating_sub(self.previous_window);
     }
 
     pub(crate) fn usage(&self, left: u64) -> Usage {
@@ -194,28 +196,26 @@ impl Gauge {
         Usage { last_block, ids_per_second, conflicts, left, recently_issued }
     }
 
-    /// The reservation that began last has brought a block.
-    pub(crate) fn end(&mut self, brought: u64, conflicts: u64) {
-        (self.last_block, self.conflicts) = (brought, conflicts);
-        // A slow one is remembered for some time.
+    /// Records that the current reservation succeeded.
+    pub(crate) fn end(&mut self, size: u64, conflicts: u64) {
+        (self.last_block, self.conflicts) = (size, conflicts);
         self.slowest = self.began.elapsed().max(self.slowest.mul_f64(0.9));
     }
 
-    /// What the last reservation has brought.
     pub(crate) fn last_block(&self) -> u64 {
         self.last_block
     }
 
-    /// With fewer ids than this left it is time to reserve more: they last for `ahead`, or for some reservations if that is
-    /// longer. At most a block, or every call would reserve another one.
+    /// Returns the buffer level below which to prefetch: enough IDs for `ahead`, or for several
+    /// reservations if that is longer. It is capped at one block, or every call would prefetch.
     pub(crate) fn low_water(&self, ahead: Duration) -> u64 {
-        let refills = self.slowest.saturating_mul(REFILLS_AHEAD).max(LEAST_AHEAD);
-        let most = if ahead > refills { self.last_block } else { self.last_block / 2 };
-        whole(self.ids_per_second * ahead.max(refills).as_secs_f64()).min(most)
+        let refills = self.slowest.saturating_mul(REFILLS_AHEAD).max(MIN_LOOKAHEAD);
+        let limit = if ahead > refills { self.last_block } else { self.last_block / 2 };
+        ceil_to_u64(self.ids_per_second * ahead.max(refills).as_secs_f64()).min(limit)
     }
 }
 
-#[expect(clippy::cast_precision_loss, reason = "a measured number")]
+#[expect(clippy::cast_precision_loss, reason = "a rate is approximate")]
 fn per_second(ids: u64, time: Duration) -> f64 {
     ids as f64 / time.as_secs_f64()
 }

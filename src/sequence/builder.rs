@@ -1,4 +1,4 @@
-//! Opening a sequence: every option, with its default and its bounds.
+//! Options for opening a sequence.
 
 use std::future::{Future, IntoFuture};
 use std::ops::RangeInclusive;
@@ -9,7 +9,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Sequence;
-use super::block_size::{Adaptive, BlockPolicy, Fixed, LEAST_AHEAD, Stock};
+use super::block_size::{Adaptive, BlockPolicy, Fixed, LookaheadPolicy, MIN_LOOKAHEAD};
 use super::generator::{Generator, Policy};
 use crate::error::{Error, invalid};
 use crate::protocol::{Protocol, Verify};
@@ -19,15 +19,17 @@ use crate::store::{Row, StoreHandle};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 const BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 30;
-const AHEAD: RangeInclusive<Duration> = LEAST_AHEAD..=Duration::from_secs(24 * 3600);
+const LOOKAHEAD_RANGE: RangeInclusive<Duration> = MIN_LOOKAHEAD..=Duration::from_secs(24 * 3600);
 
-/// Opens a [`Sequence`]; made by [`Sequence::open`]. Await it, or call [`open_blocking`](Self::open_blocking).
+/// A builder that opens a [`Sequence`] when awaited. Created by [`Sequence::open`].
+///
+/// Outside an async runtime, use [`open_blocking`](Self::open_blocking).
 #[derive(Clone)]
 #[must_use = "nothing is opened until it is awaited"]
 pub struct SequenceBuilder {
     store: StoreHandle,
     name: Result<SequenceName, InvalidName>,
-    blocks: Blocks,
+    blocks: BlockSizing,
     prefetch: bool,
     ahead: Duration,
     timeout: Duration,
@@ -39,12 +41,11 @@ pub struct SequenceBuilder {
     entropy: Arc<dyn Entropy>,
     tag: Option<[u8; 6]>,
     recorder: MaybeRecorder,
-    is_labelled: bool,
+    is_labeled: bool,
 }
 
-/// How large blocks are.
 #[derive(Clone)]
-enum Blocks {
+enum BlockSizing {
     Default,
     Fixed(u64),
     Between(RangeInclusive<u64>),
@@ -52,7 +53,7 @@ enum Blocks {
 }
 
 impl Sequence {
-    /// Starts opening the sequence `name` in `store`; await the builder, or call one of its `open` methods.
+    /// Returns a builder that opens the sequence `name` in `store` when awaited.
     pub fn open<N>(store: &StoreHandle, name: N) -> SequenceBuilder
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -66,9 +67,9 @@ impl SequenceBuilder {
         Self {
             store,
             name,
-            blocks: Blocks::Default,
+            blocks: BlockSizing::Default,
             prefetch: true,
-            ahead: LEAST_AHEAD,
+            ahead: MIN_LOOKAHEAD,
             timeout: TIMEOUT,
             verify: Verify::default(),
             max_jump: None,
@@ -78,138 +79,149 @@ impl SequenceBuilder {
             entropy: Arc::new(OsEntropy),
             tag: None,
             recorder: MaybeRecorder::default(),
-            is_labelled: false,
+            is_labeled: false,
         }
     }
 
-    /// How many ids every reservation asks for, 1 to 2^30. By default blocks [adapt](Self::block_sizes) to demand.
+    /// Sets a fixed block size, from 1 to 2^30 IDs. By default, blocks [adapt](Self::block_sizes)
+    /// to demand.
     ///
-    /// A restart burns up to twice as many. A reservation costs a few milliseconds and one row takes a few hundred a
-    /// second, so the block is what throughput is made of.
+    /// A row supports a limited rate of reservations, so the block size determines throughput. A
+    /// restart burns up to two blocks.
     pub fn block_size(mut self, ids: u64) -> Self {
-        self.blocks = Blocks::Fixed(ids);
+        self.blocks = BlockSizing::Fixed(ids);
         self
     }
 
-    /// The smallest and the largest block, between 1 and 2^30 ids. The default is 100 to 2^20.
+    /// Sets the minimum and maximum block size, from 1 to 2^30 IDs. Defaults to `100..=1 << 20`.
     ///
-    /// Between these a block has the size of what is given in ten seconds, as [`Adaptive`] says. A process that gives
-    /// over 100,000 ids a second needs a larger one.
+    /// Within these limits, [`Adaptive`] sizes each block to last ten seconds. Raise the maximum if
+    /// a process issues more than 100,000 IDs per second.
     pub fn block_sizes(mut self, ids: RangeInclusive<u64>) -> Self {
-        self.blocks = Blocks::Between(ids);
+        self.blocks = BlockSizing::Between(ids);
         self
     }
 
-    /// Decides on the size of every block. The default is [`Adaptive`].
+    /// Sets a custom block sizing policy. Defaults to [`Adaptive`].
     pub fn block_policy(mut self, policy: impl BlockPolicy) -> Self {
-        self.blocks = Blocks::Policy(Arc::new(policy));
+        self.blocks = BlockSizing::Policy(Arc::new(policy));
         self
     }
 
-    /// Whether the next block is reserved before a caller has to wait for it. The default is `true`.
+    /// Sets whether to reserve the next block before the buffer runs out. Defaults to `true`.
     ///
-    /// Without it, what a restart burns is at most one block.
+    /// Without prefetching, a restart burns at most one block.
     pub fn prefetch(mut self, ahead: bool) -> Self {
         self.prefetch = ahead;
         self
     }
 
-    /// For how long ids are kept at hand, so that nobody waits while the store is away: 3 seconds, the default, to 24 hours.
+    /// Sets how long buffered IDs should last during a store outage, from 3 seconds (the default)
+    /// to 24 hours.
     ///
-    /// The next block is reserved as soon as the ids in memory last no longer than this at the pace that was measured, and
-    /// lasts as long itself. So a restart burns up to what is taken in twice this time. Blocks stay within
-    /// [`block_sizes`](Self::block_sizes): an hour of over 290 ids a second needs larger ones than the default.
+    /// When the buffer would last less than `time` at the measured rate, the generator reserves a
+    /// block that lasts as long again. A restart therefore burns up to twice `time`'s worth of IDs.
+    /// Blocks stay within [`block_sizes`](Self::block_sizes): covering an hour at more than 290 IDs
+    /// per second needs a higher maximum.
+    ///
+    /// The buffer builds up as load is sustained. With `time` up to a minute, a short burst leaves
+    /// at most four times its size buffered, plus one minimum block. Above a minute, that factor
+    /// grows in proportion.
     pub fn ahead(mut self, time: Duration) -> Self {
         self.ahead = time;
         self
     }
 
-    /// How long a call may take, 1 ms to 1 h, opening included. The default is 10 seconds.
+    /// Sets the timeout of each call, including opening, from 1 ms to 1 hour. Defaults to 10
+    /// seconds.
     pub fn timeout(mut self, timeout: Duration) -> Self {
         self.timeout = timeout;
         self
     }
 
-    /// Whether every reservation is confirmed by a read. The default is [`Verify::Always`]; with the other, ids can
-    /// come twice and nobody is told.
+    /// Sets when reservations are confirmed by a read. Defaults to [`Verify::Always`];
+    /// [`Verify::OnDoubt`] risks undetected duplicates.
     pub fn verify(mut self, verify: Verify) -> Self {
         self.verify = verify;
         self
     }
 
-    /// Consents to jumps of up to `ids` ids at once, which are otherwise refused if they use up over 1,000,000
-    /// ids and over a hundredth of what is left (S12). By default there is no consent.
+    /// Allows a single call to consume up to `ids` IDs.
+    ///
+    /// By default, a call fails with [`Error::JumpTooFar`] if it would consume more than both
+    /// 1,000,000 IDs and 1% of those remaining (S12).
     pub fn max_jump(mut self, ids: u64) -> Self {
         self.max_jump = Some(ids);
         self
     }
 
-    /// Refuses to open a sequence whose row is behind `id`, which the application knows to have been given, for
-    /// instance the largest in its data (S5). By default there is no such check.
+    /// Makes opening fail with [`Error::Behind`] if the stored value is behind `id` (S5).
+    ///
+    /// Pass an ID that is known to have been issued, such as the largest in your data.
     pub fn not_below(mut self, id: i64) -> Self {
         self.not_below = Some(id);
         self
     }
 
-    /// Refuses to open a sequence that is defined otherwise (S10). By default any definition is accepted.
+    /// Makes opening fail with [`Error::DefinitionMismatch`] unless the sequence has this
+    /// definition (S10). By default, any definition is accepted.
     pub fn expect(mut self, definition: Definition) -> Self {
         self.expected = Some(definition);
         self
     }
 
-    /// Creates the sequence if it never existed, and otherwise [`expect`](Self::expect)s this definition. By
-    /// default a sequence that does not exist is [`Error::NotFound`].
+    /// Creates the sequence if it never existed, and otherwise [expects](Self::expect) this
+    /// definition. By default, opening a missing sequence fails with [`Error::NotFound`].
     ///
-    /// A sequence that existed and has lost its row is not created anew: it is a stop (S6).
+    /// A sequence that lost its row is never recreated: opening fails with [`Error::Stopped`] (S6).
     pub fn create_if_missing(mut self, definition: Definition) -> Self {
         self.create = true;
         self.expect(definition)
     }
 
-    /// Records what this generator does, for [`history::check`](crate::history::check()) to judge. By default
-    /// nothing is recorded. A history is of one store: generators of another have a recorder of their own.
+    /// Records this generator's operations for [`history::check`](crate::history::check()). Off by
+    /// default. Use a separate recorder for each store.
     #[cfg(feature = "history")]
     pub fn record(mut self, recorder: &crate::history::Recorder) -> Self {
         self.recorder = recorder.into();
         self
     }
 
-    /// Labels this generator's metrics with the name of its sequence. By default they have no label, since a name may
-    /// say too much, and many names make many series.
+    /// Labels this generator's metrics with the sequence name. Off by default, because names can be
+    /// sensitive and have high cardinality.
     #[cfg(feature = "metrics")]
     pub fn label_metrics(mut self) -> Self {
-        self.is_labelled = true;
+        self.is_labeled = true;
         self
     }
 
-    /// Where attempt uuids come from. The default is the operating system (S2).
+    /// Sets the source of attempt UUIDs (S2). Defaults to the operating system.
     #[cfg(feature = "testing")]
     pub fn entropy(mut self, entropy: Arc<dyn Entropy>) -> Self {
         self.entropy = entropy;
         self
     }
 
-    /// The generator's tag, instead of a random one (S2).
+    /// Sets the tag that prefixes this generator's attempt UUIDs (S2). Random by default.
     #[cfg(feature = "testing")]
     pub fn tag(mut self, tag: [u8; 6]) -> Self {
         self.tag = Some(tag);
         self
     }
 
-    /// Opens the sequence, blocking this thread; for code without a runtime.
+    /// Opens the sequence, blocking the current thread. Does not need an async runtime.
     ///
     /// # Errors
     ///
-    /// As awaiting the builder.
+    /// See [`into_future`](IntoFuture::into_future).
     ///
     /// # Panics
     ///
-    /// If the operating system has no thread to give.
+    /// Panics if the library's background thread cannot be started.
     pub fn open_blocking(self) -> Result<Sequence, Error> {
         runtime::block_on(self.into_future())
     }
 
-    /// Reads the sequence, creating it if asked to. Reserves nothing yet.
     async fn open(self, deadline: Instant) -> Result<Sequence, Error> {
         let began = self.recorder.now();
         let policy = self.policy()?;
@@ -225,12 +237,12 @@ impl SequenceBuilder {
     }
 
     fn policy(&self) -> Result<Policy, Error> {
-        let Self { prefetch, ahead, timeout, max_jump, is_labelled, .. } = *self;
-        if !AHEAD.contains(&ahead) {
-            return Err(invalid(format!("{ahead:?} ahead is not between 3 s and 24 h")));
+        let Self { prefetch, ahead, timeout, max_jump, is_labeled, .. } = *self;
+        if !LOOKAHEAD_RANGE.contains(&ahead) {
+            return Err(invalid(format!("lookahead {ahead:?} is not between 3 s and 24 h")));
         }
         let blocks = self.blocks.policy(ahead)?;
-        Ok(Policy { blocks, prefetch, ahead, timeout, max_jump, is_labelled })
+        Ok(Policy { blocks, prefetch, ahead, timeout, max_jump, is_labeled })
     }
 
     fn rng(&self) -> Result<ClientRng, Error> {
@@ -245,20 +257,20 @@ impl SequenceBuilder {
             return Ok(row);
         }
         if let Some(definition) = self.expected.filter(|_| self.create) {
-            // `false` means that another client has just created it, which is as good.
+            // It does not matter whether this client or a concurrent one creates the sequence.
             protocol.create(definition, deadline).await?;
         }
         protocol.find(deadline).await?.ok_or_else(|| protocol.not_found())
     }
 
-    /// Whether the sequence is what the caller expects (S5, S10, S15).
+    /// Checks the row against the caller's expectations (S5, S10, S15).
     fn accept(&self, name: &SequenceName, row: &Row) -> Result<(), Error> {
         let (sequence, found) = (name.clone(), row.definition());
         if let Some(expected) = self.expected.filter(|expected| !row.satisfies(expected)) {
             return Err(Error::DefinitionMismatch { sequence, expected, found });
         }
         // S15: a caller that sets a block size expects a buffer, and this sequence has none.
-        if found.is_strict() && !matches!(self.blocks, Blocks::Default) {
+        if found.is_strict() && !matches!(self.blocks, BlockSizing::Default) {
             return Err(Error::Strict { sequence });
         }
         let value = row.timestamp.value;
@@ -271,31 +283,32 @@ impl SequenceBuilder {
     }
 }
 
-/// One for all generators that set none.
-static DEFAULT: LazyLock<Arc<dyn BlockPolicy>> = LazyLock::new(|| Arc::new(Adaptive::default()));
+/// The default policy, shared to save an allocation per generator.
+static DEFAULT_POLICY: LazyLock<Arc<dyn BlockPolicy>> =
+    LazyLock::new(|| Arc::new(Adaptive::default()));
 
-impl Blocks {
+impl BlockSizing {
     fn policy(&self, ahead: Duration) -> Result<Arc<dyn BlockPolicy>, Error> {
         let check = |sizes: &RangeInclusive<u64>| {
-            let (least, most) = (sizes.start(), sizes.end());
-            if BLOCK_SIZES.contains(least) && BLOCK_SIZES.contains(most) && least <= most {
+            let (min, max) = (sizes.start(), sizes.end());
+            if BLOCK_SIZES.contains(min) && BLOCK_SIZES.contains(max) && min <= max {
                 return Ok(());
             }
-            let sizes = if least == most { least.to_string() } else { format!("{sizes:?}") };
+            let sizes = if min == max { min.to_string() } else { format!("{sizes:?}") };
             let message = format!("block size {sizes} is not between 1 and {}", BLOCK_SIZES.end());
             Err(invalid(message))
         };
-        let Adaptive { sizes: usual, lasts } = Adaptive::default();
+        let Adaptive { sizes: default_sizes, lasts } = Adaptive::default();
         let adaptive = |sizes| -> Arc<dyn BlockPolicy> {
             if ahead > lasts {
-                Arc::new(Stock { sizes, lasts: ahead })
+                Arc::new(LookaheadPolicy { sizes, lasts: ahead })
             } else {
                 Arc::new(Adaptive { sizes, lasts })
             }
         };
         match self {
-            Self::Default if ahead <= lasts => Ok(DEFAULT.clone()),
-            Self::Default => Ok(adaptive(usual)),
+            Self::Default if ahead <= lasts => Ok(DEFAULT_POLICY.clone()),
+            Self::Default => Ok(adaptive(default_sizes)),
             Self::Fixed(ids) => check(&(*ids..=*ids)).map(|()| Arc::new(Fixed(*ids)) as _),
             Self::Between(sizes) => {
                 check(sizes)?;
@@ -310,14 +323,23 @@ impl IntoFuture for SequenceBuilder {
     type Output = Result<Sequence, Error>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
-    /// Reads the sequence, creating it if asked to. Two serial reads; creating costs two conditional writes and
-    /// two reads that need every replica (S6). Reserves nothing yet.
+    /// Opens the sequence, creating it if requested. No IDs are reserved yet.
     ///
-    /// Its errors are those of [`Sequence::next_id`], and [`Error::NotFound`], [`Error::NotAdopted`],
-    /// [`Error::DefinitionMismatch`], [`Error::Behind`], [`Error::Strict`], [`Error::InvalidOption`],
-    /// [`Error::InvalidName`]: nothing was changed.
+    /// Opening takes two serial reads. Creating adds two conditional writes and two reads that need
+    /// every replica (S6).
     ///
-    /// Dropping the future leaves nothing half created: opening goes on in a task of its own.
+    /// # Errors
+    ///
+    /// - [`Error::InvalidName`] or [`Error::InvalidOption`] for invalid arguments.
+    /// - [`Error::NotFound`], [`Error::NotAdopted`] or [`Error::Stopped`] if the sequence is
+    ///   unusable.
+    /// - [`Error::DefinitionMismatch`], [`Error::Behind`] or [`Error::Strict`] if it conflicts with
+    ///   the options.
+    /// - [`Error::Unavailable`], [`Error::Refused`] or [`Error::Unknown`] if the store fails.
+    ///
+    /// # Cancel safety
+    ///
+    /// Opening runs in its own task, so dropping the future never leaves a sequence half created.
     fn into_future(self) -> Self::IntoFuture {
         Box::pin(async {
             let (location, deadline) = (self.store.location_arc().clone(), deadline(self.timeout)?);

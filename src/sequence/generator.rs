@@ -1,5 +1,5 @@
-//! What all clones of a [`Sequence`](crate::Sequence) share: the buffer, and whether its ids may be given. `refill.rs` has
-//! what a caller does when it is empty, and how it is filled.
+//! The state shared by all clones of a [`Sequence`](crate::Sequence), and the checks that guard its
+//! buffer. See `refill.rs` for the slow path.
 
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -7,11 +7,11 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::block_size::{BlockPolicy, Fixed, Gauge};
+use super::block_size::{BlockPolicy, DemandTracker, Fixed};
 use super::buffer::{Blocks, Buffer, BufferGuard};
 use super::in_flight::InFlight;
 use super::metrics::Metrics;
-use super::state::TryNextError;
+use super::state::{Statistics, TryNextError};
 use crate::error::Error;
 use crate::protocol::Protocol;
 use crate::recording::Recorded;
@@ -19,35 +19,33 @@ use crate::runtime::lock;
 use crate::store::{RecordKind, Row};
 use crate::values::LamportTimestamp;
 
-/// How one generator reserves.
+/// A generator's validated options.
 #[derive(Clone, Debug)]
 pub(crate) struct Policy {
-    /// How many ids a refill asks for.
     pub(crate) blocks: Arc<dyn BlockPolicy>,
     /// Whether to reserve before a caller has to wait.
     pub(crate) prefetch: bool,
-    /// For how long ids should be at hand.
+    /// How long buffered IDs should last.
     pub(crate) ahead: Duration,
-    /// How long a call may take.
     pub(crate) timeout: Duration,
-    /// The largest jump that the application consents to (S12).
+    /// The largest jump that the application has confirmed (S12).
     pub(crate) max_jump: Option<u64>,
-    /// Whether metrics name the sequence.
-    pub(crate) is_labelled: bool,
+    /// Whether metrics are labeled with the sequence name.
+    pub(crate) is_labeled: bool,
 }
 
-/// One incarnation of one generator.
+/// The buffer and protocol state behind an open sequence.
 #[derive(Debug)]
 pub(crate) struct Generator {
     pub(crate) protocol: Protocol,
     pub(crate) policy: Policy,
-    /// S15: nothing is buffered, and each id goes to the caller that it was reserved for.
+    /// S15: nothing is buffered, and each ID goes to the caller that it was reserved for.
     is_strict: bool,
     buffer: Buffer,
-    gauge: Mutex<Gauge>,
+    tracker: Mutex<DemandTracker>,
     pub(crate) in_flight: Arc<InFlight>,
     closed: AtomicBool,
-    /// How many local handles there were.
+    /// The number of local handles created so far.
     locals: AtomicU32,
     pub(crate) metrics: Metrics,
 }
@@ -55,29 +53,29 @@ pub(crate) struct Generator {
 impl Generator {
     pub(crate) fn new(protocol: Protocol, policy: Policy, opened: &Row) -> Self {
         let definition = opened.definition();
-        let buffer = Buffer::new(opened.timestamp, definition, protocol.notes.clone());
+        let buffer = Buffer::new(opened.timestamp, definition, protocol.records.clone());
         let (in_flight, closed) = (Arc::default(), AtomicBool::new(false));
         let is_strict = definition.is_strict();
-        let (gauge, locals) = (Mutex::new(Gauge::new()), AtomicU32::new(0));
-        // S15: an id for each caller that waits when the write is sent, and no more.
+        let (tracker, locals) = (Mutex::new(DemandTracker::new()), AtomicU32::new(0));
+        // S15: reserve exactly one ID per caller waiting when the write is sent.
         let policy =
             if is_strict { Policy { blocks: Arc::new(Fixed(1)), ..policy } } else { policy };
-        let metrics = Metrics::new(protocol.name(), policy.is_labelled);
-        Self { protocol, policy, is_strict, buffer, gauge, in_flight, closed, locals, metrics }
+        let metrics = Metrics::new(protocol.name(), policy.is_labeled);
+        Self { protocol, policy, is_strict, buffer, tracker, in_flight, closed, locals, metrics }
     }
 
-    /// The next id, if it can be had without a lock.
+    /// Takes the next ID if that is possible without locking.
     #[inline]
     pub(crate) fn next(&self) -> Option<i64> {
-        // A history has an order, and so a lock.
+        // Recording needs the lock to keep events in order.
         if self.protocol.recording.is_on() {
             return None;
         }
-        // S5, S14: every event that ends the right to the published ids begins a generation.
+        // S5, S14: every event that invalidates the published IDs starts a new generation.
         self.buffer.next(self.protocol.watermark.generation())
     }
 
-    /// The next id, if one is buffered.
+    /// Takes the next buffered ID under the lock.
     #[cold]
     pub(crate) fn try_next_id(self: &Arc<Self>) -> Result<i64, TryNextError> {
         let began = self.protocol.recording.now();
@@ -88,14 +86,16 @@ impl Generator {
         self.or_refill(taken)
     }
 
-    /// What [`next`](Self::next) gives, for a recorder that has to write it down before the next id is taken.
+    /// Like [`next`](Self::next), but records the ID before another can be taken. Returns `None` if
+    /// recording is off.
     pub(super) fn next_recorded(&self, began: u64) -> Option<i64> {
         let recording = &self.protocol.recording;
         let generation = recording.is_on().then(|| self.protocol.watermark.generation())?;
-        self.buffer.next_in_order(generation, |id| recording.gave(&id, began))
+        self.buffer.next_in_order(generation, |id| recording.issued(&id, began))
     }
 
-    /// Takes from the buffer as it is, or says how many ids it lacks. Begins a reservation if few are left.
+    /// Applies `take` to the buffer without waiting, and prefetches if it is low. The inner error
+    /// is the number of IDs missing.
     pub(crate) fn try_take<T: Recorded>(
         self: &Arc<Self>,
         take: impl Fn(&mut Blocks) -> Result<T, u64>,
@@ -104,7 +104,7 @@ impl Generator {
         let mut buffer = self.lock()?;
         let taken = take(&mut buffer);
         if let Ok(taken) = &taken {
-            self.protocol.recording.gave(taken, began);
+            self.protocol.recording.issued(taken, began);
         }
         let is_low = buffer.is_low();
         drop(buffer);
@@ -114,7 +114,8 @@ impl Generator {
         Ok(taken)
     }
 
-    /// The answer to a caller that does not wait. If the buffer was empty, a reservation begins.
+    /// Converts the result for a non-blocking caller, and starts a prefetch if the buffer was
+    /// empty.
     pub(crate) fn or_refill<T>(
         self: &Arc<Self>,
         taken: Result<Result<T, u64>, Error>,
@@ -122,8 +123,8 @@ impl Generator {
         if let Ok(taken) = taken.map_err(TryNextError::from_final)? {
             return Ok(taken);
         }
-        // The last ids may be on their way: first the mark is raised, then the ids are buffered, then the reservation
-        // ends.
+        // The final IDs may still be in flight: a reservation raises the watermark before it fills
+        // the buffer, and stays busy until both are done.
         if !self.in_flight.is_busy() && self.remaining() == 0 {
             return Err(TryNextError::Exhausted);
         }
@@ -133,18 +134,20 @@ impl Generator {
         Err(TryNextError::Empty)
     }
 
-    /// Locks the buffer, if ids may be given: not stopped (S5), not closed, and beyond the shared floor (S14).
+    /// Locks the buffer for issuing and applies the shared floor (S14). Fails if the generator is
+    /// stopped (S5) or closed.
     pub(crate) fn lock(&self) -> Result<BufferGuard<'_>, Error> {
         let mut buffer = self.buffer.lock();
         let watermark = &self.protocol.watermark;
-        // First: a change after this begins another generation, and nothing is published in that one.
+        // Read this before the checks: any later change starts a new generation, which invalidates
+        // whatever this guard publishes.
         let generation = watermark.generation();
         if self.is_closed() {
             let sequence = watermark.sequence.clone();
             return Err(Error::Closed { sequence });
         }
         if let Err(stop) = watermark.check() {
-            // S5: what is buffered is burned.
+            // S5: a stop burns all buffered IDs.
             buffer.burn_all(RecordKind::Stopped);
             return Err(stop.into());
         }
@@ -152,21 +155,21 @@ impl Generator {
             buffer.observe(LamportTimestamp::new(floor, Uuid::nil()));
         }
         let low_water =
-            if self.reserves_ahead() { self.gauge().low_water(self.policy.ahead) } else { 0 };
+            if self.reserves_ahead() { self.tracker().low_water(self.policy.ahead) } else { 0 };
         buffer.allow(generation, low_water);
         Ok(buffer)
     }
 
-    /// Locks the buffer to look at it, whatever its state.
+    /// Locks the buffer, even if the generator is stopped or closed.
     pub(crate) fn peek(&self) -> BufferGuard<'_> {
         self.lock().unwrap_or_else(|_| self.buffer.lock())
     }
 
-    /// Gives no id up to `seen` from now on (S14).
+    /// Ensures that all further IDs lie beyond `seen` (S14).
     pub(crate) fn observe(&self, seen: LamportTimestamp, began: u64) -> Result<(), Error> {
         let mut buffer = self.lock()?;
         buffer.observe(seen);
-        // Local handles look here before they give another id.
+        // Make local handles revalidate their IDs before issuing another.
         self.protocol.watermark.begin_generation();
         self.protocol.recording.observed(seen, began);
         Ok(())
@@ -188,30 +191,55 @@ impl Generator {
         self.is_strict
     }
 
-    /// S15: of a strict sequence nothing is reserved before a caller waits for it.
+    /// Returns whether to prefetch. S15: strict sequences never do.
     fn reserves_ahead(&self) -> bool {
         self.policy.prefetch && !self.is_strict
     }
 
-    pub(crate) fn gauge(&self) -> MutexGuard<'_, Gauge> {
-        lock(&self.gauge)
+    pub(crate) fn tracker(&self) -> MutexGuard<'_, DemandTracker> {
+        lock(&self.tracker)
     }
 
-    /// A number for another local handle.
+    /// Allocates a number for a new local handle.
     pub(crate) fn number_local(&self) -> u32 {
         self.locals.fetch_add(1, Ordering::Relaxed).wrapping_add(1)
     }
 
-    /// The furthest row that was seen.
-    pub(crate) fn mark(&self) -> Row {
+    /// Returns the most advanced row seen on this store handle.
+    pub(crate) fn known_row(&self) -> Row {
         self.protocol.watermark.row().expect("opening a sequence reads its row")
+    }
+
+    /// Returns the number of IDs buffered here or not known to be reserved.
+    pub(crate) fn remaining(&self) -> u64 {
+        let known_row = self.known_row();
+        let buffer = self.peek();
+        let definition = known_row.definition();
+        let base = definition.furthest(known_row.timestamp.value, buffer.last().value);
+        definition.remaining(base).saturating_add(buffer.len())
+    }
+
+    pub(crate) fn statistics(&self) -> Statistics {
+        let counts = &self.protocol.counts;
+        let block_size = self.tracker().last_block();
+        let buffer = self.peek();
+        Statistics {
+            given: buffer.issued(),
+            reserved: buffer.reserved(),
+            burned: buffer.burned(),
+            buffered: buffer.len(),
+            reservations: counts.reservations.load(Ordering::Relaxed),
+            conflicts: counts.conflicts.load(Ordering::Relaxed),
+            unknown: counts.unknown.load(Ordering::Relaxed),
+            block_size,
+        }
     }
 }
 
 impl Drop for Generator {
     fn drop(&mut self) {
-        // What was given since the last reservation.
-        self.metrics.tell(self.statistics(), self.remaining());
+        // Report the IDs issued since the last reservation.
+        self.metrics.report(self.statistics(), self.remaining());
         self.buffer.lock().burn_all(RecordKind::Closed);
     }
 }

@@ -1,4 +1,4 @@
-//! At most one reservation in flight per generator (S11), shared by all callers that wait when it is sent.
+//! Limits a generator to one reservation in flight (S11), shared by all waiting callers.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard};
@@ -11,17 +11,17 @@ use crate::runtime::{GRACE, lock};
 use crate::values::Reservation;
 
 /// How many times to yield to callers that may still join.
-const MOST_YIELDS: u32 = 20;
+const MAX_YIELDS: u32 = 20;
 
-/// What the callers that wait for a reservation learn at its end.
+/// The result broadcast to the callers waiting for a reservation.
 pub(crate) type Outcome = Result<Share, Error>;
 
-/// What a reservation has brought for its callers alone: an id for each (S15). Nothing, where it has filled the buffer.
+/// The IDs of a strict reservation, one per waiting caller (S15). Empty if the IDs were buffered.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Share(pub(crate) Option<Reservation>);
 
 impl Share {
-    /// The id at this index. `None` for a caller that joined after the reservation was sent.
+    /// Returns the ID at `index`, or `None` if the caller joined after the write was sent.
     pub(crate) fn at(&self, index: u64) -> Option<Reservation> {
         let ids = self.0?;
         let from_here = if index == 0 { Some(ids.range) } else { ids.range.split(index).1 };
@@ -38,41 +38,41 @@ pub(crate) struct InFlight {
 #[derive(Debug, Default)]
 struct State {
     started: u64,
-    /// In a box: an idle generator has none.
+    /// Boxed to keep idle generators small.
     current: Option<Box<Current>>,
-    /// Callers that want a reservation of their own, and their deadlines.
+    /// Callers waiting for a dedicated reservation, with their deadlines.
     queue: VecDeque<(oneshot::Sender<Permit>, Instant)>,
 }
 
 #[derive(Debug)]
 struct Current {
     number: u64,
-    /// When it is given up.
+    /// When the reservation is abandoned.
     expires: Instant,
     /// Wakes the callers in the order in which they joined.
     outcome: broadcast::Receiver<Outcome>,
     demand: Demand,
 }
 
-/// How many callers wait for how many ids.
+/// The number of waiting callers, by request size.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Demand(BTreeMap<u64, u64>);
 
 impl Demand {
-    /// Total demand of the callers that `left` ids can serve; a caller that wants more than `left` isn't counted.
+    /// Returns the total IDs requested, ignoring requests for more than `left`.
     pub(crate) fn total(&self, left: u64) -> u64 {
         let wanted = self.0.range(..=left).map(|(ids, callers)| ids.saturating_mul(*callers));
         wanted.fold(0, u64::saturating_add)
     }
 
-    /// The fewest ids that serve at least one caller.
+    /// Returns the size of the smallest request.
     pub(crate) fn least(&self) -> u64 {
         self.0.keys().next().copied().unwrap_or(1)
     }
 }
 
-/// The right to have a reservation in flight. Dropping it lets the next one start, however its holder ends: by return,
-/// by panic or with its runtime (S11).
+/// Permission to run a reservation. It is released on drop, so a panic or runtime shutdown cannot
+/// block the next reservation (S11).
 #[derive(Debug)]
 pub(crate) struct Permit {
     in_flight: Arc<InFlight>,
@@ -80,22 +80,21 @@ pub(crate) struct Permit {
     outcome: broadcast::Sender<Outcome>,
 }
 
-/// A caller's part in a reservation.
+/// A caller's subscription to a reservation.
 #[derive(Debug)]
 pub(crate) struct Joined {
-    /// The permit, if this caller has to start the reservation. `None`: another caller has started it.
+    /// Present if this caller must start the reservation.
     pub(crate) permit: Option<Permit>,
-    /// Tells how the reservation ends.
     pub(crate) outcome: broadcast::Receiver<Outcome>,
-    /// When the reservation is given up.
+    /// When the reservation is abandoned.
     pub(crate) expires: Instant,
-    /// How many ids the callers before this one wait for.
+    /// The number of IDs requested by callers that joined earlier.
     pub(crate) index: u64,
 }
 
 impl State {
-    /// Whether no reservation is in flight. One that has expired is given up, because its runtime has stalled; ids that
-    /// it still brings are burned.
+    /// Returns whether a reservation may start. An expired one, whose runtime has stalled, is
+    /// abandoned, and any IDs it later reserves are burned.
     fn is_free(&self) -> bool {
         self.current.as_ref().is_none_or(|current| current.expires <= Instant::now())
     }
@@ -109,10 +108,11 @@ impl State {
         Permit { in_flight: in_flight.clone(), number, outcome: sender }
     }
 
-    /// Gives a permit to the first caller in the queue, unless a reservation is in flight. The permit comes back if that
-    /// caller has just gone; drop it outside of the lock, because dropping it takes the lock.
+    /// Sends a permit to the first queued caller, unless a reservation is in flight. Returns the
+    /// permit if that caller was just canceled; drop it outside the lock, which its destructor
+    /// takes.
     fn start_next(&mut self, in_flight: &Arc<InFlight>) -> Option<Permit> {
-        // After its deadline a caller has gone, or its runtime has stalled.
+        // A caller past its deadline has timed out, or its runtime has stalled.
         let is_gone = |(caller, deadline): &(oneshot::Sender<Permit>, Instant)| {
             caller.is_closed() || *deadline <= Instant::now()
         };
@@ -136,12 +136,12 @@ impl InFlight {
         self.lock().current.is_some()
     }
 
-    /// Joins the reservation in flight, for `ids` ids. If there is none, the caller gets a permit to start one that
-    /// ends by `deadline`.
+    /// Joins the reservation in flight with a request for `ids` IDs. If there is none, the caller
+    /// gets a permit to start one with `deadline`.
     pub(crate) fn join(self: &Arc<Self>, ids: u64, deadline: Instant) -> Joined {
         let mut state = self.lock();
         let permit = state.is_free().then(|| state.start(self, deadline));
-        let Some(current) = &mut state.current else { unreachable!("it has just been started") };
+        let Some(current) = &mut state.current else { unreachable!("a reservation is in flight") };
         let index = current.demand.total(u64::MAX);
         if ids > 0 {
             *current.demand.0.entry(ids).or_default() += 1;
@@ -150,9 +150,10 @@ impl InFlight {
         Joined { permit, outcome, expires, index }
     }
 
-    /// Waits for a permit of the caller's own, first come, first served. `None`: the deadline has passed.
+    /// Waits in FIFO order for a dedicated permit. Returns `None` at the deadline.
     ///
-    /// For tasks only. A permit that goes to a future which nobody polls would keep all other callers waiting.
+    /// Call this only from a spawned task: a permit sent to an unpolled future would block all
+    /// other callers.
     pub(crate) async fn acquire(self: &Arc<Self>, deadline: Instant) -> Option<Permit> {
         let (sender, mut permit) = oneshot::channel();
         self.lock().queue.push_back((sender, deadline));
@@ -176,17 +177,17 @@ impl InFlight {
 }
 
 impl Permit {
-    /// Whether this reservation has not been given up.
+    /// Returns `false` if this reservation has been abandoned.
     pub(crate) fn is_current(&self) -> bool {
         let state = self.in_flight.lock();
         state.current.as_ref().is_some_and(|current| current.number == self.number)
     }
 
-    /// Yields until no more callers join, at most [`MOST_YIELDS`] times, so that those just served can share this
-    /// reservation too.
+    /// Yields until no more callers join, at most [`MAX_YIELDS`] times, so that those just served
+    /// can share this reservation too.
     pub(crate) async fn wait_for_joiners(&self) {
         let mut joined = 0;
-        for _ in 0..MOST_YIELDS {
+        for _ in 0..MAX_YIELDS {
             tokio::task::yield_now().await;
             let now = self.demand().total(u64::MAX);
             if now == joined {
@@ -196,30 +197,30 @@ impl Permit {
         }
     }
 
-    /// What the callers that have joined until now wait for.
+    /// Returns the demand of the callers that have joined so far.
     pub(crate) fn demand(&self) -> Demand {
         let state = self.in_flight.lock();
         let own = state.current.as_ref().filter(|current| current.number == self.number);
         own.map(|current| current.demand.clone()).unwrap_or_default()
     }
 
-    /// Ends the reservation and tells all callers that wait for it.
+    /// Ends the reservation and notifies its waiting callers.
     pub(crate) fn finish(self, outcome: Outcome) {
-        // First, so that a caller that hears of the end can start the next one.
+        // Release first, so that a woken caller can start the next reservation.
         self.release();
-        // Perhaps no caller waits any more.
+        // Sending fails harmlessly if no caller is still waiting.
         drop(self.outcome.send(outcome));
     }
 
     fn release(&self) {
-        // A permit that came back is dropped here, outside of the lock.
+        // An undeliverable permit is dropped here, outside the lock.
         drop(self.in_flight.end(self.number));
     }
 }
 
 impl Drop for Permit {
     fn drop(&mut self) {
-        // S11: the guard. Dropping the sender wakes the callers that wait.
+        // S11: release on every exit path. Dropping the sender wakes the waiting callers.
         self.release();
     }
 }
@@ -231,14 +232,14 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn s13_callers_that_have_gone_leave_the_queue_though_no_reservation_ends() {
+    async fn s13_timed_out_callers_leave_the_queue_while_a_reservation_hangs() {
         let in_flight = Arc::new(InFlight::default());
         let after = |seconds| Instant::now() + Duration::from_secs(seconds);
         let never_ends = in_flight.join(1, after(3600));
         for _ in 0..100 {
             assert!(in_flight.acquire(after(1)).await.is_none());
         }
-        assert_eq!(in_flight.lock().queue.len(), 1, "the last one, until the next comes");
+        assert_eq!(in_flight.lock().queue.len(), 1, "only the most recent caller remains");
         drop(never_ends);
     }
 }

@@ -1,4 +1,4 @@
-//! A handle for one task or thread. It owns some ids, and gives each at the cost of an addition.
+//! A per-task or per-thread handle that issues IDs without contention.
 
 use std::fmt;
 use std::sync::Arc;
@@ -9,11 +9,14 @@ use crate::error::Error;
 use crate::store::Watermark;
 use crate::values::{IdRange, Reservation};
 
-/// Gives a generator's ids to one task or thread; made by [`Sequence::local`](crate::Sequence::local).
+/// A contention-free handle for one task or thread. Created by
+/// [`Sequence::local`](crate::Sequence::local).
 ///
-/// It takes ids from the generator some at a time, more the longer it is used, up to 65,536. What is left when it is
-/// dropped goes to the next handle that is made of the same generator. What [`observe`](crate::Sequence::observe), an
-/// advance and a stop say reaches it before its next id.
+/// The handle takes IDs from its generator in growing batches of up to 65,536. When it is dropped,
+/// its unused IDs pass to other local handles of the same generator. A call to
+/// [`observe`](crate::Sequence::observe), an advance or a stop takes effect before its next ID.
+///
+/// # Examples
 ///
 /// ```
 /// # #[cfg(feature = "testing")]
@@ -30,25 +33,24 @@ use crate::values::{IdRange, Reservation};
 /// # fn main() {}
 /// ```
 pub struct LocalSequence {
-    /// The next of the lent ids, and how many are left.
+    /// The next ID of the current batch, valid if `left` is not 0.
     next: i64,
     left: u64,
     increment: i64,
-    /// The generation in which they may be given (S5, S14).
+    /// The generation in which the batch is valid (S5, S14).
     generation: u64,
     watermark: Arc<Watermark>,
     generator: Arc<Generator>,
     lent: Option<Reservation>,
-    /// How many ids to take next.
-    ask: u64,
-    /// Its number in a history.
+    batch_size: u64,
+    /// Identifies this handle in a history.
     number: u32,
 }
 
-/// How many ids a handle takes first; it doubles each time.
-const FIRST: u64 = 16;
-const MOST: u64 = 1 << 16;
-/// In this generation every id is taken under the buffer's lock, because a history has an order.
+/// The size of the first batch. Each later batch doubles.
+const MIN_BATCH: u64 = 16;
+const MAX_BATCH: u64 = 1 << 16;
+/// A generation that never matches, so that every recorded ID is issued under the buffer's lock.
 const RECORDED: u64 = u64::MAX;
 
 impl LocalSequence {
@@ -56,25 +58,25 @@ impl LocalSequence {
         Self {
             next: 0,
             left: 0,
-            increment: generator.mark().definition().increment_by(),
+            increment: generator.known_row().definition().increment_by(),
             generation: 0,
             watermark: generator.protocol.watermark.clone(),
             lent: None,
-            ask: FIRST,
+            batch_size: MIN_BATCH,
             number: generator.number_local(),
             generator,
         }
     }
 
-    /// The next id, as [`Sequence::next_id`](crate::Sequence::next_id).
+    /// Returns the next ID, waiting for a reservation if none is buffered.
     ///
     /// # Errors
     ///
-    /// As [`Sequence::next_id`](crate::Sequence::next_id).
+    /// See [`Sequence::next_id`](crate::Sequence::next_id).
     ///
     /// # Cancel safety
     ///
-    /// As [`Sequence::next_id`](crate::Sequence::next_id).
+    /// See [`Sequence::next_id`](crate::Sequence::next_id).
     #[inline]
     pub async fn next_id(&mut self) -> Result<i64, Error> {
         match self.next() {
@@ -83,11 +85,11 @@ impl LocalSequence {
         }
     }
 
-    /// The next id, if there is one in memory, as [`Sequence::try_next_id`](crate::Sequence::try_next_id).
+    /// Returns the next buffered ID without waiting.
     ///
     /// # Errors
     ///
-    /// As [`Sequence::try_next_id`](crate::Sequence::try_next_id).
+    /// See [`Sequence::try_next_id`](crate::Sequence::try_next_id).
     #[inline]
     pub fn try_next_id(&mut self) -> Result<i64, TryNextError> {
         match self.next() {
@@ -108,7 +110,7 @@ impl LocalSequence {
     fn advance(&mut self) -> Option<i64> {
         self.left = self.left.checked_sub(1)?;
         let id = self.next;
-        // Wrapping: beyond the last id there may be no bigint, and nothing is given.
+        // This can wrap only after the last ID, when the result is never used.
         self.next = id.wrapping_add(self.increment);
         Some(id)
     }
@@ -122,8 +124,9 @@ impl LocalSequence {
             if let Some(id) = self.next_checked(began)? {
                 return Ok(id);
             }
-            let (ask, after) = self.wanted();
-            let lent = self.generator.take(|blocks| blocks.lend(ask, after).ok_or(1)).await?;
+            let (batch_size, after) = self.wanted();
+            let lent =
+                self.generator.take(|blocks| blocks.lend(batch_size, after).ok_or(1)).await?;
             self.accept(lent);
         }
     }
@@ -135,14 +138,15 @@ impl LocalSequence {
             if let Some(id) = self.next_checked(began).map_err(TryNextError::from_final)? {
                 return Ok(id);
             }
-            let (ask, after) = self.wanted();
-            let lent = self.generator.try_take(|blocks| blocks.lend(ask, after).ok_or(1), began);
+            let (batch_size, after) = self.wanted();
+            let lent =
+                self.generator.try_take(|blocks| blocks.lend(batch_size, after).ok_or(1), began);
             let lent = self.generator.or_refill(lent)?;
             self.accept(lent);
         }
     }
 
-    /// The next of the lent ids that may still be given.
+    /// Revalidates the batch under the buffer's lock, and takes its next ID.
     fn next_checked(&mut self, began: u64) -> Result<Option<i64>, Error> {
         let generator = self.generator.clone();
         let mut buffer = generator.lock()?;
@@ -152,15 +156,15 @@ impl LocalSequence {
         self.generation = if recording.is_on() { RECORDED } else { buffer.generation() };
         let id = self.advance();
         if let Some(id) = id {
-            recording.gave_locally(id, self.number, began);
+            recording.issued_locally(id, self.number, began);
         }
         Ok(id)
     }
 
     fn wanted(&mut self) -> (u64, Option<i64>) {
-        let ask = self.ask;
-        self.ask = (ask * 2).min(MOST);
-        (ask, self.lent.map(|lent| lent.range.last()))
+        let batch_size = self.batch_size;
+        self.batch_size = (batch_size * 2).min(MAX_BATCH);
+        (batch_size, self.lent.map(|lent| lent.range.last()))
     }
 
     fn accept(&mut self, lent: Reservation) {
@@ -168,7 +172,7 @@ impl LocalSequence {
         (self.next, self.left) = (lent.range.first(), lent.range.len());
     }
 
-    /// What was lent and not given.
+    /// Returns the unissued part of the batch.
     fn rest(&self) -> Option<Reservation> {
         let lent = self.lent.filter(|_| self.left > 0)?;
         let range = IdRange::new(self.next, lent.range.last(), self.increment)?;

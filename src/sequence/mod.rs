@@ -1,5 +1,7 @@
-//! Ids for applications: [`Sequence`], and what stands behind it. With nothing at hand, `next_id` goes on in `refill.rs`
-//! and `protocol/mod.rs`, and ends in the store's `swap`.
+//! [`Sequence`], the public ID generator.
+//!
+//! When the buffer is empty, a call continues through `refill.rs` and `protocol/mod.rs` to the
+//! store's `swap`.
 
 mod block_size;
 mod buffer;
@@ -27,20 +29,23 @@ use crate::error::{Error, invalid};
 use crate::runtime;
 use crate::values::{Definition, IdRange, LamportTimestamp, SMALL_JUMP, SequenceName};
 
-/// A generator of one sequence's ids.
+/// A generator of unique IDs from one sequence.
 ///
-/// Ids are reserved from the store in blocks and handed out from memory. Clones share one generator: its buffer,
-/// its order and its one reservation in flight; they are cheap, and can be used from any number of tasks,
-/// threads and runtimes at once. Ids of one generator only move in the sequence's direction. Ids of two
-/// generators never meet, and say nothing about which was given first.
+/// A generator reserves blocks of IDs from the store and issues them from memory. Clones are cheap,
+/// share one buffer, and can be used concurrently from any number of tasks, threads and runtimes.
 ///
-/// What is buffered when the last clone is dropped, or the process ends, is burned: a gap, never a duplicate. A process that
-/// forks has to open it after that: both sides would give what is buffered.
+/// The IDs of one generator are monotonic. IDs from different generators never collide, but are not
+/// ordered by time unless the sequence is [strict](crate::DefinitionBuilder::strict).
 ///
-/// The async methods run on a tokio runtime with time enabled, and panic elsewhere; code without one has
-/// [`blocking_next_id`](Self::blocking_next_id).
+/// IDs still buffered when the last clone is dropped or the process exits are burned, leaving a
+/// gap. **Open sequences after forking**, or both processes will issue the same buffered IDs.
 ///
-/// # Example: ids without a server
+/// # Panics
+///
+/// The async methods need a Tokio runtime with timers enabled, and panic without one. Synchronous
+/// code can use [`blocking_next_id`](Self::blocking_next_id).
+///
+/// # Examples
 ///
 #[cfg_attr(feature = "testing", doc = "```")]
 #[cfg_attr(not(feature = "testing"), doc = "```ignore")]
@@ -64,36 +69,38 @@ pub struct Sequence {
 }
 
 impl Sequence {
-    /// The next id. From memory as long as there are buffered ids; otherwise it waits for a reservation.
+    /// Returns the next ID, waiting for a reservation if none is buffered.
     ///
-    /// A reservation costs one conditional write and one serial read, and one more of each for every conflict.
-    /// Callers that wait at the same time share one. It begins ahead of need, so that a steady caller does not wait.
-    /// A strict sequence buffers nothing: every call waits for a reservation that begins after it.
+    /// A reservation costs one conditional write and one serial read, plus one of each per
+    /// conflict. Concurrent callers share a reservation, and prefetching keeps a steady load from
+    /// waiting. On a strict sequence, every call waits for a reservation that is sent after the
+    /// call starts.
     ///
     /// # Errors
     ///
-    /// [`Error::Exhausted`], [`Error::Stopped`], [`Error::Closed`], [`Error::Refused`]: for good; nothing was
-    /// changed. [`Error::TimedOut`] at this caller's deadline: no id was given; what is being reserved goes to the
-    /// next caller.
+    /// - [`Error::TimedOut`] if no ID is available by the deadline. A reservation still in flight
+    ///   serves later calls.
+    /// - [`Error::Exhausted`], [`Error::Stopped`], [`Error::Closed`] or [`Error::Refused`]:
+    ///   retrying does not help, and nothing was changed.
     ///
     /// # Cancel safety
     ///
-    /// Dropping the future loses no id and repeats none: the reservation goes on in a task of its own. In a strict
-    /// sequence, the id that was reserved for this caller is burned.
+    /// This method is cancel safe: the reservation continues in its own task, and no ID is lost. On
+    /// a strict sequence, the ID reserved for the canceled call is burned.
     #[inline]
     pub fn next_id(&self) -> impl Future<Output = Result<i64, Error>> + Send + '_ {
         NextId { generator: &self.generator, waiting: None }
     }
 
-    /// The next id, if there is one in memory. Never waits.
+    /// Returns the next buffered ID without waiting.
     ///
-    /// If few are left it begins a reservation in the background, on the caller's tokio runtime or, where there is none,
-    /// on a thread of the library's own.
+    /// If the buffer is low, this starts a prefetch on the current Tokio runtime, or on the
+    /// library's background thread if there is none.
     ///
     /// # Errors
     ///
-    /// [`TryNextError::Empty`]: none is buffered, as always of a strict sequence; [`next_id`](Self::next_id) waits for
-    /// one. The other variants are for good. Nothing was changed.
+    /// [`TryNextError::Empty`] if no ID is buffered, which is always the case for a strict
+    /// sequence; use [`next_id`](Self::next_id) to wait. The other variants are permanent.
     #[inline]
     pub fn try_next_id(&self) -> Result<i64, TryNextError> {
         match self.generator.next() {
@@ -102,76 +109,78 @@ impl Sequence {
         }
     }
 
-    /// A handle for one task or thread, which takes ids from this generator some at a time and gives them without
-    /// touching anything that others write.
+    /// Returns a handle that issues IDs to one task or thread without contention.
     ///
-    /// Its ids only move in the sequence's direction; there is no order between them and those of other handles.
+    /// Use it when several threads allocate in tight loops. Each handle's IDs are monotonic, but
+    /// there is no order between handles.
     pub fn local(&self) -> LocalSequence {
         LocalSequence::new(self.generator.clone())
     }
 
-    /// The next `count` ids, as few ranges as the buffered blocks allow; all or none. `count` may be 0.
+    /// Returns exactly `count` IDs as a list of ranges. `count` may be 0.
     ///
     /// # Errors
     ///
-    /// As [`next_id`](Self::next_id); [`Error::Exhausted`] also if some ids are left, but fewer than `count`: they
-    /// stay for smaller calls of all clients. [`Error::JumpTooFar`] for a `count` over 1,000,000 ids that is more than a hundredth
-    /// of what is left, unless [`max_jump`](SequenceBuilder::max_jump) allows it (S12).
+    /// In addition to the errors of [`next_id`](Self::next_id):
+    ///
+    /// - [`Error::Exhausted`] if fewer than `count` IDs remain. They stay available for smaller
+    ///   requests.
+    /// - [`Error::JumpTooFar`] if `count` fails [`check_jump`](Self::check_jump).
     ///
     /// # Cancel safety
     ///
-    /// As [`next_id`](Self::next_id).
+    /// See [`next_id`](Self::next_id).
     pub async fn next_ids(&self, count: u64) -> Result<Vec<IdRange>, Error> {
-        self.consent(count)?;
+        self.check_jump(count)?;
         if self.generator.is_strict() {
             return if count == 0 { Ok(vec![]) } else { Ok(vec![self.reserve(count).await?]) };
         }
-        let lacking = |blocks: &mut Blocks| {
+        let take_or_shortfall = |blocks: &mut Blocks| {
             blocks.next_many(count).ok_or_else(|| count.saturating_sub(blocks.len()))
         };
-        let mut taken = self.generator.take(lacking).await;
+        let mut taken = self.generator.take(take_or_shortfall).await;
         if let Err(Error::Exhausted { left, wanted, .. }) = &mut taken {
-            // The reservation may have been for others too, and this caller could have had what is buffered.
+            // Report this caller's request and the buffered IDs, not the shared reservation's
+            // figures.
             (*left, *wanted) = (self.remaining(), count);
         }
         taken
     }
 
-    /// The next `count` ids as one range without a hole, from memory as a rule: for a program that is told one id and
-    /// counts on by itself.
+    /// Returns `count` contiguous IDs, from the buffer where possible. This suits clients that
+    /// receive one ID and count up from it.
     ///
-    /// What is buffered before the first range that is long enough is burned; [`burned`](Self::burned) counts it.
-    /// [`reserve`](Self::reserve) gives a range too, at the price of a transaction for each. Over 1,000,000 ids
-    /// cost one here too.
+    /// Buffered IDs before the first long enough run are [burned](Self::burned). Requests for more
+    /// than 1,000,000 IDs bypass the buffer, like [`reserve`](Self::reserve).
     ///
     /// # Errors
     ///
-    /// As [`next_ids`](Self::next_ids), and [`Error::InvalidOption`] for 0 ids.
+    /// [`Error::InvalidOption`] if `count` is 0. Otherwise see [`next_ids`](Self::next_ids).
     ///
     /// # Cancel safety
     ///
-    /// As [`next_id`](Self::next_id).
+    /// See [`next_id`](Self::next_id).
     pub async fn next_range(&self, count: u64) -> Result<IdRange, Error> {
-        self.consent(count)?;
-        // A block can always be as long as a small jump (S12), however far others have moved the row. A strict sequence has no
-        // blocks (S15).
+        self.check_jump(count)?;
+        // A block is only guaranteed to fit a small jump (S12), because other clients may advance
+        // the row. Strict sequences have no blocks (S15).
         if count == 0 || count > SMALL_JUMP || self.generator.is_strict() {
             return self.reserve(count).await;
         }
-        let lacking = |blocks: &mut Blocks| {
+        let take_or_shortfall = |blocks: &mut Blocks| {
             blocks.next_range(count).ok_or_else(|| {
-                let mark = self.generator.mark();
-                let value = mark.timestamp.value;
-                // The last ids of the sequence are needed together with the buffered ones. Anywhere else a whole range is
-                // reserved, since other clients may come between.
-                let is_near_the_end = mark.definition().remaining(value) < count;
+                let known_row = self.generator.known_row();
+                let value = known_row.timestamp.value;
+                // Near the end, the range must include the buffered IDs. Elsewhere, request the
+                // full count, because another client may reserve the adjacent IDs.
+                let is_near_the_end = known_row.definition().remaining(value) < count;
                 if is_near_the_end { count - blocks.run_up_to(value) } else { count }
             })
         };
-        let mut taken = self.generator.take(lacking).await;
+        let mut taken = self.generator.take(take_or_shortfall).await;
         if let Err(Error::Exhausted { left, wanted, .. }) = &mut taken {
-            // The reservation may have been for others too, and was for what this caller lacked.
-            let value = self.generator.mark().timestamp.value;
+            // Report this caller's full request, not the shared reservation's shortfall.
+            let value = self.generator.known_row().timestamp.value;
             *left = left.saturating_add(self.generator.peek().run_up_to(value));
             *wanted = count;
         }
@@ -180,20 +189,23 @@ impl Sequence {
             .first()
             .zip(parts.last())
             .and_then(|(first, last)| IdRange::new(first.first(), last.last(), first.increment()));
-        Ok(range.unwrap_or_else(|| unreachable!("the parts have no hole")))
+        Ok(range.unwrap_or_else(|| unreachable!("the parts are contiguous")))
     }
 
-    /// Reserves exactly `count` ids as one range, straight from the store, all or nothing.
+    /// Reserves exactly `count` contiguous IDs directly from the store.
     ///
-    /// The range is durable and no other client ever gets it. It lies beyond what this generator has buffered,
-    /// which is burned, so that its ids go on moving in one direction: use a generator of its own for bulk
-    /// ranges. Costs one conditional write and one serial read, and one more of each for every conflict.
+    /// The range is durable and exclusive. To keep this generator's IDs monotonic, its buffered IDs
+    /// are burned, so use a separate generator for bulk ranges. Each call costs one conditional
+    /// write and one serial read, plus one of each per conflict.
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidOption`] for 0 ids, [`Error::Exhausted`], [`Error::JumpTooFar`], [`Error::Contended`],
-    /// [`Error::Unavailable`], [`Error::TimedOut`] if its turn has not come: nothing was changed. [`Error::Unknown`]: a range may have been reserved; it is
-    /// burned, never handed out. [`Error::Stopped`] and [`Error::Closed`] are for good.
+    /// - [`Error::InvalidOption`] if `count` is 0, [`Error::Exhausted`] or [`Error::JumpTooFar`]:
+    ///   nothing was changed.
+    /// - [`Error::Contended`], [`Error::Unavailable`], or [`Error::TimedOut`] while queued behind
+    ///   other calls: nothing was changed; try again.
+    /// - [`Error::Unknown`]: a range may have been reserved and burned.
+    /// - [`Error::Stopped`] or [`Error::Closed`]: the generator is permanently unusable.
     ///
     /// # Cancel safety
     ///
@@ -205,88 +217,89 @@ impl Sequence {
         self.generator.reserve(count).await
     }
 
-    /// [`next_id`](Self::next_id) for code without a runtime: blocks this thread.
+    /// Returns the next ID, blocking the current thread if none is buffered.
     ///
-    /// An id that is buffered is given at once. Otherwise the wait is done on a thread that the library starts
-    /// for itself. Inside a runtime it blocks the executor's thread, for as long as the timeout allows.
+    /// Reservations run on the library's background thread, so no async runtime is needed. Calling
+    /// this from async code blocks the executor thread for up to the timeout.
     ///
     /// # Errors
     ///
-    /// As [`next_id`](Self::next_id).
+    /// See [`next_id`](Self::next_id).
     ///
     /// # Panics
     ///
-    /// If the operating system has no thread to give.
+    /// Panics if the background thread cannot be started.
     pub fn blocking_next_id(&self) -> Result<i64, Error> {
         if let Some(id) = self.generator.next() {
             return Ok(id);
         }
-        // Not on the caller's runtime, if there is one: this call blocks it.
+        // The caller's runtime, if any, is blocked by this call and cannot run the reservation.
         let sequence = self.clone();
         runtime::block_on(async move { sequence.next_id().await })
     }
 
-    /// Makes sure that every id given from now on lies beyond `seen`: a timestamp of another generator, or an id.
+    /// Ensures that all further IDs lie beyond `seen`, an ID or another generator's timestamp.
     ///
-    /// This is Lamport's rule for a received message, and orders this generator after the other (S14). Nothing is
-    /// sent. What is buffered up to `seen` is burned, so it may cost up to a block and the next call a
-    /// reservation; [`burned`](Self::burned) counts it.
+    /// This is Lamport's rule for receiving a message (S14). It performs no I/O, but buffered IDs
+    /// up to `seen` are [burned](Self::burned), so the next call may need a reservation.
     ///
     /// # Errors
     ///
-    /// [`Error::JumpTooFar`] if it would use up over 1,000,000 ids and a hundredth of what is left, unless
-    /// [`max_jump`](SequenceBuilder::max_jump) allows it (S12). [`Error::Stopped`], [`Error::Closed`]. Nothing was
-    /// changed.
+    /// [`Error::JumpTooFar`] if the distance fails [`check_jump`](Self::check_jump),
+    /// [`Error::Stopped`] or [`Error::Closed`]. Nothing was changed.
     pub fn observe(&self, seen: impl Into<LamportTimestamp>) -> Result<(), Error> {
         let began = self.generator.protocol.recording.now();
         let seen = seen.into();
-        let mark = self.generator.mark();
-        let definition = mark.definition();
-        let value = mark.timestamp.value;
+        let known_row = self.generator.known_row();
+        let definition = known_row.definition();
+        let value = known_row.timestamp.value;
         let after = definition.furthest(seen.value, value);
-        self.consent(definition.remaining(value) - definition.remaining(after))?;
+        self.check_jump(definition.remaining(value) - definition.remaining(after))?;
         self.generator.observe(seen, began)
     }
 
-    /// The furthest timestamp that this generator has given or observed; before that, the row's when it was opened.
-    /// What a [local](Self::local) handle holds counts as given.
+    /// Returns the latest timestamp that this generator has issued or observed.
     ///
-    /// Send it along with a message, and let the receiver [`observe`](Self::observe) it.
+    /// Initially this is the row's timestamp at opening. IDs held by [local](Self::local) handles
+    /// count as issued.
+    ///
+    /// Attach it to a message so that the receiver can [`observe`](Self::observe) it.
     pub fn timestamp(&self) -> LamportTimestamp {
         self.generator.peek().last()
     }
 
-    /// How many ids this sequence has left, by what this client knows: not yet reserved by any client, or buffered here.
+    /// Returns the number of IDs buffered here or, as of the last read, not reserved by any client.
     pub fn remaining(&self) -> u64 {
         self.generator.remaining()
     }
 
-    /// How many ids are in memory.
+    /// Returns the number of buffered IDs.
     pub fn buffered(&self) -> u64 {
         self.generator.peek().len()
     }
 
-    /// How many ids this generator has reserved that will never be given, as far as it knows.
+    /// Returns the number of IDs that this generator is known to have reserved but will never
+    /// issue.
     pub fn burned(&self) -> u64 {
         self.generator.peek().burned()
     }
 
-    /// What this generator has done until now. Sends nothing.
+    /// Returns this generator's counters. Performs no I/O.
     pub fn statistics(&self) -> Statistics {
         self.generator.statistics()
     }
 
-    /// What the sequence is named.
+    /// Returns the sequence's name.
     pub fn name(&self) -> &SequenceName {
         self.generator.protocol.name()
     }
 
-    /// What the sequence is, as it was read last.
+    /// Returns the sequence's definition as of the last read.
     pub fn definition(&self) -> Definition {
-        self.generator.mark().definition()
+        self.generator.known_row().definition()
     }
 
-    /// How this generator is, for a readiness probe. Sends nothing.
+    /// Returns this generator's health, for use in readiness probes. Performs no I/O.
     pub fn state(&self) -> State {
         if let Err(stop) = self.generator.protocol.watermark.check() {
             return State::Stopped { cause: stop };
@@ -294,22 +307,22 @@ impl Sequence {
         if self.generator.is_closed() {
             return State::Closed;
         }
-        if let Some(trouble) = self.generator.protocol.outage.current() {
-            return State::Degraded { since: trouble.since.into_std(), cause: trouble.cause };
+        if let Some(outage) = self.generator.protocol.outage.current() {
+            return State::Degraded { since: outage.since.into_std(), cause: outage.cause };
         }
         if self.generator.in_flight.is_busy() { State::Refilling } else { State::Ready }
     }
 
-    /// Fills the buffer, so that the next call need not wait. Does nothing if there is an id in it, or if the sequence
-    /// is strict and has none.
+    /// Reserves a block so that the next call need not wait. Does nothing if an ID is already
+    /// buffered or the sequence is strict.
     ///
     /// # Errors
     ///
-    /// As [`next_id`](Self::next_id).
+    /// See [`next_id`](Self::next_id).
     ///
     /// # Cancel safety
     ///
-    /// As [`next_id`](Self::next_id).
+    /// See [`next_id`](Self::next_id).
     pub async fn warm_up(&self) -> Result<(), Error> {
         if self.generator.is_strict() {
             return self.generator.lock().map(drop);
@@ -317,34 +330,38 @@ impl Sequence {
         self.generator.take(|blocks| if blocks.len() > 0 { Ok(()) } else { Err(1) }).await
     }
 
-    /// Closes this generator and all its clones: every further call is [`Error::Closed`], what is buffered is burned.
+    /// Closes this generator and all its clones. Buffered IDs are burned, and further calls fail
+    /// with [`Error::Closed`].
     pub fn close(&self) {
         self.generator.close();
     }
 
-    /// Whether this generator may use up `count` ids at once: always up to 1,000,000 or a hundredth of what is left,
-    /// beyond that if [`max_jump`](SequenceBuilder::max_jump) allows it (S12). Sends nothing.
+    /// Checks whether this generator may consume `count` IDs at once (S12). Performs no I/O.
     ///
-    /// For a caller that takes many ids in small reservations, and has to consent once to all of them.
+    /// Use it to validate the total before allocating many IDs in small batches.
     ///
     /// # Errors
     ///
-    /// [`Error::JumpTooFar`]: consent is needed. Nothing was changed.
-    pub fn consent(&self, count: u64) -> Result<(), Error> {
-        let (mark, max_jump) = (self.generator.mark(), self.generator.policy.max_jump);
+    /// [`Error::JumpTooFar`] if `count` exceeds 1,000,000, 1% of the remaining IDs, and any
+    /// [`max_jump`](SequenceBuilder::max_jump).
+    pub fn check_jump(&self, count: u64) -> Result<(), Error> {
+        let (known_row, max_jump) = (self.generator.known_row(), self.generator.policy.max_jump);
         let watermark = &self.generator.protocol.watermark;
-        watermark.check_jump(&mark.definition(), mark.timestamp.value, count, max_jump)
+        watermark.check_jump(&known_row.definition(), known_row.timestamp.value, count, max_jump)
+    }
+
+    /// The original name of [`check_jump`](Self::check_jump).
+    pub fn consent(&self, count: u64) -> Result<(), Error> {
+        self.check_jump(count)
     }
 }
 
-/// [`Sequence::next_id`]. Written by hand: an `async fn` would slow down the common case, an id that is ready at once.
+/// The future of [`Sequence::next_id`]. An `async fn` would slow down the buffered case.
 struct NextId<'a> {
     generator: &'a Arc<Generator>,
-    waiting: Option<Waiting<'a>>,
+    /// The slow path, boxed to keep the future small.
+    waiting: Option<runtime::BoxFuture<'a, Result<i64, Error>>>,
 }
-
-/// In a box, so that the future is small in the common case.
-type Waiting<'a> = Pin<Box<dyn Future<Output = Result<i64, Error>> + Send + 'a>>;
 
 impl Future for NextId<'_> {
     type Output = Result<i64, Error>;

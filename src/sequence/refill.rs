@@ -1,8 +1,7 @@
-//! Where `next_id` waits when nothing is at hand, and how a generator reserves: blocks for its buffer, and ranges for single
-//! callers.
+//! The slow path: waiting for IDs, refilling the buffer and reserving dedicated ranges.
 //!
-//! As a rule `Generator::try_take` has begun a reservation when few ids were left, and the callers that find none share it;
-//! otherwise the first of them starts one. `protocol/mod.rs` has the algorithm behind it, and lists the rules S1 to S16.
+//! Callers that find the buffer empty join the prefetch in flight, or start a reservation if there
+//! is none. See `protocol/mod.rs` for the algorithm and rules S1 to S16.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -24,7 +23,8 @@ use crate::store::{RecordKind, Row};
 use crate::values::{IdRange, Reservation};
 
 impl Generator {
-    /// The next id, from the buffer or, of a strict sequence, from a reservation that is sent after this call.
+    /// Returns the next ID from the buffer or, for a strict sequence, from a reservation sent after
+    /// this call starts.
     pub(crate) async fn next_id(self: &Arc<Self>) -> Result<i64, Error> {
         let began = self.protocol.recording.now();
         if self.is_strict() {
@@ -36,9 +36,9 @@ impl Generator {
         self.take(|blocks| blocks.next().ok_or(1)).await
     }
 
-    /// Takes from the buffer, refilling it as often as it takes until the deadline.
+    /// Applies `take` to the buffer, refilling until it succeeds or the deadline passes.
     ///
-    /// `take` says how many ids the buffer lacks.
+    /// On failure, `take` returns the number of IDs missing.
     pub(crate) async fn take<T: Recorded>(
         self: &Arc<Self>,
         take: impl Fn(&mut Blocks) -> Result<T, u64>,
@@ -47,9 +47,10 @@ impl Generator {
         self.wait_until_served(|_| self.try_take(&take, began)).await
     }
 
-    /// Tries `serve` until it has ids for the caller, and waits for a reservation before each new try.
+    /// Calls `serve` until it succeeds, waiting for a reservation between calls.
     ///
-    /// `serve` gets the id that was reserved for this caller alone, if there is one, and says how many ids are lacking.
+    /// `serve` receives the strict ID reserved for this caller, if any. Its inner error is the
+    /// number of IDs missing.
     async fn wait_until_served<T>(
         self: &Arc<Self>,
         serve: impl Fn(Option<Reservation>) -> Result<Result<T, u64>, Error>,
@@ -69,7 +70,7 @@ impl Generator {
             }
             match timeout.wait_for(outcome, expires).await? {
                 Some(Ok(share)) => own = share.at(index),
-                // Another caller wanted more than is left.
+                // Only another caller's request was too large, so retry.
                 Some(Err(Error::Exhausted { left, .. })) if missing <= left => {}
                 Some(Err(error)) => timeout.tolerate(error)?,
                 None => {}
@@ -77,20 +78,21 @@ impl Generator {
         }
     }
 
-    /// S15: gives the id that was reserved for this caller, if there is one.
+    /// S15: issues the ID reserved for this caller, if any.
     fn grant(&self, own: Option<Reservation>, began: u64) -> Result<Result<i64, u64>, Error> {
         let mut buffer = self.lock()?;
-        // S14: what was observed meanwhile counts when the id is given.
+        // S14: a floor observed while the caller waited still applies.
         let Some(own) = own.filter(|own| buffer.redeem(*own)) else { return Ok(Err(1)) };
         let id = own.range.first();
-        self.protocol.recording.gave(&id, began);
+        self.protocol.recording.issued(&id, began);
         Ok(Ok(id))
     }
 
-    /// Begins a reservation without waiting for its end, unless one is in flight or, as far as is known, nothing is left.
+    /// Starts a prefetch, unless a reservation is in flight or the sequence is known to be
+    /// exhausted.
     pub(crate) fn refill_ahead(self: &Arc<Self>) {
-        let mark = self.mark();
-        if mark.definition().remaining(mark.timestamp.value) == 0 {
+        let known_row = self.known_row();
+        if known_row.definition().remaining(known_row.timestamp.value) == 0 {
             return;
         }
         let deadline = Instant::now() + self.policy.timeout;
@@ -99,7 +101,7 @@ impl Generator {
         }
     }
 
-    /// S11: a task of its own, so that a caller that gives up can't drop a conditional write half way.
+    /// Spawns a refill. S11: canceling a caller must not cancel a conditional write.
     pub(crate) fn spawn_refill(self: &Arc<Self>, permit: Permit, deadline: Instant) {
         let generator = self.clone();
         let span = tracing::debug_span!("refill", sequence = %self.protocol.name());
@@ -107,47 +109,49 @@ impl Generator {
         runtime::spawn(refill.instrument(span));
     }
 
-    /// Reserves a block, and tells the callers that wait for it.
+    /// Reserves a block and notifies the waiting callers.
     async fn refill(&self, permit: Permit, deadline: Instant) {
         let began = Instant::now();
         let outcome = self.reserve_block(&permit, deadline).await;
-        // While callers still wait: a look at the buffer can cost an id that somebody takes just then.
+        // Read these before waking the callers: locking the buffer can burn an ID that is being
+        // taken concurrently.
         let (statistics, remaining) = (self.statistics(), self.remaining());
         permit.finish(outcome);
         self.metrics.took(began.elapsed());
-        self.metrics.tell(statistics, remaining);
+        self.metrics.report(statistics, remaining);
     }
 
     async fn reserve_block(&self, permit: &Permit, deadline: Instant) -> Outcome {
         if self.is_strict() {
             permit.wait_for_joiners().await;
         }
-        let given = self.lock()?.given();
-        self.gauge().begin(given);
+        let issued = self.lock()?.issued();
+        self.tracker().begin(issued);
         let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed);
         let request = |row: &Row| self.block_request(row, permit);
         let block = self.protocol.reserve(request, deadline).await?;
         let conflicts = self.protocol.counts.conflicts.load(Ordering::Relaxed) - conflicts;
         tracing::debug!(range = %block.range, conflicts, "reserved");
-        self.gauge().end(block.range.len(), conflicts);
+        self.tracker().end(block.range.len(), conflicts);
         Ok(self.put(block, permit))
     }
 
-    /// What to reserve over `row`.
+    /// Sizes the next block, given the current `row`.
     fn block_request(&self, row: &Row, permit: &Permit) -> Request {
         let (definition, value) = (row.definition(), row.timestamp.value);
         let floor = self.peek().last().value;
         let left = definition.remaining(definition.furthest(value, floor));
-        let usage = self.gauge().usage(left);
+        let usage = self.tracker().usage(left);
         let demand = permit.demand();
-        let (blocks, most) = (&*self.policy.blocks, definition.most_without_consent(value));
-        let wanted = block_size::size(blocks, &usage, demand.total(left), most);
-        // S12: `wanted` needs no consent, and whoever raised the floor has given it for that jump.
+        let (blocks, limit) = (&*self.policy.blocks, definition.max_unconfirmed_jump(value));
+        let wanted = block_size::size(blocks, &usage, demand.total(left), limit);
+        // S12: `wanted` needs no confirmation, and the jump to the floor was checked when it was
+        // set.
         let (least, max_jump) = (demand.least(), Some(u64::MAX));
-        Request { wanted, least, floor: Some(floor), max_jump, is_given: self.is_strict() }
+        Request { wanted, least, floor: Some(floor), max_jump, is_issued: self.is_strict() }
     }
 
-    /// Puts a block into the buffer. In a strict sequence it goes to the callers that have waited for it.
+    /// Buffers a block or, for a strict sequence, returns it for the waiting callers.
     fn put(&self, block: Reservation, permit: &Permit) -> Share {
         let mut buffer = self.peek();
         if !permit.is_current() || self.is_closed() {
@@ -164,40 +168,40 @@ impl Generator {
         Share::default()
     }
 
-    /// Reserves one range for one caller, straight from the store, all or nothing.
+    /// Reserves exactly `count` IDs for one caller, bypassing the buffer.
     pub(crate) async fn reserve(self: &Arc<Self>, count: u64) -> Result<IdRange, Error> {
         let began = self.protocol.recording.now();
         let mut timeout = Timeout::new(&self.protocol, self.policy.timeout);
         let deadline = timeout.deadline;
         loop {
-            let (answer, reserved) = oneshot::channel();
+            let (reply, reserved) = oneshot::channel();
             let generator = self.clone();
-            // S11: a task of its own, so that a caller that gives up, or does not poll, keeps no other waiting.
+            // S11: use a separate task, so a canceled or unpolled caller cannot block the others.
             runtime::spawn(async move {
-                generator.reserve_in_turn(count, deadline, began, answer).await;
+                generator.reserve_in_turn(count, deadline, began, reply).await;
             });
             match timeout_at(deadline + GRACE, reserved).await {
                 Ok(Ok(reserved)) => return reserved,
-                // It panicked, and the next try is as good as the first. Or its turn has not come by the deadline.
+                // The task panicked, which is safe to retry, or timed out waiting for a permit.
                 Ok(Err(_)) => timeout.pause().await?,
-                Err(_) => return Err(runtime::unended(&self.protocol.watermark.location)),
+                Err(_) => return Err(runtime::abandoned(&self.protocol.watermark.location)),
             }
         }
     }
 
-    /// Waits for a permit, reserves the range, and then a block if callers have joined meanwhile: otherwise a caller that
-    /// reserves range after range would always be first.
+    /// Waits for a permit and reserves the range. Then refills the buffer for any callers that
+    /// joined, so that back-to-back range requests cannot starve them.
     async fn reserve_in_turn(
         &self,
         count: u64,
         deadline: Instant,
         began: u64,
-        answer: oneshot::Sender<Result<IdRange, Error>>,
+        reply: oneshot::Sender<Result<IdRange, Error>>,
     ) {
         let Some(permit) = self.in_flight.acquire(deadline).await else { return };
-        if !answer.is_closed() {
+        if !reply.is_closed() {
             let reserved = self.reserve_range(count, deadline, began).await;
-            if let Err(Ok(range)) = answer.send(reserved) {
+            if let Err(Ok(range)) = reply.send(reserved) {
                 self.peek().lose(range.len());
             }
         }
@@ -216,8 +220,8 @@ impl Generator {
     ) -> Result<IdRange, Error> {
         loop {
             let (floor, max_jump) = (Some(self.lock()?.last().value), self.policy.max_jump);
-            let (wanted, least, is_given) = (count, count, true);
-            let request = Request { wanted, least, floor, max_jump, is_given };
+            let (wanted, least, is_issued) = (count, count, true);
+            let request = Request { wanted, least, floor, max_jump, is_issued };
             let reserved = self.protocol.reserve(|_| request, deadline).await?;
             if self.hand_over(reserved, began)? {
                 return Ok(reserved.range);
@@ -225,17 +229,18 @@ impl Generator {
         }
     }
 
-    /// Gives a range to its caller. `false`: it lies behind what was observed meanwhile (S14).
+    /// Issues a reserved range. Returns `false` if a floor observed in the meantime invalidates it
+    /// (S14).
     fn hand_over(&self, reserved: Reservation, began: u64) -> Result<bool, Error> {
         let mut buffer = self.lock()?;
         buffer.count(reserved.range.len());
-        let is_given =
+        let is_issued =
             if self.is_strict() { buffer.grant(reserved) } else { buffer.bypass(reserved) };
-        if is_given {
-            self.protocol.recording.gave(&reserved.range, began);
+        if is_issued {
+            self.protocol.recording.issued(&reserved.range, began);
         } else {
             buffer.note_unused(RecordKind::Skipped, reserved);
         }
-        Ok(is_given)
+        Ok(is_issued)
     }
 }

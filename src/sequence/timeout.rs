@@ -1,4 +1,4 @@
-//! How long a caller waits: until its own deadline, whatever that of the reservation is (S13).
+//! Per-caller timeouts, independent of the shared reservation's deadline (S13).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use super::in_flight::Outcome;
 use crate::error::Error;
 use crate::protocol::Protocol;
 
-/// The time that one call has, and why it has brought nothing yet.
+/// One call's deadline, and the failure to report if it passes.
 #[derive(Debug)]
 pub(crate) struct Timeout<'a> {
     protocol: &'a Protocol,
@@ -20,7 +20,7 @@ pub(crate) struct Timeout<'a> {
     last: Option<Error>,
 }
 
-/// How long to wait after a reservation that ended without an outcome, by a panic or with its runtime.
+/// The delay before retrying a reservation whose task panicked or whose runtime shut down.
 const PAUSE: Duration = Duration::from_millis(5);
 
 impl<'a> Timeout<'a> {
@@ -29,7 +29,8 @@ impl<'a> Timeout<'a> {
         Self { protocol, began, deadline: began + timeout, last: None }
     }
 
-    /// Waits until the reservation ends or expires, or until this caller's deadline, whichever comes first.
+    /// Waits until the reservation ends or expires, or until this caller's deadline, whichever
+    /// comes first.
     pub(crate) async fn wait_for(
         &mut self,
         mut outcome: broadcast::Receiver<Outcome>,
@@ -37,20 +38,20 @@ impl<'a> Timeout<'a> {
     ) -> Result<Option<Outcome>, Error> {
         match tokio::time::timeout_at(expires.min(self.deadline), outcome.recv()).await {
             Ok(Ok(outcome)) => Ok(Some(outcome)),
-            // It ended without an outcome (S11).
+            // The reservation's task died without sending an outcome (S11).
             Ok(Err(_)) => self.pause().await.map(|()| None),
             Err(_) => self.check().map(|()| None),
         }
     }
 
-    /// Waits a moment before the next try, since the last one has panicked.
+    /// Pauses briefly before retrying after a task died.
     pub(crate) async fn pause(&mut self) -> Result<(), Error> {
         let until = Instant::now() + PAUSE;
         tokio::time::sleep_until(until.min(self.deadline)).await;
         self.check()
     }
 
-    /// Keeps a failure that may pass, for the error at the deadline. Any other failure is the caller's error.
+    /// Remembers a transient failure as the cause of a later timeout. Returns any other failure.
     pub(crate) fn tolerate(&mut self, error: Error) -> Result<(), Error> {
         if !error.is_retryable() && !error.is_unknown() {
             return Err(error);
@@ -64,15 +65,15 @@ impl<'a> Timeout<'a> {
         if Instant::now() < self.deadline { Ok(()) } else { Err(self.timed_out()) }
     }
 
-    /// The error at this caller's deadline. Its cause is the last failure, or an outage that still lasts.
+    /// Builds the timeout error, caused by the last failure or an ongoing outage.
     fn timed_out(&mut self) -> Error {
         let watermark = &self.protocol.watermark;
         let cause = self.last.take().or_else(|| {
-            let trouble = self.protocol.outage.current()?;
+            let outage = self.protocol.outage.current()?;
             Some(Error::Unavailable {
                 location: watermark.location.clone(),
-                waited: trouble.since.elapsed(),
-                source: Some(trouble.cause),
+                waited: outage.since.elapsed(),
+                source: Some(outage.cause),
             })
         });
         let (sequence, waited) = (watermark.sequence.clone(), self.began.elapsed());

@@ -111,7 +111,7 @@ impl Watermark {
         ids: u64,
         max_jump: Option<u64>,
     ) -> Result<(), Error> {
-        if ids <= definition.most_without_consent(value).max(max_jump.unwrap_or(0)) {
+        if ids <= definition.max_unconfirmed_jump(value).max(max_jump.unwrap_or(0)) {
             return Ok(());
         }
         let (sequence, left) = (self.sequence.clone(), definition.remaining(value));

@@ -1,4 +1,4 @@
-//! Files and pipes that a person names.
+//! Bounded reading of user-supplied files and pipes.
 
 use std::fs::File;
 use std::io::{self, Read as _};
@@ -7,40 +7,41 @@ use std::sync::mpsc;
 use std::thread;
 use std::time::Duration;
 
-use super::saved::saved;
+use super::encoding::saved;
 use super::value::{NotAValue, value};
 
-/// The path that is meant by a value. A file that is there under exactly this name is meant, whatever its name holds.
-pub fn path(given: &str) -> Result<PathBuf, NotAValue> {
-    if Path::new(given).exists() { Ok(given.into()) } else { value(given).map(PathBuf::from) }
+/// Parses a path like [`value`], unless a file exists under exactly the given name.
+pub fn path(input: &str) -> Result<PathBuf, NotAValue> {
+    if Path::new(input).exists() { Ok(input.into()) } else { value(input).map(PathBuf::from) }
 }
 
-/// The text of a file that a person saved, or of a pipe that comes to its end within `patience`; of up to `most` bytes.
+/// Reads and decodes up to `max_bytes` bytes from a file or pipe within `timeout`.
 ///
-/// What never ends is not read to its end, and what nobody writes to, as a FIFO, is not waited for: the thread that
-/// is stuck with it goes with the process.
+/// After a timeout, for example on a FIFO with no writer, the reading thread stays blocked until
+/// the process exits.
 ///
 /// # Errors
 ///
-/// What the file system says; [`io::ErrorKind::TimedOut`], [`io::ErrorKind::FileTooLarge`], and
-/// [`io::ErrorKind::InvalidData`] for what is no text.
-pub fn read(path: &Path, most: u64, patience: Duration) -> io::Result<String> {
+/// Any file system error, [`io::ErrorKind::TimedOut`], [`io::ErrorKind::FileTooLarge`], or
+/// [`io::ErrorKind::InvalidData`] for an unsupported encoding.
+pub fn read(path: &Path, max_bytes: u64, timeout: Duration) -> io::Result<String> {
     let file = path.to_owned();
     let (done, text) = mpsc::channel();
-    thread::Builder::new().spawn(move || done.send(read_at_most(&file, most)))?;
-    text.recv_timeout(patience).unwrap_or_else(|_| {
+    thread::Builder::new().spawn(move || done.send(read_at_most(&file, max_bytes)))?;
+    text.recv_timeout(timeout).unwrap_or_else(|_| {
         let message = format!(
-            "read timed out after {patience:?}; check that the pipe has a writer, or increase the timeout"
+            "read timed out after {timeout:?}; check that the pipe has a writer, or increase \
+             the timeout"
         );
         Err(io::Error::new(io::ErrorKind::TimedOut, message))
     })
 }
 
-fn read_at_most(path: &Path, most: u64) -> io::Result<String> {
+fn read_at_most(path: &Path, max_bytes: u64) -> io::Result<String> {
     let mut bytes = Vec::new();
-    File::open(path)?.take(most + 1).read_to_end(&mut bytes)?;
-    if bytes.len() as u64 > most {
-        let message = format!("it is larger than {} KiB", most / 1024);
+    File::open(path)?.take(max_bytes + 1).read_to_end(&mut bytes)?;
+    if bytes.len() as u64 > max_bytes {
+        let message = format!("it is larger than {} KiB", max_bytes / 1024);
         return Err(io::Error::new(io::ErrorKind::FileTooLarge, message));
     }
     Ok(saved(&bytes)?)

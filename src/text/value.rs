@@ -1,30 +1,29 @@
-//! Values of one line: an address, a path, a name in an option, a variable or a configuration.
+//! Parses single-line values from options, environment variables and configuration files.
 
 use std::fmt;
 
 use super::visible::is_hidden;
 
-/// Why a value can't be what a person means. It repeats nothing of the value but a character that can't be seen: there
-/// may be a password in it.
+/// The reason a value is invalid. The value may contain a password, so messages quote only the
+/// offending invisible character.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum NotAValue {
-    /// Nothing, or blanks and quotation marks alone.
+    /// The value is empty, apart from whitespace and quotes.
     Empty,
-    /// More than one line.
+    /// The value has more than one line.
     SeveralLines,
-    /// A character that can't be seen, and its place, from 1.
+    /// The value has this invisible character at this 1-based position.
     Hidden(char, usize),
-    /// A quotation mark at one end only.
+    /// The value has an unmatched quote at one end.
     HalfQuoted,
-    /// A variable that was to be replaced by what it holds.
+    /// The value has an unexpanded shell or template variable.
     Unfilled,
 }
 
-/// What a person means by a value of one line.
-///
-/// What files of variables leave around it is dropped: blanks, line ends and quotation marks.
-pub fn value(given: &str) -> Result<&str, NotAValue> {
-    let text = bare(given);
+/// Validates a single-line value, stripping the whitespace and quotes that environment files often
+/// leave around it.
+pub fn value(input: &str) -> Result<&str, NotAValue> {
+    let text = unquote(input);
     if text.is_empty() {
         return Err(NotAValue::Empty);
     }
@@ -34,16 +33,16 @@ pub fn value(given: &str) -> Result<&str, NotAValue> {
     if text.starts_with(QUOTES) || text.ends_with(QUOTES) {
         return Err(NotAValue::HalfQuoted);
     }
-    if is_unfilled(text) {
+    if has_unexpanded_variable(text) {
         return Err(NotAValue::Unfilled);
     }
     Ok(text)
 }
 
-/// The password in a file or a variable: the one line that is not blank, exactly as it is but for a byte-order mark. A
-/// password may begin and end with anything.
-pub fn password(given: &str) -> Result<&str, NotAValue> {
-    let lines = given.trim_start_matches('\u{feff}').split(['\r', '\n']);
+/// Extracts a password: the only non-blank line, without any byte-order mark. Whitespace and quotes
+/// are kept, because they may be part of the password.
+pub fn password(input: &str) -> Result<&str, NotAValue> {
+    let lines = input.trim_start_matches('\u{feff}').split(['\r', '\n']);
     let mut passwords = lines.filter(|line| !line.trim().is_empty());
     match (passwords.next(), passwords.next()) {
         (None, _) => Err(NotAValue::Empty),
@@ -54,8 +53,8 @@ pub fn password(given: &str) -> Result<&str, NotAValue> {
 
 const QUOTES: [char; 2] = ['"', '\''];
 
-/// Without blanks, line ends, byte-order marks and pairs of quotation marks around it.
-fn bare(mut text: &str) -> &str {
+/// Strips surrounding whitespace, byte-order marks and matching quotes.
+fn unquote(mut text: &str) -> &str {
     loop {
         let inner = text.trim_matches(|c: char| c.is_ascii_whitespace() || c == '\u{feff}');
         let between = |quote| inner.strip_prefix(quote)?.strip_suffix(quote);
@@ -66,8 +65,8 @@ fn bare(mut text: &str) -> &str {
     }
 }
 
-/// Whether there is a `${NAME}`, `$(COMMAND)` or `{{ NAME }}` in it.
-fn is_unfilled(text: &str) -> bool {
+/// Returns whether `text` contains `${NAME}`, `$(COMMAND)` or `{{ NAME }}`.
+fn has_unexpanded_variable(text: &str) -> bool {
     ["${", "$(", "{{"].iter().any(|begin| text.contains(begin))
 }
 
@@ -100,8 +99,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_files_of_variables_leave_around_a_value_is_dropped() {
-        for given in [
+    fn surrounding_whitespace_and_quotes_are_stripped() {
+        for input in [
             "sqlite:my ids.db",
             "sqlite:my ids.db\r",
             " sqlite:my ids.db\t\r\n",
@@ -109,13 +108,13 @@ mod tests {
             "'sqlite:my ids.db'",
             "\u{feff}sqlite:my ids.db",
         ] {
-            assert_eq!(value(given), Ok("sqlite:my ids.db"), "{given:?}");
+            assert_eq!(value(input), Ok("sqlite:my ids.db"), "{input:?}");
         }
     }
 
     #[test]
-    fn what_is_in_doubt_is_refused_and_only_a_hidden_character_is_repeated() {
-        for (given, expected) in [
+    fn ambiguous_values_are_rejected_without_echoing_them() {
+        for (input, expected) in [
             ("", "is empty"),
             (" \r\n", "is empty"),
             ("\"\"", "is empty"),
@@ -131,28 +130,30 @@ mod tests {
             ("$(s3cret)", "contains an unexpanded variable; replace it with its value"),
             ("{{ s3cret }}", "contains an unexpanded variable; replace it with its value"),
         ] {
-            assert_eq!(value(given).unwrap_err().to_string(), expected, "{given:?}");
+            assert_eq!(value(input).unwrap_err().to_string(), expected, "{input:?}");
         }
     }
 
     #[test]
-    fn a_password_is_its_one_line_whatever_is_in_it() {
-        for given in ["\" s3 ${cret}' ", "\u{feff}\" s3 ${cret}' \r\n", "\n\" s3 ${cret}' \n \n"] {
-            assert_eq!(password(given), Ok("\" s3 ${cret}' "), "{given:?}");
+    fn a_password_line_is_taken_verbatim() {
+        for input in ["\" s3 ${cret}' ", "\u{feff}\" s3 ${cret}' \r\n", "\n\" s3 ${cret}' \n \n"] {
+            assert_eq!(password(input), Ok("\" s3 ${cret}' "), "{input:?}");
         }
         assert_eq!(password("\u{feff}\r\n"), Err(NotAValue::Empty));
         assert_eq!(password("a\nb\n"), Err(NotAValue::SeveralLines));
     }
 
     proptest! {
-        /// Whatever surrounds it, a value is either the one that a person sees, or none.
         #[test]
-        fn a_value_is_seen_as_it_is(given in "[ -~\r\n\t\u{a0}\u{200b}\u{feff}é]{0,12}") {
-            if let Ok(text) = value(&given) {
+        fn accepted_values_are_visible_and_survive_quoting(
+            input in "[ -~\r\n\t\u{a0}\u{200b}\u{feff}é]{0,12}"
+        ) {
+            if let Ok(text) = value(&input) {
                 prop_assert!(!text.is_empty() && !text.chars().any(is_hidden));
-                prop_assert!(given.contains(text));
-                for given in [format!("\"{text}\"\r"), format!("'{text}' "), format!("\u{feff}{text}\n")] {
-                    prop_assert_eq!(value(&given), Ok(text));
+                prop_assert!(input.contains(text));
+                for (before, after) in [("\"", "\"\r"), ("'", "' "), ("\u{feff}", "\n")] {
+                    let input = format!("{before}{text}{after}");
+                    prop_assert_eq!(value(&input), Ok(text));
                 }
             }
         }

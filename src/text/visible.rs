@@ -1,30 +1,31 @@
-//! Characters that nobody sees, made visible: a name or a file that looks like another is told apart.
+//! Escapes invisible characters, so that look-alike names can be told apart.
 
 use std::borrow::Cow;
 use std::fmt::Write as _;
 
-/// A line for a person to read: what is not drawn, or has what follows drawn in another order, is escaped as Rust does
-/// it.
+/// Escapes invisible and bidirectional control characters in `line`, using Rust syntax.
 pub fn visible(line: &str) -> Cow<'_, str> {
     if !line.chars().any(is_hidden) {
         return Cow::Borrowed(line);
     }
-    let mut seen = String::with_capacity(line.len() + 16);
+    let mut escaped = String::with_capacity(line.len() + 16);
     for c in line.chars() {
         if is_hidden(c) {
-            seen.extend(c.escape_default());
+            escaped.extend(c.escape_default());
         } else {
-            seen.push(c);
+            escaped.push(c);
         }
     }
-    Cow::Owned(seen)
+    Cow::Owned(escaped)
 }
 
-/// Controls, formats, blanks but for the space, what is not assigned; and letters and marks that are drawn as nothing.
+/// Returns whether `c` is invisible: a control, format or unassigned character, whitespace other
+/// than a space, or a letter or mark with no glyph.
 pub fn is_hidden(c: char) -> bool {
     match c {
         ' '..='~' => false,
-        // Those of Unicode's Default_Ignorable_Code_Point that Rust takes for printable, and the blank of braille.
+        // Default-ignorable code points that Rust considers printable, and the blank Braille
+        // pattern.
         '\u{34f}'
         | '\u{115f}'
         | '\u{1160}'
@@ -36,30 +37,30 @@ pub fn is_hidden(c: char) -> bool {
         | '\u{fe00}'..='\u{fe0f}'
         | '\u{ffa0}'
         | '\u{e0100}'..='\u{e01ef}' => true,
-        // Behind a letter, so that marks that are drawn above it stay.
+        // Prefix a letter, because `escape_debug` escapes a leading combining mark.
         _ => ['x', c].iter().collect::<String>().escape_debug().nth(1) == Some('\\'),
     }
 }
 
-/// Whether a name may look like another one: by a character that can't be seen, or a blank at an end.
+/// Returns whether `name` has an invisible character, or a leading or trailing space.
 pub fn is_deceptive(name: &str) -> bool {
     name.starts_with(' ') || name.ends_with(' ') || name.chars().any(is_hidden)
 }
 
-/// A name for a person to read: as [`visible`], and with blanks at its ends escaped too.
+/// Like [`visible`], but also escapes leading and trailing spaces.
 pub fn visible_name(name: &str) -> Cow<'_, str> {
     let inner = name.trim_matches(' ');
     if inner.len() == name.len() {
         return visible(name);
     }
-    let blanks = |count| r"\u{20}".repeat(count);
+    let spaces = |count| r"\u{20}".repeat(count);
     let before = name.len() - name.trim_start_matches(' ').len();
     let after = name.len() - inner.len() - before;
-    Cow::Owned(blanks(before) + &visible(inner) + &blanks(after))
+    Cow::Owned(spaces(before) + &visible(inner) + &spaces(after))
 }
 
-/// The line of a text that byte `at` is on, as an error names it, with a character on it that can't be seen: it may be
-/// the cause.
+/// Describes the line containing byte `at` for an error message, mentioning any invisible character
+/// on it as a likely cause.
 pub fn line_at(text: &str, at: usize) -> String {
     let before = text.get(..at).unwrap_or_default();
     let number = before.matches('\n').count() + 1;
@@ -72,12 +73,13 @@ pub fn line_at(text: &str, at: usize) -> String {
     }
 }
 
-/// A text as one line. Blanks within its lines stay: they may be of a name.
+/// Joins trimmed lines with spaces. Whitespace within a line is kept, as it may be part of a name.
 pub fn one_line(text: &str) -> String {
     text.lines().map(str::trim_ascii).collect::<Vec<_>>().join(" ")
 }
 
-/// A word for a shell, quoted where it must be. What can't be seen is written as bash, ksh and zsh read it.
+/// Quotes `word` for a shell if needed. Invisible characters use the `$'...'` syntax of bash, ksh
+/// and zsh.
 pub fn shell_word(word: &str) -> String {
     if word.chars().any(is_hidden) {
         return ansi_quoted(word);
@@ -89,7 +91,7 @@ pub fn shell_word(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
-/// `$'...'`, whose escapes have a fixed length.
+/// Quotes `word` as `$'...'`, using fixed-width escapes.
 fn ansi_quoted(word: &str) -> String {
     let mut quoted = "$'".to_owned();
     for c in word.chars() {
@@ -109,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_can_be_seen_stays_as_it_is() {
+    fn visible_characters_are_unchanged() {
         for text in
             ["naïve", "o'brien", "\"a\\b\"", "हिन्दी", "ภาษาไทย", "注文", "e\u{301}", "🦀", ""]
         {
@@ -120,7 +122,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_not_be_seen_is_escaped() {
+    fn invisible_characters_are_escaped() {
         for (text, expected) in [
             ("a\u{202e}b", r"a\u{202e}b"),
             ("a\u{2066}b", r"a\u{2066}b"),
@@ -141,7 +143,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blank_at_the_end_of_a_name_is_seen() {
+    fn leading_and_trailing_spaces_in_names_are_escaped() {
         for (name, expected) in [
             ("a ", r"a\u{20}"),
             ("  a b ", r"\u{20}\u{20}a b\u{20}"),
@@ -155,7 +157,7 @@ mod tests {
     }
 
     #[test]
-    fn an_error_names_its_line_and_what_can_not_be_seen_there() {
+    fn line_at_reports_the_line_and_any_invisible_character() {
         let text = "a =\t1\nb =\u{a0}2\nc";
         for (at, expected) in [
             (0, "line 1"),
@@ -168,9 +170,10 @@ mod tests {
         }
     }
 
-    /// Hints can be pasted: bash must read what was meant.
+    /// Commands in hints must work when pasted into a shell.
     #[test]
-    fn a_shell_reads_a_word_as_it_is() {
+    #[ignore = "needs bash"]
+    fn tools_quoted_words_round_trip_through_bash() {
         for word in
             ["orders", "o'brien", "a b", "a\\\u{200b}1", "a\r", "\u{e0041}f'", "é\u{a0}", "$x"]
         {

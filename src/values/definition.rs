@@ -1,17 +1,19 @@
-//! What a sequence is: its definition, valid by construction.
+//! Validated sequence definitions.
 
 use std::fmt;
 use std::num::NonZeroI64;
 
 use super::range::{self, IdRange};
 
-/// Which ids a sequence gives: where it starts, how far apart they are, and between which bounds.
+/// The start, increment and bounds of a sequence.
 ///
-/// It is stored with the sequence and immutable, but that its bounds can be widened (S10). The words and the
-/// defaults are those of PostgreSQL's `CREATE SEQUENCE`: a rising sequence starts at 1 and ends with the
-/// largest bigint, a falling one starts at -1 and ends with the smallest. There is no `CYCLE`.
+/// A definition is stored with its sequence and is immutable, except that its bounds can be widened
+/// (S10). Terms and defaults follow PostgreSQL's `CREATE SEQUENCE`: an ascending sequence runs from
+/// 1 to `i64::MAX`, and a descending one from -1 to `i64::MIN`. There is no `CYCLE`.
 ///
-/// # Example: ids for a 32-bit column that another system fills up to 5000
+/// # Examples
+///
+/// A sequence for a 32-bit column that already holds IDs up to 5000:
 ///
 /// ```
 /// use lamport_seq::Definition;
@@ -30,7 +32,7 @@ pub struct Definition {
     strict: bool,
 }
 
-/// A definition that cannot be, and why. Nothing was changed.
+/// The reason a [`Definition`] is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidDefinition {
@@ -45,32 +47,34 @@ pub enum InvalidDefinition {
         /// The upper bound.
         max_value: i64,
     },
-    /// The first id is outside the bounds.
+    /// The first ID is outside the bounds.
     #[error(
         "start_value {start_value} is not between min_value {min_value} and max_value {max_value}"
     )]
     StartOutOfBounds {
-        /// The first id.
+        /// The first ID.
         start_value: i64,
         /// The lower bound.
         min_value: i64,
         /// The upper bound.
         max_value: i64,
     },
-    /// The row of a new sequence holds `start_value - increment_by`, which is no bigint here.
+    /// The initial stored value, `start_value - increment_by`, overflows an `i64`.
     #[error(
-        "start_value {start_value} with increment_by {increment_by} cannot be stored: the initial value, start_value - increment_by, overflows a bigint; start at least one increment later"
+        "start_value {start_value} with increment_by {increment_by} cannot be stored: the \
+         initial value, start_value - increment_by, overflows a bigint; start at least one \
+         increment later"
     )]
     StartTooNearTheEdge {
-        /// The first id.
+        /// The first ID.
         start_value: i64,
-        /// The distance between ids.
+        /// The distance between IDs.
         increment_by: i64,
     },
 }
 
 impl Default for Definition {
-    /// PostgreSQL's defaults: 1, 2, 3 and so on up to 9223372036854775807.
+    /// Returns PostgreSQL's default: 1, 2, 3 and so on up to `i64::MAX`.
     fn default() -> Self {
         Self { start_value: 1, increment_by: ONE, min_value: 1, max_value: i64::MAX, strict: false }
     }
@@ -78,56 +82,56 @@ impl Default for Definition {
 
 const ONE: NonZeroI64 = NonZeroI64::new(1).expect("1 is not 0");
 
-/// A jump of at most this many ids needs no consent (S12).
+/// A jump of at most this many IDs needs no confirmation (S12).
 pub(crate) const SMALL_JUMP: u64 = 1_000_000;
 
 impl Definition {
-    /// Starts a definition with PostgreSQL's defaults.
+    /// Returns a builder with PostgreSQL's defaults.
     pub fn builder() -> DefinitionBuilder {
         DefinitionBuilder::default()
     }
 
-    /// What a row without definition means: one by one over all bigints (S10).
+    /// Returns the definition assumed for a row that stores none: increment 1, unbounded (S10).
     pub(crate) fn undefined() -> Self {
         Self { min_value: i64::MIN, ..Self::default() }
     }
 
-    /// The first id.
+    /// Returns the first ID.
     pub const fn start_value(&self) -> i64 {
         self.start_value
     }
 
-    /// The distance from one id to the next; negative for a falling sequence.
+    /// Returns the step between IDs, which is negative for a descending sequence.
     pub const fn increment_by(&self) -> i64 {
         self.increment_by.get()
     }
 
-    /// The smallest id that may be given.
+    /// Returns the inclusive lower bound.
     pub const fn min_value(&self) -> i64 {
         self.min_value
     }
 
-    /// The largest id that may be given.
+    /// Returns the inclusive upper bound.
     pub const fn max_value(&self) -> i64 {
         self.max_value
     }
 
-    /// Whether the ids are linearizable over all clients (S15).
+    /// Returns whether IDs are linearizable across all clients (S15).
     pub const fn is_strict(&self) -> bool {
         self.strict
     }
 
-    /// The value of a new sequence's row: the id before the first. Checked when the definition was built.
+    /// Returns a new row's value, one step before the start. Validation rules out overflow.
     pub(crate) fn initial_value(&self) -> i64 {
         self.start_value.wrapping_sub(self.increment_by.get())
     }
 
-    /// The bound that the sequence moves towards.
+    /// Returns the bound that the sequence moves toward.
     pub const fn end(&self) -> i64 {
         if self.increment_by.get() > 0 { self.max_value } else { self.min_value }
     }
 
-    /// How many ids come after `value`.
+    /// Returns the number of IDs after `value`.
     pub fn remaining(&self, value: i64) -> u64 {
         let Some(base) = self.align(value) else {
             return 0;
@@ -135,7 +139,7 @@ impl Definition {
         range::steps_between(base, self.end(), self.increment_by)
     }
 
-    /// The share of all ids that has been used when `remaining` of them are left, in percent, 0 to 100.
+    /// Returns the percentage of the [capacity](Self::capacity) used when `remaining` IDs are left.
     pub fn used_percent(&self, remaining: u64) -> f64 {
         percent_consumed(self.capacity(), remaining)
     }
@@ -160,27 +164,27 @@ impl Definition {
         percent_consumed(self.capacity().saturating_add(skipped), remaining)
     }
 
-    /// How many ids there are in all, from the first to the last.
+    /// Returns the total number of IDs from the start to the end.
     pub fn capacity(&self) -> u64 {
         self.remaining(self.initial_value())
     }
 
-    /// Whether `id` lies further in this sequence's direction than `other`.
+    /// Returns whether `id` comes after `other` in sequence order.
     pub(crate) fn is_beyond(&self, id: i64, other: i64) -> bool {
         range::is_beyond(id, other, self.increment_by)
     }
 
-    /// The further of two ids in this sequence's direction.
+    /// Returns the later of two IDs in sequence order.
     pub(crate) fn furthest(&self, a: i64, b: i64) -> i64 {
         range::furthest(a, b, self.increment_by)
     }
 
-    /// The furthest possible id that is not beyond `id` (S14).
+    /// Rounds `id` back to a whole number of increments from the start (S14).
     pub(crate) fn align(&self, id: i64) -> Option<i64> {
         range::align(id, self.start_value, self.increment_by)
     }
 
-    /// The next `count` ids after `base`, fewer near the end (S12); `None` when there are none.
+    /// Returns up to `count` IDs after `base`, or `None` if none remain (S12).
     pub(crate) fn ids_after(&self, base: i64, count: u64) -> Option<IdRange> {
         let base = self.align(base)?;
         let count = count.min(self.remaining(base));
@@ -189,19 +193,19 @@ impl Definition {
         (count > 0).then(|| IdRange::new(first, last, self.increment_by()))?
     }
 
-    /// The most ids after `value` that can be used up at once without consent (S12).
-    pub(crate) fn most_without_consent(&self, value: i64) -> u64 {
+    /// Returns the largest jump from `value` that needs no confirmation (S12).
+    pub(crate) fn max_unconfirmed_jump(&self, value: i64) -> u64 {
         SMALL_JUMP.max(self.remaining(value) / 100)
     }
 
-    /// Whether `other` is this definition with the same or wider bounds (S10).
+    /// Returns whether `other` differs from this definition at most by wider bounds (S10).
     pub(crate) fn widens_to(&self, other: &Self) -> bool {
         other.min_value <= self.min_value
             && other.max_value >= self.max_value
             && *self == (Self { min_value: self.min_value, max_value: self.max_value, ..*other })
     }
 
-    /// This definition with the wider of each pair of bounds.
+    /// Returns this definition with bounds that also cover those of `other`.
     pub(crate) fn widest(&self, other: &Self) -> Self {
         Self {
             min_value: self.min_value.min(other.min_value),
@@ -210,7 +214,7 @@ impl Definition {
         }
     }
 
-    /// This definition with other bounds, if they are possible.
+    /// Returns this definition with new bounds, if they are valid.
     pub(crate) fn with_bounds(&self, min: i64, max: i64) -> Result<Self, InvalidDefinition> {
         Self { min_value: min, max_value: max, ..*self }.check()
     }
@@ -223,7 +227,7 @@ impl Definition {
         if !(min_value..=max_value).contains(&start_value) {
             return Err(InvalidDefinition::StartOutOfBounds { start_value, min_value, max_value });
         }
-        // S12: the row of a new sequence holds the id before the first.
+        // S12: the row of a new sequence holds the ID before the first.
         if start_value.checked_sub(increment_by.get()).is_none() {
             let increment_by = increment_by.get();
             return Err(InvalidDefinition::StartTooNearTheEdge { start_value, increment_by });
@@ -246,7 +250,7 @@ impl fmt::Display for Definition {
     }
 }
 
-/// Builds a [`Definition`]; what is not set is PostgreSQL's default.
+/// A builder for a [`Definition`]. Unset options take PostgreSQL's defaults.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 pub struct DefinitionBuilder {
@@ -259,60 +263,61 @@ pub struct DefinitionBuilder {
 }
 
 impl DefinitionBuilder {
-    /// The first id. The default is `min_value` of a rising sequence and `max_value` of a falling one.
+    /// Sets the first ID. Defaults to `min_value` if ascending and `max_value` if descending.
     pub fn start_value(mut self, id: i64) -> Self {
         self.start_value = Some(id);
         self
     }
 
-    /// The distance from one id to the next, not 0. The default is 1.
+    /// Sets the step between IDs, which must not be 0. Defaults to 1.
     pub fn increment_by(mut self, increment: i64) -> Self {
         self.increment_by = Some(increment);
         self
     }
 
-    /// The smallest id. The default is 1 for a rising sequence and the type's smallest for a falling one.
+    /// Sets the lower bound. Defaults to 1 if ascending and the type's minimum if descending.
     pub fn min_value(mut self, id: i64) -> Self {
         self.min_value = Some(id);
         self
     }
 
-    /// The largest id. The default is the type's largest for a rising sequence and -1 for a falling one.
+    /// Sets the upper bound. Defaults to the type's maximum if ascending and -1 if descending.
     pub fn max_value(mut self, id: i64) -> Self {
         self.max_value = Some(id);
         self
     }
 
-    /// Bounds for a 32-bit integer column, -2147483648 to 2147483647.
+    /// Limits the default bounds to the range of a 32-bit signed integer.
     pub fn int(mut self) -> Self {
         self.bounds_of_type = Some((i32::MIN.into(), i32::MAX.into()));
         self
     }
 
-    /// Bounds within which a JavaScript number is exact, -(2^53 - 1) to 2^53 - 1.
+    /// Limits the default bounds to JavaScript's safe integers, ±(2^53 - 1).
     pub fn javascript_safe(mut self) -> Self {
         let safe = (1 << 53) - 1;
         self.bounds_of_type = Some((-safe, safe));
         self
     }
 
-    /// Whether the ids are to be linearizable over all clients. The default is `false`.
+    /// Sets whether IDs are linearizable across all clients. Defaults to `false`.
     ///
-    /// Nothing is buffered then (S15): every id costs a reservation. Callers that wait together share one.
+    /// A strict sequence buffers nothing (S15), so every call waits for a reservation. Concurrent
+    /// callers share one.
     pub fn strict(mut self, strict: bool) -> Self {
         self.strict = strict;
         self
     }
 
-    /// The definition, if there can be such a sequence.
+    /// Validates the options and returns the definition.
     pub fn build(self) -> Result<Definition, InvalidDefinition> {
         let increment_by = NonZeroI64::new(self.increment_by.unwrap_or(1))
             .ok_or(InvalidDefinition::ZeroIncrement)?;
-        let rising = increment_by.get() > 0;
+        let ascending = increment_by.get() > 0;
         let (type_min, type_max) = self.bounds_of_type.unwrap_or((i64::MIN, i64::MAX));
-        let min_value = self.min_value.unwrap_or(if rising { 1 } else { type_min });
-        let max_value = self.max_value.unwrap_or(if rising { type_max } else { -1 });
-        let start_value = self.start_value.unwrap_or(if rising { min_value } else { max_value });
+        let min_value = self.min_value.unwrap_or(if ascending { 1 } else { type_min });
+        let max_value = self.max_value.unwrap_or(if ascending { type_max } else { -1 });
+        let start_value = self.start_value.unwrap_or(if ascending { min_value } else { max_value });
         Definition { start_value, increment_by, min_value, max_value, strict: self.strict }.check()
     }
 }

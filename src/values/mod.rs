@@ -1,4 +1,4 @@
-//! What everything else speaks of: names, definitions, ranges of ids, timestamps.
+//! Core value types: names, definitions, ID ranges and timestamps.
 
 mod definition;
 mod name;

@@ -1,4 +1,4 @@
-//! What a sequence is called, valid by construction.
+//! Validated sequence names.
 
 use std::convert::Infallible;
 use std::fmt;
@@ -10,11 +10,11 @@ use crate::text;
 
 /// The name of a sequence: 1 to 255 bytes of NFC UTF-8 without control characters.
 ///
-/// A sequence is only created under a name that can be told from others by eye: with no blank at an end, and no character
-/// that can't be seen. One that is there under such a name can be used.
+/// To prevent look-alikes, a new sequence's name must not have invisible characters or leading or
+/// trailing spaces. Existing sequences with such names remain usable.
 ///
-/// Names are compared byte by byte: `Orders` and `orders` are two sequences. They are always bound as
-/// parameters, so quotes and spaces are as good as letters.
+/// Names are compared bytewise, so `Orders` and `orders` are different sequences. They are always
+/// sent as bound parameters, so quotes and spaces are safe.
 ///
 /// ```
 /// use lamport_seq::SequenceName;
@@ -27,23 +27,23 @@ use crate::text;
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 pub struct SequenceName(Box<str>);
 
-/// Text that cannot name a sequence, and why. Nothing was changed.
+/// The reason a [`SequenceName`] is invalid.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[non_exhaustive]
 pub enum InvalidName {
-    /// The empty string.
+    /// The name is empty.
     #[error("name is empty (must be 1 to 255 bytes)")]
     Empty,
-    /// More than 255 bytes.
+    /// The name has this many bytes, which is more than 255.
     #[error("name is {0} bytes long (must be 1 to 255 bytes)")]
     TooLong(usize),
-    /// A control character; this is its code point.
+    /// The name contains the control character with this code point.
     #[error("name contains the control character U+{0:04X}")]
     ControlCharacter(u32),
-    /// Unicode that is not in Normalization Form C, so that another spelling of it looks the same.
+    /// The name is not in Unicode Normalization Form C, so a different name could look identical.
     #[error("name {0:?} is not in Unicode form NFC, so it could be confused with another name")]
     NotNfc(String),
-    /// A name for a new sequence that looks like another: by a character that can't be seen, or a blank at an end.
+    /// The name of a new sequence has an invisible character, or a leading or trailing space.
     #[error(
         "name has a leading or trailing space or an invisible character: `{}`",
         text::visible_name(.0)
@@ -52,17 +52,17 @@ pub enum InvalidName {
 }
 
 impl From<Infallible> for InvalidName {
-    /// For the sake of functions that take anything that can be a name: a name can.
+    /// Lets functions that take `impl TryInto<SequenceName>` accept a `SequenceName` itself.
     fn from(never: Infallible) -> Self {
         match never {}
     }
 }
 
 impl SequenceName {
-    /// The longest name, in bytes of UTF-8.
+    /// The maximum length of a name, in UTF-8 bytes.
     pub const MAX_BYTES: usize = 255;
 
-    /// A name, if `name` can be one.
+    /// Validates `name`.
     pub fn new(name: impl Into<Box<str>>) -> Result<Self, InvalidName> {
         let name = name.into();
         if name.is_empty() {
@@ -80,7 +80,7 @@ impl SequenceName {
         Ok(Self(name))
     }
 
-    /// Fails for a name that no new sequence gets.
+    /// Applies the stricter rules for naming a new sequence.
     pub(crate) fn check_new(&self) -> Result<(), InvalidName> {
         if text::is_deceptive(&self.0) {
             return Err(InvalidName::Deceptive(self.0.to_string()));
@@ -88,13 +88,13 @@ impl SequenceName {
         Ok(())
     }
 
-    /// The name as text.
+    /// Returns the name as a string slice.
     pub fn as_str(&self) -> &str {
         &self.0
     }
 
-    /// The name as the last argument of a command in a POSIX shell, for hints that can be pasted: quoted where it
-    /// must be, and behind `--` where it would pass for an option.
+    /// Formats the name as the last argument of a shell command, quoted if needed and preceded by
+    /// `--` if it looks like an option.
     ///
     /// ```
     /// # use lamport_seq::SequenceName;

@@ -1,11 +1,11 @@
-//! Ranges of ids, and all arithmetic on ids. Everything is computed in 128 bits and checked on the way back (S12).
+//! ID ranges and arithmetic, computed in 128 bits and checked when narrowed (S12).
 
 use std::fmt;
 use std::num::NonZeroI64;
 
-/// Ids from `first` to `last`, both included, `increment` apart. Never empty.
+/// A non-empty, inclusive range of evenly spaced IDs, iterated in sequence order.
 ///
-/// # Example: a range is iterated in the sequence's direction
+/// # Examples
 ///
 /// ```
 /// use lamport_seq::IdRange;
@@ -23,10 +23,9 @@ pub struct IdRange {
     increment: NonZeroI64,
 }
 
-// A range is never empty, so `is_empty` would be a constant.
 #[expect(clippy::len_without_is_empty, reason = "a range is never empty")]
 impl IdRange {
-    /// The ids from `first` to `last`, or `None` if `last` is not reached from `first` in steps of `increment`.
+    /// Creates a range. Returns `None` if steps of `increment` from `first` never reach `last`.
     pub fn new(first: i64, last: i64, increment: i64) -> Option<Self> {
         let increment = NonZeroI64::new(increment)?;
         let distance = i128::from(last) - i128::from(first);
@@ -34,37 +33,37 @@ impl IdRange {
         (distance % step == 0 && distance / step >= 0).then_some(Self { first, last, increment })
     }
 
-    /// The first id.
+    /// Returns the first ID.
     pub const fn first(&self) -> i64 {
         self.first
     }
 
-    /// The last id, included.
+    /// Returns the last ID, which is part of the range.
     pub const fn last(&self) -> i64 {
         self.last
     }
 
-    /// The distance from one id to the next.
+    /// Returns the step between IDs.
     pub const fn increment(&self) -> i64 {
         self.increment.get()
     }
 
-    /// How many ids there are; at least 1.
+    /// Returns the number of IDs, which is at least 1.
     pub fn len(&self) -> u64 {
         steps_between(self.first, self.last, self.increment).saturating_add(1)
     }
 
-    /// Whether `id` is one of them.
+    /// Returns whether `id` is one of the range's IDs.
     pub fn contains(&self, id: i64) -> bool {
         Self::new(self.first, id, self.increment()).is_some()
             && !is_beyond(id, self.last, self.increment)
     }
 
-    /// The first `count` ids and the rest; the rest is `None` if there are no more than `count`.
+    /// Splits the range into its first `count` IDs and the remainder, if any.
     ///
     /// # Panics
     ///
-    /// If `count` is 0: a range is never empty.
+    /// Panics if `count` is 0.
     #[must_use]
     pub fn split(self, count: u64) -> (Self, Option<Self>) {
         assert!(count > 0, "a range is never empty");
@@ -78,7 +77,7 @@ impl IdRange {
         (Self { last, ..self }, Some(Self { first: next, ..self }))
     }
 
-    /// What is left of the range beyond `floor`; `None` if nothing is.
+    /// Returns the part of the range beyond `floor`, if any.
     pub(crate) fn beyond(self, floor: i64) -> Option<Self> {
         if is_beyond(self.first, floor, self.increment) {
             return Some(self);
@@ -109,7 +108,7 @@ impl IntoIterator for IdRange {
     }
 }
 
-/// The ids of an [`IdRange`], in order.
+/// An iterator over an [`IdRange`].
 #[derive(Clone, Debug)]
 pub struct Ids {
     next: Option<i64>,
@@ -121,7 +120,7 @@ impl Iterator for Ids {
 
     fn next(&mut self) -> Option<i64> {
         let id = self.next?;
-        // The last id may be the last that a bigint holds: nothing is added to it.
+        // Do not step past the last ID, which may be at the limit of `i64`.
         self.next =
             if id == self.range.last { None } else { id.checked_add(self.range.increment()) };
         Some(id)
@@ -135,35 +134,36 @@ impl Iterator for Ids {
     }
 }
 
-/// Whether `id` lies strictly further in the direction of `increment` than `other`.
+/// Returns whether `id` comes strictly after `other` in the direction of `increment`.
 pub(crate) fn is_beyond(id: i64, other: i64, increment: NonZeroI64) -> bool {
     if increment.get() > 0 { id > other } else { id < other }
 }
 
-/// The further of two ids in the direction of `increment`.
+/// Returns the later of two IDs in the direction of `increment`.
 pub(crate) fn furthest(a: i64, b: i64, increment: NonZeroI64) -> i64 {
     if increment.get() > 0 { a.max(b) } else { a.min(b) }
 }
 
-/// How many whole steps of `increment` fit between `from` and `to`; 0 if `to` lies behind `from`.
+/// Returns the number of whole steps from `from` to `to`, or 0 if `to` is behind `from`.
 pub(crate) fn steps_between(from: i64, to: i64, increment: NonZeroI64) -> u64 {
     let steps = (i128::from(to) - i128::from(from)) / i128::from(increment.get());
     u64::try_from(steps.max(0)).unwrap_or(u64::MAX)
 }
 
-/// `from + steps * increment`, if that is a bigint.
+/// Returns `from + steps * increment`, or `None` on overflow.
 pub(crate) fn offset(from: i64, increment: NonZeroI64, steps: u64) -> Option<i64> {
     let distance = i128::from(steps).checked_mul(i128::from(increment.get()))?;
     i64::try_from(i128::from(from).checked_add(distance)?).ok()
 }
 
-/// The furthest id congruent to `start` modulo `increment` that does not lie beyond `id`.
+/// Returns the last ID at or before `id` that is congruent to `start` modulo `increment`.
 ///
-/// `None` where that is no bigint, which happens only within one increment of the end that the sequence moves away from.
+/// Returns `None` on overflow, which is possible only within one increment of the `i64` limit that
+/// the sequence moves away from.
 pub(crate) fn align(id: i64, start: i64, increment: NonZeroI64) -> Option<i64> {
     let step = i128::from(increment.get());
     let distance = i128::from(id) - i128::from(start);
-    // Rounds towards where the sequence comes from: down for a rising sequence, up for a falling one.
+    // Round down for an ascending sequence and up for a descending one.
     let past = if step > 0 { distance.rem_euclid(step) } else { -(-distance).rem_euclid(-step) };
     i64::try_from(i128::from(id) - past).ok()
 }
@@ -198,7 +198,7 @@ mod tests {
         assert_eq!(all.len(), u64::MAX);
     }
 
-    /// Ids near both ends of i64 and around zero, where arithmetic goes wrong.
+    /// Generates IDs biased toward zero and the `i64` limits, where arithmetic bugs are likely.
     fn edge_id() -> impl Strategy<Value = i64> {
         prop_oneof![
             (0..200i64).prop_map(|n| i64::MAX - n),

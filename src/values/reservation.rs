@@ -1,11 +1,11 @@
-//! Ids that are one client's own.
+//! A range of IDs owned by one client.
 
 use uuid::Uuid;
 
 use super::range::IdRange;
 use super::timestamp::LamportTimestamp;
 
-/// A range that is this client's own, and the attempt that reserved it.
+/// A range that this client owns, and the attempt that reserved it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Reservation {
     pub(crate) range: IdRange,
@@ -13,7 +13,7 @@ pub(crate) struct Reservation {
 }
 
 impl Reservation {
-    /// The timestamp of its last id.
+    /// Returns the timestamp of the last ID.
     pub(crate) fn end(&self) -> LamportTimestamp {
         LamportTimestamp::new(self.range.last(), self.node)
     }

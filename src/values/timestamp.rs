@@ -5,14 +5,14 @@ use std::str::FromStr;
 
 use uuid::Uuid;
 
-/// A Lamport timestamp: how far a sequence has come, and which attempt took it there.
+/// A Lamport timestamp: a sequence's position, and the attempt that moved it there.
 ///
-/// `value` is the last id that has been reserved, `node` the uuid of the conditional write that reserved it.
-/// Timestamps order by `value`, then by `node`, as Lamport's total order does
-/// (L. Lamport, *Time, Clocks, and the Ordering of Events in a Distributed System*, 1978).
-/// It has nothing to do with wall time.
+/// `value` is the last ID that has been reserved, `node` the UUID of the conditional write that
+/// reserved it. Timestamps order by `value`, then by `node`, as Lamport's total order does (L.
+/// Lamport, *Time, Clocks, and the Ordering of Events in a Distributed System*, 1978). It has
+/// nothing to do with wall time.
 ///
-/// # Example: a timestamp survives being printed
+/// # Examples
 ///
 /// ```
 /// use lamport_seq::LamportTimestamp;
@@ -26,21 +26,21 @@ use uuid::Uuid;
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize, serde::Deserialize))]
 pub struct LamportTimestamp {
-    /// The last id that has been reserved.
+    /// The last ID that has been reserved.
     pub value: i64,
-    /// The attempt that reserved it; nil where nothing has been reserved by an attempt yet.
+    /// The UUID of the attempt that reserved `value`, or nil if there was none.
     pub node: Uuid,
 }
 
 impl LamportTimestamp {
-    /// A timestamp of these two parts.
+    /// Creates a timestamp.
     pub const fn new(value: i64, node: Uuid) -> Self {
         Self { value, node }
     }
 
-    /// The tag of the generator that wrote `node`: the first 48 bits of a version 8 uuid, as twelve hex digits.
+    /// Returns the tag of the generator that wrote `node`: its first 48 bits, as 12 hex digits.
     ///
-    /// `None` for a uuid of another version, which this library never writes.
+    /// Returns `None` unless `node` is a version 8 UUID, as all of this library's attempts are.
     ///
     /// ```
     /// # use lamport_seq::LamportTimestamp;
@@ -53,7 +53,7 @@ impl LamportTimestamp {
 }
 
 impl From<i64> for LamportTimestamp {
-    /// An id that is known without its attempt.
+    /// Creates a timestamp with a nil `node`.
     fn from(id: i64) -> Self {
         Self::new(id, Uuid::nil())
     }
@@ -65,7 +65,7 @@ impl fmt::Display for LamportTimestamp {
     }
 }
 
-/// Text that is not a [`LamportTimestamp`].
+/// The error returned when parsing a [`LamportTimestamp`] fails.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error(
     "`{0}` is not a timestamp: expected VALUE@UUID, as in 42@018f3c5e-0000-8000-8000-000000000001"
@@ -96,7 +96,7 @@ mod tests {
     }
 
     #[test]
-    fn text_that_is_no_timestamp_is_refused_in_words() {
+    fn parse_errors_show_the_expected_format() {
         for text in [
             "",
             "7",

@@ -1,4 +1,4 @@
-//! What operators do.
+//! Sequence administration through the catalog.
 
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, SequenceName, StoreHandle};
@@ -9,7 +9,7 @@ fn catalog() -> (Catalog, StoreHandle) {
 }
 
 #[tokio::test]
-async fn creating_twice_is_refused_and_if_missing_is_not() {
+async fn create_rejects_an_existing_sequence_but_create_if_missing_accepts_it() {
     let (catalog, _) = catalog();
     let definition = Definition::builder().start_value(100).build().unwrap();
     let info = catalog.create("s", definition).await.unwrap();
@@ -21,7 +21,7 @@ async fn creating_twice_is_refused_and_if_missing_is_not() {
 }
 
 #[tokio::test]
-async fn what_does_not_exist_is_not_found() {
+async fn operations_on_a_missing_sequence_return_not_found() {
     let (catalog, store) = catalog();
     for error in [
         catalog.get("s").await.unwrap_err(),
@@ -34,22 +34,22 @@ async fn what_does_not_exist_is_not_found() {
     }
 }
 
-/// As after the loss of the whole store.
+/// This is the recovery path after losing the whole store.
 #[tokio::test]
-async fn what_is_brought_back_without_a_trace_begins_beyond_its_ids() {
+async fn recreating_an_unknown_sequence_starts_beyond_the_given_id() {
     let (catalog, store) = catalog();
     let back = Advance::above(500).recreate(Definition::default());
     let dry = catalog.advance("s", back.dry_run()).await.unwrap();
     assert!(matches!(catalog.get("s").await, Err(Error::NotFound { .. })), "nothing was changed");
     let real = catalog.advance("s", back).await.unwrap();
     assert_eq!((dry, real.before, real.after, real.recreated), (real, None, 500, true));
-    // An application that creates what is missing finds it as it expects it.
+    // The definition must still match the one that applications pass to `create_if_missing`.
     let opened = Sequence::open(&store, "s").create_if_missing(Definition::default()).await;
     assert_eq!(opened.unwrap().next_id().await.unwrap(), 501);
 }
 
 #[tokio::test]
-async fn an_advance_only_goes_forward_and_keeps_to_the_grid() {
+async fn advance_only_moves_forward_and_aligns_to_the_increment() {
     let (catalog, _) = catalog();
     let sevens = Definition::builder().start_value(3).increment_by(7).build().unwrap();
     catalog.create("s", sevens).await.unwrap();
@@ -62,11 +62,11 @@ async fn an_advance_only_goes_forward_and_keeps_to_the_grid() {
     let back = catalog.advance("s", Advance::above(5)).await.unwrap();
     assert_eq!((back.before, back.after), (Some(17), 17));
     let info = catalog.get("s").await.unwrap();
-    assert_eq!(info.timestamp.node, node, "S4: what changes nothing writes nothing");
+    assert_eq!(info.timestamp.node, node, "S4: a no-op advance does not write");
 }
 
 #[tokio::test]
-async fn s12_an_advance_far_away_needs_consent() {
+async fn s12_a_large_advance_needs_confirmation() {
     let (catalog, _) = catalog();
     let int = Definition::builder().int().build().unwrap();
     catalog.create("s", int).await.unwrap();
@@ -89,8 +89,8 @@ async fn s10_bounds_only_widen() {
     let narrower = catalog.alter("s", None, Some(9)).await;
     assert!(matches!(narrower, Err(Error::NotWider { .. })), "{narrower:?}");
     assert_eq!(catalog.alter("s", None, Some(12)).await.unwrap().max_value(), 12);
-    assert_eq!(catalog.get("s").await.unwrap().timestamp, before, "S4: alter touches neither");
-    assert_eq!(sequence.next_id().await.unwrap(), 11, "a live generator goes on");
+    assert_eq!(catalog.get("s").await.unwrap().timestamp, before, "S4: the timestamp is kept");
+    assert_eq!(sequence.next_id().await.unwrap(), 11, "an open generator continues");
 }
 
 #[tokio::test]

@@ -1,4 +1,4 @@
-//! No call outlasts its deadline, whatever the store and the runtime do: S13.
+//! Calls respect their deadlines even if the store or runtime stalls (S13).
 
 use std::sync::mpsc;
 use std::thread;
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lamport_seq::{Advance, Catalog, Error, Sequence};
 
-use crate::flight::paused;
+use crate::in_flight::paused;
 use test_support::faulty::{Fault, FaultyStore, opened, tens};
 
 const HOUR: Duration = Duration::from_secs(3600);
@@ -14,7 +14,7 @@ const HOUR: Duration = Duration::from_secs(3600);
 #[tokio::test(start_paused = true)]
 async fn s13_nothing_is_sent_for_a_caller_whose_deadline_has_passed() {
     let (store, sequence) = opened().await;
-    // It refuses at the very moment of the deadline.
+    // The write fails exactly at the deadline.
     store.set_unavailable(true);
     store.delay_swaps(2000);
     sequence.next_id().await.unwrap_err();
@@ -23,7 +23,7 @@ async fn s13_nothing_is_sent_for_a_caller_whose_deadline_has_passed() {
 }
 
 #[tokio::test]
-async fn s13_a_timeout_out_of_bounds_is_refused_in_words() {
+async fn s13_an_out_of_range_timeout_is_rejected() {
     let store = FaultyStore::new().handle();
     for timeout in [Duration::ZERO, HOUR + Duration::from_millis(1), Duration::MAX] {
         let catalog = Catalog::new(&store).timeout(timeout);
@@ -37,9 +37,9 @@ async fn s13_a_timeout_out_of_bounds_is_refused_in_words() {
     }
 }
 
-/// A thread that waits for the catalog through a handle of a runtime that ends meanwhile.
+/// A thread blocks on a catalog call while the runtime shuts down.
 #[test]
-fn s11_a_runtime_that_ends_does_not_hold_a_thread_for_ever() {
+fn s11_runtime_shutdown_unblocks_a_waiting_thread() {
     let store = FaultyStore::new();
     let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
     runtime.block_on(async { tens(&store.handle()).await.unwrap() });
@@ -53,19 +53,20 @@ fn s11_a_runtime_that_ends_does_not_hold_a_thread_for_ever() {
         thread::yield_now();
     }
     runtime.shutdown_background();
-    let error = ended.recv_timeout(Duration::from_secs(20)).expect("it hangs").unwrap_err();
+    let error =
+        ended.recv_timeout(Duration::from_secs(20)).expect("the call must not hang").unwrap_err();
     assert!(error.is_unknown(), "{error:?}");
 }
 
-/// Whoever opens a sequence first checks the store for all. Here its runtime is not driven any more.
+/// The first caller checks the store on behalf of all others, and its runtime then stalls.
 #[test]
-fn s11_a_check_whose_runtime_stands_still_does_not_hold_up_others() {
+fn s11_a_store_check_on_a_stalled_runtime_does_not_block_others() {
     let store = FaultyStore::new();
-    let (still, other, handle) = (paused(), paused(), store.handle());
+    let (stalled, other, handle) = (paused(), paused(), store.handle());
     store.hang_next_check();
-    still
+    stalled
         .block_on(async { tokio::time::timeout(Duration::from_millis(50), tens(&handle)).await })
         .unwrap_err();
     other.block_on(async { tens(&handle).await }).unwrap();
-    drop(still);
+    drop(stalled);
 }

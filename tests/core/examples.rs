@@ -1,9 +1,9 @@
-//! The examples that need no server, run as they are.
+//! Runs the examples that need no server and checks their output.
 
 use test_support::run_example;
 
 #[test]
-fn quick_start_gives_ten_orders() {
+fn quick_start_prints_ten_ids() {
     let printed = run_example("quick_start", &[]);
     let mut expected: Vec<_> = (1..=10).map(|id| format!("order {id}")).collect();
     expected.push(format!("90 buffered, {} left", i64::MAX.unsigned_abs() - 10));
@@ -11,7 +11,7 @@ fn quick_start_gives_ten_orders() {
 }
 
 #[test]
-fn several_sequences_each_go_their_way() {
+fn several_sequences_advance_independently() {
     let printed = run_example("several_sequences", &[]);
     for line in ["customers: [6001, 6002]", "tickets: [1, 11]", "refunds: [-1, -2]"] {
         assert!(printed.lines().any(|printed| printed == line), "{line} in {printed}");
@@ -19,12 +19,12 @@ fn several_sequences_each_go_their_way() {
 }
 
 #[test]
-fn a_custom_store_counts_what_is_sent() {
+fn custom_store_counts_its_writes() {
     assert_eq!(run_example("custom_store", &[]), "1000 IDs, 10 conditional writes\n");
 }
 
 #[test]
-fn a_fenced_resource_refuses_holders_of_the_past() {
+fn fenced_rejects_stale_tokens() {
     let expected = "\
 33 deposits 10: 110
 33 again: 120
@@ -36,7 +36,7 @@ fn a_fenced_resource_refuses_holders_of_the_past() {
 }
 
 #[test]
-fn a_quorum_read_goes_back_unless_it_writes_back() {
+fn quorum_register_reads_are_monotonic_only_with_write_back() {
     let expected = "\
 read twice: 8, then 7
 with write-back: monotonic

@@ -1,4 +1,4 @@
-//! Every kind of call comes to its ids, however busy the others are: S13.
+//! No kind of call is starved by concurrent calls (S13).
 
 use std::time::Duration;
 
@@ -10,8 +10,8 @@ use tokio::time::Instant;
 
 use test_support::faulty::{Fault, FaultyStore, opened, tens};
 
-/// Calls `next_id` over and over in tasks of their own, without a pause.
-fn keep_asking(sequence: &Sequence, callers: usize) {
+/// Spawns `callers` tasks that call `next_id` in a tight loop.
+fn spawn_callers(sequence: &Sequence, callers: usize) {
     for _ in 0..callers {
         let sequence = sequence.clone();
         tokio::spawn(async move { while sequence.next_id().await.is_ok() {} });
@@ -19,11 +19,11 @@ fn keep_asking(sequence: &Sequence, callers: usize) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_range_is_reserved_while_others_ask_for_ids_without_a_pause() {
+async fn next_id_does_not_starve_reserve() {
     let store = FaultyStore::new();
     for sequence in [tens(&store.handle()).await.unwrap(), strict(&store).await] {
         store.delay_swaps(5);
-        keep_asking(&sequence, 20);
+        spawn_callers(&sequence, 20);
         for _ in 0..10 {
             tokio::time::sleep(Duration::from_millis(1)).await;
             assert_eq!(sequence.reserve(3).await.unwrap().len(), 3);
@@ -33,7 +33,7 @@ async fn a_range_is_reserved_while_others_ask_for_ids_without_a_pause() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ids_are_given_while_another_task_reserves_range_after_range() {
+async fn reserve_does_not_starve_next_id() {
     let (store, sequence) = opened().await;
     store.delay_swaps(5);
     let busy = sequence.clone();
@@ -44,9 +44,9 @@ async fn ids_are_given_while_another_task_reserves_range_after_range() {
     }
 }
 
-/// A refusal costs a read, and nobody else's turn.
+/// A refused request costs a read, but must not take another caller's turn.
 #[tokio::test(start_paused = true)]
-async fn ids_are_given_while_other_tasks_ask_for_ranges_that_are_refused() {
+async fn refused_reservations_do_not_starve_next_id() {
     let (store, sequence) = opened().await;
     store.delay_reads(5);
     for _ in 0..3 {
@@ -63,10 +63,10 @@ async fn ids_are_given_while_other_tasks_ask_for_ranges_that_are_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ranges_are_reserved_in_the_order_of_their_calls_however_long_the_line() {
+async fn queued_ranges_are_reserved_in_fifo_order() {
     let (store, sequence) = opened().await;
     store.delay_swaps(620);
-    // The sixth has its turn after 3.1 s, a second after the deadline of those who came first.
+    // The sixth call starts its write at 3.1 s, after the first callers' deadline and grace period.
     let calls = [0, 0, 0, 1800, 1800, 1800, 2000].map(async |at_ms| {
         tokio::time::sleep(Duration::from_millis(at_ms)).await;
         sequence.reserve(1).await.unwrap().first()
@@ -75,13 +75,13 @@ async fn ranges_are_reserved_in_the_order_of_their_calls_however_long_the_line()
 }
 
 #[tokio::test(start_paused = true)]
-async fn s13_a_store_that_never_answers_costs_a_range_its_own_deadline() {
+async fn s13_reserve_times_out_when_the_store_hangs() {
     let (store, sequence) = opened().await;
     store.next_swaps([Fault::Hang]);
     let began = Instant::now();
     let error = tokio::time::timeout(Duration::from_secs(3600), sequence.reserve(3))
         .await
-        .expect("it hangs")
+        .expect("the call must not hang")
         .unwrap_err();
     assert!(error.is_unknown(), "{error:?}");
     assert!(began.elapsed() <= Duration::from_secs(3), "{:?}", began.elapsed());
@@ -93,7 +93,7 @@ async fn strict(store: &FaultyStore) -> Sequence {
     Sequence::open(&store.handle(), "strict").create_if_missing(strict).await.unwrap()
 }
 
-/// Each comes when the one before it waits, as do those who were served together and come back one by one.
+/// Each caller arrives once the previous one is waiting, like a batch that was just served.
 #[tokio::test(start_paused = true)]
 async fn s15_callers_gather_before_a_reservation() {
     let store = FaultyStore::new();
@@ -107,12 +107,12 @@ async fn s15_callers_gather_before_a_reservation() {
             before.await.unwrap();
             let mut call = Box::pin(sequence.next_id());
             assert!(poll!(&mut call).is_pending());
-            // The last one has nobody to call.
+            // The last caller has no successor to wake.
             let _ = next.send(());
             call.await.unwrap()
         }));
     }
-    // All wait for their turn by now.
+    // Let every task start waiting for its signal.
     tokio::task::yield_now().await;
     first.send(()).unwrap();
     for (caller, expected) in callers.into_iter().zip(1..) {
@@ -122,7 +122,7 @@ async fn s15_callers_gather_before_a_reservation() {
 }
 
 #[tokio::test]
-async fn s15_a_reservation_does_not_wait_for_callers_who_never_cease_to_come() {
+async fn s15_a_constant_stream_of_callers_does_not_delay_a_reservation_forever() {
     let sequence = strict(&FaultyStore::new()).await;
     let flood = |sequence: Sequence| async move {
         loop {
@@ -130,7 +130,7 @@ async fn s15_a_reservation_does_not_wait_for_callers_who_never_cease_to_come() {
             tokio::task::yield_now().await;
         }
     };
-    // One before the reservation's task and one after it, so that somebody comes whenever it lets others run.
+    // Schedule one flood on each side of the reservation's task, so a caller joins at every yield.
     tokio::spawn(flood(sequence.clone()));
     tokio::task::yield_now().await;
     tokio::spawn(flood(sequence.clone()));

@@ -1,23 +1,23 @@
-//! The rules S1 to S15 on a store in memory with faults: each test fails if its rule is not kept.
+//! Tests rules S1 to S15 against an in-memory store with injected faults.
 
-#![expect(clippy::unwrap_used, reason = "a test that fails says where")]
+#![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
-mod birth;
+mod bounds;
 mod catalog;
-mod claims;
+mod creation;
 mod deadlines;
-mod edges;
 mod examples;
 mod fairness;
-mod flight;
+mod in_flight;
+mod known_issues;
 mod lease;
-mod logged;
-mod many;
-mod marks;
+mod logging;
+mod memory;
 mod metrics;
 mod observe;
+mod ownership;
 mod records;
 mod refill;
 mod simulation;
-mod stories;
 mod strict;
+mod watermark;

@@ -1,4 +1,4 @@
-//! What the `metrics` facade is told.
+//! Reporting to the `metrics` facade.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use metrics_util::debugging::{DebugValue, DebuggingRecorder};
 use test_support::faulty::{Fault, FaultyStore, tens};
 
 /// Runs `work` on a runtime of its own, and returns the metrics with their labels.
-fn told(work: impl AsyncFnOnce()) -> BTreeMap<String, DebugValue> {
+fn collect_metrics(work: impl AsyncFnOnce()) -> BTreeMap<String, DebugValue> {
     let recorder = DebuggingRecorder::new();
     let snapshotter = recorder.snapshotter();
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
@@ -27,11 +27,12 @@ async fn use_up_thirteen(sequence: Sequence) {
 }
 
 #[test]
-fn ids_and_what_they_cost_are_counted() {
+fn ids_reservations_and_failures_are_counted() {
     let store = FaultyStore::new();
-    store.next_swaps([Fault::AnswerLost, Fault::Overtaken]);
-    let told = told(async || use_up_thirteen(tens(&store.handle()).await.unwrap()).await);
-    let counted = |name: &str| match told.get(name) {
+    store.next_swaps([Fault::ResponseLost, Fault::Overtaken]);
+    let reported =
+        collect_metrics(async || use_up_thirteen(tens(&store.handle()).await.unwrap()).await);
+    let counted = |name: &str| match reported.get(name) {
         Some(DebugValue::Counter(count)) => *count,
         other => panic!("{name}: {other:?}"),
     };
@@ -40,29 +41,31 @@ fn ids_and_what_they_cost_are_counted() {
     assert_eq!(counted("lamport_seq_conflicts_total"), 1);
     assert_eq!(counted("lamport_seq_unknown_outcomes_total"), 1);
     assert_eq!(counted("lamport_seq_burned_ids_total"), 0);
-    let DebugValue::Histogram(seconds) = &told["lamport_seq_refill_seconds"] else { panic!() };
+    let DebugValue::Histogram(seconds) = &reported["lamport_seq_refill_seconds"] else { panic!() };
     assert_eq!(seconds.len(), 2);
-    assert_eq!(told["lamport_seq_block_size"], DebugValue::Gauge(10.0.into()));
-    assert!(matches!(told["lamport_seq_remaining_ids"], DebugValue::Gauge(left) if left.0 > 9e18));
+    assert_eq!(reported["lamport_seq_block_size"], DebugValue::Gauge(10.0.into()));
+    assert!(
+        matches!(reported["lamport_seq_remaining_ids"], DebugValue::Gauge(left) if left.0 > 9e18)
+    );
 }
 
 #[test]
-fn a_sequence_is_named_only_where_that_is_asked_for() {
+fn label_metrics_adds_the_sequence_name() {
     let store = FaultyStore::new();
-    let told = told(async || {
+    let reported = collect_metrics(async || {
         use_up_thirteen(tens(&store.handle()).label_metrics().await.unwrap()).await;
     });
-    assert_eq!(told["lamport_seq_ids_total sequence=orders"], DebugValue::Counter(13));
+    assert_eq!(reported["lamport_seq_ids_total sequence=orders"], DebugValue::Counter(13));
 }
 
 #[test]
-fn s15_an_id_on_its_way_to_its_caller_is_not_burned() {
+fn s15_an_id_awaiting_its_caller_is_not_counted_as_burned() {
     let store = FaultyStore::new();
     let strict = Definition::builder().strict(true).build().unwrap();
-    let told = told(async || {
+    let reported = collect_metrics(async || {
         let orders = Sequence::open(&store.handle(), "orders").create_if_missing(strict);
         use_up_thirteen(orders.await.unwrap()).await;
     });
-    assert_eq!(told["lamport_seq_ids_total"], DebugValue::Counter(13));
-    assert_eq!(told["lamport_seq_burned_ids_total"], DebugValue::Counter(0));
+    assert_eq!(reported["lamport_seq_ids_total"], DebugValue::Counter(13));
+    assert_eq!(reported["lamport_seq_burned_ids_total"], DebugValue::Counter(0));
 }

@@ -12,26 +12,27 @@ async fn s14_ids_after_an_observation_lie_beyond_it() {
     assert_eq!((sequence.next_id().await.unwrap(), sequence.burned()), (6, 4));
     sequence.observe(1234).unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), 1235);
-    assert_eq!(stored(&store).await.timestamp.value, 1244, "the old value was learnt from the row");
+    assert_eq!(stored(&store).await.timestamp.value, 1244, "the block starts after the floor");
     sequence.observe(7).unwrap();
-    assert_eq!(sequence.next_id().await.unwrap(), 1236, "what lies behind changes nothing");
+    assert_eq!(sequence.next_id().await.unwrap(), 1236, "observing an earlier ID has no effect");
 }
 
 #[tokio::test(start_paused = true)]
-async fn s14_an_observation_keeps_to_the_grid() {
+async fn s14_ids_stay_aligned_after_an_observation() {
     let store = FaultyStore::new();
     let sevens = Definition::builder().start_value(3).increment_by(7).build().unwrap();
     let sequence = Sequence::open(&store.handle(), "s").create_if_missing(sevens).await.unwrap();
     sequence.observe(20).unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), 24);
-    let falling = Definition::builder().increment_by(-5).build().unwrap();
-    let sequence = Sequence::open(&store.handle(), "f").create_if_missing(falling).await.unwrap();
+    let descending = Definition::builder().increment_by(-5).build().unwrap();
+    let sequence =
+        Sequence::open(&store.handle(), "f").create_if_missing(descending).await.unwrap();
     sequence.observe(-20).unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), -21);
 }
 
 #[tokio::test(start_paused = true)]
-async fn s14_an_observation_reaches_a_reservation_that_is_under_way() {
+async fn s14_an_observation_applies_to_a_reservation_in_flight() {
     let (store, sequence) = opened().await;
     store.delay_swaps(100);
     let (reserved, ()) = tokio::join!(sequence.reserve(3), async {
@@ -59,13 +60,13 @@ async fn timestamps_order_two_generators() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_observation_raises_no_mark() {
+async fn an_observation_does_not_raise_the_watermark() {
     let store = FaultyStore::new();
     let handle = store.handle();
     let sequence = tens(&handle).await.unwrap();
     sequence.observe(900_000).unwrap();
     let sibling = tens(&handle).await.unwrap();
-    assert_eq!(sibling.next_id().await.unwrap(), 1, "S4: only what was read raises it");
+    assert_eq!(sibling.next_id().await.unwrap(), 1, "S4: only stored values raise the watermark");
 }
 
 #[tokio::test(start_paused = true)]

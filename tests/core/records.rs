@@ -1,4 +1,4 @@
-//! What clients write down about ids, and what that tells whoever looks for one.
+//! Reservation records, and the explanations derived from them.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -14,15 +14,15 @@ use tokio::time::Instant;
 
 use test_support::faulty::{Fault, FaultyStore, Recorded, orders, tens};
 
-const SOON: Duration = Duration::from_secs(10);
+const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
 fn recording() -> FaultyStore {
     FaultyStore::new().recording(Recorded::Kept)
 }
 
-/// Every record that was written, once nothing waits any more.
+/// Flushes the handle's pending records and returns all stored ones.
 async fn written(store: &FaultyStore, handle: &StoreHandle) -> Vec<Record> {
-    assert!(handle.flush_records(SOON).await);
+    assert!(handle.flush_records(FLUSH_TIMEOUT).await);
     let mut all = Vec::new();
     store.memory.tamper_records(|records| {
         all.extend(records.iter().map(|(_, record)| record.clone()));
@@ -38,8 +38,8 @@ async fn explain(store: &FaultyStore, ids: [i64; 2]) -> Vec<Explained> {
     Catalog::new(&store.handle()).explain("orders", ids).await.unwrap()
 }
 
-/// The ids of each part, and the first word of its fate.
-fn told(explained: &[Explained]) -> Vec<(i64, i64, String)> {
+/// Returns the bounds and status name of each range.
+fn statuses(explained: &[Explained]) -> Vec<(i64, i64, String)> {
     let word = |fate: &IdStatus| match fate {
         IdStatus::Unused { why, .. } => format!("{why:?}"),
         fate => format!("{fate:?}").split(['(', ' ']).next().unwrap().to_owned(),
@@ -47,12 +47,12 @@ fn told(explained: &[Explained]) -> Vec<(i64, i64, String)> {
     explained.iter().map(|part| (part.ids.first(), part.ids.last(), word(&part.fate))).collect()
 }
 
-fn words<const N: usize>(parts: [(i64, i64, &str); N]) -> Vec<(i64, i64, String)> {
+fn expected_statuses<const N: usize>(parts: [(i64, i64, &str); N]) -> Vec<(i64, i64, String)> {
     parts.map(|(first, last, word)| (first, last, word.to_owned())).into()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_clean_end_tells_what_was_left() {
+async fn closing_records_the_unused_ids() {
     let store = recording();
     let handle = store.handle();
     let sequence = tens(&handle).await.unwrap();
@@ -62,39 +62,39 @@ async fn a_clean_end_tells_what_was_left() {
     sequence.close();
     written(&store, &handle).await;
     assert_eq!(
-        told(&explain(&store, [1, 10]).await),
-        words([(1, 3, "Given"), (4, 5, "Skipped"), (6, 6, "Given"), (7, 10, "Closed")])
+        statuses(&explain(&store, [1, 10]).await),
+        expected_statuses([(1, 3, "Given"), (4, 5, "Skipped"), (6, 6, "Given"), (7, 10, "Closed")])
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_block_that_was_given_to_its_end_is_known_as_given() {
+async fn a_fully_issued_block_is_explained_as_issued() {
     let store = recording();
     let handle = store.handle();
     let sequence = tens(&handle).await.unwrap();
     sequence.next_ids(10).await.unwrap();
     drop(sequence);
     written(&store, &handle).await;
-    assert_eq!(told(&explain(&store, [1, 10]).await), words([(1, 10, "Given")]));
+    assert_eq!(statuses(&explain(&store, [1, 10]).await), expected_statuses([(1, 10, "Given")]));
 }
 
-/// odoo/odoo#13242: numbers are missing, and nobody knows why.
+/// odoo/odoo#13242: gaps in a sequence cannot be explained.
 #[tokio::test(start_paused = true)]
-async fn what_an_operator_has_skipped_and_what_got_no_answer_is_told() {
+async fn advances_and_unknown_outcomes_are_explained() {
     let store = recording();
     let handle = store.handle();
     Catalog::new(&handle).create("orders", Definition::default()).await.unwrap();
     Catalog::new(&handle).advance("orders", Advance::above(100)).await.unwrap();
-    store.next_swaps([Fault::AnswerLost]);
+    store.next_swaps([Fault::ResponseLost]);
     store.fail_reads(true);
     let sequence = tens(&store.handle()).await;
-    assert!(sequence.is_err(), "it can't even be opened");
+    assert!(sequence.is_err(), "opening needs a read");
     store.fail_reads(false);
     let sequence = tens(&handle).await.unwrap();
-    // The write is applied, and neither its answer nor a read comes until the deadline.
+    // The write is applied, but its response is lost and reads fail until the deadline.
     store.delay_reads(10);
     let outage = async {
-        store.met_all_faults().await;
+        store.wait_for_faults().await;
         store.fail_reads(true);
     };
     let (reserved, ()) = tokio::join!(sequence.reserve(5), outage);
@@ -103,14 +103,14 @@ async fn what_an_operator_has_skipped_and_what_got_no_answer_is_told() {
     sequence.reserve(5).await.unwrap();
     written(&store, &handle).await;
     assert_eq!(
-        told(&explain(&store, [1, 110]).await),
-        words([(1, 100, "Passed"), (101, 105, "Doubt"), (106, 110, "Given")])
+        statuses(&explain(&store, [1, 110]).await),
+        expected_statuses([(1, 100, "Passed"), (101, 105, "Doubt"), (106, 110, "Given")])
     );
 }
 
-/// A replica forgets, and the same ids come from another client.
+/// After data loss, a second client reserves the same IDs.
 #[tokio::test(start_paused = true)]
-async fn ids_that_came_twice_come_with_both_clients() {
+async fn duplicates_are_reported_with_both_clients() {
     let store = recording();
     let handle = store.handle();
     let first = tens(&handle).await.unwrap();
@@ -124,15 +124,20 @@ async fn ids_that_came_twice_come_with_both_clients() {
     written(&store, &other).await;
     let explained = explain(&store, [1, 121]).await;
     assert_eq!(
-        told(&explained),
-        words([(1, 20, "Given"), (21, 60, "Twice"), (61, 120, "Given"), (121, 121, "NotReserved")])
+        statuses(&explained),
+        expected_statuses([
+            (1, 20, "Given"),
+            (21, 60, "Twice"),
+            (61, 120, "Given"),
+            (121, 121, "NotReserved")
+        ])
     );
     let IdStatus::Twice(by) = &explained[1].fate else { unreachable!() };
     assert_eq!(by.len(), 2);
     assert!(by[0].client.contains(&format!("process {}", std::process::id())), "{by:?}");
 }
 
-/// A strict sequence reserves hundreds of times a second.
+/// A strict sequence reserves too often to write a record each time.
 #[tokio::test(start_paused = true)]
 async fn a_strict_sequence_has_one_record_a_second() {
     let store = recording();
@@ -149,14 +154,14 @@ async fn a_strict_sequence_has_one_record_a_second() {
     let last = two.next_id().await.unwrap();
     let records = written(&store, &handle).await;
     assert!((10..=14).contains(&records.len()), "{:?}", spans(&records));
-    assert_eq!(told(&explain(&store, [1, last]).await).first().unwrap().2, "GivenAmong");
+    assert_eq!(statuses(&explain(&store, [1, last]).await).first().unwrap().2, "GivenAmong");
     let is_known = |part: &Explained| matches!(part.fate, IdStatus::GivenAmong(_));
     assert!(explain(&store, [1, last]).await.iter().all(is_known));
 }
 
-/// What one client reserves without a break is one record a second, and nothing is lost by that.
+/// Adjacent reservations of one client merge into one record per second without losing information.
 #[tokio::test(start_paused = true)]
-async fn reservations_in_a_row_are_one_record() {
+async fn consecutive_reservations_are_coalesced() {
     let store = recording();
     let handle = store.handle();
     let sequence = tens(&handle).await.unwrap();
@@ -165,12 +170,12 @@ async fn reservations_in_a_row_are_one_record() {
     }
     let records = written(&store, &handle).await;
     assert_eq!(spans(&records).len(), 2, "{:?}", spans(&records));
-    assert_eq!(told(&explain(&store, [1, 3000]).await)[0].2, "Given");
+    assert_eq!(statuses(&explain(&store, [1, 3000]).await)[0].2, "Given");
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_waits_for_a_record_and_one_line_tells_that_they_are_lost() {
-    // An outage is told by those who wait for the store.
+async fn record_failures_never_block_callers_and_are_logged_once() {
+    // A hang is not logged here, because the reservation path already reports outages.
     for (fault, expected) in [(Recorded::Refused, 1), (Recorded::Hang, 0)] {
         let log = SharedBuffer::default();
         let _guard = log.listen();
@@ -185,43 +190,43 @@ async fn nobody_waits_for_a_record_and_one_line_tells_that_they_are_lost() {
             }
         }
         assert!(began.elapsed() < Duration::from_millis(1), "{fault:?}: {:?}", began.elapsed());
-        assert!(!handle.flush_records(SOON).await, "{fault:?}");
+        assert!(!handle.flush_records(FLUSH_TIMEOUT).await, "{fault:?}");
         assert_eq!(log.text().lines().count(), expected, "{fault:?}");
     }
 }
 
-/// A generator with a tag of its own, which is its name in the records.
+/// A generator whose unique tag identifies it in the records.
 struct Client {
     tag: u8,
     sequence: Sequence,
 }
 
 impl Client {
-    async fn open(handle: &StoreHandle, tag: u8, chance: &Chance) -> Self {
-        let sequence = Sequence::open(handle, "orders").block_size(chance.number(1..=40));
-        let sequence = sequence.tag([tag; 6]).prefetch(chance.happens(500)).await.unwrap();
+    async fn open(handle: &StoreHandle, tag: u8, rng: &Chance) -> Self {
+        let sequence = Sequence::open(handle, "orders").block_size(rng.number(1..=40));
+        let sequence = sequence.tag([tag; 6]).prefetch(rng.happens(500)).await.unwrap();
         Self { tag, sequence }
     }
 }
 
-/// What became of each id in a seeded life of several clients: who gave it.
-async fn live(store: &FaultyStore, chance: &Chance) -> BTreeMap<i64, u8> {
+/// Runs a seeded workload on several clients, and returns the tag of the client that issued each
+/// ID.
+async fn run_workload(store: &FaultyStore, rng: &Chance) -> BTreeMap<i64, u8> {
     let handle = store.handle();
     Catalog::new(&handle).create("orders", Definition::default()).await.unwrap();
-    let (mut given, mut clients, mut tag) = (BTreeMap::new(), Vec::new(), 0);
+    let (mut issued, mut clients, mut tag) = (BTreeMap::new(), Vec::new(), 0);
     for _ in 0..150 {
         while clients.len() < 3 {
             tag += 1;
-            clients.push(Client::open(&handle, tag, chance).await);
+            clients.push(Client::open(&handle, tag, rng).await);
         }
-        let index = usize::try_from(chance.number(0..=2)).unwrap();
+        let index = usize::try_from(rng.number(0..=2)).unwrap();
         let Client { tag, sequence } = &clients[index];
-        if chance.happens(100) {
-            store
-                .next_swaps([*pick(chance, &[Fault::AnswerLost, Fault::RequestLost, Fault::Late])]);
+        if rng.happens(100) {
+            store.next_swaps([*pick(rng, &[Fault::ResponseLost, Fault::RequestLost, Fault::Late])]);
         }
-        let count = chance.number(1..=30);
-        let taken = match chance.number(0..=9) {
+        let count = rng.number(1..=30);
+        let taken = match rng.number(0..=9) {
             0 => vec![sequence.reserve(count).await.unwrap()],
             1 => vec![sequence.next_range(count).await.unwrap()],
             2 => {
@@ -230,16 +235,16 @@ async fn live(store: &FaultyStore, chance: &Chance) -> BTreeMap<i64, u8> {
                 vec![]
             }
             3 => {
-                // A clean end, or that of its process: then nobody writes what was left.
+                // Either close cleanly or simulate a crash, which leaves the unused IDs unrecorded.
                 let Client { sequence, .. } = clients.remove(index);
-                if chance.happens(500) {
+                if rng.happens(500) {
                     sequence.close();
                 } else {
                     std::mem::forget(sequence);
                 }
                 continue;
             }
-            4 if chance.happens(200) => {
+            4 if rng.happens(200) => {
                 let above = sequence.timestamp().value + 50;
                 Catalog::new(&store.handle())
                     .advance("orders", Advance::above(above))
@@ -250,23 +255,23 @@ async fn live(store: &FaultyStore, chance: &Chance) -> BTreeMap<i64, u8> {
             _ => sequence.next_ids(count).await.unwrap(),
         };
         for id in taken.into_iter().flatten() {
-            assert_eq!(given.insert(id, *tag), None, "{id} came twice");
+            assert_eq!(issued.insert(id, *tag), None, "duplicate ID {id}");
         }
-        tokio::time::sleep(Duration::from_millis(chance.number(0..=2000))).await;
+        tokio::time::sleep(Duration::from_millis(rng.number(0..=2000))).await;
     }
     drop(clients);
     written(store, &handle).await;
-    given
+    issued
 }
 
-fn pick<'a, T>(chance: &Chance, list: &'a [T]) -> &'a T {
-    &list[usize::try_from(chance.number(0..=list.len() as u64 - 1)).unwrap()]
+fn pick<'a, T>(rng: &Chance, list: &'a [T]) -> &'a T {
+    &list[usize::try_from(rng.number(0..=list.len() as u64 - 1)).unwrap()]
 }
 
-/// Names each client by its tag, and loses some records.
-fn tamper(store: &FaultyStore, chance: &Chance, lost_in_a_thousand: u32) {
+/// Replaces client names with their tags, and deletes a random share of the records.
+fn tamper(store: &FaultyStore, rng: &Chance, lost_in_a_thousand: u32) {
     store.memory.tamper_records(|records| {
-        records.retain(|_| !chance.happens(lost_in_a_thousand));
+        records.retain(|_| !rng.happens(lost_in_a_thousand));
         for (_, record) in records {
             record.client = record.attempt.as_bytes()[0].to_string();
         }
@@ -274,22 +279,22 @@ fn tamper(store: &FaultyStore, chance: &Chance, lost_in_a_thousand: u32) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_id_is_told_to_have_come_from_another_client() {
+async fn no_id_is_attributed_to_the_wrong_client() {
     let (mut known, mut unknown) = (0, 0);
     for seed in 0..100 {
-        let chance = Chance::new(seed);
+        let rng = Chance::new(seed);
         let store = recording();
-        let given = live(&store, &chance).await;
+        let issued = run_workload(&store, &rng).await;
         let loses = seed % 2 == 1;
-        tamper(&store, &chance, if loses { 150 } else { 0 });
+        tamper(&store, &rng, if loses { 150 } else { 0 });
         let last = test_support::faulty::stored(&store).await.timestamp.value;
         for Explained { ids, fate, .. } in explain(&store, [1, last]).await {
             for id in ids {
-                let by = given.get(&id).map(u8::to_string);
+                let by = issued.get(&id).map(u8::to_string);
                 match &fate {
-                    IdStatus::Given { by: told, .. } | IdStatus::Silent(told) => {
+                    IdStatus::Given { by: author, .. } | IdStatus::Silent(author) => {
                         assert!(
-                            by.is_none_or(|by| by == told.client),
+                            by.is_none_or(|by| by == author.client),
                             "seed {seed}, {id}: {fate:?}"
                         );
                     }
@@ -301,7 +306,7 @@ async fn no_id_is_told_to_have_come_from_another_client() {
                 }
                 let is_given = matches!(fate, IdStatus::Given { .. });
                 assert!(
-                    loses || !is_given || given.contains_key(&id),
+                    loses || !is_given || issued.contains_key(&id),
                     "seed {seed}, {id}: {fate:?}"
                 );
                 *(if fate.is_known() { &mut known } else { &mut unknown }) += 1;

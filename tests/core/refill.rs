@@ -1,4 +1,4 @@
-//! Reservations are made ahead of need, and as large as demand.
+//! Prefetching and block sizing.
 
 use std::time::Duration;
 
@@ -13,7 +13,7 @@ fn open(store: &FaultyStore) -> SequenceBuilder {
     Sequence::open(&store.handle(), "orders").create_if_missing(Definition::default())
 }
 
-/// Takes `per_second` ids a second, and returns how many calls found none in memory.
+/// Takes `per_second` IDs a second, and returns how many calls found none in memory.
 async fn take(sequence: &Sequence, per_second: u32, lasts: Duration) -> u32 {
     let (until, mut waits) = (Instant::now() + lasts, 0);
     while Instant::now() < until {
@@ -67,9 +67,9 @@ async fn sustained_load_never_waits_while_outage_cover_builds_up() {
     assert_eq!(take(&sequence, 500, 59 * SECOND).await, 0);
 }
 
-/// The caller takes its ids from another thread than the one that has just brought them.
+/// The refill task reads statistics on one thread while the caller takes IDs on another.
 #[tokio::test(flavor = "multi_thread")]
-async fn no_id_is_lost_to_those_who_count() {
+async fn collecting_refill_statistics_burns_no_ids() {
     let sequence = open(&FaultyStore::new()).block_size(100_000).prefetch(false).await.unwrap();
     for _ in 0..3_000_000 {
         sequence.next_id().await.unwrap();
@@ -78,7 +78,7 @@ async fn no_id_is_lost_to_those_who_count() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_steady_caller_never_waits_and_the_store_hardly_notices() {
+async fn steady_load_never_waits_and_reserves_every_ten_seconds() {
     let store = FaultyStore::new();
     let sequence = open(&store).await.unwrap();
     store.delay_swaps(50);
@@ -90,11 +90,11 @@ async fn a_steady_caller_never_waits_and_the_store_hardly_notices() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ids_go_on_while_the_store_is_away_and_the_next_block_comes_when_it_is_back() {
+async fn the_buffer_covers_a_short_outage_and_refills_after_it() {
     let store = FaultyStore::new();
     let sequence = open(&store).await.unwrap();
     take(&sequence, 100, 40 * SECOND).await;
-    // As if it had just been refilled.
+    // Start the outage just after a refill.
     while sequence.buffered() < 900 {
         take(&sequence, 100, SECOND / 10).await;
     }
@@ -105,7 +105,7 @@ async fn ids_go_on_while_the_store_is_away_and_the_next_block_comes_when_it_is_b
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_notices_that_the_store_of_a_server_is_away_for_half_a_minute() {
+async fn a_minute_of_lookahead_covers_repeated_half_minute_outages() {
     let (store, ahead) = (FaultyStore::new(), 60 * SECOND);
     let sequence = open(&store).ahead(ahead).await.unwrap();
     for _ in 0..10 {
@@ -116,14 +116,14 @@ async fn nobody_notices_that_the_store_of_a_server_is_away_for_half_a_minute() {
     }
 }
 
-/// A region is cut off from the others.
+/// Simulates a region that is partitioned from the others.
 #[tokio::test(start_paused = true)]
-async fn with_an_hour_ahead_nobody_waits_while_the_store_is_away_for_an_hour() {
+async fn an_hour_of_lookahead_covers_an_hour_long_outage() {
     let (store, hour) = (FaultyStore::new(), 3600 * SECOND);
     let sequence = open(&store).ahead(hour).await.unwrap();
     take(&sequence, 10, 600 * SECOND).await;
     let swaps = store.swaps();
-    assert!(swaps < 20, "it does not reserve again and again: {swaps}");
+    assert!(swaps < 20, "too many reservations: {swaps}");
     store.set_unavailable(true);
     assert_eq!(take(&sequence, 10, hour).await, 0);
     store.set_unavailable(false);
@@ -133,7 +133,7 @@ async fn with_an_hour_ahead_nobody_waits_while_the_store_is_away_for_an_hour() {
 }
 
 #[tokio::test]
-async fn how_far_ahead_has_bounds() {
+async fn an_out_of_range_lookahead_is_rejected() {
     for time in [SECOND, 25 * 3600 * SECOND] {
         let error = open(&FaultyStore::new()).ahead(time).await.unwrap_err();
         assert!(error.to_string().contains("is not between 3 s and 24 h"), "{error}");
@@ -141,7 +141,7 @@ async fn how_far_ahead_has_bounds() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_idle_generator_comes_back_to_small_blocks() {
+async fn blocks_shrink_under_light_load() {
     let store = FaultyStore::new();
     let sequence = open(&store).await.unwrap();
     take(&sequence, 1000, 60 * SECOND).await;
@@ -151,9 +151,9 @@ async fn an_idle_generator_comes_back_to_small_blocks() {
     assert_eq!(idle.block_size, 100, "{idle:?}");
 }
 
-/// A restart burns no more than what a minute takes.
+/// This bounds the IDs that a restart burns.
 #[tokio::test(start_paused = true)]
-async fn what_is_buffered_is_never_more_than_a_minute_takes() {
+async fn the_buffer_never_exceeds_a_minute_of_demand() {
     let store = FaultyStore::new();
     store.delay_swaps(20);
     let sequence = open(&store).await.unwrap();
@@ -171,7 +171,7 @@ async fn ten_thousand_waiting_tasks_cause_one_reservation() {
     assert_eq!((store.swaps(), sequence.buffered()), (1, 0));
 }
 
-/// An `int` column's two thousand million ids are not eaten by a burst, nor by one client.
+/// Neither a burst nor a single client may hoard the last IDs of a sequence.
 #[tokio::test(start_paused = true)]
 async fn near_the_end_blocks_are_small() {
     let store = FaultyStore::new();
@@ -184,7 +184,7 @@ async fn near_the_end_blocks_are_small() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_prefetch_nothing_is_reserved_until_somebody_waits() {
+async fn without_prefetch_nothing_is_reserved_until_a_caller_waits() {
     let store = FaultyStore::new();
     let sequence = open(&store).block_size(100).prefetch(false).await.unwrap();
     for _ in 0..5 {
@@ -196,7 +196,7 @@ async fn without_prefetch_nothing_is_reserved_until_somebody_waits() {
     assert_eq!(store.swaps(), 1);
 }
 
-/// A refill that was begun on the caller's runtime would wait for the caller.
+/// A refill spawned on the caller's blocked runtime would deadlock.
 #[test]
 fn a_blocking_call_inside_a_runtime_gets_its_ids() {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -211,11 +211,11 @@ fn a_blocking_call_inside_a_runtime_gets_its_ids() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_sequence_is_not_exhausted_while_its_last_ids_are_on_their_way() {
+async fn a_sequence_is_not_exhausted_while_its_last_ids_are_in_flight() {
     let store = FaultyStore::new();
     let few = Definition::builder().max_value(10).build().unwrap();
     let sequence = Sequence::open(&store.handle(), "few").create_if_missing(few).await.unwrap();
-    // They are reserved, and the read that confirms it gets no answer yet.
+    // The write is applied, but the confirming read keeps failing.
     store.fail_reads(true);
     for _ in 0..10 {
         assert!(matches!(sequence.try_next_id(), Err(TryNextError::Empty)));
@@ -228,9 +228,9 @@ async fn a_sequence_is_not_exhausted_while_its_last_ids_are_on_their_way() {
     assert!(matches!(sequence.try_next_id(), Err(TryNextError::Exhausted)));
 }
 
-/// Callers who have gone have no use for ids, and an `int` sequence can't spare them.
+/// An `int` sequence cannot afford to reserve IDs for canceled calls.
 #[tokio::test(start_paused = true)]
-async fn s12_calls_that_were_given_up_do_not_use_up_the_sequence() {
+async fn s12_canceled_calls_do_not_exhaust_the_sequence() {
     let store = FaultyStore::new();
     let int = Definition::builder().int().build().unwrap();
     let sequence = Sequence::open(&store.handle(), "int").create_if_missing(int).await.unwrap();
@@ -244,7 +244,7 @@ async fn s12_calls_that_were_given_up_do_not_use_up_the_sequence() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_range_from_the_store_is_reserved_once_whoever_refills_beside_it() {
+async fn concurrent_refills_do_not_cause_a_range_to_be_reserved_twice() {
     let store = FaultyStore::new();
     let sequence = open(&store).block_size(10).await.unwrap();
     store.delay_swaps(5);
@@ -264,7 +264,7 @@ async fn a_range_from_the_store_is_reserved_once_whoever_refills_beside_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn ids_that_a_local_handle_may_not_give_any_more_are_burned_and_not_given() {
+async fn invalidated_ids_of_a_local_handle_do_not_count_as_issued() {
     let sequence = open(&FaultyStore::new()).await.unwrap();
     let mut local = sequence.local();
     assert_eq!(local.next_id().await.unwrap(), 1);

@@ -1,9 +1,9 @@
-//! Simulated worlds: that they are the same for the same seed, and that enough goes wrong in them.
+//! Checks that simulations are deterministic and exercise every kind of fault.
 
 use lamport_seq::testing::simulation::run;
 
 #[test]
-fn the_same_seed_gives_the_same_history_to_the_byte() {
+fn the_same_seed_produces_an_identical_history() {
     for seed in 0..50 {
         let (one, again) = (run(seed), run(seed));
         assert_eq!(one.histories, again.histories, "seed {seed}");
@@ -11,9 +11,9 @@ fn the_same_seed_gives_the_same_history_to_the_byte() {
     }
 }
 
-/// `cargo xtask test` runs 10,000 of them.
+/// `cargo xtask test` runs 10,000 seeds.
 #[test]
-fn worlds_are_clean_and_not_empty() {
+fn simulations_cover_all_faults_and_find_no_violations() {
     let (mut unknown, mut stops, mut ids, mut refused) = (0, 0, 0, 0);
     let mut accidents = std::collections::BTreeSet::new();
     let mut happened = std::collections::BTreeSet::new();

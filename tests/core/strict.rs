@@ -1,4 +1,4 @@
-//! Strict sequences are linearizable as a whole: S15.
+//! Strict sequences are linearizable across clients (S15).
 
 use std::time::Duration;
 
@@ -14,15 +14,15 @@ fn strict(handle: &StoreHandle) -> SequenceBuilder {
     Sequence::open(handle, "orders").create_if_missing(definition)
 }
 
-/// Ids for callers who come at these times, in milliseconds, and give up after `patience`.
-async fn call(sequence: &Sequence, at: u64, patience: u64) -> Option<i64> {
+/// Requests an ID after `at` milliseconds, and cancels the call `timeout` milliseconds later.
+async fn call(sequence: &Sequence, at: u64, timeout: u64) -> Option<i64> {
     tokio::time::sleep(Duration::from_millis(at)).await;
-    let call = tokio::time::timeout(Duration::from_millis(patience), sequence.next_id());
+    let call = tokio::time::timeout(Duration::from_millis(timeout), sequence.next_id());
     call.await.ok().map(Result::unwrap)
 }
 
 #[tokio::test(start_paused = true)]
-async fn s15_callers_who_wait_together_share_one_reservation_and_nothing_is_left() {
+async fn s15_concurrent_callers_share_one_reservation_and_nothing_is_buffered() {
     let store = FaultyStore::new();
     let sequence = strict(&store.handle()).await.unwrap();
     assert_eq!(call_at_once(&sequence, 64).await, (1..=64).collect::<Vec<_>>());
@@ -30,19 +30,19 @@ async fn s15_callers_who_wait_together_share_one_reservation_and_nothing_is_left
     assert!(matches!(sequence.try_next_id(), Err(TryNextError::Empty)));
 }
 
-/// Who comes after the write was sent may follow somebody who was first elsewhere.
+/// A late caller may already have seen a higher ID from another client.
 #[tokio::test(start_paused = true)]
-async fn s15_a_caller_who_comes_after_the_write_was_sent_gets_none_of_its_ids() {
+async fn s15_a_caller_arriving_after_the_write_gets_none_of_its_ids() {
     let store = FaultyStore::new();
     let sequence = strict(&store.handle()).await.unwrap();
     store.delay_swaps(100);
     let (gone, late) = tokio::join!(call(&sequence, 0, 50), call(&sequence, 60, 1000));
-    assert_eq!((gone, late), (None, Some(2)), "1 was for the one who has given up");
+    assert_eq!((gone, late), (None, Some(2)), "ID 1 was reserved for the canceled call");
     assert_eq!((store.swaps(), sequence.burned()), (2, 1));
 }
 
 #[tokio::test(start_paused = true)]
-async fn s15_two_clients_give_ids_in_the_order_of_their_calls() {
+async fn s15_two_clients_issue_ids_in_call_order() {
     let store = FaultyStore::new();
     let (a, b) = (strict(&store.handle()).await.unwrap(), strict(&store.handle()).await.unwrap());
     let mut last = 0;
@@ -69,19 +69,19 @@ async fn s15_a_strict_sequence_is_not_opened_with_blocks() {
     }
 }
 
-/// Nothing in it says that the others don't buffer.
+/// Without a stored definition, other clients may be buffering.
 #[tokio::test(start_paused = true)]
-async fn s15_a_table_that_was_made_by_hand_is_not_taken_for_strict() {
-    let (store, birth) = (FaultyStore::new(), Uuid::from_u128(1));
-    let unused = Row::unused(Definition::default(), birth);
+async fn s15_an_adopted_sequence_cannot_be_opened_as_strict() {
+    let (store, identity) = (FaultyStore::new(), Uuid::from_u128(1));
+    let unused = Row::unused(Definition::default(), identity);
     store.memory.tamper(&orders(), Some(Row { created: None, definition: None, ..unused }));
-    store.memory.write_birth(&orders(), birth, None, Instant::now()).await.unwrap();
+    store.memory.write_birth(&orders(), identity, None, Instant::now()).await.unwrap();
     let error = strict(&store.handle()).await.unwrap_err();
     assert!(matches!(error, Error::DefinitionMismatch { .. }), "{error:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn s14_what_was_observed_while_a_caller_waited_counts() {
+async fn s14_an_observation_applies_to_a_waiting_strict_caller() {
     let store = FaultyStore::new();
     let sequence = strict(&store.handle()).await.unwrap();
     store.delay_swaps(100);

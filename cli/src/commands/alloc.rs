@@ -116,7 +116,7 @@ impl Job<'_> {
         let wanted = self.args.count;
         if !self.args.yes {
             // S12: the confirmation threshold applies to the total, not to each block.
-            sequence.consent(wanted.min(sequence.remaining()))?;
+            sequence.check_jump(wanted.min(sequence.remaining()))?;
         }
         let mut out = IdWriter::new(io::stdout().lock(), context.printer.is_json());
         let mut progress = Progress::of_count(context.printer);

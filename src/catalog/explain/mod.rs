@@ -1,7 +1,7 @@
-//! Who took an id, when, and why one is missing: by the records that clients have left.
+//! Explains who issued an ID, or why it is missing, from the clients' reservation records.
 
+mod classify;
 mod grid;
-mod judge;
 mod read;
 
 use std::time::Duration;
@@ -11,85 +11,87 @@ use crate::error::{Error, invalid};
 use crate::store::RecordKind;
 use crate::values::{IdRange, InvalidName, SequenceName};
 
-/// Ids that have one fate.
+/// A range of IDs that share a status. Returned by [`Catalog::explain`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Explained {
-    /// The ids.
+    /// The IDs.
     pub ids: IdRange,
-    /// What became of them.
+    /// The status of every ID in the range.
     pub fate: IdStatus,
 }
 
-/// Who has written a record, and when.
+/// The client that wrote a reservation record, and when.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub struct RecordAuthor {
-    /// Host, process and program.
+    /// The client's host, process ID and program name.
     pub client: String,
-    /// The time since the beginning of 1970, by that client's clock.
+    /// Time since the Unix epoch, by the client's clock.
     pub at: Duration,
 }
 
-/// What became of ids.
+/// What happened to a range of IDs, according to the reservation records.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub enum IdStatus {
-    /// Each of these clients took them for its own. Ids came twice.
+    /// Several clients reserved the same IDs, so they may have been issued more than once.
     Twice(Vec<RecordAuthor>),
-    /// A client gave them, after it reserved them.
+    /// One client reserved and issued the IDs.
     Given {
-        /// The client, and when it reserved them.
+        /// The client, and when it reserved the IDs.
         by: RecordAuthor,
-        /// They were given by then.
+        /// The time since the Unix epoch by which all of the IDs had been issued.
         until: Duration,
     },
-    /// One of these clients gave them. A strict sequence does not tell which.
+    /// One of these clients issued the IDs. Records of a strict sequence do not say which.
     GivenAmong(Vec<RecordAuthor>),
-    /// A client reserved them and was not heard of since: they were given, or lie unused. When it was heard of last.
+    /// A client reserved the IDs but has not reported whether it issued them. The time is that of
+    /// its latest record.
     Silent(RecordAuthor),
-    /// A client reserved them and never gave them.
+    /// A client reserved the IDs and burned them.
     Unused {
-        /// The client, and when it gave them up.
+        /// The client, and when it burned the IDs.
         by: RecordAuthor,
-        /// Why: [`RecordKind::Closed`], [`RecordKind::Stopped`] or [`RecordKind::Skipped`].
+        /// The reason: [`RecordKind::Closed`], [`RecordKind::Stopped`] or [`RecordKind::Skipped`].
         why: RecordKind,
     },
-    /// A client, or an operator, moved the sequence on beyond them. Nobody ever reserved them.
+    /// A client or operator advanced the sequence past the IDs without reserving them.
     Passed(RecordAuthor),
-    /// A client has got no clear answer when it reserved them, and dropped them (S3).
+    /// A client burned the IDs because the outcome of its reservation was unknown (S3).
     Doubt(RecordAuthor),
-    /// There is no record of them: it was lost, is too old, or another program took them. The client that wrote the
-    /// sequence last before it went on beyond them, and when it was heard of last, as far as that is known.
+    /// No record covers the IDs: it was lost or has expired, or another program reserved them. If
+    /// known, holds the client that wrote the row at that point and the time of its latest record.
     Unrecorded(Option<RecordAuthor>),
-    /// Nobody has reserved them yet.
+    /// The IDs have not been reserved yet.
     NotReserved,
 }
 
 impl IdStatus {
-    /// Whether this is a reason, for whoever misses the ids.
+    /// Returns whether this status can account for a gap in the application's data.
     pub fn is_known(&self) -> bool {
         !matches!(self, Self::Twice(_) | Self::Unrecorded(_) | Self::NotReserved)
     }
 
-    /// Whether the ids may have reached a caller.
+    /// Returns whether the records show that the IDs may have been issued.
     pub fn may_be_given(&self) -> bool {
         matches!(self, Self::Twice(_) | Self::Given { .. } | Self::GivenAmong(_) | Self::Silent(_))
     }
 }
 
 impl Catalog {
-    /// What became of the ids between two, both included, in the sequence's direction. Empty if the sequence has none
-    /// there.
+    /// Explains what happened to the IDs between two inclusive bounds, in sequence order.
     ///
-    /// It rests on records that nobody waits for, and on the clocks of the clients. Ids with a record are told rightly;
-    /// others may have none.
+    /// The result is empty if the sequence has no IDs in that range. Records are written on a
+    /// best-effort basis and timed by client clocks, so some IDs may be
+    /// [unrecorded](IdStatus::Unrecorded). This method only reads.
     ///
     /// # Errors
     ///
-    /// [`Error::Refused`]: there is no table of records, no right to read it, or there are over 100,000 records of these
-    /// ids. [`Error::InvalidOption`]: this store keeps no records. [`Error::NotFound`], [`Error::Unavailable`]. Nothing was
-    /// changed.
+    /// - [`Error::Refused`] if the records table is missing or unreadable, or more than 100,000
+    ///   records cover the range.
+    /// - [`Error::InvalidOption`] if the store does not support records.
+    /// - [`Error::NotFound`] or [`Error::Unavailable`].
     pub async fn explain<N>(&self, name: N, ids: [i64; 2]) -> Result<Vec<Explained>, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -103,12 +105,12 @@ impl Catalog {
         let (rng, deadline) = self.begin().await?;
         let reader = read::Reader { store: self.store.store().clone(), name, grid, span, deadline };
         let found = self.store.retry_read(&rng, deadline, || Box::pin(reader.around())).await?;
-        let explained = judge::judge(&found, &grid, info.timestamp, span);
+        let explained = classify::classify(&found, &grid, info.timestamp, span);
         if !explained.iter().any(|part| matches!(part.fate, IdStatus::Unrecorded(_))) {
             return Ok(explained);
         }
         let found =
             self.store.retry_read(&rng, deadline, || Box::pin(reader.before(&found))).await?;
-        Ok(judge::judge(&found, &grid, info.timestamp, span))
+        Ok(classify::classify(&found, &grid, info.timestamp, span))
     }
 }

@@ -1,5 +1,7 @@
-//! Finds the records of some ids. They lie in partitions of one day, and it asks for each day: after a restore, ids of
-//! long ago come again.
+//! Fetches the records that cover a span of IDs.
+//!
+//! Records are partitioned by day. Every day is queried, because a restore can cause old IDs to be
+//! reissued much later.
 
 use std::sync::Arc;
 
@@ -11,16 +13,15 @@ use crate::runtime::{Clock as _, OsClock};
 use crate::store::{Record, RecordPage, Store, StoreError, StoreErrorKind, day};
 use crate::values::SequenceName;
 
-/// How many days are asked for at once.
-const AT_ONCE: usize = 32;
-/// How many records are read of a day on which none is about the ids.
-const FEW: u32 = 32;
-/// How many are read at once of other days, and beyond the ids: a generator tells later how far it had come.
-const PAGE: u32 = 1000;
-/// More records of the ids than these are refused.
-const MOST: usize = 100_000;
+const CONCURRENT_DAYS: usize = 32;
+/// The size of each day's first page, kept small because most days have no relevant records.
+const FIRST_PAGE_SIZE: u32 = 32;
+/// The size of later pages. These extend past the span, because a generator reports its progress in
+/// later records.
+const PAGE_SIZE: u32 = 1000;
+const MAX_RECORDS: usize = 100_000;
 
-/// What to read.
+/// A query for the records of one span.
 #[derive(Clone)]
 pub(super) struct Reader {
     pub(super) store: Arc<dyn Store>,
@@ -31,62 +32,62 @@ pub(super) struct Reader {
 }
 
 impl Reader {
-    /// The records of the ids, and some of those after them.
+    /// Returns the records that cover the span, plus some that follow it.
     pub(super) async fn around(&self) -> Result<Vec<Record>, StoreError> {
         let Some(records) = self.store.records() else { return Ok(Vec::new()) };
         let first = records.first_day(&self.name, self.deadline).await?;
         // A client's clock may be ahead.
         let mut days = first..=day(OsClock.time_of_day()).saturating_add(1);
-        let (mut asked, mut found) = (JoinSet::new(), Vec::new());
+        let (mut tasks, mut found) = (JoinSet::new(), Vec::new());
         loop {
-            while asked.len() < AT_ONCE
+            while tasks.len() < CONCURRENT_DAYS
                 && let Some(day) = days.next()
             {
                 let reader = self.clone();
-                asked.spawn(async move { reader.of_day(day).await });
+                tasks.spawn(async move { reader.read_day(day).await });
             }
-            let Some(answer) = asked.join_next().await else { return Ok(found) };
+            let Some(result) = tasks.join_next().await else { return Ok(found) };
             let lost =
                 |_| StoreError::new(StoreErrorKind::Unknown, "the task reading records failed");
-            found.extend(answer.map_err(lost)??);
-            if found.len() > MOST {
-                let message = format!("more than {MOST} records cover these IDs");
+            found.extend(result.map_err(lost)??);
+            if found.len() > MAX_RECORDS {
+                let message = format!("more than {MAX_RECORDS} records cover these IDs");
                 let refused = StoreError::new(StoreErrorKind::Refused, message);
                 return Err(refused.with_hint("request a smaller range of IDs"));
             }
         }
     }
 
-    /// The records of one day.
-    async fn of_day(&self, day: u32) -> Result<Vec<Record>, StoreError> {
-        let (mut found, mut limit) = (Vec::new(), FEW);
+    async fn read_day(&self, day: u32) -> Result<Vec<Record>, StoreError> {
+        let (mut found, mut limit) = (Vec::new(), FIRST_PAGE_SIZE);
         let mut from = self.grid.id(self.span.from);
         loop {
-            let page = self.page(day, from, self.grid.is_rising(), limit).await?;
+            let page = self.page(day, from, self.grid.is_ascending(), limit).await?;
             let is_last = page.len() < limit as usize;
-            let is_beyond = |record: &Record| self.grid.number(record.first) > self.span.to;
+            let is_beyond = |record: &Record| self.grid.index(record.first) > self.span.to;
             let is_over = page.iter().all(is_beyond);
             let next = page.last().map_or(from, |record| record.last);
             let has_moved = next != from;
             found.extend(page);
-            if is_last || is_over || !has_moved || found.len() > MOST {
+            if is_last || is_over || !has_moved || found.len() > MAX_RECORDS {
                 return Ok(found);
             }
-            // The next page begins with these.
+            // Drop the records that the next page will repeat.
             found.retain(|record| record.last != next);
-            (from, limit) = (next, PAGE);
+            (from, limit) = (next, PAGE_SIZE);
         }
     }
 
-    /// The same records with some before them: the client that has left no record may have left an earlier one.
+    /// Returns `found` plus some preceding records, which may identify a client whose own record is
+    /// missing.
     pub(super) async fn before(&self, found: &[Record]) -> Result<Vec<Record>, StoreError> {
-        let is_after = |record: &&Record| self.grid.number(record.first) > self.span.to;
-        let next = found.iter().filter(is_after).min_by_key(|record| self.grid.number(record.last));
+        let is_after = |record: &&Record| self.grid.index(record.first) > self.span.to;
+        let next = found.iter().filter(is_after).min_by_key(|record| self.grid.index(record.last));
         let last = next.map_or_else(|| day(OsClock.time_of_day()), |record| day(record.at));
         let mut all = found.to_vec();
         for day in [last, last.saturating_sub(1)] {
             let from = self.grid.id(self.span.from);
-            let page = self.page(day, from, !self.grid.is_rising(), PAGE).await?;
+            let page = self.page(day, from, !self.grid.is_ascending(), PAGE_SIZE).await?;
             all.extend(page.into_iter().filter(|record| !found.contains(record)));
         }
         Ok(all)

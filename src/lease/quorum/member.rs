@@ -1,4 +1,4 @@
-//! One of several stores that a lease is held in.
+//! Lease operations on a single member of a quorum.
 
 use tokio::time::Instant;
 
@@ -6,7 +6,7 @@ use crate::lease::timing;
 use crate::store::{LeaseChange, LeaseObservation, LeaseRow, StoreError, StoreHandle, Swapped};
 use crate::values::SequenceName;
 
-/// One store, and what its handle has seen of the lease there.
+/// One store of a quorum.
 pub(super) struct Member(pub(super) StoreHandle);
 
 impl Member {
@@ -19,21 +19,21 @@ impl Member {
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Option<LeaseRow>, StoreError> {
-        Ok(self.look(name, deadline).await?.map(|seen| seen.row))
+        Ok(self.poll_row(name, deadline).await?.map(|seen| seen.row))
     }
 
-    async fn look(
+    async fn poll_row(
         &self,
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Option<LeaseObservation>, StoreError> {
         let found = self.0.store().read_lease(name, deadline).await?;
-        let answered = self.0.clock().elapsed();
-        Ok(self.0.watch(name).observe(found, answered, true).unwrap_or_default())
+        let responded = self.0.clock().elapsed();
+        Ok(self.0.watch(name).observe(found, responded, true).unwrap_or_default())
     }
 
-    /// Carries out `change` here. `granted` is the lease that this client holds by now: where it is missing, it is taken
-    /// when it is renewed.
+    /// Applies `change` to this store. If a renewal finds that the store lacks the client's current
+    /// grant, `granted`, it tries to acquire the lease there.
     pub(super) async fn swap(
         &self,
         name: &SequenceName,
@@ -54,16 +54,16 @@ impl Member {
         }
     }
 
-    /// Takes the lease here, if nobody holds it here.
+    /// Takes the lease in this store if it is free or expired there.
     async fn take(
         &self,
         name: &SequenceName,
         row: LeaseRow,
         deadline: Instant,
     ) -> Result<bool, StoreError> {
-        let seen = self.look(name, deadline).await?;
+        let seen = self.poll_row(name, deadline).await?;
         if let Some(LeaseObservation { row, since }) = &seen {
-            let until = since.saturating_add(timing::watch(row.ttl()));
+            let until = since.saturating_add(timing::takeover_delay(row.ttl()));
             if !row.is_free() && until > self.0.clock().elapsed() {
                 return Ok(false);
             }

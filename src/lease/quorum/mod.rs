@@ -1,8 +1,8 @@
-//! A lease over independent stores, as Redlock has it: its holder is whoever has it in more than half of them.
+//! Redlock-style leases over independent stores: the holder is the client with a majority.
 //!
-//! To the rest of the library they are one store with one row. A write is applied if more than half of them have applied
-//! it. Each store's own row is written only if nobody holds it there, so that what a failed attempt leaves behind in a
-//! few stores ends by itself.
+//! The rest of the library sees one store, in which a write is applied once a majority has applied
+//! it. A member grants the lease only if it is free or expired there, and leftovers of a failed
+//! attempt expire on their own.
 
 mod member;
 mod votes;
@@ -23,11 +23,12 @@ use crate::store::{
 use crate::values::{InvalidName, SequenceName};
 
 impl Lease {
-    /// Starts acquiring the lease `name` in more than half of `stores`; await the builder.
+    /// Returns a builder that acquires the lease `name` in a majority of `stores` when awaited.
     ///
-    /// Take this only for stores that fail apart, five of them for instance: a cluster with three replicas is a quorum
-    /// already. All clients must name the same stores. The lease goes on while more than half of them answer. If a store
-    /// forgets what it has acknowledged, two clients may hold the lease for one ttl, with two tokens.
+    /// Use this only for stores that fail independently; a replicated cluster is already a quorum.
+    /// All clients must use the same set of stores. The lease survives while a majority responds.
+    /// If a store loses an acknowledged write, two clients may hold the lease for one TTL, with
+    /// different tokens.
     pub fn acquire_quorum<N>(stores: &[StoreHandle], name: N) -> LeaseBuilder
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -37,45 +38,45 @@ impl Lease {
     }
 }
 
-/// Several stores as one, for one lease.
+/// Presents several stores as one, for a single lease.
 struct Quorum {
     stores: Vec<StoreHandle>,
-    /// What was granted to this client: stores that don't have it are asked for it again.
+    /// This client's grant, kept so that renewals can acquire it in stores that lack it.
     granted: Arc<Mutex<Option<LeaseRow>>>,
 }
 
 impl Quorum {
-    /// Asks all stores at once, until their answers are enough.
-    fn ask<T, F>(&self, ask: impl Fn(Member) -> F) -> Votes<T>
+    /// Sends a request to all stores concurrently.
+    fn broadcast<T, F>(&self, request: impl Fn(Member) -> F) -> Votes<T>
     where
         T: Send + 'static,
         F: Future<Output = Result<T, StoreError>> + Send + 'static,
     {
-        Votes::of(self.stores.iter().map(|store| ask(Member(store.clone()))))
+        Votes::of(self.stores.iter().map(|store| request(Member(store.clone()))))
     }
 
-    /// The row as more than half of the stores have it.
+    /// Returns the row of the client that may hold a majority, or else a free row.
     async fn read(
         &self,
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Option<LeaseRow>, StoreError> {
         let count = self.stores.len();
-        let mut votes = self.ask(|store| {
+        let mut votes = self.broadcast(|store| {
             let name = name.clone();
             async move { store.read(&name, deadline).await }
         });
         votes.wait(deadline, |rows, missing| is_decided(rows, missing, count)).await;
-        if votes.answers.len() < majority(count) {
-            return Err(votes.trouble(count, StoreErrorKind::NotApplied));
+        if votes.responses.len() < majority(count) {
+            return Err(votes.error(count, StoreErrorKind::NotApplied));
         }
-        let missing = count - votes.answers.len();
-        let rows: Vec<_> = votes.answers.into_iter().flatten().collect();
+        let missing = count - votes.responses.len();
+        let rows: Vec<_> = votes.responses.into_iter().flatten().collect();
         let held = rows.iter().filter(|row| supporters(&rows, row) + missing >= majority(count));
         if let Some(row) = held.max_by_key(|row| row.renewal) {
             return Ok(Some(row.clone()));
         }
-        // Nobody has it in enough stores.
+        // No client can hold a majority, so the lease is free.
         let highest = rows.into_iter().max_by_key(|row| (row.fencing_token, row.renewal));
         Ok(highest.map(|row| LeaseRow { ttl_ms: 0, ..row }))
     }
@@ -87,33 +88,34 @@ impl Quorum {
         deadline: Instant,
     ) -> Result<Swapped, StoreError> {
         let (count, granted) = (self.stores.len(), self.granted());
-        let mut votes = self.ask(|store| {
+        let mut votes = self.broadcast(|store| {
             let (name, change, granted) = (name.clone(), change.clone(), granted.clone());
             async move { store.swap(&name, &change, granted, deadline).await }
         });
-        let applied = |answers: &[bool]| answers.iter().filter(|applied| **applied).count();
-        let is_decided = |answers: &[bool], missing: usize| {
-            let applied = applied(answers);
+        let applied = |responses: &[bool]| responses.iter().filter(|applied| **applied).count();
+        let is_decided = |responses: &[bool], missing: usize| {
+            let applied = applied(responses);
             applied >= majority(count) || applied + missing < majority(count)
         };
         votes.wait(deadline, is_decided).await;
-        let is_applied = applied(&votes.answers) >= majority(count);
+        let is_applied = applied(&votes.responses) >= majority(count);
         match change {
             LeaseChange::Grant { row, .. } if is_applied => self.remember(Some(row.clone())),
-            // It may have been applied in a few stores, or may be yet.
-            LeaseChange::Grant { row, .. } => self.give_back(name, row),
+            // A minority may have applied the grant, or may still apply it.
+            LeaseChange::Grant { row, .. } => self.roll_back(name, row),
             LeaseChange::Free { .. } => self.remember(None),
             LeaseChange::Renew { .. } => {}
         }
-        let is_refused = applied(&votes.answers) + count - votes.answers.len() < majority(count);
+        let is_refused =
+            applied(&votes.responses) + count - votes.responses.len() < majority(count);
         match (is_applied, is_refused, change) {
             (true, ..) => Ok(Swapped::Applied),
-            // A grant that has too few stores is given back: it is never claimed.
+            // A grant without a majority is rolled back and never claimed.
             (_, true, _) => Ok(Swapped::NotApplied { found: None }),
             (_, _, LeaseChange::Grant { .. }) => {
-                Err(votes.trouble(count, StoreErrorKind::NotApplied))
+                Err(votes.error(count, StoreErrorKind::NotApplied))
             }
-            _ => Err(votes.trouble(count, StoreErrorKind::Unknown)),
+            _ => Err(votes.error(count, StoreErrorKind::Unknown)),
         }
     }
 
@@ -125,10 +127,10 @@ impl Quorum {
         *lock(&self.granted) = row;
     }
 
-    /// Frees what an attempt has got that did not get enough, in the background.
-    fn give_back(&self, name: &SequenceName, row: &LeaseRow) {
+    /// Frees a grant that missed a majority, in the background.
+    fn roll_back(&self, name: &SequenceName, row: &LeaseRow) {
         let deadline = Instant::now() + row.ttl().min(TIMEOUT);
-        // Without entropy it ends by itself.
+        // If the random source fails, leave the grant to expire.
         let Ok(rng) = ClientRng::draw(Arc::new(OsEntropy)) else { return };
         for store in self.stores.clone() {
             let (rng, name, row) = (rng.clone(), name.clone(), row.clone());
@@ -139,20 +141,20 @@ impl Quorum {
     }
 }
 
-/// How many stores show the same grant as `row`, and that it is held.
+/// Counts the stores in which the grant of `row` is held.
 fn supporters(rows: &[LeaseRow], row: &LeaseRow) -> usize {
     let is_held = |other: &&LeaseRow| !other.is_free() && other.is_same_grant(row);
     if row.is_free() { 0 } else { rows.iter().filter(is_held).count() }
 }
 
-/// Whether the stores that have not answered can't change who holds the lease.
-fn is_decided(answers: &[Option<LeaseRow>], missing: usize, count: usize) -> bool {
-    let rows: Vec<_> = answers.iter().flatten().cloned().collect();
+/// Returns whether the outstanding responses can no longer change who holds the lease.
+fn is_decided(responses: &[Option<LeaseRow>], missing: usize, count: usize) -> bool {
+    let rows: Vec<_> = responses.iter().flatten().cloned().collect();
     let most = rows.iter().map(|row| supporters(&rows, row)).max().unwrap_or(0);
-    most >= majority(count) || answers.len() >= majority(count) && most + missing < majority(count)
+    most >= majority(count)
+        || responses.len() >= majority(count) && most + missing < majority(count)
 }
 
-/// What a quorum answers to questions about sequences.
 fn no_sequences<'a, T: Send + 'a>() -> StoreFuture<'a, T> {
     let refused = "a quorum of stores supports only leases, not sequences";
     Box::pin(std::future::ready(Err(StoreError::new(StoreErrorKind::Refused, refused))))
@@ -161,10 +163,10 @@ fn no_sequences<'a, T: Send + 'a>() -> StoreFuture<'a, T> {
 impl Store for Quorum {
     fn location(&self) -> String {
         let locations: Vec<_> = self.stores.iter().map(StoreHandle::location).collect();
-        format!("most of {}", locations.join(", "))
+        format!("a majority of {}", locations.join(", "))
     }
 
-    /// More than half of them must be there and sound.
+    /// Succeeds if the stores are distinct and a majority pass their own check.
     fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
         Box::pin(async move {
             let count = self.stores.len();
@@ -172,13 +174,13 @@ impl Store for Quorum {
                 self.stores[..at].iter().any(|other| Arc::ptr_eq(other.store(), store.store()))
             };
             if count == 0 || self.stores.iter().enumerate().any(|(at, store)| same(at, store)) {
-                let what = "a quorum lease requires a non-empty list of distinct stores";
-                return Err(StoreError::new(StoreErrorKind::Refused, what));
+                let message = "a quorum lease requires a non-empty list of distinct stores";
+                return Err(StoreError::new(StoreErrorKind::Refused, message));
             }
-            let mut votes = self.ask(|store| async move { store.check(deadline).await });
-            votes.wait(deadline, |sound, _| sound.len() >= majority(count)).await;
-            if votes.answers.len() < majority(count) {
-                Err(votes.trouble(count, StoreErrorKind::NotApplied))
+            let mut votes = self.broadcast(|store| async move { store.check(deadline).await });
+            votes.wait(deadline, |healthy, _| healthy.len() >= majority(count)).await;
+            if votes.responses.len() < majority(count) {
+                Err(votes.error(count, StoreErrorKind::NotApplied))
             } else {
                 Ok(())
             }

@@ -1,4 +1,4 @@
-//! Answers of several stores, as they come.
+//! Collects the responses of a quorum's members.
 
 use std::time::Duration;
 
@@ -7,64 +7,65 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::store::{StoreError, StoreErrorKind};
 
-/// How many of `count` stores are more than half.
 pub(super) fn majority(count: usize) -> usize {
     count / 2 + 1
 }
 
-/// How long the others are waited for when more than half of the stores have answered: those that are down must not hold
-/// them up.
-const PATIENCE: Duration = Duration::from_secs(1);
+/// How long to wait for the remaining stores once a majority has responded.
+const STRAGGLER_TIMEOUT: Duration = Duration::from_secs(1);
 
-/// What several stores were asked at once.
+/// Concurrent requests to all members, and the responses so far.
 pub(super) struct Votes<T> {
-    asked: JoinSet<Result<T, StoreError>>,
-    pub(super) answers: Vec<T>,
+    pending: JoinSet<Result<T, StoreError>>,
+    pub(super) responses: Vec<T>,
     failure: Option<StoreError>,
 }
 
 impl<T: Send + 'static> Votes<T> {
-    pub(super) fn of<F>(questions: impl Iterator<Item = F>) -> Self
+    pub(super) fn of<F>(requests: impl Iterator<Item = F>) -> Self
     where
         F: Future<Output = Result<T, StoreError>> + Send + 'static,
     {
-        Self { asked: questions.collect(), answers: Vec::new(), failure: None }
+        Self { pending: requests.collect(), responses: Vec::new(), failure: None }
     }
 
-    /// Waits until the answers are enough, or can't be. What is still on its way then arrives all the same.
+    /// Waits until `is_enough` holds or a majority is out of reach. Outstanding requests keep
+    /// running.
     ///
-    /// `is_enough` is given the answers, and how many stores may yet answer.
+    /// `is_enough` receives the responses and the number of outstanding requests.
     pub(super) async fn wait(
         &mut self,
         deadline: Instant,
         is_enough: impl Fn(&[T], usize) -> bool,
     ) {
-        let (needed, mut until) = (majority(self.asked.len()), deadline);
-        while self.answers.len() + self.asked.len() >= needed
-            && !is_enough(&self.answers, self.asked.len())
-            && let Ok(Some(answer)) = timeout_at(until, self.asked.join_next()).await
+        let (needed, mut until) = (majority(self.pending.len()), deadline);
+        while self.responses.len() + self.pending.len() >= needed
+            && !is_enough(&self.responses, self.pending.len())
+            && let Ok(Some(response)) = timeout_at(until, self.pending.join_next()).await
         {
-            match answer {
-                Ok(Ok(answer)) => {
-                    self.answers.push(answer);
-                    if self.answers.len() == needed {
-                        until = deadline.min(Instant::now() + PATIENCE);
+            match response {
+                Ok(Ok(response)) => {
+                    self.responses.push(response);
+                    if self.responses.len() == needed {
+                        until = deadline.min(Instant::now() + STRAGGLER_TIMEOUT);
                     }
                 }
                 Ok(Err(error)) => self.failure = Some(error),
-                // Its runtime has shut down.
+                // The request's runtime shut down.
                 Err(_) => {}
             }
         }
-        self.asked.detach_all();
+        self.pending.detach_all();
     }
 
-    /// The error if too few of `count` stores have answered.
-    pub(super) fn trouble(&self, count: usize, kind: StoreErrorKind) -> StoreError {
-        let answered = self.answers.len();
-        let what =
-            format!("{answered} of {count} stores responded, but {} are required", majority(count));
-        let error = StoreError::new(kind, what);
+    /// Returns the error for too few responses from `count` stores.
+    pub(super) fn error(&self, count: usize, kind: StoreErrorKind) -> StoreError {
+        let responded = self.responses.len();
+        let message = format!(
+            "{responded} of {count} stores responded, but {} are required",
+            majority(count)
+        );
+        let error = StoreError::new(kind, message);
         match &self.failure {
             Some(failure) => error.with_source(failure.clone()),
             None => error,

@@ -1,50 +1,49 @@
-//! Blocks of reserved ids go in, ids come out, in the sequence's direction only.
+//! A queue of reserved blocks that yields IDs strictly in sequence order.
 
 use std::collections::VecDeque;
 
-use super::dispenser::{MOST, Retracted};
+use super::dispenser::{MAX_PUBLISHED, Retracted};
 use crate::store::RecordKind;
 use crate::values::{Definition, IdRange, LamportTimestamp, Reservation};
 
-/// The ids that one generator has reserved and not given yet.
+/// The IDs that one generator has reserved but not yet issued.
 #[derive(Debug)]
 pub(crate) struct Blocks {
     queue: VecDeque<Reservation>,
-    /// What the dispenser hands out. It lies before all blocks.
+    /// The range lent to the dispenser. It precedes everything in `queue`.
     published: Option<Reservation>,
-    /// What local handles had left when they were dropped. Only other local handles get it, since it may lie behind
-    /// `last`.
-    left_over: Vec<Reservation>,
-    /// The last id that was taken or observed; before the first one, the row's value.
+    /// Ranges returned by dropped local handles. Only other local handles may reuse them, because
+    /// they can lie behind `last`.
+    leftovers: Vec<Reservation>,
+    /// The last ID issued or observed; initially the row's value.
     last: LamportTimestamp,
-    /// S14: ids up to here are not given any more.
+    /// S14: IDs up to this one must not be issued.
     floor: i64,
-    /// Ids that were reserved, and those of them that were given.
     reserved: u64,
-    given: u64,
-    /// S15: ids that are on their way to the callers that have waited for them.
+    issued: u64,
+    /// S15: IDs reserved for waiting callers that have not collected them yet.
     promised: u64,
-    /// The block that came last.
+    /// The most recently reserved block.
     newest: Option<Reservation>,
-    /// Ids that will never be given, and are not in the records yet.
+    /// Burned ranges that have not been written to the reservation records yet.
     unused: Vec<(RecordKind, Reservation)>,
-    /// Direction and grid; the bounds play no part here.
+    /// Used only for its direction and increment; its bounds may be stale.
     definition: Definition,
 }
 
-/// How many ranges are kept that local handles had left; further ones are burned.
-const LEFT_OVER: usize = 64;
+/// The number of ranges kept from dropped local handles. Any more are burned.
+const MAX_LEFTOVERS: usize = 64;
 
 impl Blocks {
     pub(crate) fn new(last: LamportTimestamp, definition: Definition) -> Self {
         Self {
             queue: VecDeque::new(),
             published: None,
-            left_over: Vec::new(),
+            leftovers: Vec::new(),
             last,
             floor: last.value,
             reserved: 0,
-            given: 0,
+            issued: 0,
             promised: 0,
             newest: None,
             unused: Vec::new(),
@@ -52,34 +51,34 @@ impl Blocks {
         }
     }
 
-    /// The last id that was taken or observed, and the attempt that it came from.
+    /// Returns the last ID issued or observed, with the attempt that reserved it.
     pub(crate) fn last(&self) -> LamportTimestamp {
         self.last
     }
 
-    /// How many ids were given; those that a local handle holds count as given.
-    pub(crate) fn given(&self) -> u64 {
-        self.given
+    /// Returns the number of IDs issued, including those held by local handles.
+    pub(crate) fn issued(&self) -> u64 {
+        self.issued
     }
 
-    /// How many ids were reserved.
     pub(crate) fn reserved(&self) -> u64 {
         self.reserved
     }
 
-    /// How many ids were reserved and never will be given.
+    /// Returns the number of reserved IDs that will never be issued.
     pub(crate) fn burned(&self) -> u64 {
-        let left_over = self.left_over.iter().map(|rest| rest.range.len()).sum::<u64>();
-        let unburned = self.promised + self.len() + left_over;
-        self.reserved.saturating_sub(self.given).saturating_sub(unburned)
+        let leftovers = self.leftovers.iter().map(|rest| rest.range.len()).sum::<u64>();
+        let unburned = self.promised + self.len() + leftovers;
+        self.reserved.saturating_sub(self.issued).saturating_sub(unburned)
     }
 
-    /// How many ids can be given at once.
+    /// Returns the number of IDs available immediately.
     pub(crate) fn len(&self) -> u64 {
         total(&self.queue)
     }
 
-    /// Adds a block. What does not lie beyond everything given or buffered is burned: ids never go back.
+    /// Adds a block. To preserve order, any part that is not beyond all issued and buffered IDs is
+    /// burned.
     pub(crate) fn put(&mut self, block: Reservation) {
         self.count(block.range.len());
         self.newest = Some(block);
@@ -92,7 +91,7 @@ impl Blocks {
         self.queue.extend(kept);
     }
 
-    /// What of a reservation lies beyond `floor`. The rest will never be given.
+    /// Returns the part of `ids` beyond `floor`, and burns the rest.
     fn beyond(&mut self, ids: Reservation, floor: i64) -> Option<Reservation> {
         let kept = ids.range.beyond(floor);
         let lost = ids.range.len() - kept.map_or(0, |kept| kept.len());
@@ -105,7 +104,7 @@ impl Blocks {
         kept.map(|range| Reservation { range, ..ids })
     }
 
-    /// Notes that reserved ids will never be given.
+    /// Queues a record that `ids` will never be issued.
     pub(crate) fn note_unused(&mut self, why: RecordKind, ids: Reservation) {
         if self.newest.is_some_and(|newest| newest.end() == ids.end()) {
             self.newest = None;
@@ -113,35 +112,34 @@ impl Blocks {
         self.unused.push((why, ids));
     }
 
-    /// What was noted as unused since the last call.
+    /// Drains the queued records of unused IDs.
     pub(crate) fn take_unused(&mut self) -> Vec<(RecordKind, Reservation)> {
         std::mem::take(&mut self.unused)
     }
 
-    /// Counts ids that were reserved, given or not.
+    /// Adds to the total of reserved IDs.
     pub(crate) fn count(&mut self, reserved: u64) {
         self.reserved = self.reserved.saturating_add(reserved);
     }
 
-    /// S15: counts the ids of a reservation whose callers are about to [redeem](Self::redeem) them. What no caller has
-    /// redeemed of the one before it is burned.
+    /// S15: counts a reservation that waiting callers are about to [redeem](Self::redeem).
+    /// Unredeemed IDs of the previous one are burned.
     pub(crate) fn promise(&mut self, reserved: u64) {
         self.count(reserved);
         self.promised = reserved;
     }
 
-    /// [Grants](Self::grant) what was promised to one caller.
+    /// [Grants](Self::grant) a caller its share of the promised IDs.
     pub(crate) fn redeem(&mut self, promised: Reservation) -> bool {
         self.promised = self.promised.saturating_sub(promised.range.len());
         self.grant(promised)
     }
 
-    /// The next id.
     pub(crate) fn next(&mut self) -> Option<i64> {
         self.take_up_to(1).map(|taken| taken.range.first())
     }
 
-    /// The next `count` ids as ranges, all or none.
+    /// Takes exactly `count` IDs as ranges, or nothing if too few are buffered.
     pub(crate) fn next_many(&mut self, count: u64) -> Option<Vec<IdRange>> {
         let mut left = (self.len() >= count).then_some(count)?;
         let mut ranges = Vec::new();
@@ -153,8 +151,8 @@ impl Blocks {
         Some(ranges)
     }
 
-    /// The next `count` ids without a hole, in parts of one reservation each, as a history has them. What is buffered before
-    /// them is burned, since ids never go back.
+    /// Takes `count` contiguous IDs, split by reservation as histories require. To preserve order,
+    /// buffered IDs before them are burned.
     pub(crate) fn next_range(&mut self, count: u64) -> Option<Vec<IdRange>> {
         let is_too_short = |run: &&[Reservation]| total(*run) < count;
         let too_short: usize = self.runs().take_while(is_too_short).map(<[_]>::len).sum();
@@ -166,22 +164,22 @@ impl Blocks {
         self.next_many(count)
     }
 
-    /// How many of the ids up to `value` are buffered without a hole, if it is the last one.
+    /// Returns the length of the last contiguous run if it ends at `value`, and 0 otherwise.
     pub(crate) fn run_up_to(&mut self, value: i64) -> u64 {
         let ends_there =
             |run: &&[Reservation]| run.last().is_some_and(|block| block.range.last() == value);
         self.runs().last().filter(ends_there).map_or(0, total)
     }
 
-    /// The blocks, those together that follow each other without a hole.
+    /// Groups the blocks into contiguous runs.
     fn runs(&mut self) -> impl Iterator<Item = &[Reservation]> {
-        let goes_on = |one: &Reservation, other: &Reservation| {
+        let is_adjacent = |one: &Reservation, other: &Reservation| {
             one.range.last().checked_add(one.range.increment()) == Some(other.range.first())
         };
-        self.queue.make_contiguous().chunk_by(goes_on)
+        self.queue.make_contiguous().chunk_by(is_adjacent)
     }
 
-    /// Up to `count` ids of one block.
+    /// Takes up to `count` IDs from the first block.
     fn take_up_to(&mut self, count: u64) -> Option<Reservation> {
         let taken = self.split_front(count)?;
         self.took(taken);
@@ -198,19 +196,19 @@ impl Blocks {
     }
 
     fn took(&mut self, taken: Reservation) {
-        // The pair of the check in `append`: what goes out lies beyond what went out.
+        // `append` guarantees that IDs leave the queue in order.
         debug_assert!(self.definition.is_beyond(taken.range.first(), self.last.value));
         self.last = taken.end();
-        self.given = self.given.saturating_add(taken.range.len());
+        self.issued = self.issued.saturating_add(taken.range.len());
     }
 
-    /// Takes out the next ids, at most `count`, for the dispenser.
+    /// Removes up to `count` IDs for the dispenser to issue.
     pub(crate) fn publish(&mut self, count: u64) -> Option<IdRange> {
-        self.published = self.split_front(count.clamp(1, MOST));
+        self.published = self.split_front(count.clamp(1, MAX_PUBLISHED));
         self.published.map(|piece| piece.range)
     }
 
-    /// Takes back from the dispenser what no caller has taken.
+    /// Accounts for the IDs that the dispenser issued, and requeues the rest.
     pub(crate) fn retract(&mut self, Retracted { left, lost }: Retracted) {
         if let Some(Reservation { range, node }) = self.published.take() {
             let (taken, rest) = match range.len().saturating_sub(left) {
@@ -230,55 +228,55 @@ impl Blocks {
         self.lose(lost);
     }
 
-    /// Ids that counted as given have not been, and never will be.
+    /// Subtracts IDs that were counted as issued but never reached a caller.
     pub(crate) fn lose(&mut self, ids: u64) {
-        self.given = self.given.saturating_sub(ids);
+        self.issued = self.issued.saturating_sub(ids);
     }
 
-    /// Up to `count` ids for a local handle that has given `after`: what another handle had left, or the next ones, but
-    /// no more than a quarter of all.
+    /// Lends IDs beyond `after` to a local handle: a range left by a dropped handle, or else up to
+    /// `count` new IDs, limited to a quarter of the buffer.
     pub(crate) fn lend(&mut self, count: u64, after: Option<i64>) -> Option<Reservation> {
         let is_beyond = |id| after.is_none_or(|after| self.definition.is_beyond(id, after));
         let fits = |rest: &Reservation| is_beyond(rest.range.first());
-        match self.left_over.iter().position(fits) {
+        match self.leftovers.iter().position(fits) {
             Some(index) => {
-                let rest = self.left_over.swap_remove(index);
-                self.given = self.given.saturating_add(rest.range.len());
+                let rest = self.leftovers.swap_remove(index);
+                self.issued = self.issued.saturating_add(rest.range.len());
                 Some(rest)
             }
             None => self.take_up_to(count.min(self.len().div_ceil(4)).max(1)),
         }
     }
 
-    /// Takes what a local handle did not give.
+    /// Takes back the IDs that a local handle did not issue.
     pub(crate) fn give_back(&mut self, rest: Reservation) {
         self.lose(rest.range.len());
-        if self.left_over.len() < LEFT_OVER {
+        if self.leftovers.len() < MAX_LEFTOVERS {
             let kept = self.beyond(rest, self.floor);
-            self.left_over.extend(kept);
+            self.leftovers.extend(kept);
         } else {
             self.note_unused(RecordKind::Skipped, rest);
         }
     }
 
-    /// S14: the ids of a local handle that may still be given.
+    /// S14: returns the part of a local handle's range that may still be issued.
     pub(crate) fn keep_lent(&mut self, rest: Reservation) -> Option<Reservation> {
         let kept = self.beyond(rest, self.floor);
         self.lose(rest.range.len() - kept.map_or(0, |kept| kept.range.len()));
         kept
     }
 
-    /// S14: gives no id up to `floor` any more; those that are buffered are burned.
+    /// S14: raises the floor and burns the buffered IDs up to it.
     pub(crate) fn observe(&mut self, floor: LamportTimestamp) {
         self.floor = self.definition.furthest(self.floor, floor.value);
-        for rest in std::mem::take(&mut self.left_over) {
+        for rest in std::mem::take(&mut self.leftovers) {
             let kept = self.beyond(rest, self.floor);
-            self.left_over.extend(kept);
+            self.leftovers.extend(kept);
         }
         self.skip_to(floor);
     }
 
-    /// What is buffered up to `last` is burned, so that ids never go back.
+    /// Burns the queued IDs up to `last`.
     fn skip_to(&mut self, last: LamportTimestamp) {
         if !self.definition.is_beyond(last.value, self.last.value) {
             return;
@@ -289,24 +287,24 @@ impl Blocks {
         }
     }
 
-    /// Gives a whole reservation to one caller, if it lies beyond everything that was given. What is buffered before it
-    /// is burned.
+    /// Issues a whole reservation to one caller and burns the buffered IDs before it. Returns
+    /// `false` if it is not beyond every issued ID.
     pub(crate) fn bypass(&mut self, reservation: Reservation) -> bool {
         let is_beyond = self.definition.is_beyond(reservation.range.first(), self.last.value);
         if is_beyond {
             self.newest = None;
             self.skip_to(reservation.end());
-            self.given = self.given.saturating_add(reservation.range.len());
+            self.issued = self.issued.saturating_add(reservation.range.len());
         }
         is_beyond
     }
 
-    /// S15: gives ids of a strict sequence, whose ids are never buffered. The callers waited at the same time, so their
-    /// ids may come in any order; only what was observed counts (S14).
+    /// S15: issues IDs of a strict sequence, or returns `false` if they are not beyond the floor
+    /// (S14). The callers waited concurrently, so their order does not matter.
     pub(crate) fn grant(&mut self, granted: Reservation) -> bool {
         let is_beyond = self.definition.is_beyond(granted.range.first(), self.floor);
         if is_beyond {
-            self.given = self.given.saturating_add(granted.range.len());
+            self.issued = self.issued.saturating_add(granted.range.len());
             if self.definition.is_beyond(granted.range.last(), self.last.value) {
                 self.last = granted.end();
             }
@@ -314,22 +312,21 @@ impl Blocks {
         is_beyond
     }
 
-    /// S5: none of the buffered ids is ever given.
+    /// S5: burns every buffered ID.
     pub(crate) fn burn_all(&mut self, why: RecordKind) {
         for ids in std::mem::take(&mut self.queue) {
             self.note_unused(why, ids);
         }
-        for ids in std::mem::take(&mut self.left_over) {
+        for ids in std::mem::take(&mut self.leftovers) {
             self.note_unused(why, ids);
         }
-        // Without a rest nothing would tell that the last block was given to its end.
+        // A fully issued last block leaves nothing to burn, so record its completion explicitly.
         if let Some(newest) = self.newest.take() {
             self.unused.push((RecordKind::Done, newest));
         }
     }
 }
 
-/// How many ids there are.
 fn total<'a>(blocks: impl IntoIterator<Item = &'a Reservation>) -> u64 {
     blocks.into_iter().fold(0, |sum, block| sum.saturating_add(block.range.len()))
 }
@@ -369,13 +366,13 @@ mod tests {
         buffer.observe(observed(14));
         assert_eq!((buffer.next(), buffer.burned()), (Some(15), 14));
         buffer.observe(observed(3));
-        assert_eq!(buffer.next(), Some(16), "what lies behind changes nothing");
+        assert_eq!(buffer.next(), Some(16), "observing an earlier ID has no effect");
         buffer.observe(observed(100));
         assert_eq!((buffer.next(), buffer.last().value), (None, 100));
     }
 
     #[test]
-    fn many_ids_come_whole_or_not_at_all() {
+    fn next_many_takes_all_or_nothing() {
         let mut buffer = empty();
         buffer.put(block(1, 3));
         buffer.put(block(11, 13));
@@ -386,12 +383,12 @@ mod tests {
     }
 
     #[test]
-    fn a_range_has_no_hole_and_burns_what_is_too_short() {
+    fn next_range_is_contiguous_and_burns_shorter_runs() {
         let mut buffer = empty();
         buffer.put(block(1, 3));
         buffer.put(block(11, 20));
         assert_eq!(buffer.next_range(11), None);
-        assert_eq!(buffer.burned(), 0, "nothing is burned in vain");
+        assert_eq!(buffer.burned(), 0, "a failed call burns nothing");
         assert_eq!(buffer.next_range(3), Some(vec![block(1, 3).range]));
         buffer.put(block(31, 40));
         assert_eq!(buffer.next(), Some(11));
@@ -400,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn a_range_goes_on_from_one_block_to_its_neighbour() {
+    fn next_range_spans_adjacent_blocks() {
         let mut buffer = empty();
         for (first, last) in [(1, 3), (11, 13), (14, 14), (15, 20)] {
             buffer.put(block(first, last));
@@ -431,13 +428,13 @@ mod tests {
     }
 
     proptest! {
-        /// Against a plain set: every id comes out at most once, in order, beyond what was observed.
+        /// Every ID is issued at most once, in order, and beyond the observed floor.
         #[test]
-        fn the_buffer_gives_what_was_put_once_and_in_order(steps in prop::collection::vec(step(), 1..60)) {
+        fn ids_are_issued_once_and_in_order(steps in prop::collection::vec(step(), 1..60)) {
             let definition = Definition::builder().start_value(5).increment_by(3).build().unwrap();
             let mut buffer = Blocks::new(observed(definition.initial_value()), definition);
             let mut value = definition.initial_value();
-            let (mut put, mut given, mut floor) = (0, Vec::new(), i64::MIN);
+            let (mut put, mut issued, mut floor) = (0, Vec::new(), i64::MIN);
             for step in steps {
                 match step {
                     Step::Put(count) => {
@@ -446,22 +443,22 @@ mod tests {
                         put += count;
                         buffer.put(Reservation { range, node: Uuid::nil() });
                     }
-                    Step::Next => given.extend(buffer.next().inspect(|id| assert!(*id > floor))),
+                    Step::Next => issued.extend(buffer.next().inspect(|id| assert!(*id > floor))),
                     Step::NextMany(count) => {
                         let available = buffer.len();
                         let ranges = buffer.next_many(count);
                         prop_assert_eq!(ranges.is_some(), available >= count);
-                        given.extend(ranges.into_iter().flatten().flatten());
+                        issued.extend(ranges.into_iter().flatten().flatten());
                     }
                     Step::NextRange(count) => {
-                        // Here all blocks are neighbours.
+                        // All blocks in this test are adjacent.
                         let available = buffer.len();
                         let parts = buffer.next_range(count);
                         prop_assert_eq!(parts.is_some(), available >= count);
                         let ids: Vec<i64> = parts.into_iter().flatten().flatten().collect();
                         prop_assert!(ids.is_empty() || ids.len() as u64 == count);
                         prop_assert!(ids.windows(2).all(|ids| ids[1] - ids[0] == 3));
-                        given.extend(ids);
+                        issued.extend(ids);
                     }
                     Step::Observe(ahead) => {
                         floor = value + ahead;
@@ -469,9 +466,9 @@ mod tests {
                     }
                 }
             }
-            prop_assert!(given.is_sorted_by(|a, b| a < b), "{:?}", given);
-            prop_assert!(given.iter().all(|id| (id - 5) % 3 == 0));
-            prop_assert_eq!(given.len() as u64 + buffer.len() + buffer.burned(), put);
+            prop_assert!(issued.is_sorted_by(|a, b| a < b), "{:?}", issued);
+            prop_assert!(issued.iter().all(|id| (id - 5) % 3 == 0));
+            prop_assert_eq!(issued.len() as u64 + buffer.len() + buffer.burned(), put);
         }
     }
 }

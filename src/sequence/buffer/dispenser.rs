@@ -1,67 +1,69 @@
-//! Hands out the ids of one range to any number of threads without a lock. This is the hot path.
+//! The hot path: issues the IDs of one range to any number of threads without locking.
 //!
-//! An id costs one atomic addition on the *ticket*. It counts the ids that were taken, and its upper bits number the
-//! range that they belong to: a caller that was suspended while the range was changed holds a ticket of another number
-//! than it has read, and gets nothing. So an index into one range is never applied to the next.
+//! Each ID costs one atomic increment of the *ticket*, whose low bits count the IDs taken and whose
+//! high bits hold the range's number. If the range is replaced while a caller is preempted, the
+//! caller's ticket does not match the number it read, and it gets no ID. An index into one range is
+//! therefore never applied to another.
 
 use std::num::NonZeroI64;
 
 use crate::runtime::atomic::{AtomicI64, AtomicU64, CachePadded, Ordering};
 use crate::values::IdRange;
 
-/// Bits of a ticket that count. The upper half of what they can hold is for callers that come when all ids have been
-/// taken: each takes a ticket once before it sees that nothing is published.
-const COUNTING: u32 = 22;
-/// What the count is when all ids of a range have been taken.
-const ALL: u64 = MOST;
-/// The most ids that can be published at once: three milliseconds' worth at full speed.
-pub(crate) const MOST: u64 = 1 << (COUNTING - 2);
-/// The last number of a range. After it nothing more is published, and ids are taken under the buffer's lock: slower, and
-/// as right.
-const LAST_NUMBER: u64 = (1 << (u64::BITS - COUNTING)) - 2;
-/// No generation is this one.
-const NONE: u64 = u64::MAX;
+/// The width of a ticket's count. Values above [`EMPTY_COUNT`] are headroom for callers that find
+/// the range empty: each takes one ticket before falling back to the lock.
+const COUNT_BITS: u32 = 22;
+/// The count at which the range is empty.
+const EMPTY_COUNT: u64 = MAX_PUBLISHED;
+/// The largest range that can be published: about three milliseconds' worth at full speed.
+pub(crate) const MAX_PUBLISHED: u64 = 1 << (COUNT_BITS - 2);
+/// Once range numbers reach this limit, publishing ends and all IDs are taken under the buffer's
+/// lock, which is slower but equally correct.
+const LAST_NUMBER: u64 = (1 << (u64::BITS - COUNT_BITS)) - 2;
+/// A sentinel that matches no generation.
+const UNPUBLISHED: u64 = u64::MAX;
 
-/// A range of ids, for all callers that know the generation in which it was published.
+/// A published range of IDs, valid only in the generation in which it was published.
 ///
-/// [`publish`](Self::publish) and [`retract`](Self::retract) are for the thread that holds the buffer's lock.
+/// [`publish`](Self::publish) and [`retract`](Self::retract) require the buffer's lock.
 #[derive(Debug)]
 pub(crate) struct Dispenser {
     ticket: CachePadded<AtomicU64>,
-    /// The generation in which the range was published, or `NONE`.
+    /// The generation in which the range was published, or `UNPUBLISHED`.
     generation: AtomicU64,
-    /// Which range this is: even while it is published, odd in between.
+    /// The range number: even while a range is published, odd otherwise.
     number: AtomicU64,
-    /// The ID that a count of 0 maps to, modulo 2^64. It lies before a range shorter than `MOST`.
+    /// The ID that a count of 0 maps to, modulo 2^64. It lies before a range shorter than
+    /// `MAX_PUBLISHED`.
     base: AtomicI64,
-    /// Tickets of another range than the one that their caller had read.
+    /// The number of IDs burned by tickets with a mismatched range number.
     lost: AtomicU64,
     increment: NonZeroI64,
 }
 
-/// What became of a range that was published.
+/// The final state of a retracted range.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(crate) struct Retracted {
-    /// How many ids, at its end, were not taken.
+    /// The number of untaken IDs at the end of the range.
     pub(crate) left: u64,
-    /// How many ids were taken lately by callers that could not tell which: they are burned.
+    /// The number of IDs burned by mismatched tickets since the last retraction.
     pub(crate) lost: u64,
 }
 
 impl Dispenser {
     pub(crate) fn new(increment: i64) -> Self {
         Self {
-            ticket: CachePadded(AtomicU64::new(ticket(1, ALL))),
-            generation: AtomicU64::new(NONE),
+            ticket: CachePadded(AtomicU64::new(ticket(1, EMPTY_COUNT))),
+            generation: AtomicU64::new(UNPUBLISHED),
             number: AtomicU64::new(1),
             base: AtomicI64::new(0),
             lost: AtomicU64::new(0),
-            // A definition's increment is never 0, and its getter does not say so.
+            // The fallback is unreachable: a definition's increment is never 0.
             increment: NonZeroI64::new(increment).unwrap_or(NonZeroI64::MIN),
         }
     }
 
-    /// The next id, if there is one and nothing has happened since `generation`.
+    /// Takes the next ID, if one remains and the range was published in `generation`.
     #[inline]
     pub(crate) fn next(&self, generation: u64) -> Option<i64> {
         if self.generation.load(Ordering::Acquire) != generation {
@@ -77,7 +79,7 @@ impl Dispenser {
         let taken = self.ticket.0.fetch_add(1, Ordering::AcqRel);
         // One comparison checks both fields: a different range number leaves high bits set.
         let count = taken.wrapping_sub(first_ticket);
-        if count >= ALL {
+        if count >= EMPTY_COUNT {
             return self.reject(taken);
         }
         // S12: wrapping is exact, because the result lies in a range with checked bounds.
@@ -87,47 +89,48 @@ impl Dispenser {
     /// Handles an unusable ticket. If it claimed an ID of another range, that ID is burned.
     #[cold]
     fn reject(&self, taken: u64) -> Option<i64> {
-        if count_of(taken) < ALL {
+        if count_of(taken) < EMPTY_COUNT {
             self.lost.fetch_add(1, Ordering::Relaxed);
         }
         None
     }
 
-    /// Publishes a range of at most [`MOST`] ids, if there is a number left for it. Nothing is published before.
+    /// Publishes a range of at most [`MAX_PUBLISHED`] IDs. The previous range must have been
+    /// retracted. Returns `false` if range numbers have run out.
     pub(crate) fn publish(&self, range: IdRange, generation: u64) -> bool {
         let number = self.number.load(Ordering::Relaxed) + 1;
         if number >= LAST_NUMBER {
             return false;
         }
-        debug_assert!(range.len() <= MOST && range.increment() == self.increment.get());
-        let span = (ALL - 1).cast_signed().wrapping_mul(self.increment.get());
+        debug_assert!(range.len() <= MAX_PUBLISHED && range.increment() == self.increment.get());
+        let span = (EMPTY_COUNT - 1).cast_signed().wrapping_mul(self.increment.get());
         self.base.store(range.last().wrapping_sub(span), Ordering::Release);
-        self.ticket.0.swap(ticket(number, ALL - range.len()), Ordering::AcqRel);
+        self.ticket.0.swap(ticket(number, EMPTY_COUNT - range.len()), Ordering::AcqRel);
         self.number.store(number, Ordering::Release);
         self.generation.store(generation, Ordering::Release);
         true
     }
 
-    /// Takes back what is published: no caller gets any of it after this.
+    /// Withdraws the published range, so that no more IDs can be taken from it.
     pub(crate) fn retract(&self) -> Retracted {
         let lost = self.lost.swap(0, Ordering::Relaxed);
-        if self.generation.load(Ordering::Relaxed) == NONE {
+        if self.generation.load(Ordering::Relaxed) == UNPUBLISHED {
             return Retracted { left: 0, lost };
         }
-        self.generation.store(NONE, Ordering::Release);
+        self.generation.store(UNPUBLISHED, Ordering::Release);
         let number = self.number.load(Ordering::Relaxed) + 1;
-        let taken = self.ticket.0.swap(ticket(number, ALL), Ordering::AcqRel);
+        let taken = self.ticket.0.swap(ticket(number, EMPTY_COUNT), Ordering::AcqRel);
         self.number.store(number, Ordering::Release);
-        Retracted { left: ALL.saturating_sub(count_of(taken)), lost }
+        Retracted { left: EMPTY_COUNT.saturating_sub(count_of(taken)), lost }
     }
 }
 
 const fn ticket(number: u64, count: u64) -> u64 {
-    number << COUNTING | count
+    number << COUNT_BITS | count
 }
 
 const fn count_of(ticket: u64) -> u64 {
-    ticket & ((1 << COUNTING) - 1)
+    ticket & ((1 << COUNT_BITS) - 1)
 }
 
 #[cfg(test)]
@@ -144,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_come_in_order_and_only_in_the_generation_that_they_were_published_in() {
+    fn ids_are_issued_in_order_and_only_in_their_generation() {
         let dispenser = Dispenser::new(1);
         assert_eq!(dispenser.next(1), None, "nothing is published at first");
         assert!(dispenser.publish(range(5, 8), 1));
@@ -156,8 +159,8 @@ mod tests {
         assert_eq!((dispenser.next(1), dispenser.retract()), (None, Retracted::default()));
     }
 
-    /// A caller is suspended after it has read the number and before it takes a ticket, and the range is changed
-    /// meanwhile.
+    /// Simulates the range being replaced after a caller reads its number but before it takes a
+    /// ticket.
     #[test]
     fn an_index_into_one_range_is_never_applied_to_another() {
         let dispenser = Dispenser::new(1);
@@ -165,7 +168,7 @@ mod tests {
         let number = dispenser.number.load(Ordering::Relaxed);
         dispenser.retract();
         dispenser.publish(range(101, 110), 1);
-        // What the caller has seen of the first range.
+        // Restore the stale number that the caller read.
         let after = dispenser.number.swap(number, Ordering::Relaxed);
         assert_eq!(dispenser.next(1), None);
         dispenser.number.store(after, Ordering::Relaxed);
@@ -174,7 +177,7 @@ mod tests {
     }
 
     #[test]
-    fn when_numbers_run_out_nothing_more_is_published() {
+    fn publishing_fails_when_range_numbers_run_out() {
         let dispenser = Dispenser::new(1);
         dispenser.number.store(LAST_NUMBER - 1, Ordering::Relaxed);
         assert!(!dispenser.publish(range(1, 10), 1));
@@ -182,14 +185,16 @@ mod tests {
     }
 
     proptest! {
-        /// S12: whatever the ends and the increment, the ids are those of the range.
+        /// S12: wrapping arithmetic is exact for any bounds and increment.
         #[test]
-        fn s12_the_ids_are_those_of_the_range(
-            ends in prop::array::uniform2(prop_oneof![any::<i64>(), i64::MIN..i64::MIN + 9, i64::MAX - 9..=i64::MAX]),
+        fn s12_the_dispenser_yields_exactly_the_published_range(
+            ends in prop::array::uniform2(
+                prop_oneof![any::<i64>(), i64::MIN..i64::MIN + 9, i64::MAX - 9..=i64::MAX]
+            ),
             count in 1..200i64,
         ) {
             let [first, towards] = ends;
-            let increment = (towards / count).saturating_sub(first / count).clamp(-i64::MAX, i64::MAX);
+            let increment = (towards / count).saturating_sub(first / count).max(-i64::MAX);
             prop_assume!(increment != 0);
             let mut last = first;
             for _ in 1..count {

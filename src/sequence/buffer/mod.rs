@@ -1,4 +1,4 @@
-//! Ids at hand. A caller takes one without a lock as a rule, and locks the buffer for everything else.
+//! The buffer of reserved IDs. Single IDs are normally taken lock-free; everything else locks it.
 
 mod blocks;
 mod dispenser;
@@ -12,22 +12,22 @@ use crate::runtime::lock;
 use crate::store::RecordWriter;
 use crate::values::{Definition, LamportTimestamp};
 
-/// Blocks under a lock, and a dispenser that hands out the first ids of them without it.
+/// Mutex-protected blocks, whose first IDs are published to a lock-free dispenser.
 #[derive(Debug)]
 pub(crate) struct Buffer {
     dispenser: Dispenser,
     blocks: Mutex<Blocks>,
-    notes: RecordWriter,
+    records: RecordWriter,
 }
 
-/// All ids of the buffer, for one caller: no other takes an id meanwhile.
+/// Exclusive access to all buffered IDs, including those that were published.
 ///
-/// If it [allows](Self::allow) it, the first ids are published again when the guard is dropped.
+/// After [`allow`](Self::allow), dropping the guard publishes the first IDs again.
 #[derive(Debug)]
 pub(crate) struct BufferGuard<'a> {
     dispenser: &'a Dispenser,
     blocks: MutexGuard<'a, Blocks>,
-    notes: &'a RecordWriter,
+    records: &'a RecordWriter,
     allowed: Option<Allowed>,
 }
 
@@ -38,43 +38,48 @@ struct Allowed {
 }
 
 impl Buffer {
-    pub(crate) fn new(last: LamportTimestamp, definition: Definition, notes: RecordWriter) -> Self {
+    pub(crate) fn new(
+        last: LamportTimestamp,
+        definition: Definition,
+        records: RecordWriter,
+    ) -> Self {
         let dispenser = Dispenser::new(definition.increment_by());
-        Self { dispenser, blocks: Mutex::new(Blocks::new(last, definition)), notes }
+        Self { dispenser, blocks: Mutex::new(Blocks::new(last, definition)), records }
     }
 
-    /// The next id, if one is published in this generation.
+    /// Takes the next ID, if one is published in `generation`.
     #[inline]
     pub(crate) fn next(&self, generation: u64) -> Option<i64> {
         self.dispenser.next(generation)
     }
 
-    /// [`next`](Self::next) for a caller that has something to do before another one takes an id.
+    /// Like [`next`](Self::next), but calls `then` under the lock, so callbacks run in ID order.
     pub(crate) fn next_in_order(&self, generation: u64, then: impl FnOnce(i64)) -> Option<i64> {
         let _order = lock(&self.blocks);
         self.dispenser.next(generation).inspect(|id| then(*id))
     }
 
-    /// Locks the buffer. Published ids that no caller has taken are back in it.
+    /// Locks the buffer and reclaims the untaken IDs from the dispenser.
     pub(crate) fn lock(&self) -> BufferGuard<'_> {
         let mut blocks = lock(&self.blocks);
         blocks.retract(self.dispenser.retract());
-        BufferGuard { dispenser: &self.dispenser, blocks, notes: &self.notes, allowed: None }
+        BufferGuard { dispenser: &self.dispenser, blocks, records: &self.records, allowed: None }
     }
 }
 
 impl BufferGuard<'_> {
-    /// Allows ids to be given in `generation`. When `low_water` ids are left, the next caller locks the buffer again.
+    /// Allows IDs to be published in `generation`, holding back `low_water` IDs so that a caller
+    /// takes the slow path in time to prefetch.
     pub(crate) fn allow(&mut self, generation: u64, low_water: u64) {
         self.allowed = Some(Allowed { generation, low_water });
     }
 
-    /// The generation in which ids may be given; 0 if in none.
+    /// Returns the generation in which IDs may be issued, or 0 if they may not.
     pub(crate) fn generation(&self) -> u64 {
         self.allowed.map_or(0, |allowed| allowed.generation)
     }
 
-    /// Whether it is time to reserve more.
+    /// Returns whether the buffer is below its low-water mark.
     pub(crate) fn is_low(&self) -> bool {
         self.allowed.is_some_and(|allowed| self.len() < allowed.low_water)
     }
@@ -82,14 +87,14 @@ impl BufferGuard<'_> {
 
 impl Drop for BufferGuard<'_> {
     fn drop(&mut self) {
-        let given = self.blocks.last().value;
+        let issued = self.blocks.last().value;
         for (kind, ids) in self.blocks.take_unused() {
-            self.notes.write_unused(kind, ids, given);
+            self.records.write_unused(kind, ids, issued);
         }
         let Some(Allowed { generation, low_water }) = self.allowed else { return };
         let len = self.blocks.len();
-        // Below the low-water mark a reservation is in flight, or has failed. Half of the rest is published, so that a
-        // caller looks again after that.
+        // Below the low-water mark, a reservation is in flight or has failed. Publish half of the
+        // rest, so that a caller soon checks again.
         let count = if len > low_water { len - low_water } else { len.div_ceil(2) };
         if let Some(range) = self.blocks.publish(count)
             && !self.dispenser.publish(range, generation)

@@ -1,12 +1,12 @@
-//! Leases in virtual time: the rules L1 to L10, and what users of other locks have reported.
+//! Lease tests in virtual time: rules L1 to L10, and bugs reported against other lock services.
 
+mod connection;
+mod known_issues;
 mod quorum;
-mod reports;
 mod rules;
+mod simulation;
 mod waiting;
-mod wire;
 mod worker;
-mod worlds;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -17,37 +17,37 @@ use lamport_seq::{Lease, LeaseBuilder, SequenceName, StoreHandle};
 use test_support::Intercepted;
 use tokio::time::Instant;
 
-use self::wire::Wire;
+use self::connection::Connection;
 
 const TTL: Duration = Duration::from_secs(30);
 
-/// One machine: its clock, its connection and its handle.
+/// A simulated machine with its own clock, connection and store handle.
 struct Machine {
     clock: Arc<SimulatedClock>,
-    wire: Wire,
+    connection: Connection,
     store: StoreHandle,
 }
 
 impl Machine {
     fn new(memory: &MemoryStore) -> Self {
-        let (clock, wire) = (Arc::new(SimulatedClock::new()), Wire::to(memory));
-        let store = StoreHandle::with_clock(Intercepted(wire.clone()), clock.clone());
-        Self { clock, wire, store }
+        let (clock, connection) = (Arc::new(SimulatedClock::new()), Connection::to(memory));
+        let store = StoreHandle::with_clock(Intercepted(connection.clone()), clock.clone());
+        Self { clock, connection, store }
     }
 
-    /// Two machines that share a store.
+    /// Returns a store and two machines connected to it.
     fn two() -> (MemoryStore, Self, Self) {
         let memory = MemoryStore::new();
         let (a, b) = (Self::new(&memory), Self::new(&memory));
         (memory, a, b)
     }
 
-    /// Wants the lease that all tests are about, for 30 s at a time.
+    /// Returns a builder for the `job` lease with the default TTL.
     fn acquire(&self) -> LeaseBuilder {
         Lease::acquire(&self.store, job())
     }
 
-    /// Gets the lease, which is free.
+    /// Acquires the lease, which must be free.
     async fn hold(&self) -> Lease {
         self.acquire().no_wait().await.unwrap()
     }
@@ -65,7 +65,6 @@ async fn row(memory: &MemoryStore) -> Option<LeaseRow> {
     memory.read_lease(&job(), Instant::now()).await.unwrap()
 }
 
-/// Within a twentieth of a second of what is expected.
 fn is_about(time: Duration, expected: Duration) -> bool {
     time.abs_diff(expected) < Duration::from_millis(50)
 }

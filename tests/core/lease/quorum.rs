@@ -9,37 +9,38 @@ use lamport_seq::{Error, Lease, LeaseBuilder, StoreHandle};
 use test_support::Intercepted;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::wire::Wire;
+use super::connection::Connection;
 use super::{TTL, is_about, job, seconds};
 
 /// One machine, and its connections to the five stores.
 struct Client {
-    wires: Vec<Wire>,
+    connections: Vec<Connection>,
     stores: Vec<StoreHandle>,
 }
 
 impl Client {
     fn new(memories: &[MemoryStore]) -> Self {
         let clock = Arc::new(SimulatedClock::new());
-        let wires: Vec<_> = memories.iter().map(Wire::to).collect();
-        let handle =
-            |wire: &Wire| StoreHandle::with_clock(Intercepted(wire.clone()), clock.clone());
-        Self { stores: wires.iter().map(handle).collect(), wires }
+        let connections: Vec<_> = memories.iter().map(Connection::to).collect();
+        let handle = |connection: &Connection| {
+            StoreHandle::with_clock(Intercepted(connection.clone()), clock.clone())
+        };
+        Self { stores: connections.iter().map(handle).collect(), connections }
     }
 
     fn acquire(&self) -> LeaseBuilder {
         Lease::acquire_quorum(&self.stores, job())
     }
 
-    fn cut(&self, stores: &[usize]) {
+    fn disconnect(&self, stores: &[usize]) {
         for store in stores {
-            self.wires[*store].cut();
+            self.connections[*store].disconnect();
         }
     }
 
-    fn mend(&self, stores: &[usize]) {
+    fn reconnect(&self, stores: &[usize]) {
         for store in stores {
-            self.wires[*store].mend();
+            self.connections[*store].reconnect();
         }
     }
 }
@@ -60,10 +61,10 @@ async fn tokens(memories: &[MemoryStore]) -> Vec<Option<i64>> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn two_stores_of_five_may_be_down_and_not_three() {
+async fn a_lease_survives_two_of_five_stores_failing_but_not_three() {
     let (_, a, b) = two_clients();
-    a.cut(&[1, 3]);
-    b.cut(&[1, 3]);
+    a.disconnect(&[1, 3]);
+    b.disconnect(&[1, 3]);
     let began = Instant::now();
     let lease = a.acquire().await.unwrap();
     assert!(began.elapsed() < seconds(1), "{:?}", began.elapsed());
@@ -73,14 +74,14 @@ async fn two_stores_of_five_may_be_down_and_not_three() {
     assert!(lease.remaining() > seconds(18), "{lease:?}");
     lease.release().await.unwrap();
     let lease = b.acquire().wait(seconds(5)).await.unwrap();
-    b.cut(&[0]);
+    b.disconnect(&[0]);
     timeout(TTL, lease.lost()).await.unwrap();
     let error = b.acquire().no_wait().await.unwrap_err();
     assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_store_that_is_emptied_is_asked_again_and_the_lease_goes_on() {
+async fn renewal_restores_the_lease_in_a_store_that_lost_it() {
     let (memories, a, b) = two_clients();
     let lease = a.acquire().await.unwrap();
     for memory in &memories {
@@ -92,21 +93,22 @@ async fn a_store_that_is_emptied_is_asked_again_and_the_lease_goes_on() {
     }
 }
 
-/// go-redsync/redsync#186: three of five stores are held, one of them forgets, and a rival gets three.
+/// go-redsync/redsync#186: one of the holder's three stores loses its data, so a rival gains a
+/// majority.
 #[tokio::test(start_paused = true)]
-async fn the_stores_that_are_missing_are_asked_again_and_tokens_differ() {
+async fn data_loss_in_a_bare_majority_is_covered_by_renewal_or_fencing() {
     for is_quick in [false, true] {
         let (memories, a, b) = two_clients();
-        a.cut(&[3, 4]);
+        a.disconnect(&[3, 4]);
         let old = a.acquire().await.unwrap();
-        a.mend(&[3, 4]);
+        a.reconnect(&[3, 4]);
         if !is_quick {
             sleep(seconds(11)).await;
         }
         memories[2].tamper_lease(&job(), None);
         let new = b.acquire().wait(seconds(1)).await;
         if is_quick {
-            // Nothing can prevent it. The token keeps the two apart.
+            // Before the next renewal two holders are unavoidable, but their tokens differ.
             let new = new.unwrap();
             assert!(new.fencing_token() > old.fencing_token());
             timeout(seconds(11), old.lost()).await.unwrap();
@@ -117,7 +119,7 @@ async fn the_stores_that_are_missing_are_asked_again_and_tokens_differ() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rivals_that_split_the_stores_come_to_an_end() {
+async fn racing_clients_always_produce_one_holder() {
     let (memories, a, b) = two_clients();
     let mut last = 0;
     for _ in 0..50 {
@@ -135,11 +137,11 @@ async fn rivals_that_split_the_stores_come_to_an_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_lease_of_a_dead_holder_is_taken_over_in_most_stores() {
+async fn a_dead_holders_lease_is_taken_over_by_majority() {
     let (memories, a, b) = two_clients();
     let old = a.acquire().await.unwrap();
-    a.cut(&[0, 1, 2, 3, 4]);
-    // What an attempt has left behind that got two stores.
+    a.disconnect(&[0, 1, 2, 3, 4]);
+    // The leftover of a third client's failed attempt.
     let left = LeaseRow {
         fencing_token: old.fencing_token() + 1,
         node: uuid::Uuid::new_v4(),
@@ -155,7 +157,7 @@ async fn the_lease_of_a_dead_holder_is_taken_over_in_most_stores() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_quorum_needs_stores_that_are_not_the_same() {
+async fn a_quorum_requires_distinct_stores() {
     let (_, a, _) = two_clients();
     let twice = [a.stores[0].clone(), a.stores[1].clone(), a.stores[0].clone()];
     for stores in [&[][..], &twice] {
@@ -165,27 +167,27 @@ async fn a_quorum_needs_stores_that_are_not_the_same() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn stores_that_are_needed_may_take_longer_than_a_second() {
+async fn the_straggler_timeout_does_not_apply_before_a_majority_responds() {
     let (_, a, _) = two_clients();
-    let way = Duration::from_millis(1200);
-    a.wires.iter().for_each(|wire| wire.delay(way));
+    let latency = Duration::from_millis(1200);
+    a.connections.iter().for_each(|connection| connection.delay(latency));
     let began = Instant::now();
     let lease = timeout(seconds(10), a.acquire()).await.unwrap().unwrap();
-    // A look comes first. L2: the time counts from before the write.
-    assert!(is_about(began.elapsed() + lease.remaining(), TTL + way), "{lease:?}");
+    // One read precedes the write. L2: the TTL starts when the write is sent.
+    assert!(is_about(began.elapsed() + lease.remaining(), TTL + latency), "{lease:?}");
     sleep(seconds(300)).await;
     assert!(lease.remaining() > seconds(15), "{lease:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_too_few_stores_have_granted_is_given_back_though_the_others_are_silent() {
+async fn a_minority_grant_is_released_while_other_stores_are_unreachable() {
     let (memories, a, _) = two_clients();
-    a.wires.iter().for_each(|wire| wire.delay(Duration::from_millis(100)));
-    let cut = async {
+    a.connections.iter().for_each(|connection| connection.delay(Duration::from_millis(100)));
+    let disconnect = async {
         sleep(Duration::from_millis(150)).await;
-        a.cut(&[2, 3, 4]);
+        a.disconnect(&[2, 3, 4]);
     };
-    let (refused, ()) = tokio::join!(a.acquire().no_wait(), cut);
+    let (refused, ()) = tokio::join!(a.acquire().no_wait(), disconnect);
     assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
     sleep(seconds(1)).await;
     assert_eq!(tokens(&memories).await, [None; 5]);

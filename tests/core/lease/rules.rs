@@ -1,4 +1,5 @@
-//! The rules L1 to L10: each test fails if its rule is not kept. L4, L6, L8 and L9 have more beside their code.
+//! Rules L1 to L10. Each test fails if its rule is broken; L4, L6, L8 and L9 also have tests next
+//! to their code.
 
 use std::time::Duration;
 
@@ -8,19 +9,19 @@ use test_support::assert_distinct;
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
-use super::wire::Fault;
+use super::connection::Fault;
 use super::{Machine, TTL, is_about, job, row, seconds};
 
-/// What a holder wrote that has gone, with a ttl of 30 s.
+/// Returns the row left by a crashed holder with a 30-second TTL.
 fn abandoned(fencing_token: i64) -> LeaseRow {
-    let (node, renewal, holder) = (Uuid::new_v4(), Uuid::nil(), "a dead one".to_owned());
+    let (node, renewal, holder) = (Uuid::new_v4(), Uuid::nil(), "crashed holder".to_owned());
     LeaseRow { fencing_token, node, renewal, ttl_ms: 30_000, holder }
 }
 
 #[tokio::test(start_paused = true)]
 async fn l1_every_grant_raises_the_token() {
     let (_, a, b) = Machine::two();
-    // B's clock is behind: it can't be what raises the token.
+    // Set B's clock back, so that the clock alone cannot increase the token.
     b.clock.set_time_of_day(seconds(1_780_000_000));
     let mut last = 0;
     for holder in [&a, &b, &a, &a, &b] {
@@ -30,43 +31,43 @@ async fn l1_every_grant_raises_the_token() {
         lease.release().await.unwrap();
     }
     let old = a.hold().await;
-    a.wire.cut();
+    a.connection.disconnect();
     let taken = b.acquire().await.unwrap();
-    assert!(taken.fencing_token() > old.fencing_token(), "a take-over too");
+    assert!(taken.fencing_token() > old.fencing_token(), "a takeover also increases the token");
 }
 
 #[tokio::test(start_paused = true)]
-async fn l2_the_holders_time_counts_from_the_sending() {
+async fn l2_the_ttl_starts_when_the_write_is_sent() {
     let (_, a, _) = Machine::two();
-    a.wire.next([Fault::SlowAnswer(seconds(4))]);
+    a.connection.next([Fault::SlowResponse(seconds(4))]);
     let lease = a.hold().await;
     assert!(is_about(lease.remaining(), seconds(26)), "{lease:?}");
-    a.wire.next([Fault::SlowAnswer(seconds(2))]);
+    a.connection.next([Fault::SlowResponse(seconds(2))]);
     sleep(seconds(9)).await;
     assert!(is_about(lease.remaining(), seconds(27)), "renewed 3 s ago: {lease:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn l3_a_renewal_without_an_answer_leaves_the_old_deadline() {
+async fn l3_an_unacknowledged_renewal_keeps_the_old_deadline() {
     let (_, a, _) = Machine::two();
     let (lease, began) = (a.hold().await, Instant::now());
-    a.wire.next(vec![Fault::RequestLost; 10_000]);
+    a.connection.next(vec![Fault::RequestLost; 10_000]);
     sleep(seconds(20)).await;
     assert!(is_about(lease.remaining(), seconds(10)), "{lease:?}");
     lease.lost().await;
     assert!(is_about(began.elapsed(), TTL), "{:?}", began.elapsed());
-    assert!(a.wire.sent().len() > 20, "it has gone on trying");
+    assert!(a.connection.sent().len() > 20, "renewals are retried until expiry");
     let error = lease.release().await.unwrap_err();
     assert!(matches!(error, Error::LeaseLost { cause: LeaseLoss::Expired, .. }), "{error}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn l4_a_rival_watches_from_when_its_first_look_was_answered() {
+async fn l4_a_contender_waits_from_the_response_to_its_first_read() {
     let (memory, _, b) = Machine::two();
-    b.wire.delay_looks(seconds(5));
+    b.connection.delay_peeks(seconds(5));
     let began = Instant::now();
     let placing = async {
-        // The look is under way when the holder writes, and dies.
+        // The holder writes and crashes while the read is in flight.
         sleep(seconds(4)).await;
         memory.tamper_lease(&job(), Some(abandoned(1)));
     };
@@ -81,7 +82,7 @@ async fn l5_a_renewal_in_the_last_moment_keeps_the_lease() {
     let held = abandoned(1);
     memory.tamper_lease(&job(), Some(held.clone()));
     let (fencing_token, node, renewal) = (held.fencing_token, held.node, Uuid::now_v7());
-    b.wire.next([Fault::After(LeaseChange::Renew { fencing_token, node, renewal })]);
+    b.connection.next([Fault::After(LeaseChange::Renew { fencing_token, node, renewal })]);
     let waiting = timeout(seconds(40), b.acquire()).await;
     assert!(waiting.is_err(), "B takes over though A has just renewed");
     assert_eq!(row(&memory).await, Some(LeaseRow { renewal, ..held }));
@@ -91,10 +92,10 @@ async fn l5_a_renewal_in_the_last_moment_keeps_the_lease() {
 async fn l6_no_renewal_is_ever_written_twice() {
     let (_, a, _) = Machine::two();
     let lease = a.hold().await;
-    a.wire.next([Fault::AnswerLost, Fault::None, Fault::Refused, Fault::RequestLost]);
+    a.connection.next([Fault::ResponseLost, Fault::None, Fault::Refused, Fault::RequestLost]);
     sleep(seconds(60)).await;
     assert!(!lease.remaining().is_zero());
-    let renewals: Vec<_> = a.wire.sent().iter().map(written).collect();
+    let renewals: Vec<_> = a.connection.sent().iter().map(written).collect();
     assert!(renewals.len() >= 8, "{}", renewals.len());
     assert_distinct(renewals);
 }
@@ -112,7 +113,7 @@ async fn l7_a_renewal_changes_nothing_else_and_a_late_one_does_not_undo_a_releas
     let (memory, a, b) = Machine::two();
     let lease = a.hold().await;
     let granted = row(&memory).await.unwrap();
-    a.wire.next([Fault::None, Fault::Late(seconds(3)), Fault::None]);
+    a.connection.next([Fault::None, Fault::Late(seconds(3)), Fault::None]);
     sleep(seconds(21)).await;
     let renewed = row(&memory).await.unwrap();
     assert_ne!(renewed.renewal, granted.renewal);
@@ -121,18 +122,18 @@ async fn l7_a_renewal_changes_nothing_else_and_a_late_one_does_not_undo_a_releas
     let freed = row(&memory).await.unwrap();
     assert!(freed.is_free() && freed.fencing_token > renewed.fencing_token);
     sleep(seconds(5)).await;
-    assert_eq!(row(&memory).await, Some(freed), "the late renewal");
+    assert_eq!(row(&memory).await, Some(freed), "the delayed renewal has no effect");
     drop(b.hold().await);
 }
 
 #[tokio::test(start_paused = true)]
-async fn l8_a_row_that_is_lost_or_restored_brings_no_token_back() {
+async fn l8_a_lost_or_restored_row_does_not_reissue_a_token() {
     let (memory, a, b) = Machine::two();
     let first = a.hold().await;
     let backup = row(&memory).await;
     let mut last = first.fencing_token();
     for accident in [None, backup.clone(), None] {
-        // So that the token is not raised by the time that has passed.
+        // Advance the clock only just enough to pass the previous tokens.
         sleep(Duration::from_millis(2)).await;
         memory.tamper_lease(&job(), accident.map(|row| LeaseRow { ttl_ms: 0, ..row }));
         let lease = b.acquire().await.unwrap();
@@ -149,9 +150,9 @@ async fn l9_a_holder_that_wakes_up_is_refused() {
     let orders = Fence::new(vec![]);
     let old = a.hold().await;
     orders.enter(old.fencing_token()).unwrap().push("old");
-    a.wire.cut();
+    a.connection.disconnect();
     let new = b.acquire().await.unwrap();
-    // The new holder has entered before it reads, so the old one changes nothing behind its back.
+    // The new holder enters before reading, so the old holder cannot invalidate what it read.
     let seen = orders.enter(new.fencing_token()).unwrap().clone();
     let refused = orders.enter(old.fencing_token()).unwrap_err();
     assert_eq!(
@@ -163,32 +164,32 @@ async fn l9_a_holder_that_wakes_up_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn l10_two_clocks_a_twelfth_apart_give_one_holder() {
+async fn l10_clock_drift_of_one_twelfth_does_not_create_a_second_holder() {
     for (holders, rivals) in [(11.0 / 12.0, 1.0), (1.0, 13.0 / 12.0), (0.96, 1.04)] {
         let (_, a, b) = Machine::two();
         a.clock.set_rate(holders);
         b.clock.set_rate(rivals);
         let old = a.hold().await;
-        a.wire.cut();
+        a.connection.disconnect();
         let taken = b.acquire().await.unwrap();
-        assert!(old.remaining().is_zero(), "A counts on {:?} more: {taken:?}", old.remaining());
+        assert!(old.remaining().is_zero(), "A still has {:?} left: {taken:?}", old.remaining());
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn s1_s3_a_grant_without_an_answer_is_recognised_in_the_row() {
+async fn s1_s3_an_unacknowledged_grant_is_confirmed_by_reading() {
     let (memory, a, _) = Machine::two();
-    a.wire.next([Fault::AnswerLost]);
+    a.connection.next([Fault::ResponseLost]);
     let lease = a.hold().await;
-    assert_eq!(a.wire.sent().len(), 1, "one write");
+    assert_eq!(a.connection.sent().len(), 1, "one write");
     assert_eq!(row(&memory).await.unwrap().fencing_token, lease.fencing_token());
 }
 
 #[tokio::test(start_paused = true)]
-async fn s7_a_grant_that_the_row_does_not_show_is_none() {
+async fn s7_a_shadowed_grant_is_refused() {
     let (memory, a, _) = Machine::two();
     memory.tamper_lease(&job(), Some(LeaseRow { ttl_ms: 0, ..abandoned(i64::MAX / 2) }));
-    a.wire.next([Fault::Shadowed]);
+    a.connection.next([Fault::Shadowed]);
     let error = a.acquire().no_wait().await.unwrap_err();
     assert!(matches!(error, Error::Refused { .. }), "{error:?}");
     assert!(std::error::Error::source(&error).unwrap().to_string().contains("does not show"));
@@ -201,7 +202,7 @@ async fn a_lease_that_an_operator_breaks_is_lost_at_its_next_renewal() {
     let catalog = Catalog::new(&b.store);
     let broken = catalog.break_lease("job").await.unwrap().unwrap();
     assert_eq!((broken.fencing_token, broken.ttl), (lease.fencing_token(), Some(TTL)));
-    assert_eq!(catalog.break_lease("job").await.unwrap(), None, "nobody holds it");
+    assert_eq!(catalog.break_lease("job").await.unwrap(), None, "the lease is already free");
     assert_eq!(catalog.lease("job").await.unwrap().unwrap().ttl, None);
     drop(b.hold().await);
     lease.lost().await;

@@ -1,4 +1,4 @@
-//! Waiting for a lease, and what it costs.
+//! Wait policies, and the load that waiting puts on the store.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -10,23 +10,23 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Machine, TTL, is_about, job, row, seconds};
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_costs_what_the_design_says() {
+async fn request_counts_match_the_design() {
     let (_, a, b) = Machine::two();
     let lease = a.hold().await;
-    assert_eq!(a.wire.counts(), (1, 1, 1), "a write, a look and the read that confirms");
+    assert_eq!(a.connection.counts(), (1, 1, 1), "one write, one peek and one confirming read");
     let waiting = timeout(seconds(600), b.acquire()).await;
     assert!(waiting.is_err());
-    let (writes, looks, reads) = b.wire.counts();
+    let (writes, peeks, reads) = b.connection.counts();
     assert!(writes == 0 && reads <= 61, "{reads} linearizable reads: one for each renewal");
-    assert!((500..800).contains(&looks), "{looks} looks in 10 minutes");
-    let (writes, ..) = a.wire.counts();
+    assert!((500..800).contains(&peeks), "{peeks} peeks in 10 minutes");
+    let (writes, ..) = a.connection.counts();
     assert!((59..=61).contains(&(writes - 1)), "{writes} writes in 10 minutes");
     lease.release().await.unwrap();
-    assert_eq!(a.wire.counts(), (writes + 1, 1, 1));
+    assert_eq!(a.connection.counts(), (writes + 1, 1, 1));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_caller_that_does_not_wait_hears_at_once_who_has_it() {
+async fn no_wait_reports_the_holder_immediately() {
     let (_, a, b) = Machine::two();
     let _lease = a.acquire().holder("web-3").await.unwrap();
     for _ in 0..40 {
@@ -39,7 +39,7 @@ async fn a_caller_that_does_not_wait_hears_at_once_who_has_it() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_bounded_wait_ends_with_the_lease_or_in_time() {
+async fn a_bounded_wait_acquires_the_lease_or_times_out() {
     let (_, a, b) = Machine::two();
     let lease = a.hold().await;
     let began = Instant::now();
@@ -56,10 +56,10 @@ async fn a_bounded_wait_ends_with_the_lease_or_in_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn short_calls_through_one_handle_add_up() {
+async fn short_waits_on_one_handle_accumulate_toward_a_takeover() {
     let (_, a, b) = Machine::two();
     let _lease = a.hold().await;
-    a.wire.cut();
+    a.connection.disconnect();
     let began = Instant::now();
     loop {
         match b.acquire().wait(Duration::from_millis(1)).await {
@@ -72,19 +72,19 @@ async fn short_calls_through_one_handle_add_up() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_replica_that_lags_holds_nobody_up() {
+async fn a_lagging_replica_does_not_delay_acquisition() {
     let (memory, a, b) = Machine::two();
     let _lease = a.hold().await;
     let old = row(&memory).await;
     sleep(seconds(10)).await;
-    a.wire.cut();
+    a.connection.disconnect();
     let began = Instant::now();
-    // Every other look shows the renewal before the last.
+    // Every other peek returns the previous renewal.
     let lagging = async {
         loop {
-            b.wire.show(old.clone());
+            b.connection.set_stale_row(old.clone());
             sleep(seconds(1)).await;
-            b.wire.show(None);
+            b.connection.set_stale_row(None);
             sleep(seconds(1)).await;
         }
     };
@@ -92,17 +92,17 @@ async fn a_replica_that_lags_holds_nobody_up() {
         tokio::select! { lease = b.acquire() => lease.unwrap(), () = lagging => unreachable!() }
     });
     assert!(taken.await.is_ok(), "no take-over within {:?}", began.elapsed());
-    // Nor does one that knows nothing of the release.
+    // A replica that missed a release must not block acquisition either.
     let (_, c, d) = Machine::two();
     let lease = c.hold().await;
-    let held = row(&c.wire.memory).await;
+    let held = row(&c.connection.memory).await;
     lease.release().await.unwrap();
-    d.wire.show(held);
+    d.connection.set_stale_row(held);
     drop(d.hold().await);
 }
 
 #[tokio::test(start_paused = true)]
-async fn work_is_done_under_the_lease_and_dropped_with_it() {
+async fn run_releases_after_the_work_and_cancels_it_on_loss() {
     let (memory, a, b) = Machine::two();
     let done = a
         .hold()
@@ -119,7 +119,7 @@ async fn work_is_done_under_the_lease_and_dropped_with_it() {
     let has_ended = Arc::new(AtomicBool::new(false));
     let flag = has_ended.clone();
     let lease = b.hold().await;
-    b.wire.cut();
+    b.connection.disconnect();
     let began = Instant::now();
     let work = async move {
         sleep(seconds(100)).await;
@@ -129,11 +129,11 @@ async fn work_is_done_under_the_lease_and_dropped_with_it() {
     assert!(matches!(error, Error::LeaseLost { cause: LeaseLoss::Expired, .. }), "{error:?}");
     assert!(began.elapsed() < seconds(40), "{:?}", began.elapsed());
     sleep(seconds(100)).await;
-    assert!(!has_ended.load(Ordering::SeqCst), "the work goes on without the lease");
+    assert!(!has_ended.load(Ordering::SeqCst), "the work outlived the lease");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_is_dropped_is_free_at_once() {
+async fn dropping_a_lease_frees_it_immediately() {
     let (_, a, b) = Machine::two();
     drop(a.hold().await);
     tokio::task::yield_now().await;
@@ -141,9 +141,9 @@ async fn a_lease_that_is_dropped_is_free_at_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s13_a_store_that_does_not_answer_is_waited_for_as_long_as_the_caller_says() {
+async fn s13_the_wait_policy_applies_to_an_unresponsive_store() {
     let (_, a, _) = Machine::two();
-    a.wire.cut();
+    a.connection.disconnect();
     let began = Instant::now();
     let error = a.acquire().no_wait().await.unwrap_err();
     assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
@@ -153,14 +153,14 @@ async fn s13_a_store_that_does_not_answer_is_waited_for_as_long_as_the_caller_sa
     assert_eq!(began.elapsed(), seconds(13));
     let back = async {
         sleep(seconds(300)).await;
-        a.wire.mend();
+        a.connection.reconnect();
     };
     let (lease, ()) = tokio::join!(a.acquire(), back);
     assert_eq!(lease.unwrap().name(), &job());
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_can_not_be_is_refused_before_anything_is_sent() {
+async fn invalid_options_are_rejected_before_any_request() {
     let (_, a, _) = Machine::two();
     let refused = [
         a.acquire().ttl(Duration::from_millis(2999)).await,
@@ -173,10 +173,10 @@ async fn what_can_not_be_is_refused_before_anything_is_sent() {
     ];
     for refused in refused {
         let error = refused.unwrap_err();
-        let fits = matches!(error, Error::InvalidOption(_) | Error::InvalidName(_));
-        assert!(fits, "{error:?}");
+        let is_expected = matches!(error, Error::InvalidOption(_) | Error::InvalidName(_));
+        assert!(is_expected, "{error:?}");
     }
-    assert_eq!(a.wire.counts(), (0, 0, 0));
+    assert_eq!(a.connection.counts(), (0, 0, 0));
     let shortest = a.acquire().ttl(seconds(3)).await.unwrap();
     assert!(shortest.remaining() <= seconds(3));
     assert!(TTL > shortest.remaining());

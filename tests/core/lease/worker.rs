@@ -1,4 +1,4 @@
-//! Numbers for generators that need one each.
+//! Worker ID pools.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -10,7 +10,7 @@ use tokio::time::{Instant, sleep, timeout};
 use super::{Machine, TTL, seconds};
 
 #[tokio::test(start_paused = true)]
-async fn every_worker_has_a_number_of_its_own_until_there_is_none_left() {
+async fn workers_get_distinct_numbers_until_the_pool_is_exhausted() {
     let (_, a, b) = Machine::two();
     let mut workers = Vec::new();
     for turn in 0..16 {
@@ -33,9 +33,9 @@ async fn every_worker_has_a_number_of_its_own_until_there_is_none_left() {
     assert!(began.elapsed() < seconds(8), "{:?}", began.elapsed());
 }
 
-/// The ids of the last holder may lie in this machine's future.
+/// The last holder may have generated IDs with timestamps in this machine's future.
 #[tokio::test(start_paused = true)]
-async fn a_number_is_given_only_when_this_clock_has_passed_its_last_holder() {
+async fn a_number_is_reused_only_after_the_clock_passes_its_last_holder() {
     for crashes in [false, true] {
         let (_, a, b) = Machine::two();
         a.clock.set_time_of_day(seconds(1_800_000_100));
@@ -43,7 +43,7 @@ async fn a_number_is_given_only_when_this_clock_has_passed_its_last_holder() {
         let began = Instant::now();
         let worker = WorkerId::acquire(&a.store, "api", 1).await.unwrap();
         if crashes {
-            a.wire.cut();
+            a.connection.disconnect();
         } else {
             worker.into_lease().release().await.unwrap();
         }
@@ -56,25 +56,25 @@ async fn a_number_is_given_only_when_this_clock_has_passed_its_last_holder() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pool_has_a_size_and_names_that_fit() {
+async fn invalid_pool_sizes_and_names_are_rejected() {
     let (_, a, _) = Machine::two();
     for (pool, count) in [("api", 0), ("api", 65_537), ("", 1), (&"x".repeat(253), 100)] {
         let error = WorkerId::acquire(&a.store, pool, count).await.unwrap_err();
-        let fits = matches!(error, Error::InvalidOption(_) | Error::InvalidName(_));
-        assert!(fits, "{error:?}");
+        let is_expected = matches!(error, Error::InvalidOption(_) | Error::InvalidName(_));
+        assert!(is_expected, "{error:?}");
     }
-    assert_eq!(a.wire.counts(), (0, 0, 0));
+    assert_eq!(a.connection.counts(), (0, 0, 0));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_caller_that_does_not_wait_is_not_held_up_by_a_clock_that_is_a_day_ahead() {
+async fn no_wait_fails_promptly_if_the_last_holders_clock_is_a_day_ahead() {
     for crashes in [false, true] {
         let (_, a, b) = Machine::two();
         let day = seconds(24 * 3600);
         a.clock.set_time_of_day(a.clock.time_of_day() + day);
         let worker = WorkerId::acquire(&a.store, "api", 1).holder("web-3").await.unwrap();
         if crashes {
-            a.wire.cut();
+            a.connection.disconnect();
         } else {
             worker.into_lease().release().await.unwrap();
         }
@@ -83,15 +83,15 @@ async fn a_caller_that_does_not_wait_is_not_held_up_by_a_clock_that_is_a_day_ahe
         assert!(matches!(error, Error::Held { .. }), "{error:?}");
         assert!(error.to_string().contains("web-3, whose clock is ahead"), "{error}");
         assert!(began.elapsed() <= TTL + TTL / 10 + seconds(1), "{:?}", began.elapsed());
-        // Another number is as good.
+        // Other numbers in the pool remain available.
         let worker = WorkerId::acquire(&b.store, "api", 2).no_wait().await.unwrap();
         assert_eq!(worker.number(), 1);
     }
 }
 
-/// Clocks that are set by NTP are milliseconds apart.
+/// Small skew is normal even with NTP, and must not cause a refusal.
 #[tokio::test(start_paused = true)]
-async fn a_clock_that_is_a_little_ahead_is_waited_for() {
+async fn no_wait_waits_out_small_clock_skew() {
     let (_, a, b) = Machine::two();
     a.clock.set_time_of_day(a.clock.time_of_day() + seconds(2));
     WorkerId::acquire(&a.store, "api", 1).await.unwrap().into_lease().release().await.unwrap();
@@ -100,9 +100,9 @@ async fn a_clock_that_is_a_little_ahead_is_waited_for() {
     assert!(began.elapsed() >= seconds(2) && began.elapsed() < seconds(4));
 }
 
-/// A generator stands still when its clock is set back, so somebody restarts it.
+/// A Snowflake generator stalls when its clock is set back, so a restart is likely to follow.
 #[tokio::test(start_paused = true)]
-async fn a_number_is_not_given_again_for_the_time_before_its_holders_clock_was_set_back() {
+async fn a_number_is_not_reused_for_times_seen_before_a_clock_rollback() {
     for crashes in [false, true] {
         let (_, a, b) = Machine::two();
         let now = a.clock.time_of_day();
@@ -113,20 +113,20 @@ async fn a_number_is_not_given_again_for_the_time_before_its_holders_clock_was_s
         a.clock.set_time_of_day(b.clock.time_of_day());
         if crashes {
             sleep(TTL).await;
-            a.wire.cut();
+            a.connection.disconnect();
         } else {
             worker.into_lease().release().await.unwrap();
         }
         let next = timeout(seconds(2000), WorkerId::acquire(&b.store, "api", 1)).await;
         assert_eq!(next.unwrap().unwrap().number(), 0);
-        assert!(b.clock.time_of_day() > latest, "its ids may hold {latest:?}");
+        assert!(b.clock.time_of_day() > latest, "earlier IDs may embed {latest:?}");
         assert!(b.clock.time_of_day() < latest + 3 * TTL, "{:?}", b.clock.time_of_day());
     }
 }
 
-/// The holder goes on until it notices.
+/// The holder keeps working until it notices that its lease was broken.
 #[tokio::test(start_paused = true)]
-async fn a_number_whose_lease_was_broken_is_given_when_its_holder_has_stopped() {
+async fn a_broken_leases_number_is_reused_only_after_its_holder_stops() {
     let (_, a, b) = Machine::two();
     let worker = WorkerId::acquire(&a.store, "api", 1).await.unwrap();
     assert!(Catalog::new(&b.store).break_lease("api/0").await.unwrap().is_some());

@@ -24,7 +24,7 @@ pub enum Fault {
     /// The swap runs normally.
     None,
     /// The swap is applied, but its outcome is reported as unknown.
-    AnswerLost,
+    ResponseLost,
     /// The swap is not applied, and its outcome is reported as unknown.
     RequestLost,
     /// The outcome is reported as unknown, and the swap is applied two calls later, after the
@@ -111,14 +111,14 @@ impl FaultyStore {
     }
 
     /// Waits until every queued fault has been injected.
-    pub async fn met_all_faults(&self) {
+    pub async fn wait_for_faults(&self) {
         while !self.script().swaps.is_empty() {
             sleep(Duration::from_millis(1)).await;
         }
     }
 
     /// Makes peeks return `timestamp`, regardless of the stored row.
-    pub fn show_at_peeks(&self, timestamp: LamportTimestamp) {
+    pub fn set_peek_result(&self, timestamp: LamportTimestamp) {
         self.script().peek = Some(timestamp);
     }
 
@@ -279,7 +279,7 @@ impl Interceptor for FaultyStore {
         let apply = || self.memory.swap(name, row, change, deadline);
         match fault {
             Fault::None => apply().await,
-            Fault::AnswerLost => apply().await.and(injected(StoreErrorKind::Unknown)),
+            Fault::ResponseLost => apply().await.and(injected(StoreErrorKind::Unknown)),
             Fault::RequestLost => injected(StoreErrorKind::Unknown),
             Fault::Late => {
                 self.script().late = Some((1, name.clone(), *row, change));

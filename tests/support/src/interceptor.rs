@@ -1,7 +1,5 @@
 //! A wrapper that overrides some operations of a [`Store`] and forwards the rest.
 
-#![expect(clippy::elidable_lifetime_names, reason = "all operations share one signature template")]
-
 use lamport_seq::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Records, Row, Store, StoreError,
     StoreFuture, Swapped,
@@ -25,6 +23,7 @@ macro_rules! operations {
         /// Operations are forwarded to [`inner`](Self::inner) by default. The optional
         /// capabilities (`peek`, `create_at_once` and `records`) are off by default, because they
         /// would bypass the overridden reads and writes.
+        #[allow(clippy::elidable_lifetime_names, reason = "operations share one template")]
         pub trait Interceptor: Send + Sync + 'static {
             /// Returns the store that receives forwarded operations.
             fn inner(&self) -> &dyn Store;
@@ -70,6 +69,7 @@ macro_rules! operations {
             )*
         }
 
+        #[allow(clippy::elidable_lifetime_names, reason = "operations share one template")]
         impl<I: Interceptor> Store for Intercepted<I> {
             fn location(&self) -> String {
                 self.0.location()

@@ -23,32 +23,23 @@ use tracing_subscriber::fmt::format::FmtSpan;
 
 pub use self::interceptor::{Intercepted, Interceptor, StoreResult};
 
-/// The program of an example.
+/// Returns the path of a compiled example.
 ///
 /// # Panics
 ///
-/// If it is not compiled yet.
+/// Panics if the example is missing. `cargo test` builds examples unless a target is selected.
 pub fn example(name: &str) -> PathBuf {
-    program(&format!("examples/{name}"), "cargo build --examples")
+    let test = std::env::current_exe().unwrap();
+    let example = test.parent().unwrap().with_file_name("examples").join(name);
+    assert!(example.exists(), "example `{name}` is missing; run `cargo build --examples`");
+    example
 }
 
-/// Beside the folder of this test's own program: `cargo test` builds all of them there.
-fn program(path: &str, build: &str) -> PathBuf {
-    let tests = std::env::current_exe().unwrap();
-    let program = tests.parent().unwrap().with_file_name(path);
-    assert!(program.exists(), "build it first: {build}");
-    program
-}
-
-/// What an example prints, run in an empty folder.
-///
-/// # Panics
-///
-/// If the example is not compiled yet, or fails.
+/// Runs an example in an empty directory, asserts that it succeeds, and returns its output.
 pub fn run_example(name: &str, environment: &[(&str, &str)]) -> String {
-    let folder = tempfile::tempdir().unwrap();
+    let directory = tempfile::tempdir().unwrap();
     let output = Command::new(example(name))
-        .current_dir(&folder)
+        .current_dir(&directory)
         .env_remove("LSEQ_STORE")
         .envs(environment.iter().copied())
         .output()

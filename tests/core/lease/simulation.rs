@@ -1,11 +1,11 @@
-//! A few of the simulated worlds with a lease; `cargo run -p lamport-seq-simulate -- --leases` runs thousands.
+//! A sample of lease simulations. `cargo run -p lamport-seq-simulate -- --leases` runs thousands.
 
 use std::collections::BTreeMap;
 
 use lamport_seq::testing::simulation::leases::run;
 
 #[test]
-fn simulated_worlds_with_a_lease_are_clean() {
+fn lease_simulations_find_no_violations() {
     let mut happened: BTreeMap<&str, u64> = BTreeMap::new();
     for seed in 0..100 {
         let run = run(seed);
@@ -27,6 +27,6 @@ fn simulated_worlds_with_a_lease_are_clean() {
 }
 
 #[test]
-fn the_same_seed_gives_the_same_world_with_a_lease() {
+fn lease_simulations_are_deterministic() {
     assert_eq!(run(7).happened, run(7).happened);
 }

@@ -1,4 +1,4 @@
-//! One reservation in flight, whatever happens to it: S11 and S13.
+//! The single in-flight reservation under panics, cancellation and outages (S11 and S13).
 
 use std::time::Duration;
 
@@ -26,13 +26,13 @@ async fn s11_a_panic_in_a_refill_does_not_stop_the_next() {
     assert_eq!(sequence.reserve(3).await.unwrap().first(), 11);
 }
 
-/// A runtime with a clock of its own, which goes on when there is nothing else to do.
+/// Returns a runtime with its own virtual clock, which advances whenever the runtime is idle.
 pub(crate) fn paused() -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap()
 }
 
 #[test]
-fn s11_a_runtime_that_goes_away_in_a_refill_does_not_stop_the_next() {
+fn s11_runtime_shutdown_during_a_refill_does_not_block_the_next() {
     let store = FaultyStore::new();
     let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let first = runtime();
@@ -41,7 +41,7 @@ fn s11_a_runtime_that_goes_away_in_a_refill_does_not_stop_the_next() {
     first.block_on(async {
         tokio::select! {
             id = sequence.next_id() => panic!("the refill hangs: {id:?}"),
-            () = store.met_all_faults() => {}
+            () = store.wait_for_faults() => {}
         }
     });
     assert!(matches!(sequence.state(), State::Refilling));
@@ -49,17 +49,17 @@ fn s11_a_runtime_that_goes_away_in_a_refill_does_not_stop_the_next() {
     assert_eq!(runtime().block_on(sequence.next_id()).unwrap(), 1);
 }
 
-/// A runtime that is still there but is not driven any more: its refill is given up once it is overdue.
+/// The runtime still exists but is no longer polled.
 #[test]
-fn s11_a_runtime_that_stands_still_does_not_stop_the_next_for_ever() {
+fn s11_a_refill_on_a_stalled_runtime_is_abandoned_when_overdue() {
     let store = FaultyStore::new();
     let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    let still = runtime();
+    let stalled = runtime();
     let handle = store.handle();
-    let sequence =
-        still.block_on(async { tens(&handle).timeout(Duration::from_millis(200)).await.unwrap() });
+    let sequence = stalled
+        .block_on(async { tens(&handle).timeout(Duration::from_millis(200)).await.unwrap() });
     store.next_swaps([Fault::Hang]);
-    let timed_out = still.block_on(sequence.next_id()).unwrap_err();
+    let timed_out = stalled.block_on(sequence.next_id()).unwrap_err();
     assert!(timed_out.is_retryable(), "{timed_out:?}");
     let other = runtime();
     let began = Instant::now();
@@ -71,14 +71,14 @@ fn s11_a_runtime_that_stands_still_does_not_stop_the_next_for_ever() {
         assert!(began.elapsed() < Duration::from_secs(10));
     };
     assert_eq!(id, 1);
-    drop(still);
+    drop(stalled);
 }
 
-/// One that stands in line there is passed over when its deadline is past.
+/// A queued request is skipped once its deadline has passed.
 #[test]
-fn s11_a_range_does_not_wait_for_one_whose_runtime_stands_still() {
+fn s11_a_queued_range_on_a_stalled_runtime_does_not_block_others() {
     let store = FaultyStore::new();
-    let (still, other) = (paused(), paused());
+    let (stalled, other) = (paused(), paused());
     let sequence = other.block_on(async { tens(&store.handle()).await.unwrap() });
     store.delay_swaps(2500);
     let (refill, moment) = (sequence.clone(), Duration::from_millis(50));
@@ -87,27 +87,29 @@ fn s11_a_range_does_not_wait_for_one_whose_runtime_stands_still() {
         tokio::time::sleep(moment).await;
     });
     store.delay_swaps(0);
-    still.block_on(async { tokio::time::timeout(moment, sequence.reserve(1)).await }).unwrap_err();
+    stalled
+        .block_on(async { tokio::time::timeout(moment, sequence.reserve(1)).await })
+        .unwrap_err();
     let range = other.block_on(async {
         tokio::time::sleep(moment * 10).await;
         sequence.reserve(1).await
     });
     assert_eq!(range.unwrap().first(), 11);
-    drop(still);
+    drop(stalled);
 }
 
 #[tokio::test(start_paused = true)]
-async fn s11_a_caller_that_gives_up_loses_no_id_and_repeats_none() {
+async fn s11_canceled_calls_cause_no_duplicates_or_reordering() {
     let (store, sequence) = opened().await;
     store.delay_swaps(100);
     let mut ids = Vec::new();
-    for patience_ms in (0..300).step_by(7) {
+    for timeout_ms in (0..300).step_by(7) {
         let call = sequence.next_id();
-        if let Ok(id) = tokio::time::timeout(Duration::from_millis(patience_ms), call).await {
+        if let Ok(id) = tokio::time::timeout(Duration::from_millis(timeout_ms), call).await {
             ids.push(id.unwrap());
         }
         let reserve = sequence.reserve(3);
-        if let Ok(range) = tokio::time::timeout(Duration::from_millis(patience_ms), reserve).await {
+        if let Ok(range) = tokio::time::timeout(Duration::from_millis(timeout_ms), reserve).await {
             ids.extend(range.unwrap());
         }
     }
@@ -116,7 +118,7 @@ async fn s11_a_caller_that_gives_up_loses_no_id_and_repeats_none() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_range_whose_caller_has_gone_counts_as_burned() {
+async fn a_canceled_range_counts_as_burned() {
     let (store, sequence) = opened().await;
     store.delay_swaps(100);
     let reserve = tokio::time::timeout(Duration::from_millis(50), sequence.reserve(3));
@@ -126,7 +128,7 @@ async fn a_range_whose_caller_has_gone_counts_as_burned() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s13_while_the_store_is_away_errors_come_at_the_deadline_and_afterwards_it_works() {
+async fn s13_calls_time_out_during_an_outage_and_recover_after_it() {
     let (store, sequence) = opened().await;
     sequence.next_ids(10).await.unwrap();
     store.set_unavailable(true);
@@ -145,7 +147,7 @@ async fn s13_while_the_store_is_away_errors_come_at_the_deadline_and_afterwards_
 }
 
 #[tokio::test(start_paused = true)]
-async fn s13_a_client_that_starts_while_the_store_is_away_waits_for_it_until_its_deadline() {
+async fn s13_opening_during_an_outage_retries_until_the_deadline() {
     let store = FaultyStore::new();
     store.set_unavailable(true);
     let began = Instant::now();
@@ -168,7 +170,7 @@ async fn s13_a_client_that_starts_while_the_store_is_away_waits_for_it_until_its
 }
 
 #[tokio::test(start_paused = true)]
-async fn s13_a_store_that_never_answers_costs_a_caller_its_own_deadline() {
+async fn s13_each_caller_has_its_own_deadline_when_the_store_hangs() {
     let (store, sequence) = opened().await;
     store.next_swaps([Fault::Hang]);
     let began = Instant::now();
@@ -178,12 +180,12 @@ async fn s13_a_store_that_never_answers_costs_a_caller_its_own_deadline() {
     });
     assert!(first.unwrap_err().is_retryable());
     let (second, at) = second;
-    assert_eq!(second.unwrap(), 1, "the second caller starts anew when the first is overdue");
+    assert_eq!(second.unwrap(), 1, "the second caller replaces the overdue reservation");
     assert!(at <= Duration::from_millis(3500), "{at:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn ids_in_memory_are_given_while_the_store_is_away() {
+async fn buffered_ids_are_issued_during_an_outage() {
     let (store, sequence) = opened().await;
     sequence.warm_up().await.unwrap();
     store.set_unavailable(true);
@@ -198,7 +200,7 @@ async fn ids_in_memory_are_given_while_the_store_is_away() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_closed_generator_gives_nothing_and_its_sibling_goes_on() {
+async fn closing_a_generator_does_not_affect_others_on_the_handle() {
     let store = FaultyStore::new();
     let handle = store.handle();
     let (closed, open) = (tens(&handle).await.unwrap(), tens(&handle).await.unwrap());
@@ -212,7 +214,7 @@ async fn a_closed_generator_gives_nothing_and_its_sibling_goes_on() {
 }
 
 #[test]
-fn code_without_a_runtime_gets_ids_too() {
+fn blocking_calls_work_without_a_runtime() {
     let store = FaultyStore::new();
     let opened = Sequence::open(&store.handle(), "s")
         .block_size(3)
@@ -244,15 +246,15 @@ async fn many_tasks_and_runtimes_share_one_generator() {
         .collect();
     let mut ids: Vec<_> = threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect();
     ids.sort_unstable();
-    assert!(ids.is_sorted_by(|a, b| a < b), "one came twice");
-    // A thread that was interrupted while the block changed may have burned an id.
+    assert!(ids.is_sorted_by(|a, b| a < b), "duplicate ID");
+    // A thread that was interrupted while the block changed may have burned an ID.
     let statistics = sequence.statistics();
     assert_eq!((ids.len(), statistics.given), (2000, 2000), "{statistics:?}");
     assert!(statistics.burned < 100, "{statistics:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn s13_an_outage_is_one_log_line_at_its_start_and_one_at_its_end() {
+async fn s13_an_outage_is_logged_once_at_its_start_and_end() {
     let log = SharedBuffer::default();
     let _guard = log.listen();
     let (store, sequence) = opened().await;

@@ -1,24 +1,24 @@
-//! One operator's call about one sequence, over the protocol.
+//! Administrative operations on one sequence, built on the reservation protocol.
 
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::info::{Advance, Advanced, SequenceInfo};
 use crate::error::{Error, StopCause, invalid};
-use crate::protocol::{Plan, Protocol, Retry, soon};
+use crate::protocol::{Plan, Protocol, Retry, creation_grace};
 use crate::recording::MaybeRecorder;
 use crate::store::{Change, RecordFields, RecordKind, Row};
 use crate::values::{Definition, LamportTimestamp};
 
-/// One call about one sequence.
-pub(super) struct Call {
+/// The context of one catalog operation.
+pub(super) struct Operation {
     pub(super) protocol: Protocol,
     pub(super) deadline: Instant,
     pub(super) recorder: MaybeRecorder,
 }
 
-impl Call {
-    /// Records what this call does to the sequence, as an incarnation that gives no ids.
+impl Operation {
+    /// Starts recording this operation in the history, as an incarnation that issues no IDs.
     pub(super) fn record(&mut self, found: &Row) {
         self.protocol.record(&self.recorder, found, self.recorder.now());
     }
@@ -29,9 +29,9 @@ impl Call {
         Error::AlreadyExists { sequence, location }
     }
 
-    /// The sequence's row, and whether this call has made it.
+    /// Returns the sequence's row, and whether this call created it.
     pub(super) async fn create(&self, definition: Definition) -> Result<(Row, bool), Error> {
-        // S6: one that is there is found by a majority. That there is none, every replica has to say.
+        // S6: a majority can prove that a sequence exists, but proving absence needs every replica.
         if self.protocol.read_creation(self.deadline).await?.is_none()
             && let Some(row) = self.protocol.create(definition, self.deadline).await?
         {
@@ -44,16 +44,17 @@ impl Call {
         self.protocol.find(self.deadline).await?.ok_or_else(|| self.protocol.not_found())
     }
 
-    /// Row and creation record as they are, without judgement: what an operator needs to see of a sequence that has
-    /// stopped.
-    async fn raw(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
+    /// Reads the row and creation record without validating them, so that operators can inspect a
+    /// stopped sequence.
+    async fn read_unchecked(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
         let mut retry = Retry::until(self.deadline);
-        let row = self.protocol.ask(&mut retry, |p, until| p.store.read(p.name(), until)).await?;
+        let row =
+            self.protocol.retry_read(&mut retry, |p, until| p.store.read(p.name(), until)).await?;
         Ok((row, self.protocol.read_creation(self.deadline).await?))
     }
 
     pub(super) async fn info(&self) -> Result<SequenceInfo, Error> {
-        match self.raw().await? {
+        match self.read_unchecked().await? {
             (Some(row), Some(_)) => match row.checked() {
                 Ok(row) => Ok(SequenceInfo::new(self.protocol.name().clone(), &row)),
                 Err(problem) => Err(self.stopped(StopCause::Corrupt(problem))),
@@ -72,26 +73,27 @@ impl Call {
         let plan = |row: &Row| {
             let (definition, before) = (row.definition(), row.timestamp.value);
             let after = self.target(&definition, before, advance)?;
-            let gives = (Advanced::new(Some(before), after, &definition), *row);
+            let output = (Advanced::new(Some(before), after, &definition), *row);
             // S4: an advance that would change nothing writes nothing.
             if advance.dry_run || after == before {
-                return Ok(Plan::Keep(gives));
+                return Ok(Plan::Keep(output));
             }
-            // `after` lies beyond `before`, so there is an id between them.
+            // `after` lies beyond `before`, so there is an ID between them.
             let first = definition.ids_after(before, 1).map_or(after, |ids| ids.first());
             let note = RecordFields { kind: RecordKind::Advanced, first, given: before };
-            Ok(Plan::Move { value: after, gives, note })
+            Ok(Plan::Move { value: after, output, note })
         };
         let ((advanced, row), _) = self.protocol.propose(plan, self.deadline).await?;
         if !advance.dry_run {
-            // S14: generators on this handle give nothing lower any more, buffered or not.
+            // S14: generators on this handle must discard buffered IDs up to the new floor.
             self.protocol.watermark.raise_floor(advance.above, &row);
             self.protocol.recording.advanced(advance.above);
         }
         Ok(advanced)
     }
 
-    /// The value to move to, never behind `before` (S4), with consent if it is far (S12).
+    /// Returns the value to advance to, which is never behind `before` (S4). Fails on an
+    /// unconfirmed large jump (S12).
     fn target(&self, definition: &Definition, before: i64, advance: Advance) -> Result<i64, Error> {
         let (above, end) = (advance.above, definition.end());
         if definition.is_beyond(above, end) {
@@ -105,41 +107,42 @@ impl Call {
         Ok(after)
     }
 
-    /// Brings back what was dropped, lost its row (S6) or is not known at all; `None` if there is nothing to bring back.
+    /// Recreates a sequence that was dropped, lost its row (S6) or is unknown to the store. Returns
+    /// `None` if it does not need recreating.
     pub(super) async fn recreate(
         &self,
         advance: Advance,
-        lost: Definition,
+        fallback: Definition,
     ) -> Result<Option<Advanced>, Error> {
         let mut retry = Retry::until(self.deadline);
-        let patience = soon(self.deadline);
+        let grace_deadline = creation_grace(self.deadline);
         loop {
-            let (row, record) = self.raw().await?;
+            let (row, record) = self.read_unchecked().await?;
             let Some(record) = record else {
                 if row.is_some() {
                     return Ok(None);
                 }
-                if let Some(advanced) = self.create_beyond(advance, lost).await? {
+                if let Some(advanced) = self.create_beyond(advance, fallback).await? {
                     return Ok(Some(advanced));
                 }
-                self.lost(&mut retry).await?;
+                self.back_off(&mut retry).await?;
                 continue;
             };
             let alive = row.filter(|row| !row.retired);
             if alive.is_some_and(|row| row.created.is_none_or(|own| own == record)) {
                 return Ok(None);
             }
-            // Another operator who brings it back right now makes the two agree.
-            if (alive.is_none() || Instant::now() >= patience)
-                && let Some(advanced) = self.try_recreate(advance, lost, row, record).await?
+            // A mismatch may be a concurrent recreation between its two writes, so let it finish.
+            if (alive.is_none() || Instant::now() >= grace_deadline)
+                && let Some(advanced) = self.try_recreate(advance, fallback, row, record).await?
             {
                 return Ok(Some(advanced));
             }
-            self.lost(&mut retry).await?;
+            self.back_off(&mut retry).await?;
         }
     }
 
-    /// Creates a sequence with the ids that `advance` leaves it; `None` if another client was first.
+    /// Creates a sequence that is already advanced. Returns `None` if another client won the race.
     async fn create_beyond(
         &self,
         advance: Advance,
@@ -155,15 +158,15 @@ impl Call {
         Ok(created.map(|_| advanced))
     }
 
-    /// Brings back exactly this row and this creation record; `None` if another operator was first.
+    /// Recreates the sequence if `row` and `record` are unchanged. Returns `None` on a conflict.
     async fn try_recreate(
         &self,
         advance: Advance,
-        lost: Definition,
+        fallback: Definition,
         row: Option<Row>,
         record: Uuid,
     ) -> Result<Option<Advanced>, Error> {
-        let definition = row.map_or(lost, |row| row.definition());
+        let definition = row.map_or(fallback, |row| row.definition());
         let before = row.map(|row| row.timestamp.value);
         let from = before.unwrap_or_else(|| definition.initial_value());
         let after = self.target(&definition, from, advance)?;
@@ -173,7 +176,7 @@ impl Call {
         }
         let created = self.protocol.rng.creation()?;
         let to = LamportTimestamp::new(after, self.protocol.rng.attempt()?);
-        // S6: the creation record first, so that no client takes the new row for the old sequence's.
+        // S6: write the creation record first, so no client mistakes the new row for the old one.
         let recorded = self.protocol.record_creation(created, Some(record), self.deadline).await?;
         let won = recorded
             && match row {
@@ -182,22 +185,22 @@ impl Call {
                     let row = Row { timestamp: to, ..Row::unused(definition, created) };
                     match self.protocol.insert(&row, self.deadline).await {
                         Ok(()) => true,
-                        // Another operator was first.
+                        // A concurrent recreation won the race.
                         Err(Error::Stopped(_)) => false,
                         Err(error) => return Err(error),
                     }
                 }
             };
-        self.settle().await?;
+        self.reconcile_creation_record().await?;
         Ok(won.then_some(advanced))
     }
 
-    /// Makes the creation record agree with the row. If several operators bring a sequence back at once, each may have
-    /// written a record, and one of them the row.
-    async fn settle(&self) -> Result<(), Error> {
+    /// Updates the creation record to match the row. Concurrent recreations may each write a
+    /// record, but only one writes the row.
+    async fn reconcile_creation_record(&self) -> Result<(), Error> {
         let mut retry = Retry::until(self.deadline);
         loop {
-            let (row, record) = self.raw().await?;
+            let (row, record) = self.read_unchecked().await?;
             let created = row.filter(|row| !row.retired).and_then(|row| row.created);
             match (created, record) {
                 (Some(created), Some(record)) if created != record => {
@@ -205,7 +208,7 @@ impl Call {
                 }
                 _ => return Ok(()),
             }
-            self.lost(&mut retry).await?;
+            self.back_off(&mut retry).await?;
         }
     }
 
@@ -230,7 +233,7 @@ impl Call {
             if self.try_change(&row, Change::Widen { definition: wanted }).await? {
                 return Ok(wanted);
             }
-            self.lost(&mut retry).await?;
+            self.back_off(&mut retry).await?;
         }
     }
 
@@ -242,18 +245,18 @@ impl Call {
                 let retired = row.changed(Change::Retire);
                 return Ok(SequenceInfo::new(self.protocol.name().clone(), &retired));
             }
-            self.lost(&mut retry).await?;
+            self.back_off(&mut retry).await?;
         }
     }
 
-    /// Another client was first: waits before the next try (S13).
-    async fn lost(&self, retry: &mut Retry) -> Result<(), Error> {
+    /// Counts a conflict and backs off before the next attempt (S13).
+    async fn back_off(&self, retry: &mut Retry) -> Result<(), Error> {
         retry.conflicts = retry.conflicts.saturating_add(1);
         retry.wait(&self.protocol.rng, &self.protocol.watermark).await
     }
 
-    /// Applies `change` to exactly this row. `false`: another client has changed it. These changes say the same
-    /// however often they are made, so the row itself tells what became of one in doubt.
+    /// Applies `change` if the row still equals `row`, and returns whether it was applied. These
+    /// changes are idempotent, so reading the row resolves an unknown outcome.
     async fn try_change(&self, row: &Row, change: Change) -> Result<bool, Error> {
         let (protocol, mut retry) = (&self.protocol, Retry::until(self.deadline));
         let write =
@@ -262,13 +265,13 @@ impl Call {
         if is_applied || retry.doubt.is_none() {
             return Ok(is_applied);
         }
-        // S3: an earlier try may have been applied.
-        let (found, _) = self.raw().await?;
+        // S3: an earlier attempt may have been applied.
+        let (found, _) = self.read_unchecked().await?;
         Ok(found.is_some_and(|found| shows(&found, row, change)))
     }
 }
 
-/// Whether `found` shows that `change` was applied to `row`.
+/// Returns whether `found` shows that `change` was applied to `row`.
 fn shows(found: &Row, row: &Row, change: Change) -> bool {
     match change {
         Change::Revive { created, .. } => found.created == Some(created),

@@ -1,4 +1,4 @@
-//! What the core tells a recorder, if it has one.
+//! The recording hooks used with the `history` feature.
 
 use std::sync::{Mutex, OnceLock};
 
@@ -7,7 +7,7 @@ use crate::history::{How, Incarnation, Operation, Recorder};
 use crate::runtime::lock;
 use crate::values::{Definition, IdRange, LamportTimestamp, Reservation, SequenceName};
 
-/// The recorder that an application has given, if it has.
+/// The application's recorder, if it supplied one.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MaybeRecorder(Option<Recorder>);
 
@@ -30,11 +30,11 @@ impl MaybeRecorder {
     }
 }
 
-/// What the incarnations of one sequence on one store handle share in a history.
+/// Recording state shared by all incarnations of a sequence on one store handle.
 #[derive(Debug, Default)]
 pub(crate) struct SharedRecording(OnceLock<First>);
 
-/// The first incarnation that was recorded, and what later ones share with it.
+/// The first recorded incarnation, whose handle number later ones reuse.
 #[derive(Debug)]
 struct First {
     recorder: Recorder,
@@ -43,7 +43,7 @@ struct First {
 }
 
 impl SharedRecording {
-    /// Records that an incarnation was opened, by a call that began at `began`, and found `value` in the row.
+    /// Records that an open call, started at `began`, found `value` in the row.
     pub(crate) fn start(
         &self,
         recorder: &MaybeRecorder,
@@ -63,7 +63,7 @@ impl SharedRecording {
         });
         let shared = first.recorder.is(recorder);
         let another = || open(if shared { first.handle } else { recorder.handle() });
-        Recording(Some(Own {
+        Recording(Some(Active {
             incarnation: own.unwrap_or_else(another),
             recorder: recorder.clone(),
             sequence: sequence.clone(),
@@ -71,7 +71,8 @@ impl SharedRecording {
         }))
     }
 
-    /// Records a stop. Call it when all callers can see the stop: a call that begins after this gives nothing (S5).
+    /// Records a stop. Call this once the stop is visible to all callers, because no later call may
+    /// issue an ID (S5).
     pub(crate) fn stopped(&self, cause: &StopCause) {
         if let Some(first) = self.0.get() {
             first.incarnation.stop(cause.into());
@@ -79,22 +80,22 @@ impl SharedRecording {
     }
 }
 
-/// What one incarnation records.
+/// The recording hooks of one incarnation.
 #[derive(Debug, Default)]
-pub(crate) struct Recording(Option<Own>);
+pub(crate) struct Recording(Option<Active>);
 
 #[derive(Debug)]
-struct Own {
+struct Active {
     incarnation: Incarnation,
     recorder: Recorder,
     sequence: SequenceName,
-    /// The last one that was recorded.
+    /// The most recently recorded definition.
     definition: Mutex<Definition>,
 }
 
-impl Own {
-    /// Records wider bounds. The client that widened them may not have a recorder, and ids beyond the old bounds would
-    /// look wrong (S10).
+impl Active {
+    /// Records widened bounds. The client that widened them may have no recorder, and IDs beyond
+    /// the old bounds would otherwise look like violations (S10).
     fn learn(&self, found: Definition) {
         let mut known = lock(&self.definition);
         if *known != found {
@@ -114,7 +115,7 @@ impl Recording {
         self.0.as_ref().map_or(0, |own| own.incarnation.now())
     }
 
-    /// Records that an attempt is about to be sent, to move a row of this definition from `value` to `target`.
+    /// Records an attempt to advance the row from `value` to `target`, just before it is sent.
     pub(crate) fn sent(
         &self,
         found: &Definition,
@@ -127,28 +128,30 @@ impl Recording {
         }))
     }
 
-    /// Records what a caller is about to get. Call it while the buffer is locked, so that lines have the order of ids.
-    pub(crate) fn gave(&self, gift: &impl Recorded, began: u64) {
+    /// Records issued IDs. Call this with the buffer locked, so that events are in ID order.
+    pub(crate) fn issued(&self, ids: &impl Recorded, began: u64) {
         if let Some(own) = &self.0 {
-            gift.record(&own.incarnation, began);
+            ids.record(&own.incarnation, began);
         }
     }
 
-    /// Records an id that a caller is about to get from a local handle. Call it as [`gave`](Self::gave).
-    pub(crate) fn gave_locally(&self, id: i64, handle: u32, began: u64) {
+    /// Records an ID issued by a local handle. Call this with the buffer locked.
+    pub(crate) fn issued_locally(&self, id: i64, handle: u32, began: u64) {
         if let Some(own) = &self.0 {
             own.incarnation.give_locally(id, handle, began);
         }
     }
 
-    /// Records that the buffer gives only ids beyond `seen` from now on. Call it while the buffer is locked.
+    /// Records that the buffer gives only IDs beyond `seen` from now on. Call it while the buffer
+    /// is locked.
     pub(crate) fn observed(&self, seen: LamportTimestamp, began: u64) {
         if let Some(own) = &self.0 {
             own.incarnation.observe(seen, began);
         }
     }
 
-    /// Records a floor that all generators of the handle share. Call it when all callers can see the floor.
+    /// Records a floor that all generators of the handle share. Call it when all callers can see
+    /// the floor.
     pub(crate) fn advanced(&self, id: i64) {
         if let Some(own) = &self.0 {
             own.incarnation.advance(id);
@@ -163,22 +166,23 @@ impl Recording {
     }
 }
 
-/// One attempt, until it ends. Dropping it leaves its outcome unknown, as when its task is gone (S3).
+/// A recorded attempt in progress. Dropping it, as when its task dies, leaves the outcome unknown
+/// (S3).
 #[derive(Debug)]
 pub(crate) struct PendingWrite(Option<Operation>);
 
 impl PendingWrite {
-    /// Records the clean answer "not applied": another client was first.
+    /// Records that the write was not applied because another client won the race.
     pub(crate) fn conflict(&mut self) {
         if let Some(operation) = self.0.take() {
             operation.fail("conflict");
         }
     }
 
-    /// Records an error of the store, if its kind says that nothing was changed.
+    /// Records a failure, if `kind` guarantees that nothing was changed.
     pub(crate) fn failed(&mut self, kind: StoreErrorKind) {
         let why = match kind {
-            // S3: unknown is not failed.
+            // S3: an unknown outcome is not a failure.
             StoreErrorKind::Unknown | StoreErrorKind::Gone => return,
             StoreErrorKind::NotApplied => "not applied",
             StoreErrorKind::Refused => "refused",
@@ -189,7 +193,7 @@ impl PendingWrite {
         }
     }
 
-    /// Records the end: the range is this client's own, or the outcome is unknown (S1).
+    /// Records success if the client owns the range, and an unknown outcome otherwise (S1).
     pub(crate) fn end(self, is_ours: bool) {
         match self.0 {
             Some(operation) if is_ours => operation.ok(),
@@ -199,7 +203,7 @@ impl PendingWrite {
     }
 }
 
-/// What a caller is given.
+/// A value taken from the buffer that can be written to a history.
 pub(crate) trait Recorded {
     fn record(&self, own: &Incarnation, began: u64);
 }
@@ -222,12 +226,12 @@ impl Recorded for IdRange {
     }
 }
 
-/// The buffer was filled, and no caller got an id.
+/// Warming up the buffer issues no IDs.
 impl Recorded for () {
     fn record(&self, _: &Incarnation, _: u64) {}
 }
 
-/// A local handle got ids, and has not given one yet.
+/// IDs lent to a local handle are recorded when the handle issues them.
 impl Recorded for Reservation {
     fn record(&self, _: &Incarnation, _: u64) {}
 }

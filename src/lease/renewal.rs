@@ -1,4 +1,4 @@
-//! What a holder does: it renews its lease, and releases it.
+//! Renewal and release of a held lease.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::free::free;
+use super::release::free;
 use super::send::send;
 use super::term::{End, Term};
 use super::timing;
@@ -15,25 +15,25 @@ use crate::runtime::{self, Backoff, ClientRng};
 use crate::store::{LeaseChange, LeaseRow, StoreHandle, Swapped};
 use crate::values::SequenceName;
 
-/// A lease as it was granted to this client.
+/// A lease granted to this client.
 #[derive(Debug)]
 pub(super) struct Grant {
     store: StoreHandle,
     name: SequenceName,
     rng: ClientRng,
-    /// The row as the grant has written it.
+    /// The row written by the grant.
     row: LeaseRow,
     ttl: Duration,
     /// When the grant was sent.
     began: Duration,
     pub(super) term: Term,
-    /// The latest time of day that the clock has shown at a write, in milliseconds.
+    /// The latest Unix time seen at any write, in milliseconds.
     latest_ms: AtomicU64,
     is_released: AtomicBool,
 }
 
 impl Grant {
-    /// A grant that has written `row`, and was sent at `sent`.
+    /// Creates the grant for a write of `row` that was sent at `sent`.
     pub(super) fn new(
         store: StoreHandle,
         name: SequenceName,
@@ -42,7 +42,7 @@ impl Grant {
         sent: Duration,
     ) -> Self {
         let ttl = row.ttl();
-        // L2: from when the write was sent, not from its answer.
+        // L2: the TTL starts when the write was sent, not when the response arrived.
         let term = Term::new(store.clock().clone(), sent + ttl);
         let latest_ms = AtomicU64::new(millis(row.renewed()));
         let is_released = AtomicBool::new(false);
@@ -61,45 +61,51 @@ impl Grant {
         self.store.clock().elapsed()
     }
 
-    /// The latest time of day that this holder may have worked at. If the clock was set back, it has shown later ones.
+    /// Returns the latest Unix time at which this holder may have worked, even if its clock was
+    /// since set back.
     fn worked_until(&self) -> Duration {
         let now = self.store.clock().time_of_day();
         let latest = self.latest_ms.fetch_max(millis(now), Ordering::Relaxed);
-        // It was set back between two writes, which are no further apart than the ttl.
+        // A clock that was set back between two writes had advanced by at most one TTL.
         if latest > millis(now) { Duration::from_millis(latest) + self.ttl } else { now }
     }
 
     /// Renews the lease until it ends.
-    pub(super) async fn keep(self: Arc<Self>) {
+    pub(super) async fn keep_alive(self: Arc<Self>) {
         let mut renewed = self.began;
-        while self.term.lasts_until(renewed + timing::renewal(self.ttl)).await {
+        while self.term.lasts_until(renewed + timing::renewal_interval(self.ttl)).await {
             match self.renew().await {
                 Some(sent) => renewed = sent,
                 None => break,
             }
         }
         if let Some(loss) = self.term.loss() {
-            tracing::warn!(lease = %self.name, location = self.store.location(), "the lease was lost: {loss}");
+            tracing::warn!(
+                lease = %self.name, location = self.store.location(),
+                "the lease was lost: {loss}"
+            );
         }
     }
 
-    /// Renews the lease once, and returns when the renewal was sent. `None`: the lease has ended.
+    /// Renews the lease once. Returns when the renewal was sent, or `None` if the lease has ended.
     async fn renew(&self) -> Option<Duration> {
         let mut backoff = Backoff::default();
         while !self.term.remaining().is_zero() {
             let sent = self.now();
             match self.send_renewal().await {
-                // L2: the time counts from the sending.
-                Ok(Swapped::Applied) => return self.term.prolong(sent + self.ttl).then_some(sent),
+                // L2: the TTL starts when the write was sent.
+                Ok(Swapped::Applied) => return self.term.extend(sent + self.ttl).then_some(sent),
                 Ok(Swapped::NotApplied { .. }) => {
                     self.term.end(End::Lost(LeaseLoss::Taken));
-                    self.look_for_cause().await;
+                    self.log_data_loss().await;
                     return None;
                 }
-                // L3: the old deadline stays. The next one goes out at once, to another replica if this one is silent.
+                // L3: keep the old deadline. Retry promptly, possibly on another replica.
                 Err(error) => {
                     tracing::debug!(lease = %self.name, "lease renewal failed: {error}");
-                    backoff.wait(&self.rng, Instant::now() + timing::answer(self.ttl)).await;
+                    backoff
+                        .wait(&self.rng, Instant::now() + timing::request_timeout(self.ttl))
+                        .await;
                 }
             }
         }
@@ -108,30 +114,32 @@ impl Grant {
 
     async fn send_renewal(&self) -> Result<Swapped, StoreError> {
         let failed = |error: Error| StoreError::new(StoreErrorKind::NotApplied, error.to_string());
-        // L6: a new one for every renewal, also for one that is repeated.
+        // L6: every renewal gets a new UUID, including retries.
         let renewal = self.rng.renewal(self.worked_until()).map_err(failed)?;
         let LeaseRow { fencing_token, node, .. } = self.row;
         let change = LeaseChange::Renew { fencing_token, node, renewal };
-        let patience = timing::answer(self.ttl);
-        let deadline = Instant::now() + patience;
-        // S13: the store ends it a little earlier, and so learns which replica is silent.
-        send(&self.store, &self.name, &change, deadline, deadline + patience / 4).await
+        let timeout = timing::request_timeout(self.ttl);
+        let deadline = Instant::now() + timeout;
+        // S13: let the store time out first, so it learns which replica is unresponsive.
+        send(&self.store, &self.name, &change, deadline, deadline + timeout / 4).await
     }
 
-    /// Logs an error if the row has gone or went back: then somebody has lost data, or deleted it.
-    async fn look_for_cause(&self) {
-        let reading =
-            self.store.store().read_lease(&self.name, Instant::now() + timing::answer(self.ttl));
+    /// Logs an error if the row was deleted or rolled back, which indicates data loss.
+    async fn log_data_loss(&self) {
+        let reading = self
+            .store
+            .store()
+            .read_lease(&self.name, Instant::now() + timing::request_timeout(self.ttl));
         let Ok(found) = reading.await else { return };
         if found.is_none_or(|found| found.fencing_token <= self.row.fencing_token) {
             tracing::error!(
                 lease = %self.name, location = self.store.location(),
-                "the row of a held lease was deleted or rolled back (was its table truncated or restored?); two clients may hold the lease for one TTL"
+                "the row of a held lease was deleted or rolled back (was its table truncated \
+                 or restored?); two clients may hold the lease for one TTL"
             );
         }
     }
 
-    /// Releases the lease.
     pub(super) async fn release(self: &Arc<Self>) -> Result<(), Error> {
         let Some((deadline, freeing)) = self.begin_release() else { return Ok(()) };
         let freed = runtime::detached(self.store.location_arc(), deadline, freeing).await;
@@ -141,29 +149,31 @@ impl Grant {
         }
     }
 
-    /// Releases the lease, unless that has been done before.
+    /// Releases the lease in a background task, unless it was already released.
     pub(super) fn release_in_background(self: &Arc<Self>) {
         if let Some((_, freeing)) = self.begin_release() {
             runtime::spawn(async move { drop(freeing.await) });
         }
     }
 
-    /// Ends the lease for this client, and returns what tells the others, with its deadline.
+    /// Ends the lease locally. Returns a deadline and a future that frees the row, or `None` if
+    /// already released.
     fn begin_release(
         self: &Arc<Self>,
     ) -> Option<(Instant, impl Future<Output = Result<(), Error>> + Send + use<>)> {
         if self.is_released.swap(true, Ordering::Relaxed) {
             return None;
         }
-        // A lost lease is freed too: its holder has come to an end, and the others need not wait for longer.
-        let deadline = Instant::now() + self.term.remaining().max(timing::answer(self.ttl));
+        // Free a lost lease too: its holder has stopped, so other clients need not keep waiting.
+        let deadline =
+            Instant::now() + self.term.remaining().max(timing::request_timeout(self.ttl));
         self.term.end(End::Released);
         let held = self.now().saturating_sub(self.began);
-        let away_until = self.now() + held.min(timing::look(self.ttl));
+        let cooldown_end = self.now() + held.min(timing::poll_interval(self.ttl));
         let (grant, worked_until) = (self.clone(), self.worked_until());
         let freeing = async move {
             let Self { store, rng, name, row, .. } = &*grant;
-            store.watch(name).start_cooldown(away_until);
+            store.watch(name).start_cooldown(cooldown_end);
             free(store, rng, name, row, worked_until, deadline).await.map(drop)
         };
         Some((deadline, freeing))

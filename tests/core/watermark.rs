@@ -1,4 +1,4 @@
-//! What a client does when the row is not what it knows: S4, S5 and S10.
+//! Stops caused by a row that contradicts the client's watermark (S4, S5 and S10).
 
 use std::time::Duration;
 
@@ -29,9 +29,9 @@ async fn s4_a_row_set_back_is_a_stop() {
     assert!(matches!(cause, StopCause::Regressed { .. }), "{cause:?}");
 }
 
-/// Set back, and advanced again by another client to the very value that this client knows: only the node tells.
+/// If the row is rolled back and another client advances it to the same value, only `node` differs.
 #[tokio::test(start_paused = true)]
-async fn s4_the_same_value_by_another_hand_is_a_stop() {
+async fn s4_the_same_value_from_another_attempt_is_a_stop() {
     let cause = stopped_by(|row| Some(at(row, row.timestamp.value))).await;
     assert!(matches!(cause, StopCause::Regressed { .. }), "{cause:?}");
 }
@@ -42,7 +42,7 @@ async fn s4_a_missing_row_is_a_stop() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s4_a_row_of_another_birth_is_a_stop() {
+async fn s4_a_row_with_another_identity_is_a_stop() {
     let cause = stopped_by(|row| Some(Row { created: Some(Uuid::max()), ..row })).await;
     assert!(matches!(cause, StopCause::Recreated { .. }), "{cause:?}");
 }
@@ -59,7 +59,7 @@ async fn s10_another_definition_is_a_stop_and_a_wider_one_is_not() {
     let wide = Definition::builder().max_value(100).build().unwrap();
     let row = Row { definition: Some(wide), ..stored(&store).await };
     store.memory.tamper(&orders(), Some(row));
-    assert_eq!(sequence.next_id().await.unwrap(), 16, "what was exhausted goes on when widened");
+    assert_eq!(sequence.next_id().await.unwrap(), 16, "widening ends the exhaustion");
     let other = Definition::builder().increment_by(2).build().unwrap();
     sequence.next_ids(9).await.unwrap();
     let row = Row { definition: Some(other), ..at(stored(&store).await, 40) };
@@ -113,7 +113,7 @@ async fn s10_opening_with_another_definition_is_refused() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s10_a_row_without_definition_goes_one_by_one_or_not_at_all() {
+async fn s10_a_row_without_a_definition_requires_increment_one() {
     let store = FaultyStore::new();
     tens(&store.handle()).await.unwrap();
     let row = Row { definition: None, created: None, ..at(stored(&store).await, -7) };
@@ -125,12 +125,11 @@ async fn s10_a_row_without_definition_goes_one_by_one_or_not_at_all() {
     assert_eq!(plain.next_id().await.unwrap(), -6);
 }
 
-/// Set back by a plain write to before its start, the row would give ids that lie out of the sequence's bounds.
-/// Found by a simulated world.
+/// Such a row, left by an unconditional write, would yield IDs outside the sequence's bounds.
 #[tokio::test(start_paused = true)]
-async fn s9_a_row_whose_value_lies_before_the_start_gives_no_ids() {
-    let falling = Definition::builder().increment_by(-1).build().unwrap();
-    for (definition, value) in [(Definition::default(), -7), (falling, 1)] {
+async fn s9_a_value_before_the_start_is_corrupt() {
+    let descending = Definition::builder().increment_by(-1).build().unwrap();
+    for (definition, value) in [(Definition::default(), -7), (descending, 1)] {
         let store = FaultyStore::new();
         tens(&store.handle()).create_if_missing(definition).await.unwrap();
         store.memory.tamper(&orders(), Some(at(stored(&store).await, value)));
@@ -141,11 +140,11 @@ async fn s9_a_row_whose_value_lies_before_the_start_gives_no_ids() {
     }
 }
 
-/// A write is under way when a sibling takes the row on, a backup is restored, the write is applied to what it expects,
-/// and another client has taken the row further than ever before anybody looks: the sibling gave those ids before.
-/// Found by a simulated world.
+/// While a write is delayed, another generator on the handle issues the same IDs. A restore then
+/// lets the write apply, and a third client advances the row before any read can see the
+/// regression.
 #[tokio::test(start_paused = true)]
-async fn s4_a_write_that_lands_in_a_restored_row_gives_no_ids_that_a_sibling_gave() {
+async fn s4_a_write_applied_to_a_restored_row_does_not_reissue_the_handles_ids() {
     let store = FaultyStore::new();
     let handle = store.handle();
     let (slow, quick) = (tens(&handle).await.unwrap(), tens(&handle).await.unwrap());
@@ -164,16 +163,16 @@ async fn s4_a_write_that_lands_in_a_restored_row_gives_no_ids_that_a_sibling_gav
     store.fail_reads(true);
     tokio::time::sleep(Duration::from_millis(150)).await;
     let landed = stored(&store).await;
-    assert_eq!(landed.timestamp.value, 15, "the write has found what it expected");
+    assert_eq!(landed.timestamp.value, 15, "the delayed write was applied");
     store.memory.tamper(&orders(), Some(at(landed, 115)));
     store.fail_reads(false);
     let range = call.await.unwrap().unwrap();
-    assert!(range.first() > 115, "{range} was given before");
+    assert!(range.first() > 115, "{range} was already issued");
 }
 
-/// As `lseq serve` is by its clients.
+/// Clients of `lseq serve` can request any number of nonexistent names.
 #[tokio::test(start_paused = true)]
-async fn s4_s5_a_handle_that_is_asked_for_thousands_of_wrong_names_remembers_marks_and_stops() {
+async fn s4_s5_lookups_of_unknown_names_do_not_evict_watermarks_or_stops() {
     let store = FaultyStore::new();
     let (handle, catalog) = (store.handle(), Catalog::new(&store.handle()));
     let wrong_names = async || {
@@ -190,6 +189,6 @@ async fn s4_s5_a_handle_that_is_asked_for_thousands_of_wrong_names_remembers_mar
     assert!(stop.contains("its row holds 30"), "{stop}");
     wrong_names().await;
     store.memory.tamper(&orders(), Some(row));
-    assert!(!catalog.get("orders").await.unwrap().retired, "the row is sound again");
+    assert!(!catalog.get("orders").await.unwrap().retired, "the row is valid again");
     assert_eq!(tens(&handle).await.unwrap_err().to_string(), stop);
 }

@@ -1,4 +1,4 @@
-//! How sequences come and go: S6.
+//! Creating, dropping and recreating sequences (S6).
 
 use std::collections::BTreeSet;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use uuid::Uuid;
 use test_support::faulty::{FaultyStore, orders, tens};
 
 #[tokio::test(start_paused = true)]
-async fn s6_a_sequence_that_lost_its_row_is_not_created_anew() {
+async fn s6_a_sequence_that_lost_its_row_is_not_recreated() {
     let store = FaultyStore::new();
     tens(&store.handle()).await.unwrap().next_ids(10).await.unwrap();
     store.memory.tamper(&orders(), None);
@@ -26,7 +26,7 @@ async fn s6_a_sequence_that_lost_its_row_is_not_created_anew() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s6_only_recreate_mends_a_missing_row_and_old_clients_stop() {
+async fn s6_only_recreate_restores_a_missing_row_and_old_clients_stop() {
     let store = FaultyStore::new();
     let old = tens(&store.handle()).await.unwrap();
     old.next_ids(10).await.unwrap();
@@ -35,9 +35,9 @@ async fn s6_only_recreate_mends_a_missing_row_and_old_clients_stop() {
     let plain = catalog.advance("orders", Advance::above(500)).await.unwrap_err();
     assert_eq!(plain.stop().unwrap().cause, StopCause::Missing);
     let catalog = Catalog::new(&store.handle());
-    let mend = Advance::above(500).recreate(Definition::default());
-    let mended = catalog.advance("orders", mend).await.unwrap();
-    assert_eq!((mended.before, mended.after, mended.next), (None, 500, Some(501)));
+    let recreate = Advance::above(500).recreate(Definition::default());
+    let recreated = catalog.advance("orders", recreate).await.unwrap();
+    assert_eq!((recreated.before, recreated.after, recreated.next), (None, 500, Some(501)));
     assert_eq!(tens(&store.handle()).await.unwrap().next_id().await.unwrap(), 501);
     let error = old.next_id().await.unwrap_err();
     let cause = &error.stop().unwrap().cause;
@@ -45,7 +45,7 @@ async fn s6_only_recreate_mends_a_missing_row_and_old_clients_stop() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s6_a_dropped_sequence_refuses_everything_and_comes_back_only_further_on() {
+async fn s6_a_dropped_sequence_is_unusable_until_recreated_beyond_its_value() {
     let store = FaultyStore::new();
     let live = tens(&store.handle()).await.unwrap();
     live.next_ids(10).await.unwrap();
@@ -59,31 +59,31 @@ async fn s6_a_dropped_sequence_refuses_everything_and_comes_back_only_further_on
     assert!(catalog.create("orders", Definition::default()).await.is_err());
     let low = Advance::above(3).recreate(Definition::default());
     let back = Catalog::new(&store.handle()).advance("orders", low).await.unwrap();
-    // The live generator's last write met a retired row: its range is burned, not given.
+    // The open generator's last write hit the dropped row, so that range was burned.
     assert_eq!((back.before, back.after), (Some(20), 20), "never below its old value");
     assert_eq!(tens(&store.handle()).await.unwrap().next_id().await.unwrap(), 21);
 }
 
-/// A creator that stands still between birth and row must not bring the sequence back to its start later.
+/// A creator paused between its two writes must not later reset the sequence to its start.
 #[tokio::test(start_paused = true)]
-async fn s6_a_late_insert_of_an_old_birth_is_refused_by_everybody() {
+async fn s6_a_late_insert_with_a_stale_identity_is_a_stop() {
     let memory = MemoryStore::new();
-    let (name, soon) = (orders(), Instant::now() + Duration::from_secs(5));
+    let (name, deadline) = (orders(), Instant::now() + Duration::from_secs(5));
     let old = Uuid::from_u128(1);
-    memory.write_birth(&name, old, None, soon).await.unwrap();
+    memory.write_birth(&name, old, None, deadline).await.unwrap();
     let catalog = Catalog::new(&StoreHandle::new(memory.clone()));
-    let mend = Advance::above(500).recreate(Definition::default());
-    catalog.advance("orders", mend).await.unwrap();
+    let recreate = Advance::above(500).recreate(Definition::default());
+    catalog.advance("orders", recreate).await.unwrap();
     memory.tamper(&name, None);
     let late = lamport_seq::store::Row::unused(Definition::default(), old);
-    memory.insert(&name, &late, soon).await.unwrap();
+    memory.insert(&name, &late, deadline).await.unwrap();
     let error = Sequence::open(&StoreHandle::new(memory), "orders").await.unwrap_err();
     let cause = &error.stop().unwrap().cause;
     assert!(matches!(cause, StopCause::Recreated { .. }), "{cause:?}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn s6_a_replica_that_remembers_forbids_a_new_start() {
+async fn s6_data_on_any_replica_prevents_creation() {
     let store = FaultyStore::new();
     store.memory.write_birth(&orders(), Uuid::from_u128(1), None, Instant::now()).await.unwrap();
     store.forget();
@@ -92,7 +92,7 @@ async fn s6_a_replica_that_remembers_forbids_a_new_start() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_row_without_birth_is_not_adopted_silently() {
+async fn a_row_without_a_creation_record_is_not_adopted_silently() {
     let memory = MemoryStore::new();
     let row = lamport_seq::store::Row::unused(Definition::default(), Uuid::from_u128(1));
     memory.tamper(&orders(), Some(row));
@@ -100,9 +100,8 @@ async fn a_row_without_birth_is_not_adopted_silently() {
     assert!(matches!(opened, Err(Error::NotAdopted { .. })), "{opened:?}");
 }
 
-/// Every creator gets the sequence, whoever comes first and however their steps mix.
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
-async fn creators_that_meet_half_way_all_get_the_sequence() {
+async fn concurrent_creators_all_open_the_same_sequence() {
     for _ in 0..200 {
         let memory = MemoryStore::new();
         let clients: Vec<_> = (0..4)
@@ -115,20 +114,20 @@ async fn creators_that_meet_half_way_all_get_the_sequence() {
         for client in clients {
             ids.insert(client.await.unwrap().unwrap());
         }
-        assert_eq!(ids.len(), 4, "it is one sequence");
+        assert_eq!(ids.len(), 4, "all clients share one sequence");
     }
 }
 
-/// Each operator announces a birth of its own before the first of them has written the row, or finds another's there; the row
-/// decides, and nobody is locked out.
+/// Each operator may write its own creation record before any writes the row. The record must end
+/// up matching the row.
 #[tokio::test(start_paused = true)]
-async fn s6_operators_who_bring_a_sequence_back_at_once_leave_it_usable() {
+async fn s6_concurrent_recreations_leave_the_sequence_usable() {
     for apart in [0, 1, 30, 99] {
-        bring_back_at_once(Duration::from_millis(apart)).await;
+        recreate_concurrently(Duration::from_millis(apart)).await;
     }
 }
 
-async fn bring_back_at_once(apart: Duration) {
+async fn recreate_concurrently(apart: Duration) {
     let store = FaultyStore::new();
     Catalog::new(&store.handle()).create("orders", Definition::default()).await.unwrap();
     Catalog::new(&store.handle()).drop("orders").await.unwrap();
@@ -136,10 +135,10 @@ async fn bring_back_at_once(apart: Duration) {
     let operators: Vec<_> = (1..=3)
         .map(|n: u16| {
             let catalog = Catalog::new(&store.handle());
-            let mend = Advance::above(1000 * i64::from(n)).recreate(Definition::default());
+            let recreate = Advance::above(1000 * i64::from(n)).recreate(Definition::default());
             tokio::spawn(async move {
                 tokio::time::sleep(apart * n.into()).await;
-                catalog.advance("orders", mend).await
+                catalog.advance("orders", recreate).await
             })
         })
         .collect();
@@ -147,12 +146,12 @@ async fn bring_back_at_once(apart: Duration) {
         operator.await.unwrap().unwrap();
     }
     let id = tens(&store.handle()).await.unwrap().next_id().await.unwrap();
-    assert_eq!(id, 3001, "beyond what each of them has asked for");
+    assert_eq!(id, 3001, "beyond every requested value");
 }
 
-/// `orders` with a blank behind it was another sequence, which began at 1.
+/// `orders` with a trailing space would be a separate sequence that restarts at 1.
 #[tokio::test]
-async fn no_sequence_is_created_under_a_name_that_looks_like_another() {
+async fn look_alike_names_are_rejected_at_creation() {
     let store = StoreHandle::new(MemoryStore::new());
     let catalog = Catalog::new(&store);
     for name in ["orders ", " orders", "orders\u{a0}", "orders\u{200b}"] {
@@ -170,14 +169,14 @@ async fn no_sequence_is_created_under_a_name_that_looks_like_another() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_operator_whose_row_can_not_be_written_hears_why() {
+async fn recreate_reports_why_the_insert_failed() {
     let store = FaultyStore::new();
     tens(&store.handle()).await.unwrap();
     store.memory.tamper(&orders(), None);
     let recreated = async |kind| {
         store.fail_insertions(kind);
-        let mend = Advance::above(500).recreate(Definition::default());
-        Catalog::new(&store.handle()).advance("orders", mend).await.unwrap_err()
+        let recreate = Advance::above(500).recreate(Definition::default());
+        Catalog::new(&store.handle()).advance("orders", recreate).await.unwrap_err()
     };
     let refused = recreated(StoreErrorKind::Refused).await;
     assert!(matches!(refused, Error::Refused { .. }), "{refused:?}");

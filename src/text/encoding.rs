@@ -1,12 +1,12 @@
-//! Files as editors, spreadsheets and shells save them.
+//! Decodes the text encodings that editors, spreadsheets and shells produce.
 
 use std::fmt;
 use std::io;
 
-/// Why bytes are no text, and on which line.
+/// The error for bytes that cannot be decoded as text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct NotText {
-    /// The line, from 1.
+    /// The 1-based line of the first invalid byte.
     pub line: usize,
     problem: Problem,
 }
@@ -18,12 +18,12 @@ enum Problem {
     Zero,
 }
 
-/// The text of a file that a person saved: UTF-8, or UTF-16 with its byte-order mark. Byte-order marks are dropped,
-/// and each line ends with `\n`, whatever it ended with.
+/// Decodes UTF-8, or UTF-16 with a byte-order mark. Strips byte-order marks and normalizes line
+/// endings to `\n`.
 ///
 /// # Errors
 ///
-/// [`NotText`] for any other encoding: which one it is can't be told from the bytes, and a guess may misread a name.
+/// [`NotText`] for any other encoding, because guessing could misread a name.
 pub fn saved(bytes: &[u8]) -> Result<String, NotText> {
     let text = match bytes {
         [0xff, 0xfe, units @ ..] => utf16(units, u16::from_le_bytes)?,
@@ -35,7 +35,7 @@ pub fn saved(bytes: &[u8]) -> Result<String, NotText> {
             })?
             .to_owned(),
     };
-    // As many as there are: some programs add one each time that they save.
+    // Some programs add another byte-order mark on every save.
     let text = text.trim_start_matches('\u{feff}');
     if let Some(zero) = text.find('\0') {
         return Err(NotText::after(&text[..zero], Problem::Zero));
@@ -43,7 +43,7 @@ pub fn saved(bytes: &[u8]) -> Result<String, NotText> {
     Ok(text.replace("\r\n", "\n").replace('\r', "\n"))
 }
 
-/// `text` with the line ends and the byte-order mark of the file that it replaces. UTF-16 becomes UTF-8.
+/// Returns `text` with the line endings and byte-order mark of `before`. UTF-16 becomes UTF-8.
 pub fn saved_like(before: &[u8], text: &str) -> String {
     let marks: [&[u8]; 3] = [b"\xef\xbb\xbf", b"\xff\xfe", b"\xfe\xff"];
     let mark = if marks.iter().any(|mark| before.starts_with(mark)) { "\u{feff}" } else { "" };
@@ -80,7 +80,8 @@ impl fmt::Display for NotText {
             }
             Problem::Zero => write!(
                 f,
-                "line {line} contains a NUL byte (UTF-16 without a byte-order mark?): save the file as UTF-8"
+                "line {line} contains a NUL byte (UTF-16 without a byte-order mark?): save \
+                 the file as UTF-8"
             ),
         }
     }
@@ -105,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_file_in_another_encoding_is_refused_with_the_line() {
+    fn unsupported_encodings_are_rejected_with_a_line_number() {
         let refusal = |bytes: &[u8]| saved(bytes).unwrap_err().to_string();
         assert_eq!(refusal(b"a\r\ncaf\xe9\n"), "line 2 is not UTF-8: save the file as UTF-8");
         assert_eq!(refusal(b"a\rb\r\xff"), "line 3 is not UTF-8: save the file as UTF-8");
@@ -120,16 +121,17 @@ mod tests {
     }
 
     #[test]
-    fn what_replaces_a_file_is_saved_as_it_was() {
+    fn rewriting_preserves_line_endings_and_byte_order_mark() {
         for before in ["a\nb", "a\r\nb", "\u{feff}a\r\nb"] {
             assert_eq!(saved_like(before.as_bytes(), "a\nb"), before);
         }
     }
 
     proptest! {
-        /// However it is saved, the text is the same.
         #[test]
-        fn a_text_is_read_as_it_was_written(lines in prop::collection::vec("[^\r\n\0\u{feff}]{0,9}", 0..6)) {
+        fn all_supported_encodings_decode_to_the_same_text(
+            lines in prop::collection::vec("[^\r\n\0\u{feff}]{0,9}", 0..6)
+        ) {
             let text = lines.join("\n");
             for end in ["\n", "\r\n", "\r"] {
                 let saved_as = lines.join(end);
@@ -142,7 +144,7 @@ mod tests {
         }
 
         #[test]
-        fn any_bytes_are_text_or_are_refused(bytes: Vec<u8>) {
+        fn arbitrary_bytes_are_normalized_or_rejected(bytes: Vec<u8>) {
             match saved(&bytes) {
                 Ok(text) => prop_assert!(!text.contains(['\r', '\0'])),
                 Err(error) => prop_assert!(error.line <= bytes.len() + 1),

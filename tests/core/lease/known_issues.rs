@@ -1,12 +1,12 @@
-//! What the users of other locks have reported, and what is right here. Each test names the report.
+//! Regression tests for bugs reported against other lock services. Each test cites its report.
 //!
-//! Of the other reports that we know, the tests are elsewhere:
+//! These reports are covered elsewhere:
 //!
-//! | report | story | test |
+//! | Report | Bug | Tests |
 //! |---|---|---|
-//! | redisson/redisson#6510 | millions of names that were used once are kept for ever | `a_free_row_vanishes_after_30_days` in `src/store/sqlite/leases.rs`, `tests/live/lease/` |
-//! | hashicorp/consul#9788, #2022 | the command outlives its lock | the tests of `lseq lease run` |
-//! | kubernetes/kubernetes#139504 | the lock is released while the work is still ending | the same |
+//! | redisson/redisson#6510 | Millions of single-use names are kept forever | `src/store/sqlite/leases.rs`, `tests/live/lease/` |
+//! | hashicorp/consul#9788, #2022 | The command outlives its lock | `lseq lease run` |
+//! | kubernetes/kubernetes#139504 | The lock is released before the work has ended | `lseq lease run` |
 
 use std::time::Duration;
 
@@ -14,35 +14,38 @@ use lamport_seq::store::LeaseChange;
 use lamport_seq::{Error, LeaseLoss};
 use tokio::time::{Instant, sleep, timeout};
 
-use super::wire::Fault;
+use super::connection::Fault;
 use super::{Machine, job, row, seconds};
 
-/// awslabs/amazon-dynamodb-lock-client#93: the holder was killed, and callers that don't wait are refused for ever.
+/// awslabs/amazon-dynamodb-lock-client#93: after the holder is killed, non-waiting callers are
+/// refused forever.
 #[tokio::test(start_paused = true)]
-async fn a_single_caller_that_does_not_wait_gets_the_lease_of_a_dead_holder() {
+async fn no_wait_takes_over_from_a_dead_holder() {
     let (_, a, b) = Machine::two();
     let _lease = a.hold().await;
     sleep(seconds(25)).await;
-    a.wire.cut();
-    // The next run of a timer.
+    a.connection.disconnect();
+    // Wait for the next run of a periodic job.
     sleep(seconds(60)).await;
     let began = Instant::now();
     drop(b.acquire().no_wait().await.unwrap());
     assert!(began.elapsed() <= seconds(34), "{:?}", began.elapsed());
 }
 
-/// kubernetes/kubernetes#114872: a rival with a short ttl takes the lease from a holder with a long one.
+/// kubernetes/kubernetes#114872: a rival with a short TTL takes the lease from a holder with a long
+/// one.
 #[tokio::test(start_paused = true)]
-async fn a_rival_goes_by_the_ttl_of_the_holder() {
+async fn a_contender_uses_the_holders_ttl() {
     let (_, a, b) = Machine::two();
     let lease = a.acquire().ttl(seconds(300)).await.unwrap();
     let rival = timeout(seconds(1000), b.acquire().ttl(seconds(3))).await;
     assert!(rival.is_err() && !lease.remaining().is_zero());
 }
 
-/// lukas-krecan/ShedLock#231: the clocks of two hosts are three minutes apart, and both run the job.
+/// lukas-krecan/ShedLock#231: the clocks of two hosts are three minutes apart, and both run the
+/// job.
 #[tokio::test(start_paused = true)]
-async fn the_time_of_day_gives_nobody_a_second_holder() {
+async fn wall_clock_skew_does_not_create_a_second_holder() {
     for [ahead, behind] in [[180, 0], [0, 180]] {
         let (_, a, b) = Machine::two();
         a.clock.set_time_of_day(seconds(1_800_000_000 + ahead));
@@ -57,11 +60,11 @@ async fn the_time_of_day_gives_nobody_a_second_holder() {
     }
 }
 
-/// etcd-io/etcd#11456: the lease ran out while its own acquire was under way, and the caller got it all the same.
+/// etcd-io/etcd#11456: the lease expires during acquisition but is still returned.
 #[tokio::test(start_paused = true)]
-async fn a_lease_that_is_over_before_it_is_granted_is_not_returned() {
+async fn a_lease_that_expires_during_acquisition_is_not_returned() {
     let (_, a, _) = Machine::two();
-    a.wire.next([Fault::SlowAnswer(Duration::from_millis(900))]);
+    a.connection.next([Fault::SlowResponse(Duration::from_millis(900))]);
     let asleep = async {
         sleep(Duration::from_millis(500)).await;
         a.clock.sleep_machine(seconds(60));
@@ -69,19 +72,23 @@ async fn a_lease_that_is_over_before_it_is_granted_is_not_returned() {
     let (lease, ()) = tokio::join!(a.acquire().ttl(seconds(3)), asleep);
     let lease = lease.unwrap();
     assert!(lease.remaining() > seconds(2), "{lease:?}");
-    assert_eq!(a.wire.sent().iter().filter(|sent| is_grant(sent)).count(), 2);
+    assert_eq!(a.connection.sent().iter().filter(|sent| is_grant(sent)).count(), 2);
 }
 
 fn is_grant(change: &LeaseChange) -> bool {
     matches!(change, LeaseChange::Grant { .. })
 }
 
-/// etcd-io/etcd#22082: a release gets no answer, is sent again after the next acquire, and frees another one's lock.
+/// etcd-io/etcd#22082: a release is retried after a lost response and frees the next holder's lock.
 #[tokio::test(start_paused = true)]
-async fn a_release_that_is_sent_again_leaves_the_next_holder_alone() {
+async fn a_retried_release_does_not_affect_the_next_holder() {
     let (memory, a, b) = Machine::two();
     let lease = a.hold().await;
-    a.wire.next([Fault::AnswerLost, Fault::SlowAnswer(seconds(2)), Fault::Late(seconds(3))]);
+    a.connection.next([
+        Fault::ResponseLost,
+        Fault::SlowResponse(seconds(2)),
+        Fault::Late(seconds(3)),
+    ]);
     let releasing = tokio::spawn(lease.release());
     tokio::task::yield_now().await;
     let next = b.hold().await;
@@ -91,18 +98,19 @@ async fn a_release_that_is_sent_again_leaves_the_next_holder_alone() {
     assert!(!next.remaining().is_zero());
 }
 
-/// redisson/redisson#7272: after many rounds with late answers, the lock is renewed by nobody and never free again.
+/// redisson/redisson#7272: after many slow responses, an orphaned renewal task holds the lock
+/// forever.
 #[tokio::test(start_paused = true)]
 async fn ten_thousand_rounds_leave_the_lease_free_and_no_renewal_behind() {
     let (memory, a, _) = Machine::two();
     for round in 0..10_000_u64 {
         let fault = match round % 5 {
-            0 => Fault::SlowAnswer(Duration::from_millis(round % 700)),
-            1 => Fault::AnswerLost,
+            0 => Fault::SlowResponse(Duration::from_millis(round % 700)),
+            1 => Fault::ResponseLost,
             2 => Fault::RequestLost,
             _ => Fault::None,
         };
-        a.wire.next([fault]);
+        a.connection.next([fault]);
         match round % 3 {
             0 => drop(timeout(Duration::from_millis(round % 50), a.acquire()).await),
             1 => drop(a.acquire().await.unwrap()),
@@ -110,13 +118,13 @@ async fn ten_thousand_rounds_leave_the_lease_free_and_no_renewal_behind() {
         }
     }
     sleep(seconds(40)).await;
-    let sent = a.wire.sent().len();
+    let sent = a.connection.sent().len();
     assert!(row(&memory).await.unwrap().is_free());
     sleep(seconds(100)).await;
-    assert_eq!(a.wire.sent().len(), sent, "something still renews it");
+    assert_eq!(a.connection.sent().len(), sent, "a renewal task is still running");
 }
 
-/// ysubach/cassandra-lock#7: renewals fall back to the default ttl.
+/// ysubach/cassandra-lock#7: renewals fall back to the default TTL.
 #[tokio::test(start_paused = true)]
 async fn a_renewed_lease_keeps_its_ttl() {
     let (memory, a, _) = Machine::two();
@@ -126,23 +134,23 @@ async fn a_renewed_lease_keeps_its_ttl() {
     assert!(lease.remaining() > seconds(118), "{lease:?}");
 }
 
-/// mike-marcacci/node-redlock#369: the client's own attempt, which got no answer, blocks it until its ttl is over.
+/// mike-marcacci/node-redlock#369: a client's own unacknowledged attempt blocks it for a full TTL.
 #[tokio::test(start_paused = true)]
-async fn an_own_attempt_that_lands_late_is_not_waited_for() {
+async fn a_client_does_not_wait_for_its_own_delayed_grant() {
     let (_, a, _) = Machine::two();
-    a.wire.next([Fault::Late(Duration::from_millis(1)), Fault::Refused, Fault::Refused]);
+    a.connection.next([Fault::Late(Duration::from_millis(1)), Fault::Refused, Fault::Refused]);
     let began = Instant::now();
     let lease = a.acquire().await.unwrap();
     assert!(began.elapsed() < seconds(1), "{:?}", began.elapsed());
     assert!(lease.remaining() > seconds(29));
 }
 
-/// GreptimeTeam/greptimedb#7670: a caller's timeout drops the acquire half way, and the lock stays taken.
+/// GreptimeTeam/greptimedb#7670: canceling an acquisition leaves the lock held.
 #[tokio::test(start_paused = true)]
-async fn an_acquire_that_is_dropped_half_way_is_free_within_a_second() {
+async fn a_canceled_acquisition_frees_the_lease_within_a_second() {
     let (memory, a, b) = Machine::two();
     for millis in 0..20 {
-        a.wire.next([Fault::SlowAnswer(Duration::from_millis(10))]);
+        a.connection.next([Fault::SlowResponse(Duration::from_millis(10))]);
         drop(timeout(Duration::from_millis(millis), a.acquire()).await);
         sleep(seconds(1)).await;
         assert!(row(&memory).await.is_none_or(|row| row.is_free()), "dropped after {millis} ms");
@@ -151,7 +159,7 @@ async fn an_acquire_that_is_dropped_half_way_is_free_within_a_second() {
     }
 }
 
-/// nextlyhq/nextly#777: the machine sleeps for longer than the ttl, and its timers don't notice.
+/// nextlyhq/nextly#777: timers miss a system suspend that outlasts the TTL.
 #[tokio::test(start_paused = true)]
 async fn a_lease_is_lost_when_the_machine_wakes_up() {
     let (_, a, _) = Machine::two();
@@ -165,9 +173,10 @@ async fn a_lease_is_lost_when_the_machine_wakes_up() {
     assert_eq!(a.acquire().await.unwrap().name(), &job(), "the next call works");
 }
 
-/// ionelmc/python-redis-lock#104: one client releases and acquires in a loop, and the others never get a turn.
+/// ionelmc/python-redis-lock#104: one client releases and acquires in a loop, and the others never
+/// get a turn.
 #[tokio::test(start_paused = true)]
-async fn a_client_that_comes_back_at_once_leaves_turns_to_the_others() {
+async fn immediate_reacquisition_does_not_starve_other_clients() {
     let (_, a, b) = Machine::two();
     let turns = async |machine: &Machine| {
         let (until, mut turns) = (Instant::now() + seconds(3600), 0);

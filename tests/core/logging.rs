@@ -1,4 +1,4 @@
-//! What is logged, and what an application's logger may do meanwhile.
+//! Log subscribers that call back into the library.
 
 use std::sync::mpsc;
 use std::thread;
@@ -18,7 +18,7 @@ fn listen(on_event: impl Fn() + Send + Sync + 'static) -> tracing::subscriber::D
 }
 
 #[test]
-fn a_logger_that_looks_at_the_sequence_does_not_stop_it() {
+fn a_subscriber_can_query_the_sequence_without_deadlock() {
     let (sender, ended) = mpsc::channel();
     thread::spawn(move || {
         let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
@@ -31,20 +31,20 @@ fn a_logger_that_looks_at_the_sequence_does_not_stop_it() {
         let id = runtime.block_on(sequence.next_id()).unwrap();
         sender.send((id, looks.try_iter().count())).unwrap();
     });
-    let ended = ended.recv_timeout(Duration::from_secs(20)).expect("it hangs");
-    assert_eq!(ended, (1, 2), "one look when the outage begins, one when it ends");
+    let ended = ended.recv_timeout(Duration::from_secs(20)).expect("the call must not hang");
+    assert_eq!(ended, (1, 2), "one event when the outage begins and one when it ends");
 }
 
 #[tokio::test]
-async fn s5_nothing_is_given_any_more_when_the_log_tells_of_a_stop() {
+async fn s5_a_stop_takes_effect_before_it_is_logged() {
     let store = FaultyStore::new();
     let handle = store.handle();
     let (buffered, other) = (tens(&handle).await.unwrap(), tens(&handle).await.unwrap());
     buffered.warm_up().await.unwrap();
     store.memory.tamper(&orders(), None);
-    let (given, gifts) = mpsc::channel();
+    let (given, results) = mpsc::channel();
     let _guard = listen(move || given.send(buffered.try_next_id()).unwrap());
     assert!(other.next_id().await.unwrap_err().stop().is_some());
-    let gifts: Vec<_> = gifts.try_iter().collect();
-    assert!(matches!(gifts[..], [Err(TryNextError::Stopped(_))]), "{gifts:?}");
+    let results: Vec<_> = results.try_iter().collect();
+    assert!(matches!(results[..], [Err(TryNextError::Stopped(_))]), "{results:?}");
 }

@@ -1,10 +1,9 @@
-//! No-op stand-in for the recorder's hook when feature `history` is off.
-#![expect(clippy::unused_self, reason = "the real ones need it")]
+//! No-op versions of the hooks in `enabled.rs`, used without the `history` feature.
+#![expect(clippy::unused_self, reason = "the signatures must match the real hooks")]
 
 use crate::error::{StopCause, StoreErrorKind};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
-/// No recorder.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct MaybeRecorder {}
 
@@ -16,7 +15,6 @@ impl MaybeRecorder {
     pub(crate) fn alter(&self, _: &SequenceName, _: &Definition) {}
 }
 
-/// See on.rs, as for all that follows.
 #[derive(Debug, Default)]
 pub(crate) struct SharedRecording {}
 
@@ -56,9 +54,9 @@ impl Recording {
         PendingWrite {}
     }
 
-    pub(crate) fn gave(&self, _: &impl Recorded, _began: u64) {}
+    pub(crate) fn issued(&self, _: &impl Recorded, _began: u64) {}
 
-    pub(crate) fn gave_locally(&self, _id: i64, _handle: u32, _began: u64) {}
+    pub(crate) fn issued_locally(&self, _id: i64, _handle: u32, _began: u64) {}
 
     pub(crate) fn observed(&self, _seen: LamportTimestamp, _began: u64) {}
 

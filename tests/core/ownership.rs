@@ -1,4 +1,4 @@
-//! Whose a range is: S1, S2, S3 and S7.
+//! When a client may claim a range (S1, S2, S3 and S7).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,9 +12,9 @@ use uuid::Uuid;
 use test_support::faulty::{Fault, FaultyStore, opened, orders, stored, tens};
 
 #[tokio::test(start_paused = true)]
-async fn s1_an_applied_write_whose_answer_was_lost_is_used_once() {
+async fn s1_an_applied_write_with_a_lost_response_is_used_once() {
     let (store, sequence) = opened().await;
-    store.next_swaps([Fault::AnswerLost]);
+    store.next_swaps([Fault::ResponseLost]);
     for id in 1..=11 {
         assert_eq!(sequence.next_id().await.unwrap(), id);
     }
@@ -22,7 +22,7 @@ async fn s1_an_applied_write_whose_answer_was_lost_is_used_once() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s1_a_clean_false_is_never_claimed_whatever_the_row_says() {
+async fn s1_a_write_reported_as_not_applied_is_never_claimed() {
     let (store, sequence) = opened().await;
     store.next_swaps([Fault::Denied]);
     assert_eq!(
@@ -33,10 +33,10 @@ async fn s1_a_clean_false_is_never_claimed_whatever_the_row_says() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s2_every_attempt_has_a_uuid_of_its_own_and_the_tag_of_its_generator() {
+async fn s2_every_attempt_has_a_unique_uuid_with_its_generators_tag() {
     let store = FaultyStore::new();
     let sequence = tens(&store.handle()).tag(*b"tagged").await.unwrap();
-    store.next_swaps([Fault::RequestLost, Fault::Refused, Fault::AnswerLost, Fault::Overtaken]);
+    store.next_swaps([Fault::RequestLost, Fault::Refused, Fault::ResponseLost, Fault::Overtaken]);
     for _ in 0..30 {
         sequence.next_id().await.unwrap();
     }
@@ -46,7 +46,7 @@ async fn s2_every_attempt_has_a_uuid_of_its_own_and_the_tag_of_its_generator() {
     assert_distinct(attempts);
 }
 
-/// Two generators with one tag, forced to the same interleaving: both read 0, both write 0 -> 10.
+/// Both generators read 0 and then try to write 10.
 #[tokio::test(start_paused = true)]
 async fn s2_two_generators_with_one_tag_never_share_a_range() {
     let store = FaultyStore::new();
@@ -54,15 +54,15 @@ async fn s2_two_generators_with_one_tag_never_share_a_range() {
     let first = tens(&first).tag([7; 6]).await.unwrap();
     let second = tens(&second).tag([7; 6]).await.unwrap();
     store.delay_swaps(100);
-    store.next_swaps([Fault::AnswerLost, Fault::RequestLost]);
+    store.next_swaps([Fault::ResponseLost, Fault::RequestLost]);
     let (a, b) = tokio::join!(first.next_id(), second.next_id());
     let (a, b) = (a.unwrap(), b.unwrap());
-    assert!(a.abs_diff(b) >= 10, "{a} and {b} are of two blocks");
+    assert!(a.abs_diff(b) >= 10, "{a} and {b} must come from different blocks");
 }
 
-/// Planted: a source of randomness that repeats itself makes S2 fail, so the test above can fail.
+/// Negative control for the previous test: a repeating random source violates S2.
 #[tokio::test(start_paused = true)]
-async fn s2_is_what_keeps_them_apart() {
+async fn s2_a_repeated_uuid_causes_a_duplicate() {
     struct Stuck;
     impl Entropy for Stuck {
         fn fill(&self, bytes: &mut [u8]) -> Result<(), String> {
@@ -74,25 +74,26 @@ async fn s2_is_what_keeps_them_apart() {
     let first = tens(&store.handle()).entropy(Arc::new(Stuck)).await.unwrap();
     let second = tens(&store.handle()).entropy(Arc::new(Stuck)).await.unwrap();
     store.delay_swaps(100);
-    store.next_swaps([Fault::AnswerLost, Fault::RequestLost]);
+    store.next_swaps([Fault::ResponseLost, Fault::RequestLost]);
     let (a, b) = tokio::join!(first.next_id(), second.next_id());
-    assert_eq!(a.unwrap(), b.unwrap(), "one uuid for two attempts is one range for two clients");
+    assert_eq!(a.unwrap(), b.unwrap(), "both clients claim the range");
 }
 
-/// A peek may show anything: an old timestamp, one that another replica never had, one of another life of the row.
+/// A peek is not linearizable: it may return a stale or uncommitted timestamp, or one from before a
+/// recreation.
 #[tokio::test(start_paused = true)]
-async fn s4_a_peek_decides_nothing() {
+async fn s4_a_wrong_peek_does_not_affect_the_issued_ids() {
     for value in [i64::MIN, -5, 0, 15, 1_000_000, i64::MAX] {
         let store = FaultyStore::new();
         store.delay_swaps(10);
         let sequence = tens(&store.handle()).await.unwrap();
         assert_eq!(sequence.next_id().await.unwrap(), 1);
-        store.show_at_peeks(LamportTimestamp::new(value, Uuid::from_u128(8)));
+        store.set_peek_result(LamportTimestamp::new(value, Uuid::from_u128(8)));
         store.next_swaps([Fault::Overtaken]);
         let ids = take(&sequence, 20).await;
         let expected: Vec<_> = (2..=10).chain(21..=31).collect();
-        assert_eq!(ids, expected, "11 to 20 are another's, and a peek showed {value}");
-        assert!(store.peeks() > 0, "nobody has peeked");
+        assert_eq!(ids, expected, "another client owns 11 to 20; the peek returned {value}");
+        assert!(store.peeks() > 0, "the test must exercise a peek");
     }
 }
 
@@ -108,7 +109,7 @@ async fn s3_a_lost_request_is_dropped_and_its_range_stays_unclaimed() {
     assert_eq!(store.swaps(), 2);
 }
 
-/// The write lands after a clean serial read has shown that it had not.
+/// The write is applied after a serial read has shown the row unchanged.
 #[tokio::test(start_paused = true)]
 async fn s3_a_write_that_lands_after_a_clean_read_is_never_claimed() {
     let (store, sequence) = opened().await;
@@ -118,9 +119,9 @@ async fn s3_a_write_that_lands_after_a_clean_read_is_never_claimed() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s3_if_the_read_back_gets_no_answer_the_range_is_burned_and_the_error_is_unknown() {
+async fn s3_a_failed_read_back_burns_the_range_and_reports_unknown() {
     let (store, sequence) = opened().await;
-    store.next_swaps([Fault::AnswerLost]);
+    store.next_swaps([Fault::ResponseLost]);
     store.fail_reads(true);
     let error = sequence.reserve(10).await.unwrap_err();
     assert!(error.is_unknown() && !error.is_retryable(), "{error:?}");
@@ -138,9 +139,9 @@ async fn s3_a_timeout_after_an_unknown_outcome_is_both_retryable_and_unknown() {
     assert_eq!(sequence.next_id().await.unwrap(), 1);
 }
 
-/// The first write may still land when the deadline passes, whatever failed after it.
+/// Later definite failures do not rule out that the first write is still applied.
 #[tokio::test(start_paused = true)]
-async fn s3_a_write_in_doubt_stays_in_doubt_at_the_deadline() {
+async fn s3_an_unknown_outcome_is_still_reported_at_the_deadline() {
     let (store, sequence) = opened().await;
     store.next_swaps(std::iter::once(Fault::RequestLost).chain([Fault::Refused; 1000]));
     let error = sequence.reserve(10).await.unwrap_err();
@@ -157,7 +158,7 @@ async fn s7_applied_but_not_in_the_row_is_a_stop() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s7_without_verification_the_same_fault_gives_a_duplicate() {
+async fn s7_without_verification_a_shadowed_write_causes_a_duplicate() {
     let store = FaultyStore::new();
     let first = tens(&store.handle()).verify(Verify::OnDoubt).await.unwrap();
     let second = tens(&store.handle()).await.unwrap();
@@ -176,11 +177,11 @@ async fn s7_an_applied_write_that_cannot_be_confirmed_is_burned() {
     assert_eq!(sequence.reserve(5).await.unwrap().first(), 16, "11..=15 is burned");
 }
 
-/// What a call gives that reads its write back, where the row has these write times.
+/// Returns the result of a `next_id` call whose read-back finds these write times.
 async fn read_back(written: WriteTimes) -> Result<i64, Error> {
     let (store, sequence) = opened().await;
-    // The answer is lost, so that the row that is read is the one that the test has put there.
-    store.next_swaps([Fault::AnswerLost]);
+    // Lose the response and stall the read-back until the row has been modified.
+    store.next_swaps([Fault::ResponseLost]);
     store.delay_swaps(50);
     store.fail_reads(true);
     let call = tokio::spawn({
@@ -195,7 +196,7 @@ async fn read_back(written: WriteTimes) -> Result<i64, Error> {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s7_write_times_tell_of_a_plain_write() {
+async fn s7_mismatched_write_times_reveal_an_unconditional_write() {
     for (value_us, node_us) in [(Some(5), Some(6)), (None, Some(6)), (Some(6), None)] {
         let error = read_back(WriteTimes { value_us, node_us }).await.unwrap_err();
         let cause = &error.stop().unwrap().cause;
@@ -203,9 +204,9 @@ async fn s7_write_times_tell_of_a_plain_write() {
     }
 }
 
-/// It would stop everybody, for as long as the clock was ahead.
+/// Otherwise one fast clock would stop every client.
 #[tokio::test(start_paused = true)]
-async fn s7_a_node_whose_clock_is_ahead_stops_nobody() {
+async fn s7_a_write_time_in_the_future_is_not_a_stop() {
     let far = Some(i64::MAX / 2);
     assert_eq!(read_back(WriteTimes { value_us: far, node_us: far }).await.unwrap(), 1);
 }
@@ -217,9 +218,9 @@ async fn conflicts_cost_another_attempt_and_no_id() {
     assert_eq!(sequence.next_id().await.unwrap(), 21);
 }
 
-/// The first try may still be applied when the second one is refused.
+/// The first attempt may still be applied after the second is refused.
 #[tokio::test(start_paused = true)]
-async fn s3_a_refusal_does_not_hide_that_an_earlier_try_has_got_no_answer() {
+async fn s3_a_refusal_does_not_hide_an_earlier_unknown_outcome() {
     let (store, sequence) = opened().await;
     let faults = [Fault::RequestLost, Fault::Forbidden];
     store.next_swaps(faults);

@@ -1,45 +1,46 @@
-//! Many sequences in one process.
+//! Memory use with many sequences and leases in one process.
 
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, Definition, Lease, Sequence, StoreHandle};
 
-const MANY: usize = 100_000;
+const SEQUENCES: usize = 100_000;
 
-/// Bytes of memory that this process has in use.
+/// Returns this process's resident memory in bytes.
 fn resident() -> usize {
     let statm = std::fs::read_to_string("/proc/self/statm").unwrap();
     statm.split(' ').nth(1).unwrap().parse::<usize>().unwrap() * 4096
 }
 
-/// Alone in its process, since it measures the memory of all of it:
+/// Run this test alone, because it measures the whole process:
+///
 /// `cargo test --release --test core -- --ignored --nocapture a_hundred_thousand`
 #[tokio::test]
-#[ignore = "it measures the process's memory"]
+#[ignore = "measures process memory; run alone"]
 async fn a_hundred_thousand_open_sequences_take_less_than_a_kibibyte_each() {
     let store = StoreHandle::new(MemoryStore::new());
     let name = |number: usize| format!("s{number}");
     let catalog = Catalog::new(&store);
-    for number in 0..MANY {
+    for number in 0..SEQUENCES {
         catalog.create(name(number), Definition::default()).await.unwrap();
     }
-    // What the store takes, and what it has learnt of each sequence, is there by now.
+    // The baseline includes the store's rows and the handle's watermarks.
     let before = resident();
-    let mut open = Vec::with_capacity(MANY);
-    for number in 0..MANY {
+    let mut open = Vec::with_capacity(SEQUENCES);
+    for number in 0..SEQUENCES {
         open.push(Sequence::open(&store, name(number)).await.unwrap());
     }
-    let each = (resident() - before) / MANY;
+    let each = (resident() - before) / SEQUENCES;
     println!("{each} bytes for an idle sequence");
     assert!(each < 1024, "{each}");
     for sequence in &open {
         assert_eq!(sequence.next_id().await.unwrap(), 1);
     }
-    println!("{} bytes for one in use", (resident() - before) / MANY);
+    println!("{} bytes for one in use", (resident() - before) / SEQUENCES);
 }
 
-/// Alone in its process too: `cargo test --release --test core -- --ignored --nocapture a_thousand`
+/// Run this test alone: `cargo test --release --test core -- --ignored --nocapture a_thousand`
 #[tokio::test]
-#[ignore = "it measures the process's memory"]
+#[ignore = "measures process memory; run alone"]
 async fn a_thousand_leases_take_less_than_ten_mebibytes() {
     let store = StoreHandle::new(MemoryStore::new());
     let before = resident();

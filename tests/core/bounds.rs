@@ -1,4 +1,4 @@
-//! Both ends, both signs, and jumps: S12.
+//! Bounds, exhaustion and large jumps in both directions (S12).
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -17,7 +17,7 @@ async fn open(definition: DefinitionBuilder, block_size: u64) -> Sequence {
     Sequence::open(&store, "s").block_size(block_size).create_if_missing(definition).await.unwrap()
 }
 
-/// All ids until the sequence is exhausted, which it must say again and again.
+/// Drains the sequence, then checks that every method keeps reporting exhaustion.
 async fn all(sequence: &Sequence) -> Vec<i64> {
     let mut ids = Vec::new();
     let end = loop {
@@ -35,16 +35,16 @@ async fn all(sequence: &Sequence) -> Vec<i64> {
 }
 
 #[tokio::test]
-async fn s12_the_last_bigint_is_given_and_then_it_is_exhausted() {
+async fn s12_the_largest_bigint_is_issued_before_exhaustion() {
     let sequence = open(Definition::builder().start_value(i64::MAX - 3), 100).await;
     assert_eq!(all(&sequence).await, [i64::MAX - 3, i64::MAX - 2, i64::MAX - 1, i64::MAX]);
 }
 
 #[tokio::test]
-async fn s12_a_falling_sequence_ends_at_its_minimum() {
-    let falling = || Definition::builder().increment_by(-1);
-    assert_eq!(all(&open(falling().min_value(-3), 2000).await).await, [-1, -2, -3]);
-    let low = falling().start_value(i64::MIN + 1);
+async fn s12_a_descending_sequence_ends_at_its_minimum() {
+    let descending = || Definition::builder().increment_by(-1);
+    assert_eq!(all(&open(descending().min_value(-3), 2000).await).await, [-1, -2, -3]);
+    let low = descending().start_value(i64::MIN + 1);
     assert_eq!(all(&open(low, 10).await).await, [i64::MIN + 1, i64::MIN]);
 }
 
@@ -58,7 +58,7 @@ async fn s12_the_last_block_is_clipped_not_lost() {
 }
 
 #[test]
-fn s12_a_start_whose_predecessor_is_no_bigint_is_refused_in_words() {
+fn s12_a_start_whose_predecessor_overflows_is_rejected() {
     let built = Definition::builder().start_value(i64::MIN).min_value(i64::MIN).build();
     let error = built.unwrap_err();
     assert!(matches!(error, InvalidDefinition::StartTooNearTheEdge { .. }));
@@ -66,7 +66,7 @@ fn s12_a_start_whose_predecessor_is_no_bigint_is_refused_in_words() {
 }
 
 #[tokio::test]
-async fn s12_a_leap_needs_consent() {
+async fn s12_a_large_jump_needs_confirmation() {
     let definition = Definition::builder().int().build().unwrap();
     let store = StoreHandle::new(MemoryStore::new());
     let open = || Sequence::open(&store, "s").create_if_missing(definition);
@@ -84,7 +84,7 @@ async fn s12_a_leap_needs_consent() {
     assert_eq!(
         careful.reserve(1_000_000).await.unwrap().len(),
         1_000_000,
-        "a small one needs none"
+        "a small jump needs no confirmation"
     );
 }
 
@@ -105,7 +105,7 @@ async fn reserving_more_than_is_left_changes_nothing() {
     assert_eq!(sequence.next_ids(5).await.unwrap().iter().map(IdRange::len).sum::<u64>(), 5);
 }
 
-/// Otherwise one call that is refused would be the end of the sequence for everybody else.
+/// Otherwise one refused call would exhaust the sequence for every other client.
 #[tokio::test]
 async fn s12_a_call_for_more_than_is_left_takes_nothing_from_others() {
     let store = StoreHandle::new(MemoryStore::new());
@@ -113,12 +113,12 @@ async fn s12_a_call_for_more_than_is_left_takes_nothing_from_others() {
     let (greedy, modest) = (open().await.unwrap(), open().await.unwrap());
     let (refused, served) = tokio::join!(greedy.next_ids(101), greedy.next_id());
     assert!(matches!(refused, Err(Error::Exhausted { left: 100 | 99, wanted: 101, .. })));
-    assert_eq!(served.unwrap(), 1, "who waits beside it is served");
+    assert_eq!(served.unwrap(), 1, "a concurrent small request succeeds");
     assert!(greedy.statistics().reserved < 10, "{:?}", greedy.statistics());
     modest.next_ids(90).await.unwrap();
 }
 
-/// A hundred ids.
+/// Returns a definition with 100 IDs.
 fn few() -> Definition {
     Definition::builder().max_value(100).build().unwrap()
 }
@@ -139,12 +139,12 @@ async fn options_out_of_bounds_are_refused() {
     assert!(sequence.next_ids(0).await.unwrap().is_empty());
 }
 
-/// Each block was a hundredth of what was left, and the next one smaller.
+/// Blocks are capped at 1% of the remaining IDs, so refilling could never satisfy this request.
 #[tokio::test]
-async fn s12_a_range_that_no_block_can_hold_any_more_does_not_use_up_the_sequence() {
+async fn s12_a_range_larger_than_any_block_does_not_exhaust_the_sequence() {
     let store = MemoryStore::new();
     let int = Definition::builder().int().build().unwrap();
-    // Two processes.
+    // Separate handles simulate two processes.
     let [sequence, other] = [(); 2].map(|()| StoreHandle::new(store.clone()));
     let sequence = Sequence::open(&sequence, "int").create_if_missing(int).await.unwrap();
     let far = Advance::above(1_000_000_000).max_jump(u64::MAX);
@@ -156,19 +156,18 @@ async fn s12_a_range_that_no_block_can_hold_any_more_does_not_use_up_the_sequenc
 }
 
 #[tokio::test]
-async fn a_range_that_is_too_long_is_told_how_many_ids_are_left_for_it() {
+async fn an_oversized_range_reports_the_longest_available_one() {
     let sequence = open(Definition::builder().max_value(111), 32).await;
     assert_eq!(sequence.next_id().await.unwrap(), 1);
     let error = sequence.next_range(111).await.unwrap_err();
     assert!(matches!(error, Error::Exhausted { left: 110, wanted: 111, .. }), "{error:?}");
-    // 31 ids are buffered, and the range goes on from them.
+    // The range includes the 31 buffered IDs.
     let range = sequence.next_range(110).await.unwrap();
     assert_eq!((range.first(), range.last()), (2, 111));
 }
 
-/// Another process has taken what comes behind them.
 #[tokio::test]
-async fn a_range_does_not_go_on_from_ids_that_others_follow() {
+async fn a_range_cannot_span_another_clients_reservation() {
     let store = MemoryStore::new();
     let few = Definition::builder().max_value(111).build().unwrap();
     let [one, other] = [(); 2].map(|()| StoreHandle::new(store.clone()));
@@ -181,9 +180,9 @@ async fn a_range_does_not_go_on_from_ids_that_others_follow() {
     assert_eq!(sequence.next_range(70).await.unwrap().first(), 42);
 }
 
-/// The second range was refused, with 70 ids left.
+/// Near the end, a range must combine buffered and unreserved IDs.
 #[tokio::test]
-async fn a_sequence_that_is_taken_in_ranges_gives_them_to_its_end() {
+async fn ranges_can_consume_a_sequence_completely() {
     let store = StoreHandle::new(MemoryStore::new());
     let small = Definition::builder().max_value(120).build().unwrap();
     let open = Sequence::open(&store, "small").ahead(std::time::Duration::from_secs(60));
@@ -196,16 +195,16 @@ async fn a_sequence_that_is_taken_in_ranges_gives_them_to_its_end() {
 }
 
 #[tokio::test]
-async fn a_range_of_two_reservations_is_recorded_as_the_parts_of_each() {
-    let (paper, time) = (SharedBuffer::default(), AtomicU64::new(1));
+async fn a_range_spanning_two_reservations_is_recorded_in_parts() {
+    let (buffer, time) = (SharedBuffer::default(), AtomicU64::new(1));
     let clock = move || time.fetch_add(1, Ordering::SeqCst);
-    let recorder = Recorder::to_writer(paper.clone(), Process::current("a"), clock).unwrap();
+    let recorder = Recorder::to_writer(buffer.clone(), Process::current("a"), clock).unwrap();
     let store = StoreHandle::new(MemoryStore::new());
     let open = Sequence::open(&store, "s").block_size(32).create_if_missing(few());
     let sequence = open.record(&recorder).await.unwrap();
     assert_eq!(sequence.next_id().await.unwrap(), 1);
     assert_eq!(sequence.next_range(99).await.unwrap().last(), 100);
-    let history = Source::bytes("history", paper.text().into_bytes());
+    let history = Source::bytes("history", buffer.text().into_bytes());
     let report = check(&[history], Options::default()).unwrap();
     assert_eq!((report.violations, report.summary.ids), (vec![], 100));
 }

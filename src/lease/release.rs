@@ -1,4 +1,4 @@
-//! Freeing a lease: by its holder, or by an operator.
+//! Releases a lease on behalf of its holder or an operator.
 
 use std::time::Duration;
 
@@ -11,9 +11,9 @@ use crate::runtime::{Backoff, ClientRng};
 use crate::store::{LeaseChange, LeaseRow, StoreHandle, Swapped};
 use crate::values::SequenceName;
 
-/// Frees the lease, if the grant that `held` shows is still in the row. `false`: it was not there any more.
+/// Frees the lease if its row still shows the grant `held`. Returns `false` if it does not.
 ///
-/// `worked_until` is the latest time of day that its holder may work at, by the holder's clock.
+/// `worked_until` is the latest Unix time at which the holder may be working, by its own clock.
 pub(crate) async fn free(
     store: &StoreHandle,
     rng: &ClientRng,
@@ -22,10 +22,10 @@ pub(crate) async fn free(
     worked_until: Duration,
     deadline: Instant,
 ) -> Result<bool, Error> {
-    let (mut backoff, mut trouble) = (Backoff::default(), None);
+    let (mut backoff, mut last_error) = (Backoff::default(), None);
     loop {
         let row = freed(store, rng, held, worked_until)?;
-        // The condition names the grant: a release that comes late does not free the next holder's lease.
+        // Conditional on the grant, so a delayed release cannot free the next holder's lease.
         let (fencing_token, node) = (held.fencing_token, held.node);
         let change = LeaseChange::Free { fencing_token, node, row: row.clone() };
         match send(store, name, &change, deadline, deadline).await {
@@ -33,13 +33,13 @@ pub(crate) async fn free(
                 drop(store.watch(name).observe(Some(row), store.clock().elapsed(), true));
                 return Ok(true);
             }
-            // Perhaps by an earlier try of this call that got no answer.
-            Ok(Swapped::NotApplied { .. }) => return Ok(trouble.is_some()),
-            Err(source) if source.is_transient() => trouble = Some(source),
+            // An earlier attempt with an unknown outcome may already have freed the lease.
+            Ok(Swapped::NotApplied { .. }) => return Ok(last_error.is_some()),
+            Err(source) if source.is_transient() => last_error = Some(source),
             Err(source) => return Err(store.refused(source)),
         }
         if !backoff.wait(rng, deadline).await
-            && let Some(source) = trouble
+            && let Some(source) = last_error
         {
             let (lease, location) = (name.clone(), store.location_arc().clone());
             return Err(Error::LeaseUnknown { lease, location, source });
@@ -47,7 +47,7 @@ pub(crate) async fn free(
     }
 }
 
-/// The row of a lease that nobody holds. L7: its pair is another one, so that a late renewal is not applied to it.
+/// Builds the row of a free lease. L7: a new token and node make any delayed renewal fail.
 fn freed(
     store: &StoreHandle,
     rng: &ClientRng,

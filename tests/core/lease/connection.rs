@@ -16,13 +16,13 @@ pub(crate) enum Fault {
     /// The write runs normally.
     None,
     /// The write is applied, but its outcome is reported as unknown.
-    AnswerLost,
+    ResponseLost,
     /// The write is not applied, and its outcome is reported as unknown.
     RequestLost,
     /// The outcome is reported as unknown, and the write is applied after this delay.
     Late(Duration),
     /// The write is applied immediately, but the response is delayed.
-    SlowAnswer(Duration),
+    SlowResponse(Duration),
     /// The write fails with a transient error and is not applied.
     Refused,
     /// The write is not applied, but is reported as applied.
@@ -35,23 +35,23 @@ pub(crate) enum Fault {
 struct State {
     next: VecDeque<Fault>,
     sent: Vec<LeaseChange>,
-    looks: u32,
+    peeks: u32,
     serial_reads: u32,
-    look_takes: Duration,
-    way_takes: Duration,
+    peek_delay: Duration,
+    latency: Duration,
     /// The row that peeks return instead of the stored one.
     stale: Option<LeaseRow>,
-    is_cut: bool,
+    is_disconnected: bool,
 }
 
 /// A connection with scripted faults. Clones share their script.
 #[derive(Clone, Default)]
-pub(crate) struct Wire {
+pub(crate) struct Connection {
     pub(crate) memory: MemoryStore,
     state: Arc<Mutex<State>>,
 }
 
-impl Wire {
+impl Connection {
     pub(crate) fn to(memory: &MemoryStore) -> Self {
         Self { memory: memory.clone(), state: Arc::default() }
     }
@@ -66,26 +66,26 @@ impl Wire {
     }
 
     /// Drops all requests and responses, as if the machine had crashed or been partitioned.
-    pub(crate) fn cut(&self) {
-        self.state().is_cut = true;
+    pub(crate) fn disconnect(&self) {
+        self.state().is_disconnected = true;
     }
 
-    pub(crate) fn mend(&self) {
-        self.state().is_cut = false;
+    pub(crate) fn reconnect(&self) {
+        self.state().is_disconnected = false;
     }
 
     /// Sets the latency of every request.
     pub(crate) fn delay(&self, time: Duration) {
-        self.state().way_takes = time;
+        self.state().latency = time;
     }
 
     /// Delays peeks, which return the row as of the end of the delay.
-    pub(crate) fn delay_looks(&self, time: Duration) {
-        self.state().look_takes = time;
+    pub(crate) fn delay_peeks(&self, time: Duration) {
+        self.state().peek_delay = time;
     }
 
     /// Makes peeks return `row`, like a lagging replica. `None` restores normal behavior.
-    pub(crate) fn show(&self, row: Option<LeaseRow>) {
+    pub(crate) fn set_stale_row(&self, row: Option<LeaseRow>) {
         self.state().stale = row;
     }
 
@@ -97,21 +97,21 @@ impl Wire {
     /// Returns the numbers of writes, peeks and linearizable reads so far.
     pub(crate) fn counts(&self) -> (usize, u32, u32) {
         let state = self.state();
-        (state.sent.len(), state.looks, state.serial_reads)
+        (state.sent.len(), state.peeks, state.serial_reads)
     }
 
-    async fn stand_if_cut(&self) {
-        let is_cut = self.state().is_cut;
-        if is_cut {
+    async fn hang_if_disconnected(&self) {
+        let is_disconnected = self.state().is_disconnected;
+        if is_disconnected {
             std::future::pending::<()>().await;
         }
     }
 
     async fn arrive(&self) {
-        self.stand_if_cut().await;
-        let takes = self.state().way_takes;
-        if !takes.is_zero() {
-            sleep(takes).await;
+        self.hang_if_disconnected().await;
+        let delay = self.state().latency;
+        if !delay.is_zero() {
+            sleep(delay).await;
         }
     }
 
@@ -120,7 +120,7 @@ impl Wire {
     }
 }
 
-impl Interceptor for Wire {
+impl Interceptor for Connection {
     fn inner(&self) -> &dyn Store {
         &self.memory
     }
@@ -140,20 +140,20 @@ impl Interceptor for Wire {
         let unknown = || Err(StoreError::new(StoreErrorKind::Unknown, "injected fault"));
         match fault {
             Fault::None => {}
-            Fault::AnswerLost => {
+            Fault::ResponseLost => {
                 self.apply(name, change).await;
                 return unknown();
             }
             Fault::RequestLost => return unknown(),
             Fault::Late(time) => {
-                let (wire, name, change) = (self.clone(), name.clone(), change.clone());
+                let (connection, name, change) = (self.clone(), name.clone(), change.clone());
                 tokio::spawn(async move {
                     sleep(time).await;
-                    wire.apply(&name, &change).await;
+                    connection.apply(&name, &change).await;
                 });
                 return unknown();
             }
-            Fault::SlowAnswer(time) => {
+            Fault::SlowResponse(time) => {
                 let done = self.apply(name, change).await;
                 sleep(time).await;
                 return Ok(done);
@@ -167,7 +167,7 @@ impl Interceptor for Wire {
             }
         }
         let done = self.apply(name, change).await;
-        self.stand_if_cut().await;
+        self.hang_if_disconnected().await;
         Ok(done)
     }
 
@@ -179,11 +179,11 @@ impl Interceptor for Wire {
 
     async fn peek_lease(&self, name: &SequenceName, at: Instant) -> StoreResult<Option<LeaseRow>> {
         self.arrive().await;
-        self.state().looks += 1;
+        self.state().peeks += 1;
         let stale = self.state().stale.clone();
-        let takes = self.state().look_takes;
-        if !takes.is_zero() {
-            sleep(takes).await;
+        let delay = self.state().peek_delay;
+        if !delay.is_zero() {
+            sleep(delay).await;
         }
         Ok(stale.or(self.memory.read_lease(name, at).await?))
     }

@@ -1,0 +1,182 @@
+//! Derives the status of IDs from reservation records. Performs no I/O.
+
+use std::collections::{BTreeMap, BTreeSet, HashSet};
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use super::grid::{Grid, Span};
+use super::{Explained, IdStatus, RecordAuthor};
+use crate::runtime::Tag;
+use crate::store::{Record, RecordKind};
+use crate::values::LamportTimestamp;
+
+/// Facts derived from the whole set of records.
+struct Evidence<'a> {
+    grid: &'a Grid,
+    value: LamportTimestamp,
+    /// Each generator's progress reports, as sorted pairs of last issued index and time.
+    given: BTreeMap<Tag, Vec<(i128, Duration)>>,
+    /// Each generator's most recent record.
+    latest: BTreeMap<Tag, &'a Record>,
+    /// Attempts known to have been applied, because a client saw them in the row.
+    applied: HashSet<Uuid>,
+    /// The overwritten rows, as sorted pairs of index and attempt.
+    before: Vec<(i128, Uuid)>,
+}
+
+/// A span of IDs covered by one record.
+#[derive(Clone, Copy)]
+struct Claim<'a> {
+    ids: Span,
+    record: &'a Record,
+    /// Whether the write skipped these IDs instead of reserving them.
+    is_skipped: bool,
+}
+
+/// Splits `span` into ranges that share a status. `value` is the row's current timestamp.
+pub(super) fn classify(
+    records: &[Record],
+    grid: &Grid,
+    value: LamportTimestamp,
+    span: Span,
+) -> Vec<Explained> {
+    let evidence = Evidence::collect(records, grid, value);
+    let mut claims = claims(records, grid);
+    claims.sort_by_key(|claim| claim.ids.from);
+    let mut claims = claims.into_iter().peekable();
+    let mut covering: Vec<Claim<'_>> = Vec::new();
+    let mut parts: Vec<(Span, IdStatus)> = Vec::new();
+    let mut edges = evidence.edges(records, span).into_iter().peekable();
+    while let Some(from) = edges.next() {
+        let to = edges.peek().map_or(span.to, |next| next - 1);
+        covering.extend(std::iter::from_fn(|| claims.next_if(|claim| claim.ids.from <= from)));
+        covering.retain(|claim| claim.ids.to >= from);
+        let fate = evidence.status(from, &covering);
+        match parts.last_mut() {
+            Some((ids, last)) if *last == fate => ids.to = to,
+            _ => parts.push((Span { from, to }, fate)),
+        }
+    }
+    let explained = |(ids, fate)| Some(Explained { ids: grid.ids(ids)?, fate });
+    parts.into_iter().filter_map(explained).collect()
+}
+
+fn claims<'a>(records: &'a [Record], grid: &Grid) -> Vec<Claim<'a>> {
+    let mut claims = Vec::new();
+    for record in records {
+        let (from, to) = (grid.index(record.first), grid.index(record.last));
+        claims.push(Claim { ids: Span { from, to }, record, is_skipped: false });
+        let before = grid.index(record.before.value);
+        if record.kind.is_write() && before + 1 < from {
+            let ids = Span { from: before + 1, to: from - 1 };
+            claims.push(Claim { ids, record, is_skipped: true });
+        }
+    }
+    claims
+}
+
+fn author(record: &Record) -> RecordAuthor {
+    RecordAuthor { client: record.client.clone(), at: record.at }
+}
+
+impl<'a> Evidence<'a> {
+    fn collect(records: &'a [Record], grid: &'a Grid, value: LamportTimestamp) -> Self {
+        let mut given = BTreeMap::<Tag, Vec<_>>::new();
+        let mut latest = BTreeMap::<Tag, &Record>::new();
+        let (mut applied, mut before) = (HashSet::from([value.node]), Vec::new());
+        for record in records {
+            let tag = Tag::of(record.attempt);
+            // A write with an unknown outcome is no evidence of progress.
+            if record.kind != RecordKind::Doubt {
+                given.entry(tag).or_default().push((grid.index(record.given), record.at));
+            }
+            let known = latest.entry(tag).or_insert(record);
+            if record.at > known.at {
+                *known = record;
+            }
+            if record.kind.is_write() {
+                applied.insert(record.before.node);
+                before.push((grid.index(record.before.value), record.before.node));
+            }
+        }
+        for given in given.values_mut() {
+            given.sort_unstable();
+        }
+        before.sort_unstable();
+        Self { grid, value, given, latest, applied, before }
+    }
+
+    /// Returns the indexes at which the status may change.
+    fn edges(&self, records: &[Record], span: Span) -> BTreeSet<i128> {
+        let ends = records.iter().flat_map(|record| {
+            let ends = [record.last, record.before.value, record.given];
+            let after = ends.map(|id| self.grid.index(id) + 1);
+            after.into_iter().chain([self.grid.index(record.first)])
+        });
+        let ends = ends.chain([self.grid.index(self.value.value) + 1]);
+        let inside = ends.filter(|edge| (span.from + 1..=span.to).contains(edge));
+        inside.chain([span.from]).collect()
+    }
+
+    /// Returns the status of the ID at `index`, given the claims that cover it.
+    fn status(&self, index: i128, claims: &[Claim<'_>]) -> IdStatus {
+        let of = |kind| claims.iter().filter(move |c| !c.is_skipped && c.record.kind == kind);
+        let mut unused = claims.iter().filter(|claim| claim.record.kind.is_unused());
+        let was_burned_by = |tag| unused.clone().any(|claim| Tag::of(claim.record.attempt) == tag);
+        let owners = of(RecordKind::Reserved).map(|claim| claim.record);
+        let owners = owners.filter(|record| !was_burned_by(Tag::of(record.attempt)));
+        let mut owners: Vec<_> = owners.collect();
+        match owners[..] {
+            [] => {}
+            [owner] => return self.owned_status(index, owner),
+            _ => {
+                owners.sort_by_key(|record| record.at);
+                return IdStatus::Twice(owners.into_iter().map(author).collect());
+            }
+        }
+        let among: BTreeSet<_> = of(RecordKind::Among).map(|claim| author(claim.record)).collect();
+        if !among.is_empty() {
+            return IdStatus::GivenAmong(among.into_iter().collect());
+        }
+        if let Some(Claim { record, .. }) = unused.next() {
+            return IdStatus::Unused { by: author(record), why: record.kind };
+        }
+        // S3: if the write was not applied, another client may own the IDs.
+        let was_applied = |c: &&Claim<'_>| {
+            c.record.kind != RecordKind::Doubt || self.applied.contains(&c.record.attempt)
+        };
+        if let Some(doubt) = of(RecordKind::Doubt).find(was_applied) {
+            return IdStatus::Doubt(author(doubt.record));
+        }
+        let is_skipped = |c: &&Claim<'_>| c.is_skipped || c.record.kind == RecordKind::Advanced;
+        if let Some(passed) = claims.iter().filter(was_applied).find(is_skipped) {
+            return IdStatus::Passed(author(passed.record));
+        }
+        if index > self.grid.index(self.value.value) {
+            return IdStatus::NotReserved;
+        }
+        IdStatus::Unrecorded(self.last_writer(index))
+    }
+
+    /// Returns the status of an ID that exactly one generator reserved.
+    fn owned_status(&self, index: i128, owner: &Record) -> IdStatus {
+        let tag = Tag::of(owner.attempt);
+        let given = self.given.get(&tag).map_or(&[][..], Vec::as_slice);
+        let position = given.partition_point(|(given, _)| *given < index);
+        match given.get(position) {
+            Some((_, until)) => {
+                IdStatus::Given { by: author(owner), until: (*until).max(owner.at) }
+            }
+            None => IdStatus::Silent(author(self.latest.get(&tag).unwrap_or(&owner))),
+        }
+    }
+
+    /// Identifies the client behind an unrecorded write, using the next record, which names the
+    /// attempt it overwrote.
+    fn last_writer(&self, index: i128) -> Option<RecordAuthor> {
+        let position = self.before.partition_point(|(before, _)| *before < index);
+        let node = self.before.get(position).map_or(self.value.node, |(_, node)| *node);
+        self.latest.get(&Tag::of(node)).map(|record| author(record))
+    }
+}
