@@ -42,7 +42,7 @@ fn issues_the_largest_bigint_then_is_exhausted() {
     9223372036854775806
     9223372036854775807
     --- exit 1
-    error: only 4 of 10 ids were given
+    error: only 4 of 10 IDs were issued
     caused by: sequence `last` is exhausted: 0 IDs remain before its limit 9223372036854775807, 6 requested
 
     hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`
@@ -64,7 +64,7 @@ fn descending_sequence_ends_at_its_minimum() {
     -2
     -3
     --- exit 1
-    error: only 3 of 9 ids were given
+    error: only 3 of 9 IDs were issued
     caused by: sequence `down` is exhausted: 0 IDs remain before its limit -3, 6 requested
 
     hint: `lseq alter --max N down` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
@@ -77,7 +77,7 @@ fn descending_sequence_ends_at_its_minimum() {
     -9223372036854775807
     -9223372036854775808
     --- exit 1
-    error: only 3 of 9 ids were given
+    error: only 3 of 9 IDs were issued
     caused by: sequence `floor` is exhausted: 0 IDs remain before its limit -9223372036854775808, 6 requested
 
     hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`
@@ -93,7 +93,7 @@ fn last_block_is_truncated() {
     2
     3
     --- exit 1
-    error: only 3 of 9 ids were given
+    error: only 3 of 9 IDs were issued
     caused by: sequence `few` is exhausted: 0 IDs remain before its limit 3, 2 requested
 
     hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
@@ -212,6 +212,7 @@ fn full_disk_reports_burned_ids() {
 
 #[test]
 #[cfg(target_os = "linux")]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn large_allocations_use_little_memory() {
     let status = |pid: u32| std::fs::read_to_string(format!("/proc/{pid}/status"));
     let env = TestEnv::embedded();

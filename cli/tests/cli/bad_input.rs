@@ -31,7 +31,7 @@ fn misspelled_arguments() {
     --- exit 2
     error: there is no subcommand `aloc`
 
-    hint: they are init, create, alloc, status, list, advance, alter, drop, check, explain, doctor, lease, bench, migrate, serve, completions, man
+    hint: available subcommands: init, create, alloc, status, list, advance, alter, drop, check, explain, doctor, lease, bench, migrate, serve, completions, man
     ");
     assert_snapshot!(env.run(&["alloc", "orders", "--json", "--cout", "3"]), @r#"
     --- exit 2
@@ -65,12 +65,12 @@ fn errors_name_the_invalid_argument() {
     invalid value '0' for '--count <N>': expected a positive integer
     invalid value '-1' for '--count <N>': expected a positive integer
     a value is required for '--count <N>' but none was supplied
-    invalid value '9999999999' for '--block <N>': a block has at most 1073741824 ids
+    invalid value '9999999999' for '--block <N>': block size must be at most 1073741824
     the argument '--range' cannot be used with '--block <N>'
     the following required arguments were not provided: <NAME>
     unexpected argument 'invoices' found
     the following required arguments were not provided: --above <ID>
-    invalid value '10' for '--timeout <TIME>': write a time as in 500ms, 10s, 1m30s or 1h
+    invalid value '10' for '--timeout <TIME>': invalid duration: expected a number and a unit, such as 500ms, 10s, 1m30s or 1h
     invalid value '2h' for '--timeout <TIME>': duration must be between 1ms and 1h
     the argument '--quiet' cannot be used with '--verbose...'
     invalid value '0' for '--limit <N>': expected a positive integer
@@ -90,7 +90,7 @@ fn errors_name_the_invalid_argument() {
          alter few --type int --max 9",
     );
     assert_snapshot!(errors, @"
-    invalid value '3' for '--replication <DC=N,...>': write DATACENTER=N, as in dc1=3,dc2=3
+    invalid value '3' for '--replication <DC=N,...>': expected DATACENTER=N, such as dc1=3,dc2=3
     invalid value 'dc1=3,dc2' for '--replication <DC=N,...>': invalid replication `dc1=3,dc2`; expected a replication factor such as 3, or one per datacenter such as dc1=3,dc2=3
     invalid value '0' for '--rf <N>': expected a positive integer
     invalid value '9223372036854775808' for '--max <ID>': number too large to fit in target type
@@ -118,8 +118,8 @@ fn errors_name_the_invalid_argument() {
     the following required arguments were not provided: <NAME>
     the following required arguments were not provided: <COMMAND>...
     unexpected argument 'true' found
-    invalid value '6379' for '--redis <ADDRESS>': write an IP address and a port, as in 127.0.0.1:7379 or [::]:7379
-    invalid value 'orders_seq=orders' for '--view <NAME=SEQUENCE:IDS>': write a name, its sequence and how many ids, as in orders_seq=orders:50
+    invalid value '6379' for '--redis <ADDRESS>': expected an IP address and port, such as 127.0.0.1:7379 or [::]:7379
+    invalid value 'orders_seq=orders' for '--view <NAME=SEQUENCE:IDS>': expected NAME=SEQUENCE:IDS, such as orders_seq=orders:50
     the following required arguments were not provided: --tls-key <FILE>
     ");
     assert!(!exists(&env.path("ids.db")));
@@ -130,15 +130,15 @@ fn invalid_names() {
     let env = TestEnv::embedded();
     let hint = "use 1 to 255 bytes of NFC-normalized UTF-8 without control characters";
     for (name, why) in [
-        ("", "is 1 to 255 bytes long; this one is empty"),
-        ("a\tb", "has no control characters; this one holds U+0009"),
+        ("", "is empty (must be 1 to 255 bytes)"),
+        ("a\tb", "contains the control character U+0009"),
         (
             "cafe\u{301}",
-            r#"is in Unicode form NFC; "cafe\u{301}" is not: two spellings would look the same"#,
+            r#""cafe\u{301}" is not in Unicode form NFC, so it could be confused with another name"#,
         ),
-        (&"x".repeat(256), "is 1 to 255 bytes long; this one has 256 bytes"),
+        (&"x".repeat(256), "is 256 bytes long (must be 1 to 255 bytes)"),
     ] {
-        env.refuses(2, &format!("error: a name {why}\n\nhint: {hint}\n"), &["create", name]);
+        env.refuses(2, &format!("error: name {why}\n\nhint: {hint}\n"), &["create", name]);
     }
     assert_snapshot!(env.run(&["create", "-x"]), @"
     --- exit 2

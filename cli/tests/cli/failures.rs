@@ -34,7 +34,7 @@ fn unknown_outcome_exits_3() {
     let (issued, errors) = env.run_limited(64, &[&["alloc", "orders"], &options[..]].concat());
     assert!((1..40).contains(&issued.len()), "{issued:?}");
     assert_snapshot!(errors, @"
-    error: only [N] of 40 ids were given
+    error: only [N] of 40 IDs were issued
     caused by: sqlite:[FOLDER]/ids.db: the outcome of the last write is unknown; any IDs it reserved are burned
     caused by: [FOLDER]/ids.db cannot be read or written while a transaction was being committed
     caused by: Error code 778: disk I/O error

@@ -56,11 +56,11 @@ fn man() {
     --- exit 2
     error: there is no subcommand `seed`
 
-    hint: `alloc` has none
+    hint: `alloc` has no subcommands
     ");
     insta::assert_snapshot!(env.run(&["man", "--dir", "absent"]), @"
     --- exit 1
-    error: can't write absent/lseq.1
+    error: cannot write absent/lseq.1
     caused by: No such file or directory (os error 2)
 
     hint: --dir must be an existing, writable directory

@@ -46,7 +46,7 @@ fn invisible_url_suffix_never_creates_a_store() {
     assert_eq!(files(&env), ["ids.db"]);
     assert_snapshot!(env.run(&[&alloc[..], &["--store", "sqlite:ids.db\u{200b}"]].concat()), @r"
     --- exit 2
-    error: the store's URL contains the invisible character `\u{200b}` at position 14; remove it
+    error: the store URL contains the invisible character `\u{200b}` at position 14; remove it
 
     hint: check the URL in --store, LSEQ_STORE or the configuration file; see --help for the syntax
     ");
@@ -133,14 +133,14 @@ fn configuration_without_a_store_is_an_error() {
     --- exit 2
     error: the configuration file lseq.toml does not set `store`
 
-    hint: write `store = "URL"` into it: use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
+    hint: add `store = "URL"`; use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
     "#);
     let with_password = TestEnv::bare().with("LSEQ_PASSWORD", "s3cret");
     assert_snapshot!(with_password.run(&["alloc", "orders", "--create"]), @"
     --- exit 2
     error: LSEQ_PASSWORD is set, but no store is configured
 
-    hint: set LSEQ_STORE: use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
+    hint: set LSEQ_STORE; use sqlite:FILE, cassandra://HOST/KEYSPACE or scylla://HOST/KEYSPACE
     ");
     assert!(!exists(&env.path("data")) && !exists(&with_password.path("data")));
     // The file may omit `store` if a flag provides it.

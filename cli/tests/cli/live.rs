@@ -119,7 +119,7 @@ fn live_adopts_an_existing_table() {
     live.env.refuses(1, "--adopt", &["init"]);
     let adopted = live.run(&["init", "--adopt"]);
     assert!(adopted.contains("--- exit 0\n") && adopted.contains("ALTER TABLE"), "{adopted}");
-    assert!(adopted.contains("must be the LAST ID"), "it says what `value` must mean: {adopted}");
+    assert!(adopted.contains("must be the LAST ID"), "{adopted}");
     assert_eq!(live.env.done(&["alloc", "old", "--count", "2"]), "42\n43\n");
     let twice = live.env.done(&["init", "--adopt"]);
     assert!(!twice.contains("ALTER TABLE"), "{twice}");

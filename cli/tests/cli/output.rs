@@ -43,11 +43,11 @@ fn invisible_characters_are_escaped_except_in_json() {
     env.rename("one", "or\u{200b}ders");
     env.rename("other", "a\u{202e}b");
     assert_snapshot!(env.run(&["list"]), @r"
-                   VALUE            REMAINING      USED  STATE    NAME
-                       0  9223372036854775807       0 %  -        a\u{202e}b
-                       0  9223372036854775807       0 %  -        naïve o'brien
-                       0  9223372036854775807       0 %  -        or\u{200b}ders
-                       0  9223372036854775807       0 %  -        two  blanks
+    VALUE            REMAINING      USED      FULL  STATE    NAME
+        0  9223372036854775807       0 %       0 %  -        a\u{202e}b
+        0  9223372036854775807       0 %       0 %  -        naïve o'brien
+        0  9223372036854775807       0 %       0 %  -        or\u{200b}ders
+        0  9223372036854775807       0 %       0 %  -        two  blanks
     ");
     assert_snapshot!(env.run(&["create", "a\u{202e}b"]), @r"
     --- exit 1

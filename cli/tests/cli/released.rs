@@ -27,16 +27,16 @@ fn released() -> TestEnv {
 #[test]
 fn first_release_sequences_continue() {
     let env = released();
-    assert_snapshot!(env.run(&["list"]), @r#"
-                   VALUE            REMAINING      USED  STATE    NAME
-                       1  9223372036854775806  < 0.01 %  -        blank\u{20}
-                      -2  9223372036854775806  < 0.01 %  -        falling
-                    5003  9223372036854770804  < 0.01 %  -        invoices
-                    1070  9223372036854774737       0 %  -        items
-                       1  9223372036854775806  < 0.01 %  dropped  old
-                    6002  9223372036854769805  < 0.01 %  -        orders
-                       2  9223372036854775805  < 0.01 %  -        tickets
-    "#);
+    assert_snapshot!(env.run(&["list"]), @r"
+    VALUE            REMAINING      USED      FULL  STATE    NAME
+        1  9223372036854775806  < 0.01 %  < 0.01 %  -        blank\u{20}
+       -2  9223372036854775806  < 0.01 %  < 0.01 %  -        falling
+     5003  9223372036854770804  < 0.01 %  < 0.01 %  -        invoices
+     1070  9223372036854774737       0 %  < 0.01 %  -        items
+        1  9223372036854775806  < 0.01 %  < 0.01 %  dropped  old
+     6002  9223372036854769805  < 0.01 %  < 0.01 %  -        orders
+        2  9223372036854775805  < 0.01 %  < 0.01 %  -        tickets
+    ");
     for (sequence, next) in
         [("invoices", 5004), ("falling", -3), ("tickets", 3), ("blank ", 2), ("orders", 6003)]
     {

@@ -57,19 +57,21 @@ fn corrupt_and_missing_rows_are_reported() {
     tampered.execute("DELETE FROM counters WHERE name = 'c'", ()).unwrap();
     drop(tampered);
     assert_snapshot!(env.run(&["list"]), @"
-                   VALUE            REMAINING      USED  STATE    NAME
-                       0  9223372036854775807       0 %  -        a
-                       -                    -         -  corrupt  b: some columns of its definition are null, and some are not
+                   VALUE            REMAINING      USED      FULL  STATE    NAME
+                       0  9223372036854775807       0 %       0 %  -        a
+                       -                    -         -         -  corrupt  b: some columns of its definition are null, and some are not
+                       -                    -         -         -  corrupt  c: its row is missing
     --- exit 1
-    error: 1 sequence is corrupt
+    error: 2 sequences are corrupt
 
-    hint: find out which program modified these rows, and see docs/operations.md
+    hint: run `lseq status NAME` for recovery steps, and see docs/operations.md
     ");
     assert_snapshot!(env.run(&["list", "--json"]), @r#"
-    {"sequence":"a","value":0,"node":"00000000-0000-0000-0000-000000000000","tag":null,"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854775807,"used_percent":0.0}
+    {"sequence":"a","value":0,"node":"00000000-0000-0000-0000-000000000000","tag":null,"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854775807,"used_percent":0.0,"full_percent":0.0}
     {"sequence":"b","corrupt":"some columns of its definition are null, and some are not"}
+    {"sequence":"c","corrupt":"its row is missing"}
     --- exit 1
-    {"error":"1 sequence is corrupt","causes":[],"hint":"find out which program modified these rows, and see docs/operations.md","exit":1}
+    {"error":"2 sequences are corrupt","causes":[],"hint":"run `lseq status NAME` for recovery steps, and see docs/operations.md","exit":1}
     "#);
     assert_snapshot!(env.run(&["status", "b"]), @"
     --- exit 1
@@ -85,12 +87,12 @@ fn corrupt_and_missing_rows_are_reported() {
     ");
     assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "1s"]), env.run(&["status", "c"]));
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900", "--dry-run"]), @"
-    c: no row -> 500, next id 501, recreated: start 1 increment 1 min 1 max 900
+    c: no row -> 500, next ID 501, recreated: start 1 increment 1 min 1 max 900
     --- exit 0
     note: nothing was changed: this was a dry run
     ");
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900"]), @"
-    c: no row -> 500, next id 501, recreated: start 1 increment 1 min 1 max 900
+    c: no row -> 500, next ID 501, recreated: start 1 increment 1 min 1 max 900
     --- exit 0
     note: restart all running clients: they may still issue IDs buffered from the old sequence
     ");
@@ -156,10 +158,11 @@ fn status_shows_all_fields() {
     assert_snapshot!(env.run(&["status", "orders"]), @"
     sequence     orders
     value        0
-    last writer  nobody yet
+    last writer  none
     definition   start 1 increment 1 min 1 max 9223372036854775807
     remaining    9223372036854775807
     used         0 %
+    full         0 %
     ");
     env.done(&["alloc", "orders", "--count", "10"]);
     assert_snapshot!(env.run(&["status", "orders"]), @"
@@ -169,8 +172,9 @@ fn status_shows_all_fields() {
     definition   start 1 increment 1 min 1 max 9223372036854775807
     remaining    9223372036854775797
     used         < 0.01 %
+    full         < 0.01 %
     ");
-    assert_snapshot!(env.run(&["status", "orders", "--json"]), @r#"{"sequence":"orders","value":10,"node":"[UUID]","tag":"[TAG]","start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854775797,"used_percent":1.0842021724855044e-16}"#);
+    assert_snapshot!(env.run(&["status", "orders", "--json"]), @r#"{"sequence":"orders","value":10,"node":"[UUID]","tag":"[TAG]","start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854775797,"used_percent":1.0842021724855044e-16,"full_percent":1.0842021724855044e-16}"#);
     assert_snapshot!(env.run(&["status", "ordres"]), @r#"
     --- exit 1
     error: sequence `ordres` does not exist in sqlite:[FOLDER]/ids.db
@@ -192,8 +196,9 @@ fn status_warns_of_exhaustion() {
     definition   start 1 increment 1 min 1 max 10
     remaining    2
     used         80.00 %
+    full         80.00 %
     --- exit 1
-    error: sequence `few` has used 80.00 % of its ids, 2 are left
+    error: sequence `few` is 80.00 % full and has used 80.00 % of its IDs; 2 remain
 
     hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
@@ -205,13 +210,14 @@ fn status_warns_of_exhaustion() {
     definition   start 1 increment 1 min 1 max 10
     remaining    1
     used         90.00 %
+    full         90.00 %
     --- exit 0
-    warning: sequence `few` has used 90.00 % of its ids, 1 are left
+    warning: sequence `few` is 90.00 % full and has used 90.00 % of its IDs; 1 remain
     ");
     assert_snapshot!(env.run(&["status", "few", "--json"]), @r#"
-    {"sequence":"few","value":9,"node":"[UUID]","tag":"[TAG]","start_value":1,"increment_by":1,"min_value":1,"max_value":10,"strict":false,"defined":true,"retired":false,"remaining":1,"used_percent":90.0}
+    {"sequence":"few","value":9,"node":"[UUID]","tag":"[TAG]","start_value":1,"increment_by":1,"min_value":1,"max_value":10,"strict":false,"defined":true,"retired":false,"remaining":1,"used_percent":90.0,"full_percent":90.0}
     --- exit 0
-    {"warning":"sequence `few` has used 90.00 % of its ids, 1 are left"}
+    {"warning":"sequence `few` is 90.00 % full and has used 90.00 % of its IDs; 1 remain"}
     "#);
     assert!(env.run(&["status", "few", "--quiet"]).ends_with("\nfull         90.00 %\n"));
     env.done(&["alloc", "few"]);
@@ -247,20 +253,20 @@ fn names_are_compared_bytewise() {
         assert_eq!(env.done(&["alloc", "--", name]), format!("{}\n", index * 1000 + 1), "{name}");
     }
     assert_snapshot!(env.run(&["list"]), @r#"
-                   VALUE            REMAINING      USED  STATE    NAME
-                    7001  9223372036854768806  < 0.01 %  -        -x
-                       1  9223372036854775806  < 0.01 %  -        Orders
-                    6001  9223372036854769806  < 0.01 %  -        `seq`
-                    3001  9223372036854772806  < 0.01 %  -        a"b
-                    4001  9223372036854771806  < 0.01 %  -        naïve
-                    2001  9223372036854773806  < 0.01 %  -        o'brien
-                    1001  9223372036854774806  < 0.01 %  -        orders
-                    5001  9223372036854770806  < 0.01 %  -        two words
-                    8001  9223372036854767806  < 0.01 %  -        日本
+    VALUE            REMAINING      USED      FULL  STATE    NAME
+     7001  9223372036854768806  < 0.01 %  < 0.01 %  -        -x
+        1  9223372036854775806  < 0.01 %  < 0.01 %  -        Orders
+     6001  9223372036854769806  < 0.01 %  < 0.01 %  -        `seq`
+     3001  9223372036854772806  < 0.01 %  < 0.01 %  -        a"b
+     4001  9223372036854771806  < 0.01 %  < 0.01 %  -        naïve
+     2001  9223372036854773806  < 0.01 %  < 0.01 %  -        o'brien
+     1001  9223372036854774806  < 0.01 %  < 0.01 %  -        orders
+     5001  9223372036854770806  < 0.01 %  < 0.01 %  -        two words
+     8001  9223372036854767806  < 0.01 %  < 0.01 %  -        日本
     "#);
     assert_snapshot!(env.run(&["list", "--prefix", "o", "--json"]), @r#"
-    {"sequence":"o'brien","value":2001,"node":"[UUID]","tag":"[TAG]","start_value":2001,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854773806,"used_percent":1.0842021724855047e-17}
-    {"sequence":"orders","value":1001,"node":"[UUID]","tag":"[TAG]","start_value":1001,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854774806,"used_percent":1.0842021724855046e-17}
+    {"sequence":"o'brien","value":2001,"node":"[UUID]","tag":"[TAG]","start_value":2001,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854773806,"used_percent":1.0842021724855047e-17,"full_percent":2.1694885471434944e-14}
+    {"sequence":"orders","value":1001,"node":"[UUID]","tag":"[TAG]","start_value":1001,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854774806,"used_percent":1.0842021724855046e-17,"full_percent":1.08528637465799e-14}
     "#);
 }
 
@@ -280,14 +286,14 @@ fn list_honors_prefix_and_limit() {
     env.done(&["alloc", "b1", "--count", "9"]);
     env.done(&["drop", "b2", "--yes"]);
     assert_snapshot!(env.run(&["list"]), @"
-                   VALUE            REMAINING      USED  STATE    NAME
-                       0  9223372036854775807       0 %  -        a1
-                       9                    0     100 %  -        b1
-                       0  9223372036854775807       0 %  dropped  b2
+    VALUE            REMAINING      USED      FULL  STATE    NAME
+        0  9223372036854775807       0 %       0 %  -        a1
+        9                    0     100 %     100 %  -        b1
+        0  9223372036854775807       0 %       0 %  dropped  b2
     ");
     assert_snapshot!(env.run(&["list", "--prefix", "b", "--limit", "1"]), @"
-                   VALUE            REMAINING      USED  STATE    NAME
-                       9                    0     100 %  -        b1
+    VALUE            REMAINING      USED      FULL  STATE    NAME
+        9                    0     100 %     100 %  -        b1
     ");
     assert_snapshot!(env.run(&["list", "--prefix", "z"]), @"");
 }
@@ -297,12 +303,12 @@ fn advance_only_goes_forward() {
     let env = TestEnv::embedded();
     env.done(&["create", "orders", "--increment", "10"]);
     assert_snapshot!(env.run(&["advance", "orders", "--above", "55", "--dry-run"]), @"
-    orders: -9 -> 51, next id 61
+    orders: -9 -> 51, next ID 61
     --- exit 0
     note: nothing was changed: this was a dry run
     ");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "55"]), @"
-    orders: -9 -> 51, next id 61
+    orders: -9 -> 51, next ID 61
     --- exit 0
     note: running clients may still issue earlier IDs from their buffers; restart them to prevent that
     ");
@@ -318,7 +324,7 @@ fn advance_only_goes_forward() {
 
     hint: this cannot be undone; pass `--yes` to confirm
     ");
-    assert_snapshot!(env.run(&["advance", "orders", "--above", "5000000000000000000", "--yes", "-q"]), @"orders: 61 -> 4999999999999999991, next id 5000000000000000001");
+    assert_snapshot!(env.run(&["advance", "orders", "--above", "5000000000000000000", "--yes", "-q"]), @"orders: 61 -> 4999999999999999991, next ID 5000000000000000001");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "60", "--max", "5"]), @"
     --- exit 2
     error: definition options require --recreate
@@ -366,7 +372,7 @@ fn dropped_sequence_is_recreated_beyond_its_old_value() {
     --- exit 1
     error: dropping sequence `o'brien` stops all its clients, and it can only be recreated beyond 100
 
-    hint: `lseq drop --yes 'o'\''brien'` does it
+    hint: to confirm, run `lseq drop --yes 'o'\''brien'`
     ");
     assert_snapshot!(env.run(&["drop", "o'brien", "--yes"]), @"dropped o'brien at 100");
     let dropped = env.run(&["alloc", "o'brien"]);
@@ -386,10 +392,11 @@ fn dropped_sequence_is_recreated_beyond_its_old_value() {
     definition   start 1 increment 1 min 1 max 9223372036854775807
     remaining    9223372036854775707
     used         < 0.01 %
+    full         < 0.01 %
     state        dropped
     ");
     assert_snapshot!(env.run(&["advance", "o'brien", "--above", "50", "--recreate"]), @"
-    o'brien: 100 -> 100, next id 101, recreated: start 1 increment 1 min 1 max 9223372036854775807
+    o'brien: 100 -> 100, next ID 101, recreated: start 1 increment 1 min 1 max 9223372036854775807
     --- exit 0
     note: restart all running clients: they may still issue IDs buffered from the old sequence
     ");
@@ -405,7 +412,7 @@ fn recreate_recovers_from_a_lost_store() {
     env.refuses(1, "ids.db does not exist", &[&recreate[..], &["--dry-run"]].concat());
     assert!(!exists(&env.path("ids.db")));
     assert_snapshot!(env.run(&recreate), @"
-    orders: no row -> 491, next id 501, recreated: start 1 increment 10 min 1 max 9223372036854775807
+    orders: no row -> 491, next ID 501, recreated: start 1 increment 10 min 1 max 9223372036854775807
     --- exit 0
     note: restart all running clients: they may still issue IDs buffered from the old sequence
     ");
@@ -426,7 +433,7 @@ fn dropping_twice_suggests_recreate() {
     --- exit 1
     error: sequence `orders` was already dropped at 7
 
-    hint: nothing was changed; `lseq advance --above 7 --recreate orders` brings it back
+    hint: nothing was changed; `lseq advance --above 7 --recreate orders` recreates it
     ");
     env.done(&["advance", "--above", "7", "--recreate", "orders"]);
     assert_eq!(env.done(&["alloc", "orders"]), "8\n");

@@ -203,7 +203,7 @@ fn password_sources_are_validated() {
     let file = both.without("LSEQ_PASSWORD");
     assert_snapshot!(file.run(&["list"]), @"
     --- exit 2
-    error: the password file secret can't be read
+    error: the password file secret cannot be read
     caused by: No such file or directory (os error 2)
 
     hint: the file must contain only the password

@@ -1,7 +1,6 @@
 //! Allocates IDs from a SQLite store and checks the resulting reports.
 
 use insta::assert_snapshot;
-use rustix::process::Signal;
 
 use super::{explained, fates, shown};
 use crate::env::TestEnv;
@@ -10,21 +9,21 @@ use crate::env::TestEnv;
 fn reports_client_and_time() {
     let env = TestEnv::embedded();
     env.done(&["alloc", "orders", "--create", "--count", "3"]);
-    assert_snapshot!(shown(&env, &["explain", "orders", "2"]), @"2: given by [CLIENT], [AT] (UTC)");
+    assert_snapshot!(shown(&env, &["explain", "orders", "2"]), @"2: issued by [CLIENT], [AT] (UTC)");
     assert_snapshot!(shown(&env, &["explain", "orders", "4"]), @"4: not reserved yet");
     assert_snapshot!(shown(&env, &["explain", "orders", "0"]), @"
     --- exit 1
-    error: 0 is no id of orders
+    error: 0 is not an ID of orders
 
     hint: `lseq status orders` shows its bounds and increment
     ");
     assert_snapshot!(shown(&env, &["explain", "orders", "-5", "0"]), @"
     --- exit 1
-    error: no id of orders lies between -5 and 0
+    error: orders has no IDs between -5 and 0
 
     hint: `lseq status orders` shows its bounds and increment
     ");
-    assert_snapshot!(shown(&env, &["explain", "orders", "1", "3"]), @"3 ids, all were given");
+    assert_snapshot!(shown(&env, &["explain", "orders", "1", "3"]), @"3 IDs, all issued");
     env.refuses(1, "sequence `invoices` does not exist", &["explain", "invoices", "1"]);
 }
 
@@ -47,10 +46,10 @@ fn used_but_unreserved_ids_are_listed_first() {
     assert_snapshot!(shown(&env, &["explain", "orders", "1", "6", "--used", "used"]), @"
     IDS     COUNT  STATUS (UTC)
     5           1  IN USE but not reserved yet: run `lseq advance --above` to prevent duplicates
-    2           1  given by [CLIENT], [AT]: not stored by the application
+    2           1  issued by [CLIENT], [AT]: not stored by the application
     4           1  not reserved yet
     6           1  not reserved yet
-    6 ids, 3 missing; 1 without a reason
+    6 IDs, 3 missing; 1 unexplained
     --- exit 1
     ");
 }
@@ -67,9 +66,9 @@ fn ids_issued_to_another_program_are_explained() {
     let shown = shown(&env, &["explain", "invoices", "1", "12", "--used", "used"]);
     assert_snapshot!(shown, @"
     IDS       COUNT  STATUS (UTC)
-    6..7          2  given by [CLIENT], [AT]: not stored by the application
-    8..10         3  skipped: [CLIENT] was told to go on beyond them, [AT]
-    12 ids, 5 missing; all explained
+    6..7          2  issued by [CLIENT], [AT]: not stored by the application
+    8..10         3  skipped: [CLIENT] advanced the sequence, [AT]
+    12 IDs, 5 missing; all explained
     ");
 }
 
@@ -113,6 +112,8 @@ fn record_failures_do_not_block_allocation() {
 /// every missing ID has exactly one explanation.
 #[cfg(all(unix, feature = "serve"))]
 pub(super) fn check_client_exits(env: &TestEnv) {
+    use rustix::process::Signal;
+
     use crate::serve::Served;
 
     let [killed, ended] = [(); 2].map(|()| Served::start(env, &["--linger", "1ms"]));

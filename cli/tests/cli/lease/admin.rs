@@ -90,9 +90,9 @@ fn break_requires_a_holder_and_confirmation() {
     let holder = Host::started(&env, "a", &LONG_TTL, "echo $$ > $0; sleep 600");
     assert_snapshot!(shown(&env, &["lease", "break", "job"]), @"
     --- exit 1
-    error: breaking lease `job` lets another one begin while [HOST], process [N] may still work
+    error: breaking lease `job` lets a new holder start while [HOST], process [N] may still be running
 
-    hint: `lseq lease break --yes job` does it
+    hint: to confirm, run `lseq lease break --yes job`
     ");
     assert_snapshot!(shown(&env, &["lease", "break", "job", "--yes"]), @"freed job, which [HOST], process [N] held");
     // The next client does not wait for the old holder to notice.

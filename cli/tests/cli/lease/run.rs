@@ -44,7 +44,7 @@ fn distinguishes_not_executable_from_not_found() {
     ");
     assert_snapshot!(env.run(&run(&["--json"], &["./report"])), @r#"
     --- exit 126
-    {"error":"the command `./report` can't be run","causes":["Permission denied (os error 13)"],"hint":"check the execute permission and the `#!` line; use `sh -c '...'` for shell syntax","exit":126}
+    {"error":"cannot execute `./report`","causes":["Permission denied (os error 13)"],"hint":"check the execute permission and the `#!` line; use `sh -c '...'` for shell syntax","exit":126}
     "#);
 }
 
