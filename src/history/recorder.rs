@@ -5,13 +5,14 @@ use std::fs::{File, OpenOptions, TryLockError};
 use std::io::{self, Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::sync::atomic::{AtomicU32, AtomicU64, Ordering};
-use std::sync::{Arc, Mutex, OnceLock, PoisonError};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::thread;
 
 use super::clock::Clock;
 use super::event::{Alter, End, Event, Nemesis, Process};
 use super::fault::Fault;
 use super::read::{HistoryError, Source};
+use crate::runtime::lock;
 use crate::values::Definition;
 
 /// Records this process's operations on one store, for [`check`](super::check()).
@@ -185,7 +186,7 @@ impl Recorder {
         if self.failure().is_some() {
             return;
         }
-        let mut output = self.0.output.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut output = lock(&self.0.output);
         let time = self.0.clock.now().max(output.last);
         output.last = time;
         let written =

@@ -1,10 +1,11 @@
 //! The worker side of a trial.
 
 use std::io::{self, Write as _};
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::thread;
 use std::time::{Duration, Instant};
 
+use lamport_seq::__private::lock;
 use lamport_seq::StoreHandle;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::testing::MemoryStore;
@@ -149,7 +150,7 @@ async fn run_callers(trial: &Trial, clients: &[Source]) -> Result<Report, Error>
         report.tally.merge(&tally);
         report.out_of_order += out_of_order;
     }
-    let mut issued = issued.lock().unwrap_or_else(PoisonError::into_inner);
+    let mut issued = lock(&issued);
     report.duplicates = issued.duplicates;
     report.issued = issued.take();
     Ok(report)

@@ -1,6 +1,8 @@
 //! Exact duplicate detection that is cheap enough to run on every issued ID.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
+
+use lamport_seq::__private::lock;
 
 /// An inclusive range of consecutive IDs, bitwise complemented for a descending sequence.
 pub(crate) type Span = (i64, i64);
@@ -104,7 +106,7 @@ impl IdTracker {
 
     fn flush(&mut self) {
         let spans = std::mem::take(&mut self.spans);
-        self.all.lock().unwrap_or_else(PoisonError::into_inner).add(spans);
+        lock(&self.all).add(spans);
     }
 
     /// Flushes the remaining spans and returns the number of out-of-order IDs.

@@ -1,8 +1,9 @@
 //! A correct but naive baseline: compare-and-set with default routing and no backoff.
 
-use std::sync::{Arc, Mutex, PoisonError};
+use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
+use lamport_seq::__private::lock;
 use lamport_seq::Error;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::client::session::Session;
@@ -96,11 +97,11 @@ impl Naive {
     }
 
     pub(crate) fn reservations(&self) -> Reservations {
-        *self.reservations.lock().unwrap_or_else(PoisonError::into_inner)
+        *lock(&self.reservations)
     }
 
     fn count(&self, add: impl FnOnce(&mut Reservations)) {
-        add(&mut self.reservations.lock().unwrap_or_else(PoisonError::into_inner));
+        add(&mut lock(&self.reservations));
     }
 
     /// Retries until a reservation succeeds or the timeout expires. Returns its first and last ID.

@@ -11,7 +11,7 @@ mod settings;
 mod tests;
 
 pub(crate) use self::replicas::lagging_replicas;
-pub(crate) use self::settings::{COMMIT_LOG, READ as SETTINGS};
+pub(crate) use self::settings::READ as SETTINGS;
 use crate::facts::{Facts, Unreadable};
 use crate::finding::{Draft, Finding, Level};
 

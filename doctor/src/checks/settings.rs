@@ -6,6 +6,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::store::cql::node_settings::{
+    COMMIT_LOG, PAXOS, Settings, has_nonlinearizable_reads, has_periodic_commit_log, uses_paxos_v1,
+};
+
 use super::{CheckResult, SkipReason, applicable};
 use crate::facts::{Cluster, Facts, Node, ReadResult};
 use crate::finding::{Draft, Fix};
@@ -29,13 +33,8 @@ pub(crate) const READ: [&str; 14] = [
     "cluster_name",
 ];
 
-/// Present in every Cassandra version, so a response without it is incomplete.
-pub(crate) const COMMIT_LOG: &str = "commitlog_sync";
-const PAXOS: &str = "paxos_variant";
 const SKIP_REPAIR: &str = "skip_paxos_repair_on_topology_change";
 const SKIP_KEYSPACES: &str = "skip_paxos_repair_on_topology_change_keyspaces";
-
-type Settings = BTreeMap<String, String>;
 
 fn cassandra_only(facts: &Facts) -> Result<&Cluster, SkipReason> {
     applicable(facts.cluster.as_ref().filter(|cluster| !cluster.is_scylladb))
@@ -80,20 +79,13 @@ fn is(settings: &Settings, name: &str, value: &str) -> bool {
 /// Parses a setting such as `10000ms` or `10s`, or its legacy `_in_ms` form.
 fn duration(settings: &Settings, name: &str) -> Option<Duration> {
     let text = settings.get(name).or_else(|| settings.get(&format!("{name}_in_ms")))?;
-    let unit = text.trim_start_matches(|c: char| c.is_ascii_digit());
-    let number: u64 = text[..text.len() - unit.len()].parse().ok()?;
-    match unit {
-        "" | "ms" => Some(Duration::from_millis(number)),
-        "s" => Some(Duration::from_secs(number)),
-        "m" => Some(Duration::from_secs(number.saturating_mul(60))),
-        _ => None,
-    }
+    text.parse().map(Duration::from_millis).or_else(|_| lamport_seq::text::duration(text)).ok()
 }
 
 pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
     let period = |settings: &Settings| {
         let period = duration(settings, "commitlog_sync_period");
-        is(settings, COMMIT_LOG, "periodic")
+        has_periodic_commit_log(settings)
             .then(|| period.filter(|period| !period.is_zero()).unwrap_or(Duration::from_secs(10)))
     };
     Ok(by_settings(cassandra_only(facts)?, period, |period, nodes| {
@@ -126,10 +118,7 @@ pub(super) fn disk_errors_ignored(facts: &Facts) -> CheckResult {
 pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
     // The setting was added in 4.1, so its presence shows whether v2 is available.
-    let is_v1 = |settings: &Settings| match settings.get(PAXOS) {
-        Some(variant) => variant.starts_with("v1").then_some(true),
-        None => Some(false),
-    };
+    let is_v1 = |settings: &Settings| uses_paxos_v1(settings).then(|| settings.contains_key(PAXOS));
     Ok(by_settings(cluster, is_v1, |has_v2, nodes| {
         let problem = format!(
             "{} {} Paxos v1: adding, removing or replacing a node can cause duplicate IDs, and \
@@ -156,10 +145,8 @@ fn paxos_v2(cluster: &Cluster, nodes: &[String]) -> Fix {
 
 pub(super) fn paxos_lax_reads(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
-    let is_lax = |settings: &Settings| {
-        let variant = settings.get(PAXOS)?;
-        variant.contains("without_linearizable").then(|| variant.clone())
-    };
+    let is_lax =
+        |settings: &Settings| has_nonlinearizable_reads(settings).then(|| settings[PAXOS].clone());
     Ok(by_settings(cluster, is_lax, |variant, nodes| {
         let problem = format!(
             "on {}, reads may miss the last write (`paxos_variant: {variant}`), which can cause \

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lamport_seq::Error;
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use lamport_seq::store::cql::{CqlStore, Replication};
+use lamport_seq::store::cql::{CqlStore, Replication, node_settings};
 use lamport_seq::store::{Store as _, StoreError, StoreErrorKind};
 use uuid::Uuid;
 
@@ -115,7 +115,7 @@ fn parse_factor(value: &str) -> Option<u32> {
     if let Some(racks) = value.strip_prefix('[') {
         return u32::try_from(racks.split(',').count()).ok();
     }
-    value.split('/').next()?.trim().parse().ok()
+    node_settings::replication_factor(value.trim())
 }
 
 /// Returns whether the keyspace uses ScyllaDB tablets.

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;
+use lamport_seq::store::cql::node_settings::COMMIT_LOG;
 use lamport_seq::store::cql::scylla::cluster;
 use lamport_seq::store::cql::scylla::serialize::row::SerializeRow;
 use lamport_seq::store::cql::scylla::statement::Consistency;
@@ -12,7 +13,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::{DeserializeRow, Options, now_us, unreadable};
-use crate::checks::{COMMIT_LOG, SETTINGS};
+use crate::checks::SETTINGS;
 use crate::facts::{Node, ReadResult, Unreadable, Version};
 
 /// The number of clock samples per node. The fastest round trip gives the best estimate.
