@@ -168,8 +168,8 @@ pub(crate) struct Replicas {
     pub(crate) last: Snapshot,
     /// The nodes that could not be read.
     pub(crate) unreadable: BTreeMap<String, Unreadable>,
-    /// The number of sequences that were not compared.
-    pub(crate) skipped: usize,
+    /// The sorted names of the sequences that were not compared.
+    pub(crate) skipped: Vec<String>,
     pub(crate) commits: ReadResult<Commits>,
 }
 

@@ -18,11 +18,15 @@ fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>), SkipReas
     let replicas = cluster.replicas.as_ref()?;
     let errors = replicas.unreadable.iter().map(|(node, unreadable)| (node.as_str(), unreadable));
     let mut found = Draft::unreadable_nodes(errors);
-    if replicas.skipped > 0 {
-        let sequences = count(replicas.skipped, "sequence");
-        let reason = format!("{sequences} were not compared, since there are so many");
+    if !replicas.skipped.is_empty() {
+        let names: Vec<_> = replicas.skipped.iter().map(|name| visible_name(name)).collect();
+        let reason = format!(
+            "replicas were not compared for {} outside this run's random batch: {}",
+            count(names.len(), "sequence"),
+            join_names(&names)
+        );
         let grant = Some("lseq doctor --all".to_owned());
-        found.push(Draft::unreadable(&Unreadable { reason, grant }));
+        found.push(Draft::unreadable(&Unreadable { reason, grant }).sequences(&replicas.skipped));
     }
     Ok((cluster, replicas, found))
 }

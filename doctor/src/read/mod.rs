@@ -47,7 +47,7 @@ impl Options {
         self
     }
 
-    /// Compares the replicas of all sequences instead of a batch of 1,000.
+    /// Compares the replicas of all sequences instead of a random batch of 1,000.
     pub fn all(mut self) -> Self {
         self.all = true;
         self

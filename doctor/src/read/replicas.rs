@@ -1,8 +1,10 @@
 //! Reads each sequence's row and Paxos state from each replica individually.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 use std::time::Duration;
 
+use fastrand::Rng;
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::value::CqlTimeuuid;
@@ -32,9 +34,10 @@ pub(super) async fn read(
     counters: Uuid,
     options: Options,
 ) -> ReadResult<Replicas> {
-    let mut names = names(store, options).await?;
-    let skipped = if options.all { 0 } else { names.len().saturating_sub(BATCH_SIZE) };
-    names.truncate(names.len() - skipped);
+    let mut skipped = names(store, options).await?;
+    let total = skipped.len();
+    let batch = if options.all { 0..total } else { random_batch(total, &mut Rng::new()) };
+    let names: Vec<_> = skipped.drain(batch).collect();
     let mut placement = placement(store, &names, options)?;
     let mut unreadable = BTreeMap::new();
     let first = snapshot(&mut placement, &mut unreadable).await;
@@ -54,6 +57,16 @@ pub(super) async fn read(
         commits(counters, self::placement(store, &names, options)?).await
     };
     Ok(Replicas { first, last, unreadable, skipped, commits })
+}
+
+/// Picks one of the batches that together cover `total` sequences.
+///
+/// Runs share no state, and rotating by the clock would pick the same batch forever on some cron
+/// schedules, so the choice is random. The last batch overlaps its predecessor to stay full.
+fn random_batch(total: usize, rng: &mut Rng) -> Range<usize> {
+    let batches = total.div_ceil(BATCH_SIZE).max(1);
+    let end = total.min(rng.usize(1..=batches) * BATCH_SIZE);
+    end.saturating_sub(BATCH_SIZE)..end
 }
 
 /// Returns the sorted names found on any node, since a quorum read could miss some.
@@ -206,4 +219,23 @@ async fn commits(counters: Uuid, placement: Placement) -> ReadResult<Commits> {
         }
     }
     Ok(commits)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn repeated_batches_cover_every_sequence() {
+        let mut rng = Rng::with_seed(1);
+        for total in [0, 1, 999, 1000, 1001, 2000, 10_500] {
+            let mut covered = vec![false; total];
+            for _ in 0..200 {
+                let batch = random_batch(total, &mut rng);
+                assert_eq!(batch.len(), total.min(BATCH_SIZE));
+                covered[batch].fill(true);
+            }
+            assert!(!covered.contains(&false), "{total} sequences");
+        }
+    }
 }

@@ -41,7 +41,7 @@ pub(crate) struct Args {
     /// Write the findings to this file in the Prometheus text format
     #[arg(long, value_name = "FILE")]
     metrics: Option<PathBuf>,
-    /// Compare the replicas of all sequences instead of a batch of 1,000
+    /// Compare the replicas of all sequences instead of a random batch of 1,000
     #[arg(long)]
     all: bool,
 }

@@ -1,5 +1,6 @@
 //! `lseq doctor` on a cluster with unmodified nodes.
 
+use std::collections::BTreeSet;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
@@ -80,6 +81,35 @@ fn live_doctor_does_not_report_in_flight_writes_as_lag() {
             assert_eq!(with_id(&found, "replica-behind"), Vec::<Value>::new());
         }
     });
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_covers_all_sequences_over_repeated_runs() {
+    let live = Live::ready();
+    let table = format!("\"{}\".counters", live.keyspace());
+    let insert = |number| {
+        let ttl = if number % 1000 == 0 { 86_400 } else { 0 };
+        format!("INSERT INTO {table} (name, value) VALUES ('s{number:04}', 1) USING TTL {ttl}")
+    };
+    plain(&(0..=1000).map(insert).collect::<Vec<_>>()).unwrap();
+    // Each run finds the TTL at one end of the name order, and reports the other end as skipped.
+    let mut reported = BTreeSet::new();
+    let is_covered = (0..30).any(|_| {
+        let found = with_id(&findings(&live.env), "expiring-row");
+        let names = |level: &str| {
+            let found = found.iter().filter(|finding| finding["level"] == level);
+            found.flat_map(|finding| texts(&finding["sequences"])).collect::<Vec<_>>()
+        };
+        let mut both = [names("outage"), names("unseen")].concat();
+        both.sort();
+        assert_eq!(both, ["s0000", "s1000"], "{found:#?}");
+        reported.extend(names("outage"));
+        reported.len() == 2
+    });
+    assert!(is_covered, "30 runs found only {reported:?}");
+    let all = live.env.run(&["doctor", "--all"]);
+    assert!(all.contains("s0000 and s1000 will lose") && !all.contains("not compared"), "{all}");
 }
 
 /// Runs a conditional write as a third-party program would.

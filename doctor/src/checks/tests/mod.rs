@@ -82,7 +82,7 @@ fn healthy() -> Facts {
         first: BTreeMap::new(),
         last: BTreeMap::new(),
         unreadable: BTreeMap::new(),
-        skipped: 0,
+        skipped: Vec::new(),
         commits: Ok(BTreeMap::new()),
     };
     let cluster = Cluster {

@@ -66,10 +66,14 @@ fn uncompared_replicas_do_not_pass() {
     assert!(findings.iter().any(|found| found.id == "replica-behind"), "{findings:#?}");
     assert!(findings.iter().all(|found| found.level == Unseen && found.nodes == ["10.0.0.2"]));
     let mut facts = orders();
-    facts.replicas().skipped = 9000;
+    facts.replicas().skipped = vec!["a".to_owned(), "b".to_owned()];
     let finding = facts.findings().remove(0);
     assert_eq!((finding.level, &*finding.how), (Unseen, "lseq doctor --all"));
-    assert!(finding.problem.starts_with("9000 sequences were not compared"), "{finding:#?}");
+    assert_eq!(
+        finding.problem,
+        "replicas were not compared for 2 sequences outside this run's random batch: a and b"
+    );
+    assert_eq!(finding.sequences, ["a", "b"]);
 }
 
 #[test]
