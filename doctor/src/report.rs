@@ -27,6 +27,8 @@ pub struct Report {
     pub accepted: Vec<Finding>,
     /// The ten sequences with the highest [`Usage::used_ratio`].
     pub fullest: Vec<Usage>,
+    /// The ten sequences with the highest [`Usage::column_used_ratio`].
+    pub fullest_columns: Vec<Usage>,
     /// The ID and default level of every check that applies to this store.
     pub checks: Vec<(&'static str, Level)>,
 }
@@ -39,6 +41,8 @@ pub struct Usage {
     pub sequence: String,
     /// The reserved fraction of the range from the start value to the limit, from 0 to 1.
     pub used_ratio: f64,
+    /// How full the ID column is, from 0 to 1, counting the values before the start as used.
+    pub column_used_ratio: f64,
 }
 
 /// A summary of a report. Serializes to the last line of `lseq doctor --json`.
@@ -81,7 +85,8 @@ impl Report {
             nodes: nodes.collect(),
             findings,
             accepted: Vec::new(),
-            fullest: fullest(facts.rows.as_deref().unwrap_or_default()),
+            fullest: fullest(facts, |usage| usage.used_ratio),
+            fullest_columns: fullest(facts, |usage| usage.column_used_ratio),
             checks,
         }
     }
@@ -174,17 +179,19 @@ fn describe_node(product: &str, node: &Node) -> String {
     format!("{name}: {product} {version} in {datacenter}, {clock}")
 }
 
-fn fullest(rows: &[Listed]) -> Vec<Usage> {
+fn fullest(facts: &Facts, ratio: fn(&Usage) -> f64) -> Vec<Usage> {
     let usage = |listed: &Listed| {
         let row = listed.row.as_ref().ok().filter(|row| !row.retired)?;
         let definition = row.definition();
-        let used = definition.used_percent(definition.remaining(row.timestamp.value));
-        Some(Usage { sequence: listed.name.as_str().to_owned(), used_ratio: used / 100.0 })
+        let remaining = definition.remaining(row.timestamp.value);
+        Some(Usage {
+            sequence: listed.name.as_str().to_owned(),
+            used_ratio: definition.used_percent(remaining) / 100.0,
+            column_used_ratio: definition.full_percent(remaining) / 100.0,
+        })
     };
-    let mut all: Vec<_> = rows.iter().filter_map(usage).collect();
-    all.sort_by(|a, b| {
-        b.used_ratio.total_cmp(&a.used_ratio).then_with(|| a.sequence.cmp(&b.sequence))
-    });
+    let mut all: Vec<_> = facts.rows.iter().flatten().filter_map(usage).collect();
+    all.sort_by(|a, b| ratio(b).total_cmp(&ratio(a)).then_with(|| a.sequence.cmp(&b.sequence)));
     all.truncate(MAX_USAGE_SERIES);
     all
 }

@@ -21,6 +21,8 @@ const DAY: f64 = 86_400.0;
 /// Exhaustion within this many days is an outage; within a year, it is advice.
 const OUTAGE_DAYS: f64 = 90.0;
 const ADVICE_DAYS: f64 = 365.0;
+/// A column this full is reported at any rate, since a migrated sequence has no history to go by.
+const ADVICE_FULL_PERCENT: f64 = 80.0;
 
 /// A backup is out of date, so a restore must be followed by an advance.
 const RESTORE: &str = "stop all clients, restore from a backup, and advance every sequence past \
@@ -185,15 +187,22 @@ pub(super) fn exhaustion(facts: &Facts) -> CheckResult {
     let found = active(rows).filter_map(|(Listed { name, .. }, row)| {
         let created_us =
             creations.after.get(name.as_str()).map_or(facts.now_us, |record| record.at_us);
-        let days = days_left(row, facts.now_us - created_us).filter(|days| *days < ADVICE_DAYS)?;
+        let days = days_left(row, facts.now_us - created_us).unwrap_or(f64::INFINITY);
         let definition = row.definition();
         let (end, bound) =
             (definition.end(), if definition.increment_by() > 0 { "max" } else { "min" });
         let shown = visible_name(name.as_str());
-        let problem = if definition.remaining(row.timestamp.value) == 0 {
+        let remaining = definition.remaining(row.timestamp.value);
+        let full = definition.full_percent(remaining);
+        let problem = if remaining == 0 {
             format!("{shown} is exhausted: it ends at {end}")
-        } else {
+        } else if days < ADVICE_DAYS {
             format!("{shown} reaches its limit of {end} in {} at its average rate", in_days(days))
+        } else if full >= ADVICE_FULL_PERCENT {
+            let full = full.floor();
+            format!("the ID range of {shown} is {full}% full, with {remaining} left up to {end}")
+        } else {
+            return None;
         };
         let how = match end {
             i64::MAX | i64::MIN => {

@@ -52,6 +52,27 @@ fn finding_exits_with_1() {
     assert_eq!(env.run_into(closed_pipe(), &["doctor"]), "--- exit 1\n");
 }
 
+#[test]
+fn nearly_full_column_is_reported_before_any_id_is_issued() {
+    let env = TestEnv::embedded();
+    // These rank above the migrated sequences by used ratio, but must not displace their metrics.
+    for number in 0..10 {
+        env.done(&["alloc", &format!("busy{number}"), "--create"]);
+    }
+    env.done(&["create", "half", "--type", "int", "--start", "1000000000"]);
+    env.done(&["create", "up", "--type", "int", "--start", "2000000000"]);
+    env.done(&["create", "down", "--type", "int", "--start=-2000000000", "--increment=-1"]);
+    let shown = env.done(&["doctor", "--metrics", "lseq.prom"]);
+    assert!(shown.ends_with("\n2 recommendations; all 5 checks ran\n"), "{shown}");
+    let metrics = std::fs::read_to_string(env.path("lseq.prom")).unwrap();
+    for name in ["up", "down"] {
+        assert!(shown.contains(&format!("the ID range of {name} is 93% full")), "{shown}");
+        let sample = format!("lamport_seq_column_used_ratio{{sequence=\"{name}\"}} 0.93");
+        assert!(metrics.contains(&sample), "{metrics}");
+    }
+    env.refuses(1, "exhaustion", &["doctor", "--fail-on", "advice"]);
+}
+
 /// Homebrew/homebrew-brew-vulns#79: findings and failures to check shared one exit code.
 #[test]
 fn unreachable_store_exits_with_4() {
