@@ -1,7 +1,7 @@
 //! `lseq doctor`
 
 mod accept;
-mod file;
+mod metrics_file;
 mod text;
 
 use std::path::PathBuf;
@@ -103,7 +103,7 @@ impl Args {
 
     fn write_metrics(&self, metrics: impl FnOnce() -> String) -> Result<(), Failure> {
         match &self.metrics {
-            Some(path) => file::replace(path, &metrics()),
+            Some(path) => metrics_file::replace(path, &metrics()),
             None => Ok(()),
         }
     }

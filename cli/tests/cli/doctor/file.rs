@@ -141,11 +141,12 @@ fn metrics_file_is_replaced_atomically() {
     let text = std::fs::read_to_string(env.path("lseq.prom")).unwrap();
     assert!(text.contains("{id=\"exhaustion\",level=\"outage\"} 1\n"), "{text}");
     assert!(text.ends_with("lamport_seq_used_ratio{sequence=\"orders\"} 0.6\n"), "{text}");
-    let left: Vec<_> =
-        std::fs::read_dir(env.path("")).unwrap().map(|f| f.unwrap().file_name()).collect();
-    assert!(left.iter().all(|name| !name.to_string_lossy().contains("draft")), "{left:?}");
+    for entry in std::fs::read_dir(env.path("")).unwrap() {
+        let name = entry.unwrap().file_name().into_string().unwrap();
+        assert!(name == "lseq.prom" || name.starts_with("ids.db"), "leftover file {name}");
+    }
     let metrics = ["doctor", "--metrics", "no/such/folder.prom"];
-    env.refuses(2, "can't write no/such/folder.prom", &metrics);
+    env.refuses(2, "cannot write no/such/folder.prom", &metrics);
     assert!(!exists(&env.path("no")));
 }
 
@@ -154,7 +155,7 @@ fn metrics_never_overwrite_other_files() {
     let env = nearly_full();
     let store = std::fs::read(env.path("ids.db")).unwrap();
     let refuses = |file: &str| {
-        env.refuses(2, "holds something else than metrics", &["doctor", "--metrics", file]);
+        env.refuses(2, "exists and is not a metrics file", &["doctor", "--metrics", file]);
     };
     refuses("ids.db");
     assert_eq!(std::fs::read(env.path("ids.db")).unwrap(), store);
