@@ -183,10 +183,11 @@ impl Recorder {
     where
         E: IntoIterator<Item = Event<'a>>,
     {
+        let mut output = lock(&self.0.output);
+        // Check under the lock: appending to a partly written line would make the file unreadable.
         if self.failure().is_some() {
             return;
         }
-        let mut output = lock(&self.0.output);
         let time = self.0.clock.now().max(output.last);
         output.last = time;
         let written =

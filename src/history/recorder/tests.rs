@@ -143,6 +143,20 @@ fn write_failure_leaves_a_valid_history() {
     }
 }
 
+#[test]
+fn thread_waiting_for_a_failing_write_does_not_write() {
+    let recorder = recorder(&SharedBuffer { capacity: Some(300), ..SharedBuffer::default() });
+    thread::scope(|threads| {
+        recorder.write(|_| {
+            threads.spawn(|| recorder.write(|_| panic!("wrote after a failure")));
+            // Give the other thread time to block on the lock.
+            thread::sleep(Duration::from_millis(100));
+            Event::Process(Process::current("x".repeat(300)))
+        });
+    });
+    assert_eq!(recorder.failure(), Some("no space left"));
+}
+
 /// The recording thread holds the buffer lock, which a logger might need.
 #[test]
 fn write_failure_is_logged_from_another_thread() {
