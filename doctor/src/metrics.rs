@@ -36,6 +36,14 @@ impl Report {
             "The reserved share of a sequence's IDs, for the ten fullest sequences.",
             self.fullest.iter().map(|usage| ([("sequence", &*usage.sequence)], usage.used_ratio)),
         );
+        gauge(
+            &mut text,
+            "lamport_seq_full_ratio",
+            "How full the ID column is, including values before the start, for the top ten.",
+            self.fullest_columns
+                .iter()
+                .map(|usage| ([("sequence", &*usage.sequence)], usage.full_ratio)),
+        );
         text
     }
 

@@ -27,7 +27,7 @@ pub struct Report {
     pub accepted: Vec<Finding>,
     /// The ten sequences with the highest [`Usage::used_ratio`].
     pub fullest: Vec<Usage>,
-    /// The ten sequences with the highest [`Usage::column_used_ratio`].
+    /// The ten sequences with the highest [`Usage::full_ratio`].
     pub fullest_columns: Vec<Usage>,
     /// The ID and default level of every check that applies to this store.
     pub checks: Vec<(&'static str, Level)>,
@@ -42,7 +42,7 @@ pub struct Usage {
     /// The reserved fraction of the range from the start value to the limit, from 0 to 1.
     pub used_ratio: f64,
     /// How full the ID column is, from 0 to 1, counting the values before the start as used.
-    pub column_used_ratio: f64,
+    pub full_ratio: f64,
 }
 
 /// A summary of a report. Serializes to the last line of `lseq doctor --json`.
@@ -86,7 +86,7 @@ impl Report {
             findings,
             accepted: Vec::new(),
             fullest: fullest(facts, |usage| usage.used_ratio),
-            fullest_columns: fullest(facts, |usage| usage.column_used_ratio),
+            fullest_columns: fullest(facts, |usage| usage.full_ratio),
             checks,
         }
     }
@@ -187,7 +187,7 @@ fn fullest(facts: &Facts, ratio: fn(&Usage) -> f64) -> Vec<Usage> {
         Some(Usage {
             sequence: listed.name.as_str().to_owned(),
             used_ratio: definition.used_percent(remaining) / 100.0,
-            column_used_ratio: definition.full_percent(remaining) / 100.0,
+            full_ratio: definition.full_percent(remaining) / 100.0,
         })
     };
     let mut all: Vec<_> = facts.rows.iter().flatten().filter_map(usage).collect();

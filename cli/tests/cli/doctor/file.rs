@@ -67,7 +67,7 @@ fn nearly_full_column_is_reported_before_any_id_is_issued() {
     let metrics = std::fs::read_to_string(env.path("lseq.prom")).unwrap();
     for name in ["up", "down"] {
         assert!(shown.contains(&format!("the ID range of {name} is 93% full")), "{shown}");
-        let sample = format!("lamport_seq_column_used_ratio{{sequence=\"{name}\"}} 0.93");
+        let sample = format!("lamport_seq_full_ratio{{sequence=\"{name}\"}} 0.93");
         assert!(metrics.contains(&sample), "{metrics}");
     }
     env.refuses(1, "exhaustion", &["doctor", "--fail-on", "advice"]);
