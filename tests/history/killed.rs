@@ -16,11 +16,11 @@ const FILE: &str = "LSEQ_TEST_KILLED_HISTORY";
 fn victim() {
     let file = std::env::var_os(FILE).expect("this test runs only as a subprocess");
     let recorder = Recorder::to_file_as(file, Process::current("victim")).unwrap();
-    let own = recorder.open(recorder.handle(), "orders", &Definition::default(), 0, 0);
-    own.reserve(0, LamportTimestamp::new(i64::MAX, Uuid::from_u128(7))).ok();
+    let generator = recorder.open(recorder.handle(), "orders", &Definition::default(), 0, 0);
+    generator.reserve(0, LamportTimestamp::new(i64::MAX, Uuid::from_u128(7))).ok();
     let mut out = std::io::stdout().lock();
     for id in 1.. {
-        own.give(id, own.now());
+        generator.give(id, generator.now());
         writeln!(out, "given {id}").unwrap();
     }
 }
@@ -38,23 +38,23 @@ fn id_is_recorded_before_it_is_returned() {
             .spawn()
             .unwrap();
         let mut lines = BufReader::new(victim.stdout.take().unwrap()).lines();
-        let given = |line: &String| line.strip_prefix("given ").and_then(|id| id.parse().ok());
+        let issued = |line: &String| line.strip_prefix("given ").and_then(|id| id.parse().ok());
         let wanted = 1000 + run * 137;
-        let reached = lines.by_ref().map_while(Result::ok).find(|l| given(l) == Some(wanted));
+        let reached = lines.by_ref().map_while(Result::ok).find(|l| issued(l) == Some(wanted));
         assert!(reached.is_some());
         victim.kill().unwrap();
         let rest = lines.map_while(Result::ok);
-        let last: i64 = rest.filter_map(|line| given(&line)).last().unwrap_or(wanted);
+        let last: i64 = rest.filter_map(|line| issued(&line)).last().unwrap_or(wanted);
         victim.wait().unwrap();
         seen += u64::try_from(last).unwrap();
     }
     let text = std::fs::read_to_string(&file).unwrap();
     let events = text.lines().filter_map(|line| serde_json::from_str(line).ok());
-    let given = events.filter(|event| matches!(event, Event::Give(_))).count() as u64;
-    assert!(given >= seen, "{given} IDs in the history, {seen} were seen");
+    let issued = events.filter(|event| matches!(event, Event::Give(_))).count() as u64;
+    assert!(issued >= seen, "{issued} IDs in the history, {seen} were seen");
     let report = check(&[Source::file(&file)], Options::default()).unwrap();
     assert_eq!(report.summary.processes, 5, "each run appends");
-    assert_eq!(report.summary.ids, given);
+    assert_eq!(report.summary.ids, issued);
     // All five runs start from 0, as if the row had been rolled back four times.
     assert!(!report.is_clean());
 }

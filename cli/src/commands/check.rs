@@ -20,9 +20,9 @@ use crate::progress::Progress;
 /// invalid or if a clean result cannot be printed.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-With --json: {\"violations\":[{\"property\":..,\"sequence\":..,\"problem\":..,\"operations\":[{\"operation\":..,
-\"client\":..,\"generator\":..,\"file\":..,\"line\":..}]}],\"found\":{..},\"torn\":[..],\"unlocated\":[..],
-\"summary\":{..}}.
+With --json: {\"violations\":[{\"property\":..,\"sequence\":..,\"problem\":..,
+\"operations\":[{\"operation\":..,\"client\":..,\"generator\":..,\"file\":..,\"line\":..}]}],
+\"found\":{..},\"torn\":[..],\"unlocated\":[..],\"summary\":{..}}.
 `found` counts all violations of each property; only the first 100 of each are listed.
 `line` is null if the file could not be reread to find it; `unlocated` gives the reason.")]
 pub(crate) struct Args {

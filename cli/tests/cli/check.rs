@@ -111,7 +111,7 @@ fn a_stop_needs_a_cause_unless_no_faults_were_recorded() {
 #[test]
 fn invalid_input_is_rejected_with_a_hint() {
     let env = TestEnv::bare();
-    std::fs::create_dir(env.path("folder")).unwrap();
+    std::fs::create_dir(env.path("directory")).unwrap();
     assert!(Command::new("mkfifo").arg(env.path("pipe")).status().unwrap().success());
     env.write("empty", "");
     env.write("words", "id,at\n1,2\n");
@@ -122,9 +122,9 @@ fn invalid_input_is_rejected_with_a_hint() {
     std::fs::write(env.path("binary"), &elf[..200_000]).unwrap();
     let format = run_of("a", 1, 0).replace("\"format\":1", "\"format\":2");
     env.write("later", &format);
-    assert_snapshot!(env.run(&["check", "folder"]), @"
+    assert_snapshot!(env.run(&["check", "directory"]), @"
     --- exit 2
-    error: cannot read folder
+    error: cannot read directory
     caused by: the path is a directory
 
     hint: pass the files in it, for example `DIRECTORY/*.jsonl`
@@ -337,8 +337,8 @@ fn unrecorded_id_is_not_printed() {
     let before: String = (0..(limit - 3000) / run(0).len()).map(run).collect();
     env.write("h.jsonl", &before);
     let options = ["--count", "100000", "--block", "1", "--history", "h.jsonl"];
-    let (given, errors) = env.run_limited(512, &[&["alloc", "orders"], &options[..]].concat());
-    assert!(given.len() > 2, "{given:?}");
+    let (printed, errors) = env.run_limited(512, &[&["alloc", "orders"], &options[..]].concat());
+    assert!(printed.len() > 2, "{printed:?}");
     assert_snapshot!(errors, @"
     error: only [N] of 100000 ids were given
     caused by: the reserved IDs could not be recorded and are burned
@@ -348,5 +348,5 @@ fn unrecorded_id_is_not_printed() {
     ");
     let report: serde_json::Value =
         serde_json::from_str(&env.done(&["check", "h.jsonl", "--json"])).unwrap();
-    assert!(report["summary"]["ids"].as_u64().unwrap() >= given.len() as u64);
+    assert!(report["summary"]["ids"].as_u64().unwrap() >= printed.len() as u64);
 }

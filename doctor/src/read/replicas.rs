@@ -151,9 +151,11 @@ async fn snapshot(
 
 /// The remaining time to live of a cell, in seconds.
 type Ttl = Option<i32>;
+
 #[rustfmt::skip] // One type per selected column.
 type Row = (
-    String, Option<Uuid>, Option<i64>, Option<Uuid>, Option<i64>, Option<i64>, Option<i64>, Ttl, Ttl,
+    String, Option<Uuid>, Option<i64>, Option<Uuid>, Option<i64>, Option<i64>, Option<i64>,
+    Ttl, Ttl,
     Ttl, Ttl, Ttl, Ttl, Ttl, Ttl, Ttl,
 );
 

@@ -83,9 +83,9 @@ pub(crate) struct Args {
 const AFTER_HELP: &str = "\
 With --json: one object for each mode and number of clients:
 {\"mode\":..,\"clients\":..,\"callers\":..,\"ids_per_second\":..,\"reservations_per_second\":..,
-\"conflicts\":..,\"unknown\":..,\"waits\":..,\"failed\":..,\"late\":..,\"slowest_share\":..,\"p50_ns\":..,
-\"p99_ns\":..,\"p999_ns\":..,\"max_ns\":..,\"ratio_to_first_mode\":..,\"ratio_to_first_size\":..,
-\"turns\":[{..}]}. `turns` holds the same metrics for each round.
+\"conflicts\":..,\"unknown\":..,\"waits\":..,\"failed\":..,\"late\":..,\"slowest_share\":..,
+\"p50_ns\":..,\"p99_ns\":..,\"p999_ns\":..,\"max_ns\":..,\"ratio_to_first_mode\":..,
+\"ratio_to_first_size\":..,\"turns\":[{..}]}. `turns` holds the same metrics for each round.
 
 An interrupted run leaves its sequence behind; find it with `lseq list --prefix bench-`.";
 

@@ -145,8 +145,8 @@ fn metrics_file_is_replaced_atomically() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         assert!(name == "lseq.prom" || name.starts_with("ids.db"), "leftover file {name}");
     }
-    let metrics = ["doctor", "--metrics", "no/such/folder.prom"];
-    env.refuses(2, "cannot write no/such/folder.prom", &metrics);
+    let metrics = ["doctor", "--metrics", "no/such/directory.prom"];
+    env.refuses(2, "cannot write no/such/directory.prom", &metrics);
     assert!(!exists(&env.path("no")));
 }
 
@@ -161,8 +161,8 @@ fn metrics_never_overwrite_other_files() {
     assert_eq!(std::fs::read(env.path("ids.db")).unwrap(), store);
     env.write("precious.csv", "1,2\n");
     refuses("precious.csv");
-    std::fs::create_dir(env.path("folder")).unwrap();
-    refuses("folder");
+    std::fs::create_dir(env.path("directory")).unwrap();
+    refuses("directory");
     #[cfg(unix)]
     {
         env.write("last.prom", "");
