@@ -24,7 +24,8 @@
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let store = StoreHandle::connect("cassandra://127.0.0.1/shop").await?;
-//! let mut source = Source::connect("postgres://shop@127.0.0.1/shop", SourceOptions::default()).await?;
+//! let url = "postgres://shop@127.0.0.1/shop";
+//! let mut source = Source::connect(url, SourceOptions::default()).await?;
 //! let plan = Plan::read("plan.toml".as_ref(), std::time::Duration::from_secs(10))?;
 //! let report = verify(&plan, &mut source, &store).await?;
 //! assert!(report.problems.is_empty(), "{:?}", report.problems);
@@ -61,7 +62,7 @@ pub mod fuzzing {
 
     /// Analyzes a trigger body in every dialect and returns the number of findings.
     pub fn trigger(text: &str) -> usize {
-        crate::source::statements_in(text)
+        crate::source::count_findings(text)
     }
 
     /// Parses a CSV source and returns the error, if any.

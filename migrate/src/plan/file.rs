@@ -7,8 +7,8 @@ use lamport_seq::text::{line_at, one_line, visible};
 use lamport_seq::{Definition, SequenceName};
 use serde_json::json;
 
-use super::{Plan, Planned, Review, Scope, Seeded};
-use crate::source::Identity;
+use super::{Acceptance, Plan, Planned, Review, Scope, Seeded};
+use crate::source::{Identity, Opaque};
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
 /// The format version of new plans. Version 1 is still readable.
@@ -28,6 +28,8 @@ struct File {
     #[serde(default)]
     sequences: BTreeMap<String, Entry>,
     seeded: Option<Seeded>,
+    #[serde(default)]
+    accepted: BTreeMap<String, Acceptance>,
 }
 
 #[derive(serde::Deserialize)]
@@ -53,7 +55,7 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
         let at = error.span().map_or(0, |span| span.start);
         format!("{}: {}", line_at(text, at), one_line(error.message()))
     })?;
-    let File { version, source, scope, sequence, sequences, seeded } = file;
+    let File { version, source, scope, sequence, sequences, seeded, accepted } = file;
     if !(1..=VERSION).contains(&version) {
         return Err(format!("unsupported plan version {version}; expected 1 to {VERSION}"));
     }
@@ -68,7 +70,10 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
         None => planned(name, entry),
     });
     let sequences = listed.chain(named).collect::<Result<_, _>>()?;
-    Ok(Plan { seeded, ..Plan::new(source, scope, sequences) })
+    if let Some((label, _)) = accepted.iter().find(|(_, entry)| entry.reason.trim().is_empty()) {
+        return Err(format!("[accepted]: the `reason` for {label} is empty: state why it is safe"));
+    }
+    Ok(Plan { seeded, accepted, ..Plan::new(source, scope, sequences) })
 }
 
 fn planned(name: String, entry: Entry) -> Result<Planned, String> {
@@ -140,6 +145,11 @@ pub(super) fn sequences(planned: &[Planned], remarks: &[Vec<String>]) -> String 
         text.push('\n');
     }
     text + &rest
+}
+
+/// Renders the line of `[accepted]` for an opaque routine, with the reason left to fill in.
+pub(crate) fn acceptance(Opaque { label, digest, .. }: &Opaque) -> String {
+    format!("{} = {{ digest = \"{digest}\", reason = \"\" }}", value(label))
 }
 
 fn comment(text: &mut String, line: &str) {

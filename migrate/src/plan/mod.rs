@@ -5,18 +5,18 @@ mod file;
 mod review;
 mod seeded;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lamport_seq::{Definition, SequenceName, text};
 
-pub(crate) use self::file::render;
+pub(crate) use self::file::{acceptance, render};
 pub(crate) use self::review::Review;
 pub(crate) use self::seeded::{SeedRecord, Seeded};
 use crate::direction::Direction;
 use crate::error::Error;
-use crate::source::{Identity, Source, Survey};
+use crate::source::{Identity, Opaque, Source, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
 /// Large enough for tens of thousands of entries.
@@ -36,6 +36,16 @@ pub struct Plan {
     pub(crate) file: PathBuf,
     /// The store and sequence identities recorded by `seed`.
     pub(crate) seeded: Option<Seeded>,
+    /// The opaque routines that the operator has reviewed, by label.
+    pub(crate) accepted: BTreeMap<String, Acceptance>,
+}
+
+/// The operator's statement that one version of an opaque routine writes no planned IDs.
+#[derive(Clone, Debug, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct Acceptance {
+    pub(crate) digest: String,
+    reason: String,
 }
 
 /// A plan entry: a target sequence and the supply that it replaces.
@@ -130,18 +140,27 @@ impl Survey {
     /// Removes the supplies outside `scope`.
     pub(crate) fn keep(&mut self, scope: &Scope) {
         self.found.retain(|found| scope.covers(&found.supply));
-        self.unclear.retain(|(supply, _)| scope.covers(supply));
-        self.borrowed.retain(|supply| scope.covers(supply));
-        // Of tables that are named, none is left out without a word.
-        if !scope.tables.is_empty() {
-            self.hidden.clear();
+        self.unresolved.retain(|(supply, _)| scope.covers(supply));
+        self.derived.retain(|supply| scope.covers(supply));
+        // Hidden tables do not matter to a plan that names its own, but hidden code still does.
+        if !scope.tables.is_empty() && !self.hidden.is_empty() {
+            let hidden = std::mem::take(&mut self.hidden);
+            let reason = format!("cannot be ruled out ({})", hidden.join("; "));
+            self.analysis.opaque.push(Opaque::new("hidden code".to_owned(), reason, hidden));
         }
     }
 }
 
 impl Plan {
     pub(crate) fn new(source: Identity, scope: Scope, sequences: Vec<Planned>) -> Self {
-        Self { source, scope, sequences, file: PathBuf::new(), seeded: None }
+        Self {
+            source,
+            scope,
+            sequences,
+            file: PathBuf::new(),
+            seeded: None,
+            accepted: BTreeMap::new(),
+        }
     }
 
     /// Reads a plan from a file, or from a pipe that closes within `timeout`.

@@ -10,7 +10,7 @@ pub(crate) struct Review {
     /// Problems that must be resolved before the plan can be verified.
     pub(crate) missing: Vec<String>,
     /// Keys that take their IDs from another table.
-    pub(crate) borrowed: Vec<String>,
+    pub(crate) derived: Vec<String>,
     /// A sentence that says how long the headroom lasts.
     pub(crate) lasts: String,
 }
@@ -38,8 +38,8 @@ impl Review {
     pub(super) fn left_out(&self) -> Vec<String> {
         let mut lines: Vec<_> =
             self.missing.iter().map(|problem| format!("MISSING: {problem}")).collect();
-        if !self.borrowed.is_empty() {
-            let keys = self.borrowed.join(", ");
+        if !self.derived.is_empty() {
+            let keys = self.derived.join(", ");
             lines.push(format!(
                 "These keys take their IDs from another table, through a foreign key or a \
                  trigger, and need no sequence: {keys}"

@@ -32,7 +32,7 @@ fn special_characters_round_trip() {
     let review = Review {
         remarks: vec![vec![name.to_owned()]],
         missing: vec![name.to_owned()],
-        borrowed: vec![name.to_owned()],
+        derived: vec![name.to_owned()],
         lasts: name.to_owned(),
     };
     let text = render(&plan, &review);

@@ -1,5 +1,6 @@
 //! Source databases and their common interface.
 
+mod analysis;
 mod connection;
 mod csv;
 mod fence;
@@ -10,9 +11,7 @@ mod pgpass;
 mod postgres;
 mod sqlite;
 mod survey;
-mod triggers;
 mod url;
-mod written;
 
 use std::fmt;
 use std::future::ready;
@@ -20,6 +19,9 @@ use std::time::Duration;
 
 use lamport_seq::BoxFuture;
 
+pub(crate) use self::analysis::Opaque;
+#[cfg(fuzzing)]
+pub(crate) use self::analysis::count_findings;
 use self::csv::Csv;
 #[cfg(fuzzing)]
 pub(crate) use self::csv::problem_of_list;
@@ -30,8 +32,6 @@ pub use self::options::{Progress, SourceOptions};
 use self::postgres::Postgres;
 use self::sqlite::Sqlite;
 pub(crate) use self::survey::{Found, Reading, Survey};
-#[cfg(fuzzing)]
-pub(crate) use self::written::statements_in;
 use crate::error::Error;
 use crate::supply::{Fence, Supply};
 
@@ -128,7 +128,7 @@ impl Source {
                 return Err(Error::refused(message)
                     .with_hint("nothing was changed: connect to the primary, or pass --replica"));
             }
-            dispatch!(self, database => database.survey().await)
+            dispatch!(self, database => database.survey().await).map(Survey::with_writers)
         })
     }
 

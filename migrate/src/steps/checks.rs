@@ -6,17 +6,88 @@ use lamport_seq::{Error as StoreError, StoreHandle};
 
 use super::measure::{Measured, measure_plan};
 use crate::error::{Error, ErrorKind, Problem};
-use crate::plan::{Plan, Planned};
+use crate::plan::{Plan, Planned, acceptance};
 use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, is_compatible};
 use crate::source::{Found, Source, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
 /// Returns the ways of generating IDs in the source that the plan omits or does not fence.
 pub(super) fn coverage_problems(plan: &Plan, survey: &Survey) -> Vec<Problem> {
-    let found = survey.found.iter().filter_map(|found| supply_problem(plan, found));
-    let unclear = survey.unclear.iter().filter_map(|unclear| unresolved_problem(plan, unclear));
+    let found = survey.found.iter().filter_map(|found| supply_problem(plan, found, survey));
+    let unresolved =
+        survey.unresolved.iter().filter_map(|unresolved| unresolved_problem(plan, unresolved));
     let hidden = survey.hidden.iter().map(|problem| Problem::new(&plan.source, problem.clone()));
-    found.chain(unclear).chain(hidden).collect()
+    found
+        .chain(unresolved)
+        .chain(hidden)
+        .chain(code_problems(plan, &plan.sequences, survey))
+        .collect()
+}
+
+/// Returns the decisions that the source's triggers and routines still require for `entries`.
+///
+/// This starts from the plan, so it also covers columns that discovery would no longer propose.
+pub(super) fn code_problems(plan: &Plan, entries: &[Planned], survey: &Survey) -> Vec<Problem> {
+    let mut problems: Vec<_> =
+        entries.iter().filter_map(|planned| split_id_space(plan, planned, survey)).collect();
+    let is_exposed = |planned: &&Planned| {
+        !is_table_fenced_or_accepted(planned) && !planned.supply.columns.is_empty()
+    };
+    let exposed: Vec<_> = entries.iter().filter(is_exposed).collect();
+    problems.extend(exposed.iter().filter_map(|planned| counter_bypass(planned, survey)));
+    for opaque in survey.analysis.opaque.iter().filter(|_| !exposed.is_empty()) {
+        let changed = match plan.accepted.get(&opaque.label) {
+            Some(accepted) if accepted.digest == opaque.digest => continue,
+            Some(_) => "; it or related code has changed since it was accepted",
+            None => "",
+        };
+        let problem = format!(
+            "{}, so it may write IDs to any table{changed}. Review it, set `fence = \"table\"` \
+             for each table whose IDs it writes, and put this under [accepted] in the plan, with \
+             a reason: {}",
+            opaque.reason,
+            acceptance(opaque)
+        );
+        problems.push(Problem::new(&opaque.label, problem));
+    }
+    problems
+}
+
+/// Reports code that stores IDs in an entry's columns without using its counter.
+fn counter_bypass(Planned { name, supply, .. }: &Planned, survey: &Survey) -> Option<Problem> {
+    supply.columns.iter().find_map(|column| {
+        let writer = &survey.analysis.bypass(column, supply)?.label;
+        let problem = format!(
+            "receives IDs from {writer}, which a counter fence does not stop: set `fence = \
+             \"table\"` in the plan entry `{name}`, or set `accepted = \"...\"` to the reason why \
+             duplicates are impossible; if the column only copies another table's IDs, remove the \
+             entry and list the column in `ignored`"
+        );
+        Some(Problem::new(&dotted(column), problem))
+    })
+}
+
+/// Reports an entry whose counter feeds a column outside the entry. Its target sequence would not
+/// account for the IDs in that column.
+fn split_id_space(plan: &Plan, planned: &Planned, survey: &Survey) -> Option<Problem> {
+    let counter = planned.supply.counter.as_ref().filter(|_| planned.accepted.is_none())?;
+    let (column, _) = survey.indirect.iter().find(|(column, sequences)| {
+        let has_no_other_counter = |other: &Planned| {
+            other.supply.columns.contains(column)
+                && survey.indirect_counter(&other.supply) == Some(counter)
+        };
+        sequences.contains(counter)
+            && (planned.supply.columns.is_empty()
+                || plan.sequences.iter().any(has_no_other_counter))
+    })?;
+    let problem = format!(
+        "{} may feed {} through a trigger or function, but they are in separate plan entries: \
+         merge them into one entry that starts beyond both, or remove this entry and list the \
+         counter in `ignored`, or set `accepted = \"...\"`",
+        dotted(counter),
+        dotted(column)
+    );
+    Some(Problem::new(&planned.name, problem))
 }
 
 /// Returns the first coverage problem that affects the columns of one plan entry.
@@ -24,12 +95,14 @@ pub(super) fn entry_problem(plan: &Plan, planned: &Planned, survey: &Survey) -> 
     let overlaps =
         |supply: &Supply| supply.columns.iter().any(|own| planned.supply.columns.contains(own));
     let mut found = survey.found.iter().filter(|found| overlaps(&found.supply));
-    let mut unclear = survey.unclear.iter().filter(|(supply, _)| overlaps(supply));
-    let problem = found.find_map(|found| supply_problem(plan, found));
-    problem.or_else(|| unclear.find_map(|unclear| unresolved_problem(plan, unclear)))
+    let mut unresolved = survey.unresolved.iter().filter(|(supply, _)| overlaps(supply));
+    let problem = found.find_map(|found| supply_problem(plan, found, survey));
+    problem
+        .or_else(|| unresolved.find_map(|unresolved| unresolved_problem(plan, unresolved)))
+        .or_else(|| code_problems(plan, std::slice::from_ref(planned), survey).into_iter().next())
 }
 
-fn supply_problem(plan: &Plan, found: &Found) -> Option<Problem> {
+fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem> {
     let planned = plan.sequences.iter().find(|planned| planned.supply.covers(&found.supply));
     match planned {
         None => Some(unplanned(plan, found)),
@@ -40,7 +113,8 @@ fn supply_problem(plan: &Plan, found: &Found) -> Option<Problem> {
                  entry `{name}`, or set `accepted = \"...\"` to the reason why duplicates are \
                  impossible"
             );
-            Some(Problem::new(&found.supply, problem))
+            // `code_problems` reports a bypass with the name of the responsible routine.
+            counter_bypass(planned, survey).is_none().then(|| Problem::new(&found.supply, problem))
         }
         Some(planned) => {
             let problem = range_problem(planned, found)?;

@@ -8,9 +8,9 @@ use std::time::Duration;
 use lamport_seq::SequenceName;
 
 use super::Measured;
-use super::checks::{read_failure, unplanned};
+use super::checks::{code_problems, read_failure, unplanned};
 use super::measure::measure;
-use super::propose::{names, pair_by_name, propose};
+use super::propose::{names, pair_by_name, pair_by_usage, propose};
 use crate::error::Error;
 use crate::plan::{Plan, Planned, Review, Scope, render};
 use crate::source::{Found, Source, Survey};
@@ -101,7 +101,7 @@ pub async fn extend(
     let mut survey = plan.survey(source).await?;
     let is_new = |supply: &Supply| !plan.sequences.iter().any(|own| own.supply.covers(supply));
     survey.found.retain(|found| is_new(&found.supply));
-    survey.unclear.retain(|(supply, _)| is_new(supply));
+    survey.unresolved.retain(|(supply, _)| is_new(supply));
     // A renamed table would look new and get a second sequence that duplicates the first.
     for planned in &plan.sequences {
         if let Err(error) = source.read(&planned.supply).await {
@@ -120,7 +120,8 @@ pub async fn extend(
     survey.found = disjoint;
     let known = known.iter().map(|found| unplanned(plan, found).to_string()).collect::<Vec<_>>();
     let taken = plan.sequences.iter().map(|own| own.name.clone()).collect();
-    let new = Plan::new(plan.source.clone(), plan.scope.clone(), Vec::new());
+    let mut new = Plan::new(plan.source.clone(), plan.scope.clone(), Vec::new());
+    new.accepted.clone_from(&plan.accepted);
     let mut added = propose_all(source, survey, new, taken, options).await?;
     added.review.missing.extend(known);
     plan.add(&added.plan.sequences, added.remarks(), source.options().timeout)?;
@@ -130,20 +131,19 @@ pub async fn extend(
 /// Fills an empty `plan` with an entry for each supply, avoiding the names in `taken`.
 async fn propose_all(
     source: &mut Source,
-    survey: Survey,
+    mut survey: Survey,
     mut plan: Plan,
     taken: BTreeSet<SequenceName>,
     options: &Discover,
 ) -> Result<Discovery, Error> {
-    let Survey { found, unclear, borrowed, hidden, filled: _ } = survey;
-    let found = pair_by_name(found);
+    let found = pair_by_name(pair_by_usage(std::mem::take(&mut survey.found), &survey));
     let over = if options.head_room.is_some() { Duration::ZERO } else { options.measure };
     let supplies = found.iter().map(|found| (&found.supply, found.direction()));
     let measured = measure(source, supplies, over).await?;
     let names = names(found.iter().map(|found| &found.supply), taken);
-    let missing = unclear.into_iter().map(|(supply, problem)| format!("{supply} {problem}"));
-    let borrowed = borrowed.iter().map(ToString::to_string).collect();
-    let mut review = Review { missing: missing.collect(), borrowed, ..Review::default() };
+    let missing = survey.unresolved.iter().map(|(supply, problem)| format!("{supply} {problem}"));
+    let derived = survey.derived.iter().map(ToString::to_string).collect();
+    let mut review = Review { missing: missing.collect(), derived, ..Review::default() };
     let mut measurements = Vec::new();
     let furthest = |own: &Found| {
         let others = found.iter().zip(&measured).filter(|(other, _)| own.may_take_from(other));
@@ -169,7 +169,10 @@ async fn propose_all(
         }
     }
     review.lasts = lasts(&plan.sequences, &measurements, over);
-    Ok(Discovery { plan, review, hidden })
+    review
+        .missing
+        .extend(code_problems(&plan, &plan.sequences, &survey).iter().map(ToString::to_string));
+    Ok(Discovery { plan, review, hidden: survey.hidden })
 }
 
 /// Describes how long the headroom lasts until the first counter reaches its boundary.

@@ -8,7 +8,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::measure::Measured;
 use crate::plan::Planned;
-use crate::source::Found;
+use crate::source::{Found, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
 /// The minimum default headroom, unless the column is too small for it.
@@ -55,6 +55,23 @@ pub(super) fn propose(
     let Found { supply, fence, remarks: schema_remarks, .. } = found;
     remarks.extend(schema_remarks);
     Ok((Planned { name, definition, furthest, supply, fence, accepted: None }, remarks))
+}
+
+/// Merges each key that has no counter into the sequence that its trigger or default function uses.
+pub(super) fn pair_by_usage(found: Vec<Found>, survey: &Survey) -> Vec<Found> {
+    let (keys, mut found): (Vec<_>, Vec<_>) =
+        found.into_iter().partition(|key| survey.indirect_counter(&key.supply).is_some());
+    for key in keys {
+        let counter = survey.indirect_counter(&key.supply);
+        let is_counter = |other: &&mut Found| {
+            other.supply.counter.as_ref() == counter && other.direction() == key.direction()
+        };
+        match found.iter_mut().find(is_counter) {
+            Some(sequence) => sequence.merge(key),
+            None => found.push(key),
+        }
+    }
+    found
 }
 
 /// Pairs each key that has no counter with a standalone sequence named after it, as ORMs do.

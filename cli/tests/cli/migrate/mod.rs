@@ -1,5 +1,6 @@
 //! End-to-end tests of `lseq migrate`.
 
+mod analysis;
 mod cluster;
 mod derived_keys;
 mod discover;

@@ -1,57 +1,41 @@
-//! A column that takes ids, and what makes them.
-
-use sqlx::mysql::MySqlRow;
+//! Classifies a MySQL or MariaDB column by how its IDs are generated.
 
 use super::dialect::quoted;
-use crate::error::Error;
-use crate::source::connection::get;
-use crate::source::survey::{BROUGHT, CLOCK, REFUSES};
-use crate::source::{Found, Survey};
-use crate::supply::{Fence, Supply};
+use crate::source::Found;
+use crate::source::survey::Generator;
+use crate::supply::Supply;
 
 pub(super) struct Column {
     pub(super) table: String,
     pub(super) name: String,
     kind: String,
-    /// Whether its table has a counter for it.
-    pub(super) is_counted: bool,
-    /// Whether the table's primary key has it.
+    pub(super) is_auto_increment: bool,
+    /// Whether the column is part of the primary key.
     pub(super) is_key: bool,
-    default: Option<String>,
+    pub(super) default: String,
 }
 
 impl Column {
-    pub(super) fn new(row: &MySqlRow) -> Result<Self, Error> {
-        let (counted, key): (String, String) = (get(row, 3)?, get(row, 4)?);
-        Ok(Self {
-            table: get(row, 0)?,
-            name: get(row, 1)?,
-            kind: get(row, 2)?,
-            is_counted: counted == "1",
-            is_key: key == "1",
-            default: get(row, 5)?,
-        })
+    /// The fields of `information_schema.COLUMNS` that [`Column::new`] takes.
+    pub(super) const FIELDS: [&str; 6] =
+        ["TABLE_NAME", "COLUMN_NAME", "COLUMN_TYPE", "EXTRA", "COLUMN_KEY", "COLUMN_DEFAULT"];
+
+    pub(super) fn new([table, name, kind, extra, key, default]: [String; 6]) -> Self {
+        let is_auto_increment = extra.to_lowercase().contains("auto_increment");
+        Self { table, name, kind, is_auto_increment, is_key: key == "PRI", default }
     }
 
-    /// Whether its default asks a sequence object: any, or this one.
-    pub(super) fn asks(&self, sequence: Option<&str>) -> bool {
-        let end = sequence.map(|name| format!("{})", quoted(name))).unwrap_or_default();
-        let default = self.default.as_deref().unwrap_or_default();
-        default.contains("nextval(") && default.contains(&end)
-    }
-
-    /// Its default, if that asks a sequence object: columns with the same one share their ids.
-    pub(super) fn sequences(&self) -> Option<&str> {
-        self.default.as_deref().filter(|_| self.asks(None))
-    }
-
-    /// The sequence object that its default asks, as it stands in SQL.
+    /// Returns the quoted name of the sequence object that the default calls.
     pub(super) fn sequence(&self) -> Option<&str> {
-        let (_, rest) = self.sequences()?.split_once("nextval(")?;
+        let (_, rest) = self.default.split_once("nextval(")?;
         rest.split_once(')').map(|(sequence, _)| sequence)
     }
 
-    pub(super) fn holds_numbers(&self) -> bool {
+    pub(super) fn uses_sequence(&self, name: &str) -> bool {
+        self.sequence().is_some() && self.default.contains(&format!("{})", quoted(name)))
+    }
+
+    pub(super) fn is_integer(&self) -> bool {
         bounds_of(&self.kind).is_some()
     }
 
@@ -59,57 +43,48 @@ impl Column {
         Supply::of([database.to_owned(), self.table.clone(), self.name.clone()])
     }
 
-    /// `engine`: that of its table, if it has no transactions. `maker`: what makes its ids, if the
-    /// table's counter does not.
-    pub(super) fn add(
+    /// Describes the column's supply, or says why its type is unsupported. `engine` is given only
+    /// if the table is non-transactional.
+    pub(super) fn found(
         &self,
-        survey: &mut Survey,
         database: &str,
         is_indexed: bool,
         engine: Option<&str>,
-        maker: Option<String>,
-    ) {
-        let supply = self.supply(database);
-        let path = supply.to_string();
-        let Some(bounds) = bounds_of(&self.kind) else {
-            if self.is_counted || self.asks(None) {
-                let problem = format!(
-                    "takes ids as {}, and only whole numbers can be followed: change its type, or \
-                     name it in `ignored` and see to it yourself",
-                    self.kind
-                );
-                survey.unclear.push((supply, problem));
-            }
-            return;
+        has_period: bool,
+    ) -> Result<Found, String> {
+        let bounds = bounds_of(&self.kind).ok_or_else(|| {
+            format!(
+                "has type {}, but only integers are supported: change the type, or list it in \
+                 `ignored` and migrate it manually",
+                self.kind
+            )
+        })?;
+        let generator = if has_period {
+            Some(Generator::Database("updating part of a period generates new IDs".to_owned()))
+        } else if self.default.contains('(') {
+            Some(Generator::expression(&self.default))
+        } else {
+            (!self.is_auto_increment).then_some(Generator::Application)
         };
-        let mut remarks = Vec::new();
+        let supply = self.supply(database);
+        let mut found = Found::column(&supply.columns[0], bounds, generator.as_ref());
         if !is_indexed {
-            remarks.push(format!(
-                "{path} begins no index: every reading goes through the whole table"
-            ));
+            found
+                .remarks
+                .push(format!("no index starts with {supply}: every step scans the whole table"));
         }
         if let Some(engine) = engine {
             let table = format!("{}.{}", quoted(database), quoted(&self.table));
-            remarks.push(format!(
-                "{engine} keeps a row that a trigger refuses, so {path} can't be fenced: ALTER \
+            found.remarks.push(format!(
+                "{engine} keeps rows that a trigger rejects, so {supply} cannot be fenced: ALTER \
                  TABLE {table} ENGINE = InnoDB"
             ));
         }
-        let default = self.default.as_ref().filter(|default| default.contains('('));
-        let maker = maker
-            .or_else(|| default.map(|default| format!("its ids are made by {default}{CLOCK}")));
-        let is_explicit = maker.is_none() && !self.is_counted;
-        let fence = if self.is_counted && maker.is_none() { Fence::Counter } else { Fence::Table };
-        match maker {
-            Some(maker) => remarks.push(format!("{path}: {maker}, {REFUSES}")),
-            None if self.is_counted => {}
-            None => remarks.push(format!("{path}: {BROUGHT}")),
-        }
-        survey.found.push(Found { supply, increment_by: 1, fence, is_explicit, bounds, remarks });
+        Ok(found)
     }
 }
 
-/// What fits into a column, as far as a bigint goes; `None`: it does not hold whole numbers.
+/// Returns the range of an integer type, clamped to a bigint, or `None` for any other type.
 fn bounds_of(kind: &str) -> Option<(i64, i64)> {
     let word = kind.split(['(', ' ']).next().unwrap_or_default();
     let bits = match word {

@@ -3,6 +3,7 @@
 mod column;
 mod dialect;
 mod privileges;
+mod routines;
 mod survey;
 mod table;
 
@@ -13,8 +14,8 @@ use sqlx::MySql as Engine;
 use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 
 use self::dialect::quoted;
+use super::analysis::Cascade;
 use super::connection::{Connection, first, get};
-use super::triggers::{Trigger, hides_refusals};
 use super::{Catalog, Identity, Limit, Reading, Survey, bigint};
 use crate::error::{Error, ErrorKind};
 use crate::supply::{ColumnPath, Fence, Supply};
@@ -24,8 +25,10 @@ pub(super) struct MySql {
     database: String,
     is_mariadb: bool,
     timeout: Duration,
-    /// The application's triggers. This and the following fields are cached by the last survey.
-    triggers: Vec<Trigger>,
+    /// The routine that may catch fence errors, by table. This and the following fields are cached
+    /// by the last survey.
+    error_handlers: BTreeMap<String, String>,
+    cascades: Vec<Cascade>,
     /// The engine of each non-transactional table.
     engines: BTreeMap<String, String>,
     /// The name and table of each fence trigger.
@@ -50,7 +53,8 @@ impl MySql {
             database: get(&row, 0)?,
             is_mariadb,
             timeout,
-            triggers: Vec::new(),
+            error_handlers: BTreeMap::new(),
+            cascades: Vec::new(),
             engines: BTreeMap::new(),
             fences: Vec::new(),
             sequences: BTreeMap::new(),
@@ -76,6 +80,28 @@ impl MySql {
         rows
     }
 
+    /// Selects `columns` from a view in `information_schema`, with NULL as an empty string.
+    ///
+    /// Values are cast to text because their types differ between MySQL and MariaDB. Callers join
+    /// the results themselves: the views have no indexes, so a join on the server can take minutes.
+    async fn catalog<const N: usize>(
+        &mut self,
+        columns: [&str; N],
+        from: &str,
+    ) -> Result<Vec<[String; N]>, Error> {
+        let list = columns.map(|column| format!("COALESCE(CAST({column} AS CHAR), '')")).join(", ");
+        let rows =
+            self.rows(&format!("SELECT {list} FROM information_schema.{}", from.trim())).await?;
+        let parse = |row| {
+            let mut values = [const { String::new() }; N];
+            for (index, value) in values.iter_mut().enumerate() {
+                *value = get(row, index)?;
+            }
+            Ok(values)
+        };
+        rows.iter().map(parse).collect()
+    }
+
     async fn row(&mut self, sql: &str) -> Result<MySqlRow, Error> {
         first(self.rows(sql).await?)
     }
@@ -95,16 +121,25 @@ impl MySql {
         Ok(())
     }
 
-    /// Where a trigger inserts a row and catches the error of the fence, the server keeps the row.
-    fn check_triggers(&self, table: &str) -> Result<(), Error> {
-        match hides_refusals(&self.triggers, table) {
-            None => Ok(()),
-            Some(name) => Err(Error::refused(format!(
-                "{name} catches errors, and by it rows may come into {table}, where the server \
-                 keeps what a fence has refused then: take its handler out, or write `accepted = \
-                 \"...\"`"
-            ))),
-        }
+    /// Rejects a column that can receive IDs despite the fence triggers.
+    fn check_bypass(&self, path: &ColumnPath, supply: &Supply) -> Result<(), Error> {
+        let table = &path[1];
+        let mut cascades = self.cascades.iter().filter(|key| key.column == *path);
+        let problem = if let Some(routine) = self.error_handlers.get(&table.to_lowercase()) {
+            format!(
+                "{routine} catches errors and may write to {table}, in which case the server \
+                 keeps rows that the fence rejects: remove its handler"
+            )
+        } else if let Some(key) = cascades.find(|key| !supply.columns.contains(&key.references)) {
+            format!(
+                "foreign key {} changes IDs in {table} without firing the fence triggers: remove \
+                 ON UPDATE CASCADE",
+                key.name
+            )
+        } else {
+            return Ok(());
+        };
+        Err(Error::refused(format!("{problem}, or set `accepted = \"...\"`")))
     }
 
     /// Rejects non-transactional engines, which keep a row even if a trigger raises an error.
@@ -220,7 +255,7 @@ impl Catalog for MySql {
             // Check fenced tables too: the schema may have changed since they were fenced.
             if !matches!(limit, Limit::Reopen { .. }) {
                 self.check_engine(path)?;
-                self.check_triggers(&path[1])?;
+                self.check_bypass(path, supply)?;
             }
             statements.extend(own);
         }

@@ -4,11 +4,20 @@
 pub(super) struct Privileges {
     /// Privilege, database pattern and table. A table of `None` means all tables.
     granted: Vec<(String, String, Option<String>)>,
+    /// Partial revokes, which exclude a database from a global grant.
+    revoked: Vec<(String, String, Option<String>)>,
 }
 
 impl Privileges {
-    pub(super) fn new<'g>(grants: impl Iterator<Item = &'g str>) -> Self {
-        Self { granted: grants.filter_map(granted).flatten().collect() }
+    pub(super) fn new<'g>(grants: impl Iterator<Item = &'g str> + Clone) -> Self {
+        let parse = |verb| {
+            grants
+                .clone()
+                .filter_map(|grant| parse_grant(grant.strip_prefix(verb)?))
+                .flatten()
+                .collect()
+        };
+        Self { granted: parse("GRANT "), revoked: parse("REVOKE ") }
     }
 
     pub(super) fn can_see_triggers(&self, database: &str, table: &str) -> bool {
@@ -29,8 +38,8 @@ impl Privileges {
     }
 
     /// Returns whether the user has a privilege on `table`, or on all tables if it is `None`.
-    fn has(&self, privilege: &str, database: &str, table: Option<&str>) -> bool {
-        self.granted.iter().any(|(own, pattern, only)| {
+    pub(super) fn has(&self, privilege: &str, database: &str, table: Option<&str>) -> bool {
+        let applies = |(own, pattern, only): &(String, String, Option<String>)| {
             let is_granted = own == privilege || own == "ALL PRIVILEGES";
             is_granted
                 && match only {
@@ -38,13 +47,14 @@ impl Privileges {
                     None => matches(pattern, database),
                     Some(only) => pattern == database && Some(&**only) == table,
                 }
-        })
+        };
+        self.granted.iter().any(applies) && !self.revoked.iter().any(applies)
     }
 }
 
-/// Parses one `GRANT` statement into its privileges and their scope.
-fn granted(grant: &str) -> Option<impl Iterator<Item = (String, String, Option<String>)>> {
-    let (privileges, rest) = grant.strip_prefix("GRANT ")?.split_once(" ON ")?;
+/// Parses the text after `GRANT` or `REVOKE` into privileges and their scope.
+fn parse_grant(grant: &str) -> Option<impl Iterator<Item = (String, String, Option<String>)>> {
+    let (privileges, rest) = grant.split_once(" ON ")?;
     let (database, rest) = name(rest)?;
     let (table, _) = name(rest.strip_prefix('.')?)?;
     let (database, table) = match database {
@@ -128,6 +138,13 @@ mod tests {
                 prop_assert!(!privileges.can_see_triggers("shop", "other"));
             }
         }
+    }
+
+    #[test]
+    fn a_partial_revoke_overrides_a_global_grant() {
+        let grants = ["GRANT EVENT ON *.* TO `u`", "REVOKE EVENT ON `shop`.* FROM `u`"];
+        let privileges = Privileges::new(grants.into_iter());
+        assert!(privileges.can_see_events("other") && !privileges.can_see_events("shop"));
     }
 
     #[test]

@@ -1,156 +1,171 @@
-//! Finds the ID columns of a SQLite database.
+//! Finds the ID columns and triggers of a SQLite database.
+
+use rusqlite::{Params, Row};
 
 use super::{RowNumber, Sqlite, failure};
 use crate::error::Error;
-use crate::source::survey::{BROUGHT, REFUSES};
-use crate::source::triggers::{Origin, Trigger, filler, origin, undecided};
-use crate::source::written::Sql;
+use crate::source::analysis::{
+    Analysis, Dialect, Engine, Relation, RelationKind, Routine, Schema, Trigger,
+};
+use crate::source::survey::Generator;
 use crate::source::{Found, Survey, quoted};
-use crate::supply::{ColumnPath, Fence, Supply};
+use crate::supply::{ColumnPath, Supply};
 
-/// Keys of one column: its table, its name, and whether it is the row's own number, its type says
-/// that it holds whole numbers, or only its rows can tell. Then the table that it refers to, and so
-/// takes its ids from: one that is there.
+/// Single-column keys that can hold integers, with the existing table that each one references.
 ///
-/// The row's own number is a primary key of exactly this type, for which SQLite keeps no index. A
-/// table without a primary key has its unique columns. A column for texts keeps no number. The
-/// tables that a virtual one keeps its own data in (`shadow`) are not the application's.
-const KEYS: &str = "
-SELECT t.name, c.name, 'row',
-    (SELECT min(f.\"table\") FROM pragma_foreign_key_list(t.name) f
-        WHERE f.\"from\" = c.name AND f.\"table\" <> t.name COLLATE NOCASE
-          AND EXISTS (SELECT 1 FROM sqlite_schema s WHERE s.type = 'table' AND s.name =
-              f.\"table\" COLLATE NOCASE))
-FROM pragma_table_list t JOIN pragma_table_info(t.name) c
-WHERE t.schema = 'main' AND t.type = 'table' AND NOT t.wr AND t.name NOT LIKE 'sqlite\\_%' ESCAPE
-    '\\'
-  AND c.pk = 1 AND upper(c.type) = 'INTEGER'
-  AND (SELECT count(*) FROM pragma_table_info(t.name) WHERE pk > 0) = 1
-  AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name) WHERE origin = 'pk')
-UNION
-SELECT t.name, c.name, CASE WHEN upper(c.type) LIKE '%INT%' THEN 'whole' ELSE 'unclear' END,
-    (SELECT min(f.\"table\") FROM pragma_foreign_key_list(t.name) f
-        WHERE f.\"from\" = c.name AND f.\"table\" <> t.name COLLATE NOCASE
-          AND EXISTS (SELECT 1 FROM sqlite_schema s WHERE s.type = 'table' AND s.name =
-              f.\"table\" COLLATE NOCASE))
-FROM pragma_table_list t JOIN pragma_index_list(t.name) i JOIN pragma_table_info(t.name) c
-WHERE t.schema = 'main' AND t.type = 'table' AND t.name NOT LIKE 'sqlite\\_%' ESCAPE '\\'
-  AND i.\"unique\" AND NOT i.partial
-  AND (upper(c.type) LIKE '%INT%' OR NOT (upper(c.type) LIKE '%CHAR%' OR upper(c.type) LIKE
-      '%CLOB%' OR upper(c.type) LIKE '%TEXT%'))
-  AND (i.origin = 'pk' OR NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk > 0))
-  AND (SELECT group_concat(cid) FROM pragma_index_info(i.name)) = c.cid || ''
-ORDER BY 1, 2";
+/// A rowid alias is an `INTEGER PRIMARY KEY` without an index. In a table with no primary key,
+/// unique columns count as keys. The shadow tables of virtual tables are excluded.
+const KEYS: &str = r#"
+WITH tables AS (
+    SELECT name, wr FROM pragma_table_list
+    WHERE schema = 'main' AND type = 'table' AND name NOT LIKE 'sqlite\_%' ESCAPE '\'
+), keys AS (
+    SELECT t.name AS tab, c.name AS col, true AS is_rowid, true AS is_integer
+    FROM tables t JOIN pragma_table_info(t.name) c
+    WHERE NOT t.wr AND c.pk = 1 AND upper(c.type) = 'INTEGER'
+      AND (SELECT count(*) FROM pragma_table_info(t.name) WHERE pk > 0) = 1
+      AND NOT EXISTS (SELECT 1 FROM pragma_index_list(t.name) WHERE origin = 'pk')
+    UNION
+    SELECT t.name, c.name, false, c.type LIKE '%INT%'
+    FROM tables t JOIN pragma_index_list(t.name) i JOIN pragma_table_info(t.name) c
+    WHERE i."unique" AND NOT i.partial
+      AND (c.type LIKE '%INT%'
+          OR NOT (c.type LIKE '%CHAR%' OR c.type LIKE '%CLOB%' OR c.type LIKE '%TEXT%'))
+      AND (i.origin = 'pk' OR NOT EXISTS (SELECT 1 FROM pragma_table_info(t.name) WHERE pk > 0))
+      AND (SELECT group_concat(cid) FROM pragma_index_info(i.name)) = c.cid || ''
+)
+SELECT *, (
+    SELECT min(f."table") FROM pragma_foreign_key_list(tab) f
+    WHERE f."from" = col AND f."table" <> tab COLLATE NOCASE AND EXISTS (
+        SELECT 1 FROM sqlite_schema s WHERE s.type = 'table' AND s.name = f."table" COLLATE NOCASE)
+) AS parent
+FROM keys ORDER BY tab, col"#;
 
-const MIXED: &str = "holds whole numbers and texts, and only numbers can be followed: name it in \
-    `ignored`, and see to its ids yourself";
+const RELATIONS: &str = "
+SELECT name, type IN ('view', 'virtual') FROM pragma_table_list WHERE schema = 'main'";
 
-/// As a row of [`KEYS`].
-type Key = (ColumnPath, String, Option<String>);
+const TRIGGERS: &str = "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger'";
+
+/// Built-in functions, including table-valued ones such as `json_each`.
+const BUILTINS: &str = "
+SELECT name FROM pragma_function_list UNION SELECT name FROM pragma_module_list
+UNION VALUES ('json_each'), ('json_tree')";
+
+/// A row of [`KEYS`].
+struct Key {
+    column: ColumnPath,
+    is_rowid: bool,
+    /// Whether the declared type is an integer type. Otherwise only the stored values can tell.
+    is_integer: bool,
+    parent: Option<String>,
+}
 
 impl Sqlite {
-    /// Whether a column has whole numbers in it, whatever its type says, and whether it has
-    /// anything else. Numbers come before all else, and its index finds both ends.
-    fn holds_numbers(&self, [_, table, column]: &ColumnPath) -> rusqlite::Result<(bool, bool)> {
+    pub(super) fn scan_schema(&mut self) -> Result<Survey, Error> {
+        let keys = self.query(KEYS, (), |row| {
+            Ok(Key {
+                column: ["main".to_owned(), row.get("tab")?, row.get("col")?],
+                is_rowid: row.get("is_rowid")?,
+                is_integer: row.get("is_integer")?,
+                parent: row.get("parent")?,
+            })
+        })?;
+        let mut survey =
+            Survey { analysis: Analysis::new(&self.schema(&keys)?), ..Survey::default() };
+        self.rows.clear();
+        for Key { column, is_rowid, is_integer, parent } in keys {
+            let supply = Supply::of(column.clone());
+            let copied = survey.analysis.copied_from(&column, &supply, is_rowid);
+            let parent = parent.or_else(|| copied.map(|[_, table, _]| table.clone()));
+            if is_rowid {
+                self.rows.push(RowNumber { column: column.clone(), lender: parent.clone() });
+            }
+            if parent.is_some() {
+                survey.derived.extend(is_integer.then_some(supply));
+                continue;
+            }
+            match if is_integer { (true, false) } else { self.stored_types(&column)? } {
+                (false, _) => {}
+                (true, true) => {
+                    let problem = "mixes integers with other values, which is unsupported: list it in \
+                         `ignored` and migrate it manually";
+                    survey.unresolved.push((supply, problem.to_owned()));
+                }
+                (true, false) => {
+                    let generator = (!is_rowid).then_some(Generator::Application);
+                    let mut found =
+                        Found::column(&column, (i64::MIN, i64::MAX), generator.as_ref());
+                    if is_rowid && self.counter(&column[1], &column[2]).map_err(failure)?.is_none()
+                    {
+                        found.remarks.push(
+                            "no AUTOINCREMENT: deleted IDs above the current maximum are unknown"
+                                .to_owned(),
+                        );
+                    }
+                    survey.found.push(found);
+                }
+            }
+        }
+        Ok(survey)
+    }
+
+    /// Returns whether a column holds integers, and whether it holds other values. Numbers sort
+    /// first, so the two ends of the index answer both questions.
+    fn stored_types(&self, [_, table, column]: &ColumnPath) -> Result<(bool, bool), Error> {
         let (table, column) = (quoted(table), quoted(column));
         let sql = format!(
             "SELECT (SELECT typeof(min({column})) FROM {table}) = 'integer', (SELECT \
              typeof(max({column})) FROM {table}) <> 'integer'"
         );
-        self.connection.query_row(&sql, (), |row| Ok((row.get(0)?, row.get(1)?)))
+        self.connection.query_row(&sql, (), |row| row.try_into()).map_err(failure)
     }
 
-    fn triggers_of_the_application(&self) -> rusqlite::Result<Vec<Trigger>> {
-        let sql = "SELECT name, tbl_name, sql FROM sqlite_schema WHERE type = 'trigger' AND name \
-            NOT LIKE 'lseq\\_%' ESCAPE '\\'";
-        let mut triggers = self.connection.prepare(sql)?;
-        let mut rows = triggers.query(())?;
-        let mut found = Vec::new();
-        while let Some(row) = rows.next()? {
-            let (on, sql): (String, String) = (row.get(1)?, row.get(2)?);
-            found.push(Trigger::new(row.get(0)?, &on, &sql, Sql::Standard));
-        }
-        Ok(found)
-    }
-
-    pub(super) fn scan_schema(&mut self) -> Result<Survey, Error> {
-        let mut statement = self.connection.prepare(KEYS).map_err(failure)?;
-        let keys = statement.query_map((), |row| {
-            Ok((["main".to_owned(), row.get(0)?, row.get(1)?], row.get(2)?, row.get(3)?))
-        });
-        let keys =
-            keys.and_then(Iterator::collect::<rusqlite::Result<Vec<Key>>>).map_err(failure)?;
-        drop(statement);
-        self.rows.clear();
-        let triggers = self.triggers_of_the_application().map_err(failure)?;
-        let mut survey = Survey::default();
-        for (column, kind, lender) in keys {
-            // Any of these is the row's own number.
-            let names = [&*column[2], "rowid", "oid", "_rowid_"];
-            let names = if kind == "row" { &names[..] } else { &names[..1] };
-            let origin = origin(&triggers, &column[1], names);
-            let copied = match &origin {
-                Origin::Archived(from) => Some((*from).to_owned()),
-                Origin::Copied(trigger) if kind != "row" => Some(trigger.on.clone()),
-                _ => None,
+    fn schema(&self, keys: &[Key]) -> Result<Schema, Error> {
+        let mut schema = Schema::default();
+        let path = |name: String| ["main".to_owned(), name];
+        schema.builtins.extend(self.query::<String>(BUILTINS, (), |row| row.get(0))?);
+        for (name, is_virtual) in
+            self.query::<(String, bool)>(RELATIONS, (), |row| row.try_into())?
+        {
+            let key = keys.iter().find(|key| key.is_rowid && key.column[1] == name);
+            let rowid = key.map(|key| key.column[2].clone());
+            // Listing a virtual table's columns fails unless its module is loaded.
+            let (kind, columns) = if is_virtual {
+                (RelationKind::Virtual, Vec::new())
+            } else {
+                let sql = "SELECT name FROM pragma_table_info(?1) ORDER BY cid";
+                (RelationKind::Table, self.query(sql, [&name], |row| row.get(0))?)
             };
-            if let Some(lender) = lender.or(copied) {
-                if kind != "unclear" {
-                    survey.borrowed.push(Supply::of(column.clone()));
-                }
-                if kind == "row" {
-                    self.rows.push(RowNumber { column, lender: Some(lender) });
-                }
-                continue;
-            }
-            if kind == "unclear" {
-                match self.holds_numbers(&column).map_err(failure)? {
-                    (false, _) => continue,
-                    (true, true) => {
-                        survey.unclear.push((Supply::of(column), MIXED.to_owned()));
-                        continue;
-                    }
-                    (true, false) => {}
-                }
-            }
-            let is_row = kind == "row";
-            if let (Origin::Copied(trigger) | Origin::Brought(trigger), true) = (&origin, is_row) {
-                survey.unclear.push((Supply::of(column.clone()), undecided(&trigger.name)));
-            }
-            if is_row {
-                self.rows.push(RowNumber { column: column.clone(), lender: None });
-            }
-            let mut fence = if is_row { Fence::Counter } else { Fence::Table };
-            let is_explicit = !is_row && !matches!(origin, Origin::Made(_));
-            let mut remarks = Vec::new();
-            if let Origin::Made(trigger) = origin {
-                fence = Fence::Table;
-                remarks.push(format!(
-                    "{}.{}: the trigger {trigger} may set its ids, {REFUSES}",
-                    column[1], column[2]
-                ));
-            } else if !is_row {
-                remarks.push(format!("{}.{}: {BROUGHT}", column[1], column[2]));
-            } else if self.counter(&column[1], &column[2]).map_err(failure)?.is_none() {
-                remarks.push(
-                    "it has no counter of its own: ids of deleted rows above the largest are not \
-                     known"
-                        .to_owned(),
-                );
-            }
-            let filler = filler(&triggers, &column[1], names).filter(|_| is_row);
-            let supply = Supply::of(column.clone());
-            survey.filled.extend(filler.map(|trigger| (supply.clone(), trigger.to_owned())));
-            let bounds = (i64::MIN, i64::MAX);
-            survey.found.push(Found {
-                supply,
-                increment_by: 1,
-                fence,
-                is_explicit,
-                bounds,
-                remarks,
+            schema.add_relation(Relation {
+                path: path(name),
+                kind,
+                columns,
+                rowid,
+                relatives: Vec::new(),
             });
         }
-        Ok(survey)
+        schema.routines = self.query(TRIGGERS, (), |row| {
+            let (name, table, text): (String, _, _) = row.try_into()?;
+            Ok(Routine {
+                label: format!("trigger {name}"),
+                path: path(name.clone()),
+                text,
+                dialect: Dialect::new(Engine::Sqlite, ""),
+                starts_at: &["when", "begin"],
+                triggers: vec![Trigger { name, table: path(table), can_modify_row: false }],
+                ..Routine::default()
+            })
+        })?;
+        Ok(schema)
+    }
+
+    fn query<T>(
+        &self,
+        sql: &str,
+        parameters: impl Params,
+        parse: impl FnMut(&Row<'_>) -> rusqlite::Result<T>,
+    ) -> Result<Vec<T>, Error> {
+        let mut statement = self.connection.prepare(sql).map_err(failure)?;
+        statement.query_map(parameters, parse).and_then(Iterator::collect).map_err(failure)
     }
 }

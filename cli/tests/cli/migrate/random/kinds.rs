@@ -1,21 +1,21 @@
-//! Ways in which tables get their ids, as they are met in the wild. `{t}` stands for the table, `{r}` for a number below 50.
+//! Common ways to generate IDs. `{t}` is the table name and `{r}` a random number below 50.
 
-/// One way.
+/// A table definition and the statement that fills it.
 pub(super) struct Kind {
     pub(super) name: &'static str,
     pub(super) create: &'static str,
-    /// Writes a row as the application does, and tells its id.
+    /// Inserts a row as the application would, and returns its ID.
     pub(super) insert: &'static str,
 }
 
 impl Kind {
-    /// Whether a counter remembers the ids of rows that were deleted. Elsewhere nobody knows them, nor the source itself.
-    pub(super) fn remembers(&self) -> bool {
+    /// Returns whether a counter remembers the IDs of deleted rows.
+    pub(super) fn remembers_deleted_ids(&self) -> bool {
         let counted = [
             "serial",
             "small",
             "identity",
-            "falling",
+            "descending",
             "partitioned",
             "inherited",
             "domain",
@@ -28,13 +28,13 @@ impl Kind {
         counted.contains(&self.name)
     }
 
-    /// Whether its ids go on beyond those of the new side after the way back.
-    pub(super) fn goes_on(&self) -> bool {
-        self.takes_ids() && self.name != "borrowed"
+    /// Returns whether rollback moves the source beyond the target's IDs.
+    pub(super) fn resumes_after_rollback(&self) -> bool {
+        self.keeps_explicit_ids() && self.name != "derived"
     }
 
-    /// Whether a row can bring an id of its own.
-    pub(super) fn takes_ids(&self) -> bool {
+    /// Returns whether an explicit ID is stored unchanged.
+    pub(super) fn keeps_explicit_ids(&self) -> bool {
         !self.name.contains("trigger")
     }
 }
@@ -54,13 +54,15 @@ pub(super) const POSTGRES: [Kind; 25] = [
         POSTGRES_PLAIN,
     ),
     kind(
-        "falling",
-        "CREATE SEQUENCE {t}_s INCREMENT -1; CREATE TABLE {t} (id int PRIMARY KEY DEFAULT nextval('{t}_s'), x int)",
+        "descending",
+        "CREATE SEQUENCE {t}_s INCREMENT -1; CREATE TABLE {t} (id int PRIMARY KEY DEFAULT \
+         nextval('{t}_s'), x int)",
         POSTGRES_PLAIN,
     ),
     kind(
         "cycling",
-        "CREATE SEQUENCE {t}_s MAXVALUE 400 CYCLE; CREATE TABLE {t} (id int PRIMARY KEY DEFAULT nextval('{t}_s'), x int)",
+        "CREATE SEQUENCE {t}_s MAXVALUE 400 CYCLE; CREATE TABLE {t} (id int PRIMARY KEY DEFAULT \
+         nextval('{t}_s'), x int)",
         POSTGRES_PLAIN,
     ),
     kind(
@@ -72,7 +74,8 @@ pub(super) const POSTGRES: [Kind; 25] = [
     ),
     kind(
         "inherited",
-        "CREATE TABLE {t} (id serial PRIMARY KEY, x int); CREATE TABLE {t}_child (PRIMARY KEY (id)) INHERITS ({t})",
+        "CREATE TABLE {t} (id serial PRIMARY KEY, x int); CREATE TABLE {t}_child (PRIMARY KEY \
+         (id)) INHERITS ({t})",
         "INSERT INTO {t}_child (x) VALUES (1) RETURNING id::bigint",
     ),
     kind(
@@ -84,10 +87,11 @@ pub(super) const POSTGRES: [Kind; 25] = [
     kind(
         "domain",
         "CREATE DOMAIN {t}_d AS bigint; CREATE DOMAIN {t}_e AS {t}_d CHECK (VALUE > 0);
-         CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id {t}_e PRIMARY KEY DEFAULT nextval('{t}_s'), x int)",
+         CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id {t}_e PRIMARY KEY DEFAULT nextval('{t}_s'), \
+         x int)",
         POSTGRES_PLAIN,
     ),
-    // An ORM counts on by itself within an increment.
+    // An ORM allocates the IDs within each increment itself.
     kind(
         "pooled",
         "CREATE SEQUENCE {t}_s INCREMENT 50; CREATE TABLE {t} (id bigint PRIMARY KEY, x int)",
@@ -100,91 +104,107 @@ pub(super) const POSTGRES: [Kind; 25] = [
     ),
     kind(
         "odd",
-        "CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id bigint PRIMARY KEY DEFAULT nextval('{t}_s') * 2 - 1, x int)",
+        "CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id bigint PRIMARY KEY DEFAULT nextval('{t}_s') \
+         * 2 - 1, x int)",
         POSTGRES_PLAIN,
     ),
     kind(
         "function",
-        "CREATE SEQUENCE {t}_s; CREATE FUNCTION {t}_f() RETURNS bigint LANGUAGE sql AS 'SELECT 3 * nextval(''{t}_s'')';
+        "CREATE SEQUENCE {t}_s; CREATE FUNCTION {t}_f() RETURNS bigint LANGUAGE sql AS 'SELECT 3 \
+         * nextval(''{t}_s'')';
          CREATE TABLE {t} (id bigint PRIMARY KEY DEFAULT {t}_f(), x int)",
         POSTGRES_PLAIN,
     ),
     kind(
         "trigger",
         "CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id bigint PRIMARY KEY, x int);
-         CREATE FUNCTION {t}_f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id := nextval(''{t}_s''); RETURN NEW; END';
+         CREATE FUNCTION {t}_f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id := \
+         nextval(''{t}_s''); RETURN NEW; END';
          CREATE TRIGGER own BEFORE INSERT ON {t} FOR EACH ROW EXECUTE FUNCTION {t}_f()",
         POSTGRES_PLAIN,
     ),
     kind(
         "trigger over serial",
         "CREATE TABLE {t} (id serial PRIMARY KEY, x int);
-         CREATE FUNCTION {t}_f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id := NEW.id * 7; RETURN NEW; END';
+         CREATE FUNCTION {t}_f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN NEW.id := NEW.id * 7; \
+         RETURN NEW; END';
          CREATE TRIGGER own BEFORE INSERT ON {t} FOR EACH ROW EXECUTE FUNCTION {t}_f()",
         POSTGRES_PLAIN,
     ),
-    // What the row is told on its way is not what it gets.
+    // The ID changes after RETURNING would have reported it.
     kind(
         "trigger after serial",
         "CREATE TABLE {t} (id serial PRIMARY KEY, x int);
-         CREATE FUNCTION {t}_f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN UPDATE {t} SET id = id * 3 WHERE id = NEW.id; RETURN NULL; END';
+         CREATE FUNCTION {t}_f() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN UPDATE {t} SET id = \
+         id * 3 WHERE id = NEW.id; RETURN NULL; END';
          CREATE TRIGGER own AFTER INSERT ON {t} FOR EACH ROW EXECUTE FUNCTION {t}_f()",
         "INSERT INTO {t} (x) VALUES (1); SELECT max(id)::bigint FROM {t}",
     ),
     kind(
-        "partition of its own",
+        "partition default",
         "CREATE TABLE {t} (id bigserial, x int, PRIMARY KEY (id, x)) PARTITION BY LIST (x);
          CREATE TABLE {t}_own PARTITION OF {t} (id DEFAULT txid_current()) FOR VALUES IN (1)",
         "INSERT INTO {t}_own (x) VALUES (1) RETURNING id",
     ),
-    // Which of the two the new side should go on from, nobody can tell.
+    // Discovery cannot choose between the two sequences.
     kind(
         "two counters",
         "CREATE SEQUENCE {t}_s; CREATE SEQUENCE {t}_o START 40;
-         CREATE TABLE {t} (id bigint DEFAULT nextval('{t}_s'), x int, PRIMARY KEY (id, x)) PARTITION BY LIST (x);
+         CREATE TABLE {t} (id bigint DEFAULT nextval('{t}_s'), x int, PRIMARY KEY (id, x)) \
+         PARTITION BY LIST (x);
          CREATE TABLE {t}_own PARTITION OF {t} (id DEFAULT nextval('{t}_o')) FOR VALUES IN (1)",
         "INSERT INTO {t}_own (x) VALUES (1) RETURNING id",
     ),
     kind(
-        "child of its own",
-        "CREATE TABLE {t} (id bigserial PRIMARY KEY, x int); CREATE TABLE {t}_own (id bigint DEFAULT txid_current()) INHERITS ({t})",
+        "child default",
+        "CREATE TABLE {t} (id bigserial PRIMARY KEY, x int); CREATE TABLE {t}_own (id bigint \
+         DEFAULT txid_current()) INHERITS ({t})",
         "INSERT INTO {t}_own (x) VALUES (1) RETURNING id",
     ),
     kind(
         "table of counters",
-        "CREATE TABLE {t}_next (name text PRIMARY KEY, next bigint); INSERT INTO {t}_next VALUES ('{t}', 0);
+        "CREATE TABLE {t}_next (name text PRIMARY KEY, next bigint); INSERT INTO {t}_next VALUES \
+         ('{t}', 0);
          CREATE TABLE {t} (id bigint PRIMARY KEY, x int)",
-        "WITH n AS (UPDATE {t}_next SET next = next + 1 RETURNING next) INSERT INTO {t} SELECT next, 1 FROM n RETURNING id",
+        "WITH n AS (UPDATE {t}_next SET next = next + 1 RETURNING next) INSERT INTO {t} SELECT \
+         next, 1 FROM n RETURNING id",
     ),
     kind(
-        "largest and one",
+        "max plus one",
         "CREATE TABLE {t} (id int PRIMARY KEY, x int)",
         "INSERT INTO {t} SELECT coalesce(max(id), 0) + 1, 1 FROM {t} RETURNING id::bigint",
     ),
     kind(
         "clock",
-        "CREATE TABLE {t} (id bigint PRIMARY KEY DEFAULT extract(epoch FROM clock_timestamp()) * 1000, x int)",
+        "CREATE TABLE {t} (id bigint PRIMARY KEY DEFAULT extract(epoch FROM clock_timestamp()) * \
+         1000, x int)",
         POSTGRES_PLAIN,
     ),
     kind(
         "text",
-        "CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id text PRIMARY KEY DEFAULT nextval('{t}_s'), x int)",
+        "CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id text PRIMARY KEY DEFAULT nextval('{t}_s'), x \
+         int)",
         POSTGRES_PLAIN,
     ),
     kind(
         "trigger elsewhere",
         "CREATE TABLE {t} (id serial PRIMARY KEY, x int); CREATE TABLE {t}_paid (x int);
          CREATE FUNCTION {t}_bill() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN
-             INSERT INTO {t} (id, x) VALUES ((SELECT coalesce(max(id), 0) + 1 FROM {t}), NEW.x); RETURN NEW; END$$;
-         CREATE TRIGGER {t}_bill AFTER INSERT ON {t}_paid FOR EACH ROW EXECUTE FUNCTION {t}_bill()",
+         INSERT INTO {t} (id, x) VALUES ((SELECT coalesce(max(id), 0) + 1 FROM {t}), NEW.x); \
+         RETURN NEW; END$$;
+         CREATE TRIGGER {t}_bill AFTER INSERT ON {t}_paid FOR EACH ROW EXECUTE FUNCTION \
+         {t}_bill()",
         "INSERT INTO {t}_paid VALUES (1); SELECT max(id)::bigint FROM {t}",
     ),
     kind(
         "archived",
-        "CREATE TABLE {t} (id serial PRIMARY KEY, x int); CREATE TABLE {t}_old (id int PRIMARY KEY, x int);
-         CREATE FUNCTION {t}_keep() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN INSERT INTO {t}_old SELECT OLD.*; RETURN OLD; END$$;
+        "CREATE TABLE {t} (id serial PRIMARY KEY, x int); CREATE TABLE {t}_old (id int PRIMARY \
+         KEY, x int);
+         CREATE FUNCTION {t}_keep() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN INSERT INTO \
+         {t}_old SELECT OLD.*; RETURN OLD; END$$;
          CREATE TRIGGER {t}_keep AFTER DELETE ON {t} FOR EACH ROW EXECUTE FUNCTION {t}_keep()",
-        "WITH gone AS (DELETE FROM {t} WHERE x = 1) INSERT INTO {t} (x) VALUES (1) RETURNING id::bigint",
+        "WITH gone AS (DELETE FROM {t} WHERE x = 1) INSERT INTO {t} (x) VALUES (1) RETURNING \
+         id::bigint",
     ),
 ];
 
@@ -208,13 +228,15 @@ pub(super) const MARIADB: [Kind; 11] = [
         "INSERT INTO {t} (id, x) VALUES (NULL, 1) RETURNING CAST(id AS SIGNED)",
     ),
     kind(
-        "left out",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO {t} (u) VALUES (0)",
+        "ignored rows",
+        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO \
+         {t} (u) VALUES (0)",
         "INSERT IGNORE INTO {t} (u) VALUES (0), (0), (NULL) RETURNING CAST(id AS SIGNED)",
     ),
     kind(
         "sequence",
-        "CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id bigint PRIMARY KEY DEFAULT nextval({t}_s), x int)",
+        "CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id bigint PRIMARY KEY DEFAULT nextval({t}_s), x \
+         int)",
         MARIADB_PLAIN,
     ),
     kind(
@@ -222,36 +244,40 @@ pub(super) const MARIADB: [Kind; 11] = [
         "CREATE TABLE {t}_n (id bigint AUTO_INCREMENT PRIMARY KEY);
          CREATE TABLE {t} (id bigint AUTO_INCREMENT PRIMARY KEY, x int);
          CREATE TRIGGER {t}_own BEFORE INSERT ON {t} FOR EACH ROW BEGIN
-             INSERT INTO {t}_n VALUES (); SET NEW.id = 7 * LAST_INSERT_ID(); END",
+         INSERT INTO {t}_n VALUES (); SET NEW.id = 7 * LAST_INSERT_ID(); END",
         MARIADB_PLAIN,
     ),
     kind(
         "hi/lo",
         "CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id bigint PRIMARY KEY, x int)",
-        "INSERT INTO {t} (id, x) VALUES (nextval({t}_s) * 50 + {r}, 1) RETURNING CAST(id AS SIGNED)",
+        "INSERT INTO {t} (id, x) VALUES (nextval({t}_s) * 50 + {r}, 1) RETURNING CAST(id AS \
+         SIGNED)",
     ),
     kind(
-        "largest and one",
+        "max plus one",
         "CREATE TABLE {t} (id int PRIMARY KEY, x int)",
         "INSERT INTO {t} SELECT coalesce(max(id), 0) + 1, 1 FROM {t} RETURNING CAST(id AS SIGNED)",
     ),
     kind(
         "upsert",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO {t} (u) VALUES (0)",
-        "INSERT INTO {t} (u) VALUES (0) ON DUPLICATE KEY UPDATE id = VALUES(id); SELECT CAST(id AS SIGNED) FROM {t} WHERE u = 0",
+        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO \
+         {t} (u) VALUES (0)",
+        "INSERT INTO {t} (u) VALUES (0) ON DUPLICATE KEY UPDATE id = VALUES(id); SELECT CAST(id \
+         AS SIGNED) FROM {t} WHERE u = 0",
     ),
     kind(
         "trigger elsewhere",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int); CREATE TABLE {t}_paid (x int);
+        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int); CREATE TABLE {t}_paid (x \
+         int);
          CREATE TRIGGER {t}_bill AFTER INSERT ON {t}_paid FOR EACH ROW
-             INSERT INTO {t} (id, x) SELECT coalesce(max(id), 0) + 1, NEW.x FROM {t}",
+         INSERT INTO {t} (id, x) SELECT coalesce(max(id), 0) + 1, NEW.x FROM {t}",
         "INSERT INTO {t}_paid VALUES (1); SELECT CAST(max(id) AS SIGNED) FROM {t}",
     ),
 ];
 
-/// MySQL does not tell what it has inserted. Rows with an id of the new side have another `x`.
-const MYSQL_PLAIN: &str =
-    "INSERT INTO {t} (x) VALUES (2); SELECT CAST(id AS SIGNED) FROM {t} WHERE x = 2";
+/// MySQL has no RETURNING, so `x` distinguishes source IDs from target IDs.
+const MYSQL_PLAIN: &str = "INSERT INTO {t} (x) VALUES (2); SELECT CAST(id AS SIGNED) FROM {t} \
+    WHERE x = 2";
 
 pub(super) const MYSQL: [Kind; 9] = [
     kind("int", "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int)", MYSQL_PLAIN),
@@ -266,16 +292,18 @@ pub(super) const MYSQL: [Kind; 9] = [
         MYSQL_PLAIN,
     ),
     kind(
-        "left out",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO {t} (u) VALUES (0)",
-        "INSERT IGNORE INTO {t} (x, u) VALUES (2, 0), (2, 0), (2, NULL); SELECT CAST(id AS SIGNED) FROM {t} WHERE x = 2",
+        "ignored rows",
+        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO \
+         {t} (u) VALUES (0)",
+        "INSERT IGNORE INTO {t} (x, u) VALUES (2, 0), (2, 0), (2, NULL); SELECT CAST(id AS \
+         SIGNED) FROM {t} WHERE x = 2",
     ),
     kind(
         "trigger",
         "CREATE TABLE {t}_n (id bigint AUTO_INCREMENT PRIMARY KEY);
          CREATE TABLE {t} (id bigint AUTO_INCREMENT PRIMARY KEY, x int);
          CREATE TRIGGER {t}_own BEFORE INSERT ON {t} FOR EACH ROW BEGIN
-             INSERT INTO {t}_n VALUES (); SET NEW.id = 7 * LAST_INSERT_ID(); END",
+         INSERT INTO {t}_n VALUES (); SET NEW.id = 7 * LAST_INSERT_ID(); END",
         MYSQL_PLAIN,
     ),
     kind(
@@ -284,20 +312,24 @@ pub(super) const MYSQL: [Kind; 9] = [
         MYSQL_PLAIN,
     ),
     kind(
-        "largest and one",
+        "max plus one",
         "CREATE TABLE {t} (id int PRIMARY KEY, x int)",
-        "INSERT INTO {t} SELECT coalesce(max(id), 0) + 1, 2 FROM {t}; SELECT CAST(id AS SIGNED) FROM {t} WHERE x = 2",
+        "INSERT INTO {t} SELECT coalesce(max(id), 0) + 1, 2 FROM {t}; SELECT CAST(id AS SIGNED) \
+         FROM {t} WHERE x = 2",
     ),
     kind(
         "upsert",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO {t} (u) VALUES (0)",
-        "INSERT INTO {t} (u) VALUES (0) ON DUPLICATE KEY UPDATE id = VALUES(id); SELECT CAST(id AS SIGNED) FROM {t} WHERE u = 0",
+        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO \
+         {t} (u) VALUES (0)",
+        "INSERT INTO {t} (u) VALUES (0) ON DUPLICATE KEY UPDATE id = VALUES(id); SELECT CAST(id \
+         AS SIGNED) FROM {t} WHERE u = 0",
     ),
     kind(
         "trigger elsewhere",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int); CREATE TABLE {t}_paid (x int);
+        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int); CREATE TABLE {t}_paid (x \
+         int);
          CREATE TRIGGER {t}_bill AFTER INSERT ON {t}_paid FOR EACH ROW
-             INSERT INTO {t} (id, x) SELECT coalesce(max(id), 0) + 1, NEW.x FROM {t}",
+         INSERT INTO {t} (id, x) SELECT coalesce(max(id), 0) + 1, NEW.x FROM {t}",
         "INSERT INTO {t}_paid VALUES (2); SELECT CAST(id AS SIGNED) FROM {t} WHERE x = 2",
     ),
 ];
@@ -322,14 +354,15 @@ pub(super) const SQLITE: [Kind; 13] = [
         "INSERT OR REPLACE INTO {t} (x) VALUES (1) RETURNING id",
     ),
     kind(
-        "largest and one",
+        "max plus one",
         "CREATE TABLE {t} (id INT PRIMARY KEY, x)",
         "INSERT INTO {t} SELECT coalesce(max(id), 0) + 1, 1 FROM {t} RETURNING id",
     ),
     kind(
         "trigger after",
         "CREATE TABLE {t} (id INTEGER PRIMARY KEY, x);
-         CREATE TRIGGER {t}_own AFTER INSERT ON {t} BEGIN UPDATE {t} SET id = id * 3 WHERE id = NEW.id; END",
+         CREATE TRIGGER {t}_own AFTER INSERT ON {t} BEGIN UPDATE {t} SET id = id * 3 WHERE id = \
+         NEW.id; END",
         "INSERT INTO {t} (x) VALUES (1); SELECT max(id) FROM {t}",
     ),
     kind(
@@ -342,16 +375,18 @@ pub(super) const SQLITE: [Kind; 13] = [
         "CREATE TABLE {t} (id INT UNIQUE, x)",
         "INSERT INTO {t} SELECT coalesce(max(id), 0) + 1, 1 FROM {t} RETURNING id",
     ),
-    // Within a statement it counts on in memory, also from rows that do not get in.
+    // Within one statement, ignored rows also consume IDs.
     kind(
-        "left out",
-        "CREATE TABLE {t} (id INTEGER PRIMARY KEY AUTOINCREMENT, x, u UNIQUE); INSERT INTO {t} (u) VALUES (0)",
+        "ignored rows",
+        "CREATE TABLE {t} (id INTEGER PRIMARY KEY AUTOINCREMENT, x, u UNIQUE); INSERT INTO {t} \
+         (u) VALUES (0)",
         "INSERT OR IGNORE INTO {t} (u) VALUES (0), (0), (0), (hex(randomblob(8))) RETURNING id",
     ),
-    // SQLite gives an id to a row that should have brought another table's.
+    // SQLite generates an ID even for a foreign key.
     kind(
-        "borrowed",
-        "CREATE TABLE {t} (id INTEGER PRIMARY KEY, x); CREATE TABLE {t}_own (id INTEGER PRIMARY KEY REFERENCES {t}, x)",
+        "derived",
+        "CREATE TABLE {t} (id INTEGER PRIMARY KEY, x); CREATE TABLE {t}_own (id INTEGER PRIMARY \
+         KEY REFERENCES {t}, x)",
         "PRAGMA foreign_keys = OFF; INSERT INTO {t}_own (x) VALUES (1) RETURNING id",
     ),
     kind(
@@ -363,13 +398,15 @@ pub(super) const SQLITE: [Kind; 13] = [
         "trigger elsewhere",
         "CREATE TABLE {t} (id INTEGER PRIMARY KEY AUTOINCREMENT, x); CREATE TABLE {t}_paid (x);
          CREATE TRIGGER {t}_bill AFTER INSERT ON {t}_paid BEGIN
-             INSERT INTO {t} (id, x) VALUES ((SELECT coalesce(max(id), 0) + 1 FROM {t}), NEW.x); END",
+         INSERT INTO {t} (id, x) VALUES ((SELECT coalesce(max(id), 0) + 1 FROM {t}), NEW.x); END",
         "INSERT INTO {t}_paid VALUES (1); SELECT max(id) FROM {t}",
     ),
     kind(
         "archived",
-        "CREATE TABLE {t} (id INTEGER PRIMARY KEY AUTOINCREMENT, x); CREATE TABLE {t}_old (id INTEGER PRIMARY KEY, x);
-         CREATE TRIGGER {t}_keep AFTER DELETE ON {t} BEGIN INSERT INTO {t}_old VALUES (OLD.id, OLD.x); END",
+        "CREATE TABLE {t} (id INTEGER PRIMARY KEY AUTOINCREMENT, x); CREATE TABLE {t}_old (id \
+         INTEGER PRIMARY KEY, x);
+         CREATE TRIGGER {t}_keep AFTER DELETE ON {t} BEGIN INSERT INTO {t}_old VALUES (OLD.id, \
+         OLD.x); END",
         "DELETE FROM {t} WHERE x = 1; INSERT INTO {t} (x) VALUES (1) RETURNING id",
     ),
 ];

@@ -1,80 +1,85 @@
-//! Whole migrations of tables that chance has made, while an application writes to them: whenever `verify` is content, the
-//! source can't make an id that the new side gives.
+//! Randomized migrations: whenever `verify` passes, the source cannot generate a target ID.
 //!
-//! `LSEQ_TEST_SEEDS=1000` runs as many, `LSEQ_TEST_SEED=7` that one again.
+//! `LSEQ_TEST_SEEDS=500` sets the number of seeds, and `LSEQ_TEST_SEED=7` replays one.
 
+mod grammar;
 mod kinds;
-mod life;
+mod migration;
+mod triggers;
+
+use std::ops::Range;
 
 use self::kinds::{Kind, MARIADB, MYSQL, POSTGRES, SQLITE};
-use self::life::{End, live};
+use self::migration::migrate;
 use super::server::{Database, Session};
 use crate::env::TestEnv;
 
-/// How many migrations a run makes, unless somebody wants another number.
-const SEEDS: u64 = 24;
+const DEFAULT_SEEDS: u64 = 24;
 
-/// Runs migrations on databases that `open` makes, and wants some of them to go well.
-fn run<D>(kinds: &'static [Kind], open: impl Fn() -> D, place: impl Fn(&D) -> Place<'_>) {
+fn seeds(default: u64) -> Range<u64> {
     let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    let seeds = match number("LSEQ_TEST_SEED") {
+    match number("LSEQ_TEST_SEED") {
         Some(seed) => seed..seed + 1,
-        None => 0..number("LSEQ_TEST_SEEDS").unwrap_or(SEEDS),
-    };
-    let (all, mut verified) = (seeds.end - seeds.start, 0);
-    for seed in seeds {
-        let database = open();
-        match live(kinds, &place(&database), seed) {
-            End::Verified => verified += 1,
-            End::Refused(why) => tell(&format!("seed {seed}: {why}")),
-        }
+        None => 0..number("LSEQ_TEST_SEEDS").unwrap_or(default),
     }
-    tell(&format!("{verified} of {all} were verified"));
-    assert!(all == 1 || verified * 5 > all, "{verified} of {all}: what do the others show?");
 }
 
-#[expect(clippy::print_stderr, reason = "somebody who runs many seeds wants to see them")]
-fn tell(line: &str) {
+/// Migrates a fresh database for each seed. A refusal fails the test unless the seed provokes it.
+fn run<D>(kinds: &'static [Kind], open: impl Fn() -> D, fixture: impl Fn(&D) -> Fixture<'_>) {
+    let (mut total, mut verified) = (0, 0);
+    for seed in seeds(DEFAULT_SEEDS) {
+        total += 1;
+        match migrate(kinds, &fixture(&open()), seed) {
+            Ok(()) => verified += 1,
+            Err(reason) => report(&format!("seed {seed}: {reason}")),
+        }
+    }
+    report(&format!("{verified} of {total} migrations were verified"));
+    assert!(total == 1 || verified * 5 > total, "too few migrations were verified");
+}
+
+#[expect(clippy::print_stderr, reason = "long runs report their results")]
+fn report(line: &str) {
     eprintln!("{line}");
 }
 
-/// A database, and the folder of its plan.
-struct Place<'d> {
+/// A source database and the directory for its plan.
+struct Fixture<'d> {
     env: &'d TestEnv,
     url: String,
     session: Box<dyn Fn() -> Session + Send + Sync + 'd>,
 }
 
-fn server(database: &Database) -> Place<'_> {
+fn server(database: &Database) -> Fixture<'_> {
     let session = Box::new(|| database.session());
-    Place { env: &database.env, url: database.url(), session }
+    Fixture { env: &database.env, url: database.url(), session }
 }
 
-fn file(env: &TestEnv) -> Place<'_> {
+fn file(env: &TestEnv) -> Fixture<'_> {
     let file = env.path("shop.db");
     let url = format!("sqlite:{}", file.display());
-    Place { env, url, session: Box::new(move || Session::sqlite(&file)) }
+    Fixture { env, url, session: Box::new(move || Session::sqlite(&file)) }
 }
 
 #[test]
-fn no_id_of_an_sqlite_file_is_on_both_sides() {
+fn random_sqlite_migrations_never_duplicate_ids() {
     run(&SQLITE, TestEnv::embedded, file);
 }
 
 #[test]
-#[ignore = "sources: needs a PostgreSQL"]
-fn sources_no_id_of_a_postgresql_is_on_both_sides() {
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_random_postgres_migrations_never_duplicate_ids() {
     run(&POSTGRES, Database::postgres, server);
 }
 
 #[test]
-#[ignore = "sources: needs a MariaDB"]
-fn sources_no_id_of_a_mariadb_is_on_both_sides() {
+#[ignore = "sources: needs MariaDB"]
+fn sources_random_mariadb_migrations_never_duplicate_ids() {
     run(&MARIADB, Database::mariadb, server);
 }
 
 #[test]
-#[ignore = "sources: needs a MySQL"]
-fn sources_no_id_of_a_mysql_is_on_both_sides() {
+#[ignore = "sources: needs MySQL"]
+fn sources_random_mysql_migrations_never_duplicate_ids() {
     run(&MYSQL, Database::mysql, server);
 }

@@ -1,35 +1,30 @@
-//! What PostgreSQL's catalogue is asked. None of the texts holds a backslash, which
-//! `standard_conforming_strings` changes.
+//! Catalog queries for sequences and ID columns. They contain no backslashes, whose meaning depends
+//! on `standard_conforming_strings`.
 
-/// Every sequence, but those of a session or an extension: schema, name, increment, whether it
-/// cycles, its type, and the bound that it moves towards.
+/// All sequences except temporary ones and those of extensions.
 pub(super) const SEQUENCES: &str = "
-SELECT n.nspname::text, s.relname::text, q.seqincrement, q.seqcycle, q.seqtypid::regtype::text,
-    CASE WHEN q.seqincrement > 0 THEN q.seqmax ELSE q.seqmin END
+SELECT ARRAY[n.nspname, s.relname]::text[] AS path, q.seqincrement AS increment,
+    q.seqcycle AS cycles, q.seqtypid::regtype::text AS kind,
+    CASE WHEN q.seqincrement > 0 THEN q.seqmax ELSE q.seqmin END AS bound
 FROM pg_sequence q
 JOIN pg_class s ON s.oid = q.seqrelid
 JOIN pg_namespace n ON n.oid = s.relnamespace
 WHERE s.relpersistence <> 't'
   AND NOT EXISTS (SELECT FROM pg_depend e
       WHERE e.classid = 'pg_class'::regclass AND e.objid = s.oid AND e.deptype = 'e')
-ORDER BY 1, 2";
+ORDER BY path";
 
-/// Every column that takes ids, once for each sequence that its ids come from: schema, table,
-/// column, type, whether an index finds its largest id, the sequence, what makes its ids, whether
-/// that is the sequence by itself, whether it takes its ids from another table, whether it is a
-/// view's, and whether it refuses rows that bring an id.
+/// Every ID column, once for each sequence that feeds it. A partition's column is reported as that
+/// of its root table.
 ///
-/// - `asked`: an identity, a default that holds a sequence, or one that names it as text and so
-///   leaves no dependency.
-/// - `owned`: a sequence that no default asks feeds the column that owns it. A serial's own stays
-///   behind when its column is told to ask another.
-/// - `others`: what no sequence is known for. Keys, views whose default calls something, and
-///   defaults that call `nextval` in a way that can't be followed, or a function that does, or that
-///   a partition or an inheriting table has for itself. The key of a partitioned table holds the
-///   columns that part it as well.
-/// - `borrowed`: what refers to another table and makes no ids of its own.
-///
-/// A partition's column stands for that of the whole table.
+/// - `direct`: identity columns and defaults that call a sequence, including those that name it as
+///   text and so record no dependency.
+/// - `owned`: columns that own a sequence but whose default calls none.
+/// - `others`: columns with no known sequence: keys (ignoring partitioning columns), view columns
+///   whose default is a call, defaults that reach `nextval` indirectly, and defaults that override
+///   a parent table's sequence.
+/// - `derived`: foreign keys that generate no IDs of their own.
+/// - `passthrough`: views, with the sequences of the columns they select.
 pub(super) const COLUMNS: &str = "
 WITH RECURSIVE domains AS (
     SELECT oid AS domain, typbasetype AS base, typtypmod AS modifier FROM pg_type WHERE typtype =
@@ -42,7 +37,7 @@ WITH RECURSIVE domains AS (
 ), defaults AS (
     SELECT oid, adrelid AS tab, adnum AS att, pg_get_expr(adbin, adrelid) AS expression FROM
         pg_attrdef
-), asked AS (
+), direct AS (
     SELECT d.objid AS sequence, d.refobjid AS tab, d.refobjsubid AS att, NULL AS expression
     FROM pg_depend d JOIN pg_sequence q ON q.seqrelid = d.objid
     WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass
@@ -62,7 +57,7 @@ WITH RECURSIVE domains AS (
     LEFT JOIN defaults f ON f.tab = d.refobjid AND f.att = d.refobjsubid
     WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass
       AND d.refobjsubid > 0 AND d.deptype = 'a'
-      AND NOT EXISTS (SELECT FROM asked WHERE asked.tab = d.refobjid AND asked.att =
+      AND NOT EXISTS (SELECT FROM direct WHERE direct.tab = d.refobjid AND direct.att =
           d.refobjsubid)
 ), keys AS (
     SELECT i.indrelid AS tab, min(k.att) AS att
@@ -88,13 +83,14 @@ WITH RECURSIVE domains AS (
     SELECT f.tab, f.att FROM defaults f
     JOIN pg_depend d ON d.classid = 'pg_attrdef'::regclass AND d.objid = f.oid AND d.refclassid =
         'pg_proc'::regclass
-    JOIN pg_proc p ON p.oid = d.refobjid WHERE p.prosrc ~* 'nextval'
+    JOIN pg_proc p ON p.oid = d.refobjid
+    WHERE CASE p.prosrc WHEN '' THEN pg_get_functiondef(p.oid) ELSE p.prosrc END ~* 'nextval'
 ), inherited AS (
     SELECT f.tab, f.att FROM defaults f
     JOIN pg_attribute a ON a.attrelid = f.tab AND a.attnum = f.att
     JOIN pg_inherits i ON i.inhrelid = f.tab
     JOIN pg_attribute p ON p.attrelid = i.inhparent AND p.attname = a.attname
-    WHERE EXISTS (SELECT FROM asked WHERE asked.tab = p.attrelid AND asked.att = p.attnum)
+    WHERE EXISTS (SELECT FROM direct WHERE direct.tab = p.attrelid AND direct.att = p.attnum)
 ), others AS (
     SELECT tab, att FROM keys
     UNION
@@ -104,26 +100,31 @@ WITH RECURSIVE domains AS (
     SELECT tab, att FROM calling
     UNION
     SELECT tab, att FROM inherited
-), borrowed AS (
+), derived AS (
     SELECT tab, att FROM referring EXCEPT SELECT tab, att FROM calling EXCEPT SELECT tab, att FROM
         inherited
 ), fed AS (
-    SELECT sequence, tab, att, expression, true AS is_asked FROM asked
+    SELECT sequence, tab, att, expression, true AS is_direct FROM direct
     UNION ALL
     SELECT sequence, tab, att, expression, false FROM owned
     UNION ALL
     SELECT NULL, o.tab, o.att, f.expression, false FROM others o
     LEFT JOIN defaults f ON f.tab = o.tab AND f.att = o.att
-    WHERE NOT EXISTS (SELECT FROM asked WHERE asked.tab = o.tab AND asked.att = o.att)
+    WHERE NOT EXISTS (SELECT FROM direct WHERE direct.tab = o.tab AND direct.att = o.att)
       AND NOT EXISTS (SELECT FROM owned WHERE owned.tab = o.tab AND owned.att = o.att)
+), passthrough AS (
+    SELECT r.ev_class AS tab, k.sequence FROM pg_rewrite r
+    JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid
+    JOIN direct k ON k.tab = d.refobjid AND k.att = d.refobjsubid AND k.tab <> r.ev_class
 )
-SELECT DISTINCT n.nspname::text, t.relname::text, a.attname::text,
-    format_type(coalesce(b.base, a.atttypid), coalesce(b.modifier, a.atttypmod)),
-    x.tab IS NOT NULL,
-    sn.nspname::text, s.relname::text, coalesce(f.expression, CASE WHEN NOT f.is_asked THEN
-        ty.typdefault END), f.is_asked,
-    f.sequence IS NULL AND (f.tab, f.att) IN (SELECT tab, att FROM borrowed), t.relkind = 'v',
-        a.attidentity = 'a'
+SELECT DISTINCT ARRAY[n.nspname, t.relname, a.attname]::text[] AS path,
+    format_type(coalesce(b.base, a.atttypid), coalesce(b.modifier, a.atttypmod)) AS kind,
+    x.tab IS NOT NULL AS is_indexed,
+    CASE WHEN s.oid IS NOT NULL THEN ARRAY[sn.nspname, s.relname]::text[] END AS sequence,
+    coalesce(f.expression, CASE WHEN NOT f.is_direct THEN ty.typdefault END) AS expression,
+    f.is_direct, t.relkind = 'v' AS is_view, a.attidentity = 'a' AS is_generated_always,
+    f.sequence IS NULL AND (f.tab, f.att) IN (SELECT tab, att FROM derived) AS is_derived,
+    ((f.tab, f.sequence) IN (SELECT * FROM passthrough)) IS TRUE AS is_passthrough
 FROM fed f
 JOIN pg_class own ON own.oid = f.tab
 JOIN pg_attribute oa ON oa.attrelid = own.oid AND oa.attnum = f.att
@@ -140,45 +141,17 @@ WHERE t.relpersistence <> 't' AND t.relkind IN ('r', 'p', 'f', 'v')
   AND n.nspname NOT IN ('pg_catalog', 'information_schema', 'pg_toast')
   AND NOT EXISTS (SELECT FROM pg_depend e
       WHERE e.classid = 'pg_class'::regclass AND e.objid = t.oid AND e.deptype = 'e')
-ORDER BY 1, 2, 3, 6, 7";
+ORDER BY path, sequence";
 
-/// Tables that inherit from others, with all of those: schema and name of both.
-pub(super) const PARENTS: &str = "
+/// Each partition or inheriting table, paired with each of its ancestors.
+pub(super) const ANCESTORS: &str = "
 WITH RECURSIVE up AS (
     SELECT inhrelid AS child, inhparent AS parent FROM pg_inherits
     UNION
     SELECT up.child, i.inhparent FROM up JOIN pg_inherits i ON i.inhrelid = up.parent
 )
-SELECT cn.nspname::text, c.relname::text, pn.nspname::text, p.relname::text
+SELECT ARRAY[cn.nspname, c.relname]::text[] AS child,
+    ARRAY[pn.nspname, p.relname]::text[] AS ancestor
 FROM up JOIN pg_class c ON c.oid = up.child JOIN pg_namespace cn ON cn.oid = c.relnamespace
 JOIN pg_class p ON p.oid = up.parent JOIN pg_namespace pn ON pn.oid = p.relnamespace
-WHERE c.relkind = 'r' AND NOT c.relispartition";
-
-/// What is run for rows that change: schema and table, the trigger, whether it sees a new row
-/// before it is written, and the language and the text of its function. Rules do the same in SQL,
-/// and so do functions that a trigger calls: they are on no table.
-pub(super) const TRIGGERS: &str = "
-SELECT DISTINCT n.nspname::text, t.relname::text, g.tgname::text, g.tgtype & 3 = 3 AND g.tgtype &
-    20 <> 0, l.lanname::text, p.prosrc
-FROM pg_trigger g
-JOIN pg_class own ON own.oid = g.tgrelid
-JOIN pg_class t ON t.oid = CASE WHEN own.relispartition THEN pg_partition_root(own.oid) ELSE
-    own.oid END
-JOIN pg_namespace n ON n.oid = t.relnamespace
-JOIN pg_proc p ON p.oid = g.tgfoid
-JOIN pg_language l ON l.oid = p.prolang
-WHERE NOT g.tgisinternal AND g.tgenabled <> 'D' AND g.tgtype & 28 <> 0
-UNION ALL
-SELECT n.nspname::text, t.relname::text, r.rulename::text, false, 'rule', pg_get_ruledef(r.oid)
-FROM pg_rewrite r JOIN pg_class t ON t.oid = r.ev_class JOIN pg_namespace n ON n.oid =
-    t.relnamespace
-WHERE r.ev_type <> '1' AND r.ev_enabled <> 'D' AND n.nspname NOT IN ('pg_catalog',
-    'information_schema')
-UNION ALL
-SELECT '', '', p.proname::text, false, 'called ' || l.lanname, p.prosrc
-FROM pg_proc p JOIN pg_namespace n ON n.oid = p.pronamespace JOIN pg_language l ON l.oid =
-    p.prolang
-WHERE l.lanname IN ('sql', 'plpgsql') AND p.prorettype <> 'trigger'::regtype
-  AND n.nspname NOT IN ('pg_catalog', 'information_schema')
-  AND NOT EXISTS (SELECT FROM pg_depend e WHERE e.classid = 'pg_proc'::regclass AND e.objid =
-      p.oid AND e.deptype = 'e')";
+WHERE c.relkind IN ('r', 'p', 'f')";

@@ -1,161 +1,114 @@
-//! A column that takes ids, and where they come from.
+//! Classifies a PostgreSQL column by how its IDs are generated.
 
 use sqlx::postgres::PgRow;
 
 use super::default::is_call;
-use super::trigger::Trigger;
 use crate::error::Error;
 use crate::source::connection::get;
-use crate::source::survey::{CLOCK, REFUSES};
-use crate::source::written::Value;
+use crate::source::survey::Generator;
 use crate::source::{self, Found, quoted};
-use crate::supply::{ColumnPath, CounterPath, Fence, Supply, dotted};
+use crate::supply::{ColumnPath, CounterPath, dotted};
 
 pub(super) struct Column {
     pub(super) path: ColumnPath,
-    /// What fits into it; `None`: it does not hold whole numbers.
+    /// The range of IDs that fit, or `None` if the column does not hold integers.
     pub(super) bounds: Option<(i64, i64)>,
-    /// Whether it holds them as text.
+    /// Whether the integers are stored as text.
     is_text: bool,
     kind: String,
     is_indexed: bool,
     pub(super) sequence: Option<CounterPath>,
-    /// Whether its default is the id of a row elsewhere.
+    /// Whether the default repeats another row's ID by calling `currval`.
     is_copied: bool,
-    /// What makes its ids, where that is not the sequence alone.
-    pub(super) maker: Option<Maker>,
-    /// What a person should know of it if it refuses rows that bring an id.
-    pub(super) refusal: Option<String>,
-    /// The trigger that brings ids to it, the table that it is on, and where they come from.
-    pub(super) bringer: Option<(String, [String; 2], Value)>,
-}
-
-/// What makes ids besides a sequence.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Maker {
-    /// The database, whatever its applications do: says what there.
-    Database(String),
-    /// Rows bring their ids.
-    Application,
+    /// `None` if the IDs are exactly the sequence's values.
+    pub(super) generator: Option<Generator>,
+    /// The review note for a `GENERATED ALWAYS` column.
+    pub(super) always_remark: Option<String>,
 }
 
 impl Column {
-    pub(super) fn new(row: &PgRow, triggers: &[Trigger]) -> Result<Self, Error> {
-        let path: ColumnPath = [get(row, 0)?, get(row, 1)?, get(row, 2)?];
-        let kind: String = get(row, 3)?;
-        let (schema, name): (Option<String>, Option<String>) = (get(row, 5)?, get(row, 6)?);
-        // None for an identity.
-        let expression: Option<&str> = get(row, 7)?;
-        let trigger = triggers.iter().find(|trigger| trigger.may_make(&path));
-        let maker = match (trigger, expression) {
-            (Some(Trigger { name, .. }), _) => Some(Maker::Database(format!(
-                "the trigger {name} may set its ids, and change those that rows bring"
-            ))),
-            (None, Some(default)) if default.contains('(') => (!is_call("nextval", default))
-                .then(|| Maker::Database(format!("its ids are made by {default}{CLOCK}"))),
-            // The server itself asks the sequence for each row.
-            _ if get(row, 8)? => None,
-            _ => Some(Maker::Application),
+    pub(super) fn new(row: &PgRow) -> Result<Self, Error> {
+        let (path, kind): (ColumnPath, String) = (get(row, "path")?, get(row, "kind")?);
+        // An identity column has no default expression.
+        let expression: Option<&str> = get(row, "expression")?;
+        let generator = match expression {
+            Some(default) if default.contains('(') => {
+                (!is_call("nextval", default)).then(|| Generator::expression(default))
+            }
+            _ if get(row, "is_direct")? => None,
+            _ => Some(Generator::Application),
         };
-        // A text is an id only where a sequence alone makes it.
-        let digits = maker.is_none().then(|| digits_of(&kind)).flatten();
-        let brings = |own: &Trigger| {
-            let value = own.value_of(&path).filter(|value| *value > Value::Own)?;
-            Some((own.name.clone(), own.table.clone(), value))
-        };
-        let bringer = triggers.iter().filter_map(brings).max_by_key(|(.., value)| *value);
-        let bringer = bringer.filter(|_| trigger.is_none());
-        let refuses: bool = get(row, 11)?;
+        // A text column counts as an ID column only if a sequence fills it directly.
+        let digits = digits_of(&kind).filter(|_| generator.is_none());
+        let is_generated_always: bool = get(row, "is_generated_always")?;
         Ok(Self {
-            refusal: refuses.then(|| refusal(&path)),
+            always_remark: is_generated_always.then(|| always_remark(&path)),
             path,
-            bounds: bounds_of(&kind).or_else(|| digits.map(within)),
+            bounds: bounds_of(&kind).or_else(|| digits.map(decimal_range)),
             is_text: digits.is_some(),
             kind,
-            is_indexed: get(row, 4)?,
-            sequence: schema.zip(name).map(|(schema, name)| [schema, name]),
+            is_indexed: get(row, "is_indexed")?,
+            sequence: get(row, "sequence")?,
             is_copied: expression.is_some_and(|default| is_call("currval", default)),
-            maker,
-            bringer,
+            generator,
         })
     }
 
-    /// Whether a sequence feeds the table that the bringer of its ids is on, too. `all`: the
-    /// columns of the source.
-    pub(super) fn shares_ids(&self, all: &[Self]) -> bool {
-        let bringer = self.bringer.as_ref().map(|(_, from, _)| &from[..]);
-        let mut theirs = all.iter().filter(|other| Some(&other.path[..2]) == bringer);
-        self.sequence.is_some() && theirs.any(|other| other.sequence == self.sequence)
-    }
-
-    /// Whether new ids come into being here.
-    pub(super) fn takes_ids(&self) -> bool {
+    /// Returns whether the column receives new integer IDs.
+    pub(super) fn is_id_column(&self) -> bool {
         self.bounds.is_some() && !self.is_copied
     }
 
-    /// What a person should know of it.
+    /// Returns the most important review note for the column.
     pub(super) fn remark(&self) -> Option<String> {
-        let path = dotted(&self.path);
+        let (path, kind) = (dotted(&self.path), &self.kind);
         if self.is_copied {
-            return Some(format!("{path} takes over its ids by currval, and needs no sequence"));
+            Some(format!("{path} copies its IDs with currval and needs no sequence"))
+        } else if self.bounds.is_none() {
+            Some(format!("{path} is {kind}: only its counter is read"))
+        } else if self.is_text {
+            Some(format!("{path} is {kind}: every step scans the whole table"))
+        } else if let Some(generator) = &self.generator {
+            Some(generator.remark(&self.path))
+        } else {
+            (!self.is_indexed)
+                .then(|| format!("{path} has no index: every step scans the whole table"))
         }
-        if self.bounds.is_none() {
-            return Some(format!("{path} is {}: only the counter tells how far it is", self.kind));
-        }
-        if self.is_text {
-            return Some(format!(
-                "{path} is {}: every reading goes through the whole table",
-                self.kind
-            ));
-        }
-        if let Some(maker) = &self.maker {
-            let maker = match maker {
-                Maker::Database(maker) => maker,
-                Maker::Application => "an application makes its ids",
-            };
-            return Some(format!("{path}: {maker}, {REFUSES}"));
-        }
-        (!self.is_indexed)
-            .then(|| format!("{path} has no index: every reading goes through the whole table"))
     }
 
-    /// A key that no sequence is known for.
+    /// Describes a key whose sequence is unknown or cannot be planned.
     pub(super) fn found(self) -> Option<Found> {
-        let bounds = self.bounds?;
-        let mut remarks: Vec<String> = self.remark().into_iter().collect();
-        remarks.push(
-            "ids of deleted rows above its largest are not known; if it needs no sequence, as \
-             where it repeats the ids of another table, name it in `ignored`"
-                .to_owned(),
-        );
-        let is_explicit = matches!(self.maker, Some(Maker::Application));
-        let supply = Supply::of(self.path);
-        Some(Found { supply, increment_by: 1, fence: Fence::Table, is_explicit, bounds, remarks })
+        let extension = || Generator::Database("its sequence belongs to an extension".to_owned());
+        Some(Found::column(
+            &self.path,
+            self.bounds?,
+            Some(&self.generator.unwrap_or_else(extension)),
+        ))
     }
 }
 
-fn refusal(path: &ColumnPath) -> String {
+fn always_remark(path: &ColumnPath) -> String {
     let [schema, table, column] = path.each_ref().map(|name| quoted(name));
     format!(
-        "{} is GENERATED ALWAYS, and refuses rows that bring an id of the new side: before they \
-         come, ALTER TABLE {schema}.{table} ALTER {column} SET GENERATED BY DEFAULT, or write \
-         OVERRIDING SYSTEM VALUE into each INSERT",
+        "{} is GENERATED ALWAYS and rejects explicit target IDs: before inserting any, run ALTER \
+         TABLE {schema}.{table} ALTER {column} SET GENERATED BY DEFAULT, or add OVERRIDING SYSTEM \
+         VALUE to each INSERT",
         dotted(path)
     )
 }
 
-/// What fits into a column; `None`: it does not hold whole numbers.
+/// Returns the range of an integer type, or `None` for any other type.
 pub(super) fn bounds_of(kind: &str) -> Option<(i64, i64)> {
     match kind {
         "numeric" => Some((i64::MIN, i64::MAX)),
         _ => source::bounds_of(kind).or_else(|| {
             let digits = kind.strip_prefix("numeric(")?.strip_suffix(",0)")?.parse().ok()?;
-            Some(within(digits))
+            Some(decimal_range(digits))
         }),
     }
 }
 
-/// How many digits fit into a text; `None`: it is none.
+/// Returns the maximum length of a text type, or `None` for any other type.
 fn digits_of(kind: &str) -> Option<u32> {
     match kind {
         "text" | "character varying" => Some(u32::MAX),
@@ -167,7 +120,7 @@ fn digits_of(kind: &str) -> Option<u32> {
     }
 }
 
-fn within(digits: u32) -> (i64, i64) {
+fn decimal_range(digits: u32) -> (i64, i64) {
     let last = 10_i64.checked_pow(digits).map_or(i64::MAX, |end| end - 1);
     (-last, last)
 }
@@ -177,7 +130,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn whole_numbers_have_their_bounds() {
+    fn integer_types_have_bounds() {
         assert_eq!(bounds_of("smallint"), Some((-32_768, 32_767)));
         assert_eq!(bounds_of("numeric(5,0)"), Some((-99_999, 99_999)));
         assert_eq!(bounds_of("numeric(18,0)").unwrap().1, 999_999_999_999_999_999);

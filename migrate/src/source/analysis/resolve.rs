@@ -1,0 +1,267 @@
+//! Resolves a routine's effects against the schema to find the columns it writes.
+
+use sqlparser::keywords::ALL_KEYWORDS;
+
+use super::body::{Call, Effects};
+use super::dml::{Name, Value, Write};
+use super::graph::Graph;
+use super::lexer::Engine;
+use super::schema::{Relation, RelationKind, Routine, Schema, Trigger, lowercase, may_refer_to};
+use crate::supply::{ColumnPath, CounterPath, dotted};
+
+/// Where a value stored in a column comes from, ordered from least to most dangerous.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Origin {
+    /// The column's default.
+    Default,
+    /// The same column of the `OLD` row in another table, as when archiving deleted rows.
+    Archived(ColumnPath),
+    /// A column of the row that fired a trigger or a cascade.
+    Copied(ColumnPath),
+    /// A variable or query, which may hold an existing ID or a new one.
+    Unknown,
+    Sequence(CounterPath),
+    Computed,
+}
+
+/// Resolves one routine, as run by one of its triggers or by a direct call.
+pub(super) struct Resolver<'a> {
+    schema: &'a Schema,
+    routine: &'a Routine,
+    effects: &'a Effects,
+    /// The table that `NEW` and `OLD` belong to.
+    table: Option<&'a Relation>,
+    assignments: Vec<(Name, Value)>,
+    pub(super) writes: Vec<(ColumnPath, Origin)>,
+    /// The first reason why `writes` may be incomplete.
+    pub(super) opaque: Option<String>,
+}
+
+impl<'a> Resolver<'a> {
+    pub(super) fn run(
+        schema: &'a Schema,
+        graph: &'a Graph<'a>,
+        index: usize,
+        trigger: Option<&Trigger>,
+    ) -> Self {
+        let (routine, effects) = (&schema.routines[index], graph.effects(index));
+        let tables =
+            trigger.map(|trigger| schema.relations(&lowercase(&trigger.table))).unwrap_or_default();
+        let mut resolver = Self {
+            schema,
+            routine,
+            effects,
+            table: only(&tables),
+            assignments: effects.assignments.clone(),
+            writes: Vec::new(),
+            opaque: routine.unsupported.clone().or_else(|| effects.opaque.clone()),
+        };
+        for call in &effects.calls {
+            resolver.call(call, graph);
+        }
+        // The caller is what the operator can review, and it is one decision for all overloads.
+        let callees = effects.identifiers.iter().flat_map(|name| graph.named(name));
+        if let Some(callee) = callees
+            .map(|index| &schema.routines[index])
+            .find(|callee| callee.is_compiled_extension())
+        {
+            resolver.reject("calls the extension function", &callee.path[1..]);
+        }
+        for write in &effects.writes {
+            resolver.write(write);
+        }
+        if trigger.is_some_and(|trigger| trigger.can_modify_row) {
+            for table in tables {
+                resolver.row_changes(table);
+            }
+        }
+        resolver
+    }
+
+    fn reject(&mut self, action: &str, name: &[String]) {
+        self.opaque.get_or_insert_with(|| format!("{action} {}", dotted(name)));
+    }
+
+    /// Adds the routine's own database to a name. PostgreSQL names depend on the caller instead.
+    fn qualify(&self, name: &[String]) -> Name {
+        match name {
+            [name] if self.routine.dialect.engine != Engine::Postgres => {
+                vec![self.routine.path[0].to_lowercase(), name.clone()]
+            }
+            _ => name.to_vec(),
+        }
+    }
+
+    /// Checks that a callee exists. Its own writes are found when it is resolved in turn.
+    fn call(&mut self, call: &Call, graph: &Graph<'_>) {
+        let (name, function) =
+            (self.qualify(&call.name), call.name.last().map_or("", String::as_str));
+        let callees = graph.named(function).map(|index| &self.schema.routines[index]);
+        let callees: Vec<_> = callees.filter(|callee| may_refer_to(&name, &callee.path)).collect();
+        if callees.iter().any(|callee| callee.has_out_parameters) {
+            self.assignments
+                .extend(call.arguments.iter().map(|name| (name.clone(), Value::Computed)));
+        }
+        // MySQL does not list its built-in functions, but it does list all stored ones.
+        let is_syntax = call.name.len() == 1
+            && (self.routine.dialect.engine == Engine::MySql
+                || ALL_KEYWORDS.contains(&function.to_uppercase().as_str())
+                || self.effects.variables.iter().any(|(cursor, _)| cursor == function));
+        let is_builtin =
+            !call.is_procedure && (is_syntax || self.schema.builtins.contains(function));
+        if callees.is_empty() && !is_builtin {
+            self.reject("calls the unknown routine", &call.name);
+        }
+    }
+
+    fn write(&mut self, write: &Write) {
+        let mut tables = Vec::new();
+        for name in &write.tables {
+            let candidates = self.schema.relations(&self.qualify(name));
+            if candidates.is_empty() {
+                self.reject("writes to the unknown table", name);
+            } else if candidates.iter().any(|table| table.kind == RelationKind::Proxy) {
+                self.reject("writes through the view or foreign table", name);
+            }
+            tables.extend(candidates.into_iter().filter(|table| table.kind == RelationKind::Table));
+        }
+        for column in &write.columns {
+            let exists = tables.iter().any(|table| table.columns.contains(column));
+            if !exists && !tables.is_empty() && !self.is_rowid(column) {
+                self.reject("writes to the unknown column", std::slice::from_ref(column));
+            }
+        }
+        for table in &tables {
+            let targets = if write.columns.is_empty() { &table.columns } else { &write.columns };
+            let origins = self.expand(&write.values, targets.len());
+            for column in &table.columns {
+                let is_target = |name: &String| {
+                    name == column || (table.rowid.as_ref() == Some(column) && self.is_rowid(name))
+                };
+                let stored = targets.iter().zip(&origins).filter(|(name, _)| is_target(name));
+                let origin = match merge(stored.map(|(_, origin)| origin.clone())) {
+                    Origin::Default if !write.is_insert => continue,
+                    // A copy can exempt a key from needing a sequence, so it must be certain.
+                    Origin::Archived(_) | Origin::Copied(_) if tables.len() > 1 => Origin::Unknown,
+                    Origin::Archived(from) if !write.is_insert || from[2] != *column => {
+                        Origin::Copied(from)
+                    }
+                    origin => origin,
+                };
+                self.record(table, column, &origin);
+            }
+        }
+    }
+
+    fn is_rowid(&self, column: &str) -> bool {
+        self.routine.dialect.engine == Engine::Sqlite
+            && matches!(column, "rowid" | "oid" | "_rowid_")
+    }
+
+    /// Records the changes that a `BEFORE` trigger makes to the row being stored.
+    fn row_changes(&mut self, table: &Relation) {
+        for (position, column) in table.columns.iter().enumerate() {
+            // A trigger may return OLD in place of NEW.
+            let values = ["new", "old"].map(|row| self.assigned(row, position, column)).concat();
+            let origin = match merge(values.iter().map(|value| self.origin(value))) {
+                _ if self.effects.returns_other_row => Origin::Computed,
+                Origin::Default => continue,
+                origin @ Origin::Sequence(_) => origin,
+                _ => Origin::Computed,
+            };
+            self.record(table, column, &origin);
+        }
+    }
+
+    fn record(&mut self, table: &Relation, column: &str, origin: &Origin) {
+        for [schema, name] in table.relatives.iter().chain([&table.path]) {
+            self.writes.push(([schema.clone(), name.clone(), column.to_owned()], origin.clone()));
+        }
+    }
+
+    /// Returns every value assigned to one field of a row variable, or to the variable as a whole.
+    fn assigned(&self, variable: &str, position: usize, field: &str) -> Vec<Value> {
+        let is_star = |value: &Value| matches!(value, Value::Star(_));
+        let values = self.assignments.iter().filter_map(|(target, value)| {
+            // Match from the end, because a block label may qualify the variable.
+            match (&target[..], value) {
+                // `NEW.id := OLD.id` keeps an existing ID.
+                ([row, name], Value::Field { column, .. }) if row == "new" && name == column => {
+                    None
+                }
+                ([.., row, name], _) if row == variable && name == field => Some(value.clone()),
+                ([row], Value::Row(values))
+                    if row == variable && !values.iter().take(position + 1).any(is_star) =>
+                {
+                    values.get(position).cloned()
+                }
+                ([.., row], _) if row == variable => Some(Value::Computed),
+                _ => None,
+            }
+        });
+        values.collect()
+    }
+
+    /// Returns the origin of each of up to `width` columns, expanding `name.*`.
+    fn expand(&self, values: &[Value], width: usize) -> Vec<Origin> {
+        let mut origins = Vec::new();
+        for value in values {
+            match value {
+                Value::Star(row) => {
+                    origins.extend(self.fields(row).unwrap_or_else(|| vec![Origin::Unknown; width]))
+                }
+                _ => origins.push(self.origin(value)),
+            }
+        }
+        origins
+    }
+
+    /// Returns the origin of each field of a row variable in a trigger, if its type is known.
+    fn fields(&self, row: &str) -> Option<Vec<Origin>> {
+        let table = self.table?;
+        if matches!(row, "new" | "old") {
+            return table.columns.iter().map(|column| self.field(row, column)).collect();
+        }
+        let declarations: Vec<_> =
+            self.effects.variables.iter().filter(|(name, _)| name == row).collect();
+        let row_type = only(&self.schema.relations(&only(&declarations)?.1))?;
+        let fields = row_type.columns.iter().enumerate().map(|(position, column)| {
+            merge(self.assigned(row, position, column).iter().map(|value| self.origin(value)))
+        });
+        Some(fields.collect())
+    }
+
+    fn field(&self, row: &str, column: &str) -> Option<Origin> {
+        let Relation { path: [schema, table], columns, .. } = self.table?;
+        let positions: Vec<_> =
+            (0..columns.len()).filter(|index| columns[*index] == column).collect();
+        let position = only(&positions)?;
+        if ["new", "old"].iter().any(|row| !self.assigned(row, position, column).is_empty()) {
+            return Some(Origin::Unknown);
+        }
+        let path = [schema.clone(), table.clone(), column.to_owned()];
+        Some(if row == "old" { Origin::Archived(path) } else { Origin::Copied(path) })
+    }
+
+    fn origin(&self, value: &Value) -> Origin {
+        match value {
+            Value::Default => Origin::Default,
+            Value::NextVal(name) => only(&self.schema.sequences(name))
+                .cloned()
+                .map_or(Origin::Computed, Origin::Sequence),
+            Value::Field { row, column } => self.field(row, column).unwrap_or(Origin::Unknown),
+            Value::Unknown | Value::Star(_) => Origin::Unknown,
+            Value::Computed | Value::Row(_) => Origin::Computed,
+        }
+    }
+}
+
+/// Combines the possible origins of one value. Origins that disagree count as computed.
+fn merge(origins: impl Iterator<Item = Origin>) -> Origin {
+    let explicit = origins.filter(|origin| *origin != Origin::Default);
+    explicit.reduce(|a, b| if a == b { a } else { Origin::Computed }).unwrap_or(Origin::Default)
+}
+
+fn only<T: Copy>(candidates: &[T]) -> Option<T> {
+    candidates.first().copied().filter(|_| candidates.len() == 1)
+}

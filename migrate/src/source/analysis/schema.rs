@@ -1,0 +1,133 @@
+//! The input of the analysis: the relations and stored code that a source's catalog lists.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::lexer::Dialect;
+use crate::supply::{ColumnPath, CounterPath};
+
+/// The schema and name of a table or view.
+pub(crate) type TablePath = [String; 2];
+
+#[derive(Debug, Default)]
+pub(crate) struct Schema {
+    /// Indexed by unqualified name.
+    relations: BTreeMap<String, Vec<Relation>>,
+    pub(crate) routines: Vec<Routine>,
+    pub(crate) sequences: Vec<CounterPath>,
+    /// The lowercase names of built-in and trusted functions, and of types.
+    pub(crate) builtins: BTreeSet<String>,
+    pub(crate) cascades: Vec<Cascade>,
+}
+
+impl Schema {
+    pub(crate) fn add_relation(&mut self, mut relation: Relation) {
+        let relatives = relation.relatives.iter_mut().flatten();
+        let columns = relation.columns.iter_mut().chain(&mut relation.rowid);
+        for name in relation.path.iter_mut().chain(relatives).chain(columns) {
+            *name = name.to_lowercase();
+        }
+        self.relations.entry(relation.path[1].clone()).or_default().push(relation);
+    }
+
+    /// Returns every relation that `name` can refer to under any search path.
+    pub(super) fn relations(&self, name: &[String]) -> Vec<&Relation> {
+        let candidates = name.last().and_then(|last| self.relations.get(last));
+        candidates
+            .into_iter()
+            .flatten()
+            .filter(|relation| may_refer_to(name, &relation.path))
+            .collect()
+    }
+
+    /// Returns every sequence that `name` can refer to under any search path.
+    pub(super) fn sequences(&self, name: &[String]) -> Vec<&CounterPath> {
+        self.sequences.iter().filter(|path| may_refer_to(name, path)).collect()
+    }
+}
+
+/// Returns whether a lowercase, possibly unqualified name matches `path`.
+pub(super) fn may_refer_to(name: &[String], path: &[String; 2]) -> bool {
+    name.iter().rev().zip(path.iter().rev()).all(|(part, actual)| *part == actual.to_lowercase())
+}
+
+pub(super) fn lowercase<const N: usize>(path: &[String; N]) -> [String; N] {
+    path.each_ref().map(|part| part.to_lowercase())
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Relation {
+    pub(crate) path: TablePath,
+    pub(crate) kind: RelationKind,
+    /// In the order used by an `INSERT` without a column list.
+    pub(crate) columns: Vec<String>,
+    /// The column that SQLite's `rowid` is an alias for.
+    pub(crate) rowid: Option<String>,
+    /// Ancestors and descendants by partitioning or inheritance, which share rows with this table.
+    pub(crate) relatives: Vec<TablePath>,
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum RelationKind {
+    #[default]
+    Table,
+    /// A view or foreign table, which forwards writes to a table that the analysis cannot name.
+    Proxy,
+    /// A SQLite view or virtual table. Writes reach other tables only through triggers.
+    Virtual,
+}
+
+/// A trigger, rule, event, function or procedure.
+#[derive(Debug, Default)]
+pub(crate) struct Routine {
+    /// The unique name used in messages and plans, such as `function public.audit()`.
+    pub(crate) label: String,
+    pub(crate) path: [String; 2],
+    pub(crate) kind: RoutineKind,
+    pub(crate) text: String,
+    pub(crate) dialect: Dialect,
+    /// If `text` is a whole `CREATE` statement, the keywords that can start its body.
+    pub(crate) starts_at: &'static [&'static str],
+    /// Settings that affect what the text does, included in the digest.
+    pub(crate) settings: String,
+    /// Why the text cannot be analyzed, if the catalog already shows that.
+    pub(crate) unsupported: Option<String>,
+    /// Whether a call can assign to its arguments.
+    pub(crate) has_out_parameters: bool,
+    pub(crate) triggers: Vec<Trigger>,
+}
+
+impl Routine {
+    pub(super) fn is_compiled_extension(&self) -> bool {
+        self.kind == RoutineKind::Extension && self.unsupported.is_some()
+    }
+}
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub(crate) enum RoutineKind {
+    /// A trigger or function, which runs as part of another statement.
+    #[default]
+    Function,
+    /// A MySQL procedure or event, whose statements run on their own.
+    Procedure,
+    /// Part of a PostgreSQL extension. Analyzed only if application code refers to it.
+    Extension,
+    /// A MySQL view. Used only to follow references from error handlers.
+    View,
+}
+
+/// An attachment of a routine to a table.
+#[derive(Debug)]
+pub(crate) struct Trigger {
+    pub(crate) name: String,
+    pub(crate) table: TablePath,
+    /// Whether the routine can change a row before it is stored.
+    pub(crate) can_modify_row: bool,
+}
+
+/// One column of a foreign key with `ON UPDATE CASCADE`.
+#[derive(Debug)]
+pub(crate) struct Cascade {
+    pub(crate) name: String,
+    pub(crate) column: ColumnPath,
+    pub(crate) references: ColumnPath,
+}

@@ -1,0 +1,335 @@
+use proptest::collection::vec;
+use proptest::prelude::*;
+use proptest::sample::select;
+use proptest::test_runner::RngSeed;
+
+use super::Engine::{MySql, Postgres, Sqlite};
+use super::*;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Verdict {
+    Safe,
+    Generates,
+    Undecided,
+    Opaque,
+}
+
+/// Returns what a `BEFORE` trigger on `orders (x, id)` means for `orders.id`.
+fn verdict(engine: Engine, text: &str) -> Verdict {
+    let analysis = analyze_sample(text, Dialect::new(engine, ""));
+    let column = ["shop", "orders", "id"].map(str::to_owned);
+    let counter = Some(["shop", "orders_id_seq"].map(str::to_owned));
+    match analysis.bypass(&column, &Supply { counter, columns: vec![column.clone()] }) {
+        _ if !analysis.opaque.is_empty() => Verdict::Opaque,
+        Some(writer) if writer.generates_ids() => Verdict::Generates,
+        Some(_) => Verdict::Undecided,
+        None => Verdict::Safe,
+    }
+}
+
+#[track_caller]
+fn assert_all(expected: Verdict, engine: Engine, bodies: &[&str]) {
+    let verdicts = bodies.iter().map(|body| (body, verdict(engine, body)));
+    let wrong: Vec<_> = verdicts.filter(|(_, actual)| *actual != expected).collect();
+    assert!(wrong.is_empty(), "expected {expected:?}: {wrong:#?}");
+}
+
+#[test]
+fn statements_that_compute_ids_are_detected() {
+    assert_all(
+        Verdict::Generates,
+        Postgres,
+        &[
+            "UPDATE orders SET id = id * 7 WHERE id = NEW.id; RETURN NULL;",
+            r#"update only "shop"."orders" as o set x = 1, id = 2;"#,
+            "UPDATE orders SET (x, id) = (1, 2)",
+            "UPDATE orders SET x = (SELECT 1 FROM log WHERE x = 1), id = id + 4",
+            "UPDATE orders SET x = 1 IS DISTINCT FROM 2, id = 4",
+            "INSERT INTO orders VALUES (NULL, 7)",
+            "INSERT INTO orders VALUES (ARRAY[1, NULL, 2], 7)",
+            "INSERT INTO orders (x, id) OVERRIDING SYSTEM VALUE VALUES (NULL, 7)",
+            "INSERT INTO orders (id) VALUES (NULL), (NEW.x * 2)",
+            "INSERT INTO orders AS o (id) VALUES (nextval('other'))",
+            "INSERT INTO orders (x) VALUES (1) ON CONFLICT (x) DO UPDATE SET id = 7",
+            "WITH w AS (UPDATE orders SET id = 7 RETURNING x) SELECT 1 INTO n",
+            "MERGE INTO orders USING log ON false WHEN NOT MATCHED THEN INSERT (id) VALUES (2)",
+            "DECLARE r orders; BEGIN r.id := 7; INSERT INTO orders VALUES (r.*); END",
+        ],
+    );
+    assert_all(
+        Verdict::Generates,
+        MySql,
+        &[
+            "INSERT IGNORE shop.orders (x, `id`) SELECT NEW.x, max(id) + 1 FROM orders",
+            "INSERT INTO orders SET x = 1, id = 2 * NEW.x",
+            "UPDATE log JOIN orders o ON true SET o.id = 7",
+            "UPDATE orders SET x = CASE WHEN a THEN end WHEN b THEN 1 END, id = 7",
+        ],
+    );
+    assert_all(
+        Verdict::Generates,
+        Sqlite,
+        &[
+            "UPDATE OR IGNORE [orders] SET `rowid` = 2",
+            "insert or replace into 'orders' values ('a', 1 + (select x from log))",
+        ],
+    );
+}
+
+#[test]
+fn ids_of_unknown_origin_need_a_decision() {
+    assert_all(
+        Verdict::Undecided,
+        Postgres,
+        &[
+            "INSERT INTO orders (id) VALUES (number)",
+            "INSERT INTO orders (id) VALUES (NEW.x)",
+            "INSERT INTO orders (x, id) SELECT t.x, t.id FROM t WHERE t.id = OLD.id",
+            "INSERT INTO orders (id) SELECT new.id FROM log AS new",
+            "INSERT INTO orders (SELECT * FROM log)",
+            "INSERT INTO orders SELECT (l).* FROM log l",
+            "INSERT INTO orders SELECT (l.*) alias FROM log l",
+            "INSERT INTO orders SELECT coalesce(NEW).*",
+            "INSERT INTO orders (id) SELECT NULL UNION ALL SELECT max(id) + 1 FROM orders",
+        ],
+    );
+}
+
+#[test]
+fn changes_to_the_new_row_are_detected() {
+    assert_all(
+        Verdict::Generates,
+        Postgres,
+        &[
+            "NEW.id := nextval('orders_id_seq') * 2; RETURN NEW;",
+            r#"IF new.id IS NULL THEN new."id" = 7; END IF; RETURN new;"#,
+            "SELECT 1, 2 INTO STRICT r.x, NEW.id",
+            "r := NEW; r.id := 5; RETURN r;",
+            "RETURN CASE WHEN true THEN NEW ELSE r END",
+            "NEW := r",
+            "t.new.id := 7",
+            "OLD.id := 7; RETURN OLD",
+            "GET DIAGNOSTICS NEW.id = ROW_COUNT",
+            "FOR NEW.id IN SELECT 7 LOOP RETURN NEW; END LOOP;",
+        ],
+    );
+    assert_all(
+        Verdict::Generates,
+        MySql,
+        &[
+            "IF NEW.x = 1 THEN SET NEW.id := (SELECT n FROM counters); END IF",
+            "SET @a = 1, NEW.`id` = UUID_SHORT()",
+            "SELECT a, n INTO NEW.a, NEW.id FROM counters",
+            "DECLARE EXIT HANDLER FOR SQLSTATE '23000', NOT FOUND SET NEW.id = 7",
+        ],
+    );
+}
+
+#[test]
+fn strings_and_comments_hide_no_statement() {
+    assert_all(
+        Verdict::Generates,
+        MySql,
+        &[
+            r"SET @why = 'can''t be', NEW.id = 7",
+            r"SET @why = 'can\'t be', NEW.id = 7",
+            r#"SET @why = "5\" wide", NEW.id = 7"#,
+            r"SET @why = 'C:\\', NEW.id = 7",
+            "SET # why it can't be\n NEW.id = 7",
+            "SET @a = 1--1, /* /* */ NEW.id = 7",
+        ],
+    );
+    assert_all(
+        Verdict::Generates,
+        Postgres,
+        &[
+            r"why := E'can\'t be'; NEW.id = 7",
+            r"why := 'C:\'; NEW.id = 7",
+            "why := $$can't be$$; NEW.id = 7",
+            "why := $x$can't be $$ $x$; NEW.id = 7",
+            "/* a /* b */ c */ NEW.id := 7",
+            "-- comment\rNEW.id := 7",
+        ],
+    );
+}
+
+#[test]
+fn statements_that_leave_the_id_to_the_counter_are_safe() {
+    assert_all(
+        Verdict::Safe,
+        Postgres,
+        &[
+            "NEW.changed_at := now(); NEW.id := OLD.id; RETURN COALESCE(NEW, OLD)",
+            "IF NEW.id = 5 THEN RAISE 'no'; END IF; RETURN NEW;",
+            "RETURN CASE WHEN TG_OP = 'DELETE' THEN OLD ELSE NEW END",
+            "NEW.id := nextval('shop.orders_id_seq'::regclass)",
+            "INSERT INTO log (id, x) VALUES (NEW.id, 'new.id := 5;') -- NEW.id := 5",
+            "SELECT count(*) INTO NEW.x FROM log WHERE id = NEW.id FOR UPDATE",
+            "UPDATE orders SET x = 1 WHERE id = NEW.id; UPDATE log SET id = 1",
+            "INSERT INTO orders (x) VALUES (NEW.id), (2) ON CONFLICT (x) DO UPDATE SET x = 1",
+            "INSERT INTO orders VALUES (7, DEFAULT); INSERT INTO orders DEFAULT VALUES",
+            "INSERT INTO orders VALUES (NEW.*)",
+        ],
+    );
+    assert_all(
+        Verdict::Safe,
+        MySql,
+        &[
+            "SET NEW.x = INSERT(NEW.id, 1, 1, 'a')",
+            r"SET @why = 'can\', NEW.id = 7'",
+            "INSERT INTO orders VALUES (7, 0), (8, NULL)",
+        ],
+    );
+}
+
+#[test]
+fn anything_outside_the_allow_list_is_opaque() {
+    assert_all(
+        Verdict::Opaque,
+        Postgres,
+        &[
+            "EXECUTE 'SELECT $1' USING NEW INTO NEW",
+            "FOR r IN EXECUTE q LOOP END LOOP",
+            "OPEN c FOR UPDATE orders SET id = 7 RETURNING id",
+            "DO $$ BEGIN END $$",
+            "COPY orders FROM 'file'",
+            "ALTER SEQUENCE orders_id_seq NO MAXVALUE",
+            "CALL missing(NEW)",
+            "PERFORM no_such_function()",
+            "INSERT INTO missing VALUES (1)",
+            "DECLARE n ALIAS FOR NEW; BEGIN END",
+            r#"SELECT 7 INTO NEW.U&"\0069d""#,
+            r"a := '\' || '; NEW.id := 7; --'",
+            "a := b ||/* ' */ c; NEW.id := 7; -- '",
+            "'",
+            "\"",
+            "/*",
+            ")",
+            "new.",
+            &format!("SELECT {}{}", "(".repeat(10_000), ")".repeat(10_000)),
+        ],
+    );
+    assert_all(
+        Verdict::Opaque,
+        MySql,
+        &[
+            "SET @a = 1 /*!50000 , NEW.id = 7 */",
+            "SET @a = 1 /*M! , NEW.id = 7 */",
+            "PREPARE s FROM @sql",
+            "UPDATE orders SET _rowid = 7",
+            "SET @a = elsewhere.f()",
+        ],
+    );
+}
+
+#[test]
+fn only_an_archive_is_exempt_despite_having_a_counter() {
+    let column = ["shop", "Log", "ID"].map(str::to_owned);
+    for (text, expected) in [
+        ("INSERT INTO log VALUES (OLD.x, OLD.id)", [true, true]),
+        ("INSERT INTO log SELECT (OLD).*", [true, true]),
+        ("INSERT INTO log (id) VALUES (NEW.id)", [false, true]),
+        ("INSERT INTO log (id) VALUES (OLD.x)", [false, true]),
+        ("INSERT INTO log VALUES (OLD.*); UPDATE log SET id = 7", [false, false]),
+        ("OLD.id := 7; INSERT INTO log VALUES (OLD.*)", [false, false]),
+    ] {
+        let (analysis, supply) =
+            (analyze_sample(text, Dialect::default()), Supply::of(column.clone()));
+        let is_exempt = |has_counter| analysis.copied_from(&column, &supply, has_counter).is_some();
+        assert_eq!([true, false].map(is_exempt), expected, "{text}");
+    }
+}
+
+#[test]
+fn error_handlers_are_followed_through_calls_and_triggers() {
+    let routine = |name: &str, table: Option<&str>, text: &str| {
+        let path = |name: &str| ["shop", name].map(str::to_owned);
+        let trigger = table.map(|table| Trigger {
+            name: name.to_owned(),
+            table: path(table),
+            can_modify_row: false,
+        });
+        Routine {
+            path: path(name),
+            text: text.to_owned(),
+            dialect: Dialect::new(MySql, ""),
+            triggers: Vec::from_iter(trigger),
+            ..Routine::default()
+        }
+    };
+    for (text, catches) in [
+        ("DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; CALL add_log()", true),
+        ("DECLARE CONTINUE HANDLER FOR NOT FOUND, 1644 BEGIN END; CALL add_log()", true),
+        ("DECLARE CONTINUE HANDLER FOR NOT FOUND BEGIN END; CALL add_log()", false),
+        ("DO add_log()", true),
+        ("INSERT INTO log (x) VALUES (1); EXCEPTION WHEN OTHERS THEN NULL", true),
+    ] {
+        let mut schema = Schema::default();
+        schema.routines = vec![
+            routine("t", Some("orders"), text),
+            routine("add_log", None, "INSERT INTO log (x) VALUES (1)"),
+            routine("chain", Some("log"), "INSERT INTO copies SET x = 1"),
+        ];
+        let handlers = Analysis::new(&schema).error_handlers;
+        let affected = ["log", "copies", "other"].map(|table| handlers.contains_key(table));
+        assert_eq!(affected, [catches, catches, false], "{text}");
+    }
+}
+
+const TOKENS: &[&str] = &[
+    "insert into orders",
+    "update orders set",
+    "merge into log",
+    "values",
+    "select",
+    "from",
+    "union",
+    "with",
+    "if",
+    "case",
+    "when",
+    "then",
+    "end",
+    "declare",
+    "begin",
+    "null",
+    "new . id",
+    "old . *",
+    "id",
+    "x",
+    "into",
+    ",",
+    "( id )",
+    "( 1 , 2 )",
+    ";",
+    "=",
+    "7",
+];
+const FRAGMENTS: &[&str] =
+    &["(", ")", ".", "--", "/*", "\n", "'", "\"", "[", "ü", "\\", "#", "$", "$$", "$a$"];
+const ENGINES: &[Engine] = &[Postgres, MySql, Sqlite];
+
+proptest! {
+    #![proptest_config(ProptestConfig { rng_seed: RngSeed::Fixed(1), ..ProptestConfig::default() })]
+
+    #[test]
+    fn case_spacing_and_comments_do_not_change_the_verdict(
+        tokens in vec(select(TOKENS), 0..8),
+        gap in select(&["\n\t", " /* ; ' */ ", " -- ; '\n"][..]),
+        engine in select(ENGINES),
+    ) {
+        let text = tokens.join(" ");
+        let respelled = text.to_uppercase().replace(' ', gap);
+        prop_assert_eq!(verdict(engine, &text), verdict(engine, &respelled));
+    }
+
+    #[test]
+    fn surrounding_text_never_makes_a_write_safe(
+        before in vec(select(TOKENS), 0..6),
+        after in vec(select([TOKENS, FRAGMENTS].concat()), 0..20),
+        engine in select(ENGINES),
+    ) {
+        let text = format!("{}; UPDATE orders SET id = 7; {}", before.join(" "), after.join(" "));
+        prop_assert_ne!(verdict(engine, &text), Verdict::Safe);
+    }
+}

@@ -1,0 +1,205 @@
+//! Loads the relations and stored code of a PostgreSQL database for analysis.
+//!
+//! Objects with an OID below 16384 are built in; users can create objects in any schema.
+
+use std::collections::BTreeMap;
+
+use sqlx::postgres::PgRow;
+
+use crate::error::Error;
+use crate::source::analysis::{
+    Cascade, Relation, RelationKind, Routine, RoutineKind, Schema, TablePath, Trigger,
+};
+use crate::source::connection::get;
+use crate::source::postgres::Postgres;
+
+/// Extensions whose volatile functions and triggers neither run the caller's SQL nor set IDs.
+const TRUSTED_EXTENSIONS: [&str; 13] = [
+    "citext",
+    "hstore",
+    "insert_username",
+    "lo",
+    "ltree",
+    "moddatetime",
+    "pg_buffercache",
+    "pg_stat_statements",
+    "pg_trgm",
+    "pgcrypto",
+    "tcn",
+    "unaccent",
+    "uuid-ossp",
+];
+
+const RELATIONS: &str = "
+SELECT ARRAY[n.nspname, c.relname]::text[] AS path, c.relkind IN ('v', 'f') AS is_proxy,
+    ARRAY(SELECT attname::text FROM pg_attribute
+        WHERE attrelid = c.oid AND attnum > 0 AND NOT attisdropped ORDER BY attnum) AS columns
+FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace
+WHERE c.oid >= 16384 AND c.relkind IN ('r', 'p', 'v', 'f') AND c.relpersistence <> 't'";
+
+/// Names that can precede a parenthesis without running application code. An aggregate only runs
+/// other functions, which are analyzed separately.
+const BUILTINS: &str = "
+SELECT ARRAY(SELECT lower(proname) FROM pg_proc WHERE oid < 16384 OR prokind = 'a'
+    UNION SELECT lower(typname) FROM pg_type
+    UNION SELECT word FROM pg_get_keywords()) AS names";
+
+/// Functions and procedures. `used` holds those that an object outside any extension depends on. A
+/// `BEGIN ATOMIC` or `RETURN` body is stored in parsed form and has an empty `prosrc`.
+const FUNCTIONS: &str = "
+WITH members AS (
+    SELECT d.classid, d.objid, e.extname FROM pg_depend d
+    JOIN pg_extension e ON e.oid = d.refobjid WHERE d.deptype = 'e'
+), used AS (
+    SELECT d.refobjid FROM pg_depend d
+    LEFT JOIN pg_rewrite r ON d.classid = 'pg_rewrite'::regclass AND r.oid = d.objid
+    LEFT JOIN pg_trigger g ON d.classid = 'pg_trigger'::regclass AND g.oid = d.objid
+    WHERE d.refclassid = 'pg_proc'::regclass AND d.classid <> 'pg_amproc'::regclass
+      AND (d.classid, d.objid) NOT IN (SELECT classid, objid FROM members)
+      AND coalesce(r.ev_class, g.tgrelid, 0) NOT IN
+          (SELECT objid FROM members WHERE classid = 'pg_class'::regclass)
+)
+SELECT p.oid::bigint AS id, ARRAY[n.nspname, p.proname]::text[] AS path,
+    format('%s %I.%I(%s)', CASE p.prokind WHEN 'p' THEN 'procedure' ELSE 'function' END,
+        n.nspname, p.proname, oidvectortypes(p.proargtypes)) AS label,
+    l.lanname::text AS language, p.prosrc = '' AS has_header,
+    CASE p.prosrc WHEN '' THEN pg_get_functiondef(p.oid) ELSE p.prosrc END AS text,
+    concat_ws(' ', l.lanname, p.probin, p.proconfig, pg_get_function_arguments(p.oid))
+        AS settings,
+    p.prokind = 'p' AND coalesce(p.proargmodes && '{o,b}', false) AS has_out_parameters,
+    p.prorettype IN ('trigger'::regtype, 'event_trigger'::regtype) AS is_trigger,
+    p.provolatile = 'v' AS is_volatile, m.extname::text AS extension,
+    p.oid IN (SELECT refobjid FROM used) AS is_used
+FROM pg_proc p
+JOIN pg_namespace n ON n.oid = p.pronamespace
+JOIN pg_language l ON l.oid = p.prolang
+LEFT JOIN members m ON m.classid = 'pg_proc'::regclass AND m.objid = p.oid
+WHERE p.oid >= 16384 AND p.prokind <> 'a' AND NOT pg_is_other_temp_schema(n.oid)
+ORDER BY label";
+
+/// Triggers, including disabled ones. The bits of `tgtype` are 1 for row, 2 for before, 4 for
+/// insert and 16 for update. `settings` names the root table, so a new partition changes no digest.
+const TRIGGERS: &str = "
+SELECT g.tgfoid::bigint AS function, g.tgname::text AS name,
+    ARRAY[n.nspname, t.relname]::text[] AS path,
+    g.tgtype & 3 = 3 AND g.tgtype & 20 <> 0 AS can_modify_row,
+    format('(%s %s %s)',
+        (pg_identify_object(t.tableoid, coalesce(pg_partition_root(t.oid), t.oid), 0)).identity,
+        g.tgtype, encode(g.tgargs, 'hex')) AS settings
+FROM pg_trigger g
+JOIN pg_class t ON t.oid = g.tgrelid
+JOIN pg_namespace n ON n.oid = t.relnamespace
+WHERE g.tgfoid >= 16384 AND t.relpersistence <> 't'
+ORDER BY settings, name";
+
+/// Rules, except the `ON SELECT` rules that define views.
+const RULES: &str = "
+SELECT r.rulename::text AS name, ARRAY[n.nspname, t.relname]::text[] AS path,
+    format('rule %I on %I.%I', r.rulename, n.nspname, t.relname) AS label,
+    pg_get_ruledef(r.oid) AS text
+FROM pg_rewrite r
+JOIN pg_class t ON t.oid = r.ev_class
+JOIN pg_namespace n ON n.oid = t.relnamespace
+WHERE r.oid >= 16384 AND r.ev_type <> '1' AND t.relpersistence <> 't'
+ORDER BY label";
+
+const CASCADES: &str = "
+SELECT c.conname::text AS name,
+    (pg_identify_object_as_address('pg_class'::regclass, c.conrelid, unnest(c.conkey)))
+        .object_names AS path,
+    (pg_identify_object_as_address('pg_class'::regclass, c.confrelid, unnest(c.confkey)))
+        .object_names AS referenced
+FROM pg_constraint c WHERE c.confupdtype = 'c' AND c.conparentid = 0";
+
+pub(super) async fn load(
+    source: &mut Postgres,
+    ancestors: &BTreeMap<TablePath, Vec<TablePath>>,
+) -> Result<Schema, Error> {
+    let mut schema = Schema::default();
+    let mut relatives = ancestors.clone();
+    for (child, parents) in ancestors {
+        for parent in parents {
+            relatives.entry(parent.clone()).or_default().push(child.clone());
+        }
+    }
+    for row in source.rows(RELATIONS).await? {
+        let path: TablePath = get(&row, "path")?;
+        schema.add_relation(Relation {
+            kind: if get(&row, "is_proxy")? { RelationKind::Proxy } else { RelationKind::Table },
+            columns: get(&row, "columns")?,
+            relatives: relatives.remove(&path).unwrap_or_default(),
+            rowid: None,
+            path,
+        });
+    }
+    schema.builtins.extend(get::<_, Vec<String>>(&source.row(BUILTINS).await?, "names")?);
+    let mut triggers: BTreeMap<i64, Vec<PgRow>> = BTreeMap::new();
+    for row in source.rows(TRIGGERS).await? {
+        triggers.entry(get(&row, "function")?).or_default().push(row);
+    }
+    for row in source.rows(FUNCTIONS).await? {
+        let routine = function(&row, &triggers.remove(&get(&row, "id")?).unwrap_or_default())?;
+        if is_harmless(&row, &routine)? {
+            schema.builtins.insert(routine.path[1].to_lowercase());
+        } else {
+            schema.routines.push(routine);
+        }
+    }
+    for row in source.rows(RULES).await? {
+        let trigger =
+            Trigger { name: get(&row, "name")?, table: get(&row, "path")?, can_modify_row: false };
+        schema.routines.push(Routine {
+            label: get(&row, "label")?,
+            text: get(&row, "text")?,
+            starts_at: &["do"],
+            triggers: vec![trigger],
+            ..Routine::default()
+        });
+    }
+    for row in source.rows(CASCADES).await? {
+        let (column, references) = (get(&row, "path")?, get(&row, "referenced")?);
+        schema.cascades.push(Cascade { name: get(&row, "name")?, column, references });
+    }
+    Ok(schema)
+}
+
+/// Returns whether the catalog alone shows that a function cannot write an ID.
+fn is_harmless(row: &PgRow, routine: &Routine) -> Result<bool, Error> {
+    let (is_trigger, is_used, is_volatile): (bool, bool, bool) =
+        (get(row, "is_trigger")?, get(row, "is_used")?, get(row, "is_volatile")?);
+    Ok(match get::<_, Option<&str>>(row, "extension")? {
+        _ if get::<_, &str>(row, "language")? == "internal" => true,
+        Some(extension) => TRUSTED_EXTENSIONS.contains(&extension) || !(is_volatile || is_trigger),
+        // A trigger function cannot be called directly.
+        None => is_trigger && !is_used && routine.triggers.is_empty(),
+    })
+}
+
+fn function(row: &PgRow, trigger_rows: &[PgRow]) -> Result<Routine, Error> {
+    let (mut triggers, mut settings) = (Vec::new(), vec![get::<_, &str>(row, "settings")?]);
+    for row in trigger_rows {
+        triggers.push(Trigger {
+            name: get(row, "name")?,
+            table: get(row, "path")?,
+            can_modify_row: get(row, "can_modify_row")?,
+        });
+        settings.push(get(row, "settings")?);
+    }
+    settings.dedup();
+    let (language, extension): (&str, Option<&str>) =
+        (get(row, "language")?, get(row, "extension")?);
+    let is_active = extension.is_none() || get(row, "is_used")?;
+    Ok(Routine {
+        label: get(row, "label")?,
+        path: get(row, "path")?,
+        kind: if is_active { RoutineKind::Function } else { RoutineKind::Extension },
+        text: get(row, "text")?,
+        starts_at: if get(row, "has_header")? { &["begin", "return"] } else { &[] },
+        settings: settings.concat(),
+        unsupported: (!matches!(language, "sql" | "plpgsql"))
+            .then(|| format!("is written in language {language}")),
+        has_out_parameters: get(row, "has_out_parameters")?,
+        triggers,
+        ..Routine::default()
+    })
+}
