@@ -1,4 +1,4 @@
-//! `lseq migrate discover` on files: the plan, and the stories of counters that were seeded too low.
+//! `lseq migrate discover` on SQLite and CSV sources.
 
 use insta::assert_snapshot;
 
@@ -6,17 +6,17 @@ use super::{FENCE, ROLLBACK, VERIFY, change, objects, shop};
 use crate::env::TestEnv;
 
 #[test]
-fn a_plan_is_written_for_people() {
+fn the_plan_is_human_readable() {
     let env = shop(
         "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, what TEXT);
          CREATE TABLE customers (id INTEGER PRIMARY KEY);
          INSERT INTO orders VALUES (5000, 'tea');",
     );
     assert_snapshot!(env.run(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]), @"
-    customers: starts at 1000001, main.customers.id has come to 0
-    orders: starts at 1005001, main.orders.id has come to 5000
+    customers: starts at 1000001, main.customers.id has reached 0
+    orders: starts at 1005001, main.orders.id has reached 5000
     ");
-    assert_snapshot!(env.filtered(&std::fs::read_to_string(env.path("plan.toml")).unwrap()), @r#"
+    assert_snapshot!(env.filtered(&env.plan()), @r#"
     # 2 sequences: 1 needs a look and comes first.
     # The source gave no ids for 1ms; `lseq migrate watch` tells how long it can go on.
     # The source gives the ids before a start_value, the sequence those from it on. Review this file, edit it, commit it; then run `lseq migrate seed`.
@@ -43,10 +43,10 @@ fn a_plan_is_written_for_people() {
     hint: nothing was written: a plan may have been edited, so it is never replaced; name another file
     ");
     let printed = env.done(&["migrate", "discover", "--measure", "1ms"]);
-    assert_eq!(printed, std::fs::read_to_string(env.path("plan.toml")).unwrap());
+    assert_eq!(printed, env.plan());
 }
 
-/// Ways to say that a column takes the row's own number.
+/// Ways to declare a rowid alias.
 const KEYS: [&str; 8] = [
     "{} INTEGER PRIMARY KEY AUTOINCREMENT",
     "{} INTEGER PRIMARY KEY",
@@ -59,7 +59,7 @@ const KEYS: [&str; 8] = [
 ];
 const NAMES: [&str; 5] = ["id", "Mixed Case", "a \" i'd", "注文", "select"];
 
-/// All of them count their rows. Nothing else does, but an application may fill other keys, whose tables are fenced.
+/// Finds rowid aliases and the integer keys that an application fills.
 #[test]
 fn every_key_of_an_sqlite_file_is_found_and_no_other() {
     let env = shop(
@@ -82,19 +82,18 @@ fn every_key_of_an_sqlite_file_is_found_and_no_other() {
             expected.push(format!("main.{table}.{name}"));
         }
     }
-    let found =
-        objects(&env.done(&["migrate", "discover", "--json", "--head-room", "0"]), "source");
+    let found = objects(&env.done(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
     assert_eq!(expected.len(), 40);
     expected.extend(["int", "desc", "rowid"].map(|table| format!("main.filled_{table}.id")));
     expected.sort_unstable();
     assert_eq!(found.into_keys().collect::<Vec<_>>(), expected);
-    let plan = env.done(&["migrate", "discover", "--head-room", "0"]);
+    let plan = env.done(&["migrate", "discover", "--headroom", "0"]);
     assert!(plan.contains("need no sequence: main.no_own.id\n\n[sequences]\n"), "{plan}");
 }
 
-/// A trigger on a table that a full-text index keeps its data in would end the application's own writing.
+/// A fence on a shadow table would break writes to the full-text index.
 #[test]
-fn the_insides_of_a_virtual_table_are_left_alone() {
+fn shadow_tables_are_ignored() {
     let env =
         shop("CREATE VIRTUAL TABLE f USING fts5(a); CREATE TABLE orders (id INTEGER PRIMARY KEY);");
     env.plan_and_seed("5");
@@ -103,57 +102,57 @@ fn the_insides_of_a_virtual_table_are_left_alone() {
     assert_eq!(env.done(&["list", "--json"]).lines().count(), 1);
 }
 
-/// A table that counts by its rows, whatever its definition says elsewhere: nothing of it can be raised.
+/// The keyword appears only in a name, a comment and a string, so the table has no counter.
 #[test]
-fn a_word_in_a_comment_is_no_counter() {
+fn the_word_autoincrement_does_not_imply_a_counter() {
     let env = shop(
-        "CREATE TABLE \"autoincrement\" (id INTEGER PRIMARY KEY /* no AUTOINCREMENT */, x DEFAULT 'AUTOINCREMENT');
+        "CREATE TABLE \"autoincrement\" (id INTEGER PRIMARY KEY /* no AUTOINCREMENT */, x DEFAULT \
+         'AUTOINCREMENT');
          INSERT INTO \"autoincrement\" (id) VALUES (10);",
     );
     env.plan_and_seed("5");
     assert_eq!(env.done(&["alloc", "autoincrement"]), "16\n");
-    env.refuses(1, "counts by its rows", &ROLLBACK);
+    env.refuses(1, "has no AUTOINCREMENT counter", &ROLLBACK);
 }
 
-/// A table that is added while both sides give ids: what the plan knows goes on, and the new one joins it.
+/// Existing sequences keep issuing IDs while the plan is extended.
 #[test]
-fn a_table_that_is_new_joins_the_plan_while_both_sides_give_ids() {
+fn a_new_table_can_be_added_to_an_active_plan() {
     let env = shop(
         "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT);
          CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT);",
     );
-    let add = ["migrate", "discover", "--head-room", "9", "--add-to", "plan.toml"];
+    let add = ["migrate", "discover", "--headroom", "9", "--add-to", "plan.toml"];
     env.plan_and_seed("9");
     env.done(&FENCE);
     assert_eq!(env.done(&["alloc", "orders"]), "10\n");
     assert_eq!(env.done(&add), "", "nothing is new");
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     env.write("plan.toml", &format!("# Ours.\n{plan}"));
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
-    assert_eq!(env.done(&add), "late: starts at 10, main.late.id has come to 0\n");
-    assert!(std::fs::read_to_string(env.path("plan.toml")).unwrap().starts_with("# Ours.\n"));
+    assert_eq!(env.done(&add), "late: starts at 10, main.late.id has reached 0\n");
+    assert!(env.plan().starts_with("# Ours.\n"));
     env.refuses(1, "error: late: it was not seeded", &VERIFY);
     env.seed_and_fence();
     assert_eq!(env.done(&["alloc", "orders"]), "11\n");
     assert_eq!(env.done(&["alloc", "late"]), "10\n");
 }
 
-/// What the source had given, and the first id of the new side, without any head-room.
+/// Returns the high-water mark and the start value with no headroom.
 fn furthest_and_start(env: &TestEnv, source: &str) -> (i64, i64) {
-    let found =
-        objects(&env.done(&["migrate", "discover", "--json", "--head-room", "0"]), "source");
+    let found = objects(&env.done(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
     let number = |key: &str| found[source][key].as_i64().unwrap();
     (number("furthest"), number("start_value"))
 }
 
-/// vitess#15295: the largest id of an empty table is null, which is neither an error nor a reason to start at 0.
+/// vitess#15295: `max(id)` of an empty table is NULL, which must not cause an error or ID 0.
 #[test]
 fn an_empty_table_starts_at_one() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     assert_eq!(furthest_and_start(&env, "main.t.id"), (0, 1));
 }
 
-/// gh-ost#381: the last rows were deleted, and their ids must not come again.
+/// gh-ost#381: the IDs of deleted rows must not be reissued.
 #[test]
 fn deleted_rows_above_the_largest_id_still_count() {
     let env = shop(
@@ -163,9 +162,9 @@ fn deleted_rows_above_the_largest_id_still_count() {
     assert_eq!(furthest_and_start(&env, "main.t.id"), (3, 4));
 }
 
-/// tidb#2285: rows with ids of their own, which the counter has not seen.
+/// tidb#2285: explicit IDs can be ahead of the counter.
 #[test]
-fn ids_that_were_written_by_hand_count() {
+fn explicit_ids_raise_the_high_water_mark() {
     let env = shop(
         "CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO t VALUES (150);
          UPDATE sqlite_sequence SET seq = 7;",
@@ -174,10 +173,10 @@ fn ids_that_were_written_by_hand_count() {
 }
 
 #[test]
-fn the_head_room_grows_with_the_pace() {
+fn the_headroom_grows_with_the_id_rate() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     let mut discover = env.spawn(&["migrate", "discover", "--measure", "2s", "--json"]);
-    // Whenever its two readings are taken, ids come between them.
+    // Insert continuously, so that the two readings always differ.
     let mut id = 0;
     while discover.try_wait().unwrap().is_none() {
         id += 1000;
@@ -188,29 +187,28 @@ fn the_head_room_grows_with_the_pace() {
     let found = objects(&String::from_utf8(output.stdout).unwrap(), "source");
     let (furthest, start) = (&found["main.t.id"]["furthest"], &found["main.t.id"]["start_value"]);
     let room = start.as_i64().unwrap() - furthest.as_i64().unwrap();
-    // At least some thousand ids in two seconds, for thirty days.
+    // At least 1,000 IDs in two seconds, extrapolated to 30 days.
     assert!(room > 1_000_000_000, "{found:?}");
 }
 
-/// For databases that nothing here speaks to.
 #[test]
-fn a_list_of_columns_is_a_source() {
+fn a_csv_file_is_a_source() {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
     env.write(
         "columns.csv",
         "table,column,type,max_id,counter\norders,id,int,41,60\n\"a,b\",id,bigint,7,\nfull,id,int,2147483647,\n",
     );
-    assert_snapshot!(env.run(&["migrate", "discover", "--head-room", "10", "--json"]), @r#"
+    assert_snapshot!(env.run(&["migrate", "discover", "--headroom", "10", "--json"]), @r#"
     {"sequence":"orders","source":"orders.id","furthest":60,"start_value":71,"remarks":[]}
     {"sequence":"a,b","source":"a,b.id","furthest":7,"start_value":18,"remarks":[]}
     --- exit 1
-    {"error":"full.id: the source has come to 2147483647 of 2147483647, and no id is left behind a head-room of 10","causes":[],"hint":null,"exit":1}
+    {"error":"full.id: the source has reached 2147483647 of 2147483647, and no id is left behind a head-room of 10","causes":[],"hint":null,"exit":1}
     {"error":"missing in the plan: 1","causes":[],"hint":"mend what the errors say and discover again, or see to those by hand","exit":1}
     "#);
     env.write("columns.csv", "table,column,type,max_id,counter\norders,id,int,,\n");
-    assert_snapshot!(env.run(&["migrate", "discover", "--head-room", "10"]), @"
+    assert_snapshot!(env.run(&["migrate", "discover", "--headroom", "10"]), @"
     --- exit 1
-    error: [FOLDER]/columns.csv: line 2: it has neither max_id nor counter: write 0 for a table that never had a row
+    error: [FOLDER]/columns.csv: line 2: max_id and counter are both empty
 
     hint: one line names the columns table,column,type,max_id,counter, and those below it hold them: type is smallint, int or bigint, max_id the largest id in the column and counter the last one that the database has given; either may be empty, not both
     ");
@@ -218,22 +216,22 @@ fn a_list_of_columns_is_a_source() {
         "columns.csv",
         "table,column,type,max_id,counter\norders,id,int,9223372036854775808,\n",
     );
-    assert_snapshot!(env.run(&["migrate", "discover", "--head-room", "10"]), @"
+    assert_snapshot!(env.run(&["migrate", "discover", "--headroom", "10"]), @"
     --- exit 1
-    error: [FOLDER]/columns.csv: line 2: `9223372036854775808` is no bigint: write all its digits, and nothing else
+    error: [FOLDER]/columns.csv: line 2: `9223372036854775808` is not a bigint: write all its digits, and nothing else
 
     hint: one line names the columns table,column,type,max_id,counter, and those below it hold them: type is smallint, int or bigint, max_id the largest id in the column and counter the last one that the database has given; either may be empty, not both
     ");
 }
 
-/// One id before the end of all bigints would be a sequence that is used up by its first call.
+/// The headroom must leave at least one ID for the target.
 #[test]
-fn a_head_room_beyond_the_end_of_a_column_is_refused() {
+fn a_headroom_beyond_the_column_range_is_refused() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     let all = i64::MAX.to_string();
-    assert_snapshot!(env.run(&["migrate", "discover", "--head-room", &all, "--json"]), @r#"
+    assert_snapshot!(env.run(&["migrate", "discover", "--headroom", &all, "--json"]), @r#"
     --- exit 1
-    {"error":"main.t.id: the source has come to 0 of 9223372036854775807, and no id is left behind a head-room of 9223372036854775807","causes":[],"hint":null,"exit":1}
+    {"error":"main.t.id: the source has reached 0 of 9223372036854775807, and no id is left behind a head-room of 9223372036854775807","causes":[],"hint":null,"exit":1}
     {"error":"missing in the plan: 1","causes":[],"hint":"mend what the errors say and discover again, or see to those by hand","exit":1}
     "#);
 }

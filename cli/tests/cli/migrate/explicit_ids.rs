@@ -1,4 +1,4 @@
-//! Tables that count by themselves take rows that want an id until the cut-over, and rows that bring one of the new side from then on.
+//! MySQL and SQLite tables generate IDs until cutover, and accept explicit target IDs after it.
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
@@ -6,22 +6,23 @@ use super::server::{Database, Session};
 use super::{CUTOVER, FENCE, SEED, VERIFY, shop};
 use crate::env::{TestEnv, assert_distinct};
 
-/// What a row without an id is told once the table is closed.
-const REFUSED: &str = "lseq migrate: no ids are given here any more";
-/// What a row beyond the line is told before that.
+/// The error for a row without an ID after cutover.
+const REFUSED: &str = "lseq migrate: this table no longer generates IDs";
+/// The error for a row beyond the boundary before cutover.
 const TOO_EARLY: &str = "comes in here: see `lseq migrate cutover`";
 
-fn refused(result: Result<(), String>, told: &str, sql: &str) {
+fn refused(result: Result<(), String>, message: &str, sql: &str) {
     let error = result.expect_err(sql);
-    assert!(error.contains(told), "{sql}: {error}");
+    assert!(error.contains(message), "{sql}: {error}");
 }
 
-/// With a counter of its own and without: SQLite then goes on from the largest row.
+/// Without `AUTOINCREMENT`, SQLite continues from the largest stored ID.
 #[test]
-fn sqlite_takes_rows_that_want_an_id_and_then_rows_that_bring_one() {
+fn sqlite_switches_to_explicit_ids_at_cutover() {
     for counter in ["AUTOINCREMENT", ""] {
         let env = shop(&format!(
-            "CREATE TABLE orders (id INTEGER PRIMARY KEY {counter}, x UNIQUE); INSERT INTO orders VALUES (10, 0)"
+            "CREATE TABLE orders (id INTEGER PRIMARY KEY {counter}, x UNIQUE); INSERT INTO orders \
+             VALUES (10, 0)"
         ));
         env.plan_and_fence("5");
         let run = |sql: &str| {
@@ -29,7 +30,7 @@ fn sqlite_takes_rows_that_want_an_id_and_then_rows_that_bring_one() {
             source.execute_batch(sql).map_err(|error| error.to_string())
         };
         assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "16\n17\n");
-        refused(run("INSERT INTO orders VALUES (16, 2)"), TOO_EARLY, "brought before the cut-over");
+        refused(run("INSERT INTO orders VALUES (16, 2)"), TOO_EARLY, "explicit ID before cutover");
         run("INSERT INTO orders (x) VALUES (1)").unwrap();
         env.done(&CUTOVER);
         run("INSERT INTO orders VALUES (16, 2)").unwrap();
@@ -44,12 +45,16 @@ fn sqlite_takes_rows_that_want_an_id_and_then_rows_that_bring_one() {
         ] {
             refused(run(sql), REFUSED, sql);
         }
-        run("REPLACE INTO orders VALUES (10, 5); INSERT INTO orders VALUES (16, 6) ON CONFLICT DO UPDATE SET x = 6").unwrap();
+        run(
+            "REPLACE INTO orders VALUES (10, 5); INSERT INTO orders VALUES (16, 6) ON CONFLICT DO \
+            UPDATE SET x = 6",
+        )
+        .unwrap();
         env.done(&VERIFY);
         env.done(&SEED);
         run("INSERT INTO orders VALUES (18, 18)").unwrap();
-        // Nobody has reserved it.
-        env.refuses(1, "orders: the source has come to 18", &VERIFY);
+        // The target has not reserved ID 18.
+        env.refuses(1, "orders: the source has reached 18", &VERIFY);
         run("DELETE FROM orders WHERE id = 18").unwrap();
         run("INSERT INTO orders VALUES (17, 7); DELETE FROM orders WHERE id <> 10").unwrap();
         refused(run("INSERT INTO orders (x) VALUES (8)"), REFUSED, "its last rows are gone");
@@ -58,42 +63,50 @@ fn sqlite_takes_rows_that_want_an_id_and_then_rows_that_bring_one() {
     }
 }
 
-/// Its triggers go along, with their old names.
+/// The fence triggers follow the table but keep their old names.
 #[test]
-fn a_sqlite_table_with_another_name_keeps_its_fence() {
+fn a_renamed_sqlite_table_keeps_its_fence() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     env.plan_and_fence("5");
     super::change(&env, "ALTER TABLE orders RENAME TO sales");
-    let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+    let plan = env.plan();
     env.write("plan.toml", &plan.replace("\"orders\", \"id\"", "\"sales\", \"id\""));
     env.done(&VERIFY);
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    let given =
+    let issued =
         (0..9).take_while(|_| source.execute("INSERT INTO sales DEFAULT VALUES", ()).is_ok());
-    assert_eq!(given.count(), 5);
+    assert_eq!(issued.count(), 5);
 }
 
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_mariadb_and_mysql_take_rows_that_want_an_id_and_then_rows_that_bring_one() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_mariadb_and_mysql_switch_to_explicit_ids_at_cutover() {
     for database in Database::mariadb_and_mysql() {
         let env = &database.env;
-        database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int UNIQUE); INSERT INTO orders VALUES (10, 0)");
+        database.run(
+            "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int UNIQUE); INSERT INTO \
+             orders VALUES (10, 0)",
+        );
         env.plan_and_fence("5");
         assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "16\n17\n");
         let mut session = database.session();
         refused(
             session.run("INSERT INTO orders VALUES (16, 2)"),
             TOO_EARLY,
-            "brought before the cut-over",
+            "explicit ID before cutover",
         );
-        // That has left the table's counter where it was.
+        // The rejected row did not advance the counter.
         session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
         env.done(&CUTOVER);
         session.run("INSERT INTO orders VALUES (16, 2), (12, 12)").unwrap();
-        // Beside the database's folder, which has to be empty in the end.
+        // Write outside the database directory, which DROP DATABASE requires to be empty.
         let file = format!("../{}.txt", database.name());
-        session.run(&format!("CREATE TABLE more (id int, x int); INSERT INTO more VALUES (18, 18), (0, 19); SELECT * FROM more INTO OUTFILE '{file}'")).unwrap();
+        session
+            .run(&format!(
+                "CREATE TABLE more (id int, x int); INSERT INTO more VALUES (18, 18), (0, 19); \
+                 SELECT * FROM more INTO OUTFILE '{file}'"
+            ))
+            .unwrap();
         let load = format!("LOAD DATA INFILE '{file}' INTO TABLE orders");
         for sql in [
             "INSERT INTO orders (x) VALUES (3)",
@@ -112,36 +125,42 @@ fn sources_mariadb_and_mysql_take_rows_that_want_an_id_and_then_rows_that_bring_
         ] {
             refused(session.run(sql), REFUSED, sql);
         }
-        session.run("REPLACE INTO orders VALUES (10, 5); INSERT INTO orders VALUES (16, 2) ON DUPLICATE KEY UPDATE x = 6").unwrap();
+        session
+            .run(
+                "REPLACE INTO orders VALUES (10, 5); INSERT INTO orders VALUES (16, 2) ON \
+                 DUPLICATE KEY UPDATE x = 6",
+            )
+            .unwrap();
         assert_eq!(
             session.ids("SELECT CAST(id AS SIGNED) FROM orders ORDER BY id"),
             [10, 11, 12, 16]
         );
         env.done(&VERIFY);
         session.run("INSERT INTO orders VALUES (18, 18)").unwrap();
-        // Nobody has reserved it.
-        env.refuses(1, "orders: the source has come to 18", &VERIFY);
+        // The target has not reserved ID 18.
+        env.refuses(1, "orders: the source has reached 18", &VERIFY);
         session.run("DELETE FROM orders WHERE id = 18").unwrap();
         env.done(&VERIFY);
         env.done(&FENCE);
     }
 }
 
-/// The table's own rows would get the ids that others are bringing: an upsert changes the other row then, and `IGNORE` loses its own.
+/// If a generated ID collided with an explicit one, an upsert would overwrite the other row and
+/// `INSERT IGNORE` would lose its own.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_no_row_is_lost_or_changed_while_others_bring_their_ids() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_concurrent_upserts_cannot_overwrite_rows_with_target_ids() {
     for database in Database::mariadb_and_mysql() {
         let env = &database.env;
         database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int)");
         env.plan_and_fence("5");
         let new = crate::env::ids(env.done(&["alloc", "orders", "--count", "500"]).as_bytes());
-        let is_over = AtomicBool::new(false);
+        let stop = AtomicBool::new(false);
         let refusals = std::thread::scope(|scope| {
-            let (own, is_over) = (database.session(), &is_over);
+            let (own, stop) = (database.session(), &stop);
             let writer = scope.spawn(move || {
                 let (mut own, mut refusals) = (own, 0);
-                while !is_over.load(Ordering::Relaxed) {
+                while !stop.load(Ordering::Relaxed) {
                     for sql in [
                         "INSERT INTO orders (x) VALUES (-1) ON DUPLICATE KEY UPDATE x = -1",
                         "INSERT IGNORE INTO orders (x) VALUES (-2)",
@@ -156,7 +175,7 @@ fn sources_no_row_is_lost_or_changed_while_others_bring_their_ids() {
             for id in &new {
                 session.run(&format!("INSERT INTO orders VALUES ({id}, {id})")).unwrap();
             }
-            is_over.store(true, Ordering::Relaxed);
+            stop.store(true, Ordering::Relaxed);
             writer.join().unwrap()
         });
         assert!(refusals > 100, "{refusals}");
@@ -165,29 +184,35 @@ fn sources_no_row_is_lost_or_changed_while_others_bring_their_ids() {
     }
 }
 
-/// What the application's own triggers do on the way is no id that the row has brought.
+/// An ID set by a trigger must not be mistaken for an explicit ID from the application.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_a_trigger_in_mariadb_or_mysql_can_not_make_an_id_of_the_new_side() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_a_mysql_trigger_cannot_generate_a_target_id() {
     for database in Database::mariadb_and_mysql() {
         let env = &database.env;
         database.run(
             "CREATE TABLE counters (next bigint); INSERT INTO counters VALUES (11);
-             CREATE TABLE orders (id bigint AUTO_INCREMENT PRIMARY KEY, x int); INSERT INTO orders VALUES (10, 0);
+             CREATE TABLE orders (id bigint AUTO_INCREMENT PRIMARY KEY, x int); INSERT INTO \
+             orders VALUES (10, 0);
              CREATE TABLE copies (id bigint AUTO_INCREMENT PRIMARY KEY);
-             CREATE TRIGGER copied AFTER INSERT ON orders FOR EACH ROW INSERT INTO copies VALUES (NEW.id);
+             CREATE TRIGGER copied AFTER INSERT ON orders FOR EACH ROW INSERT INTO copies VALUES \
+             (NEW.id);
              CREATE TRIGGER counted BEFORE INSERT ON orders FOR EACH ROW BEGIN
-                 IF NEW.x = 1 THEN SET NEW.id = (SELECT next FROM counters); UPDATE counters SET next = next + 1; END IF; END",
+             IF NEW.x = 1 THEN SET NEW.id = (SELECT next FROM counters); UPDATE counters SET next \
+             = next + 1; END IF; END",
         );
-        env.run(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
-        let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+        env.run(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
+        let plan = env.plan();
         assert!(plan.contains("\"orders\", \"id\"]], fence = \"table\" }"), "{plan}");
         let accepted = "\"copies\", \"id\"]], accepted = \"they follow orders\" }";
         env.write("plan.toml", &plan.replacen("\"copies\", \"id\"]] }", accepted, 1));
         env.seed_and_fence();
         env.done(&["alloc", "copies", "--count", "30"]);
-        // One that comes later sees a row later.
-        database.run("CREATE TRIGGER doubled BEFORE INSERT ON orders FOR EACH ROW IF NEW.x = 2 THEN SET NEW.id = 30; END IF");
+        // A trigger created after the fence also fires after it.
+        database.run(
+            "CREATE TRIGGER doubled BEFORE INSERT ON orders FOR EACH ROW IF NEW.x = 2 THEN SET \
+             NEW.id = 30; END IF",
+        );
         let mut session = database.session();
         for _ in 11..=15 {
             session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
@@ -207,7 +232,8 @@ fn sources_a_trigger_in_mariadb_or_mysql_can_not_make_an_id_of_the_new_side() {
             TOO_EARLY,
             "from the table's own counter",
         );
-        let first = "CREATE TRIGGER early BEFORE INSERT ON orders FOR EACH ROW PRECEDES counted SET NEW.id = 40";
+        let first = "CREATE TRIGGER early BEFORE INSERT ON orders FOR EACH ROW PRECEDES counted \
+            SET NEW.id = 40";
         database.run(first);
         refused(
             session.run("INSERT INTO orders (x) VALUES (0)"),
@@ -226,12 +252,13 @@ fn sources_a_trigger_in_mariadb_or_mysql_can_not_make_an_id_of_the_new_side() {
     }
 }
 
-/// By the application itself, or by a trigger that changes the id of a row that is in.
+/// Covers updates by the application and by a trigger.
 #[test]
-fn sqlite_moves_no_row_beyond_the_line() {
+fn sqlite_rejects_updates_beyond_the_boundary() {
     let env = shop(
         "CREATE TABLE orders (id INTEGER PRIMARY KEY, x); INSERT INTO orders VALUES (10, 0);
-         CREATE TRIGGER scattered AFTER INSERT ON orders WHEN NEW.x = 7 BEGIN UPDATE orders SET id = id * 7 WHERE id = NEW.id; END",
+         CREATE TRIGGER scattered AFTER INSERT ON orders WHEN NEW.x = 7 BEGIN UPDATE orders SET \
+         id = id * 7 WHERE id = NEW.id; END",
     );
     env.plan_and_fence("5");
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
@@ -241,39 +268,45 @@ fn sqlite_moves_no_row_beyond_the_line() {
         )
         .unwrap();
     for sql in ["INSERT INTO orders (x) VALUES (7)", "UPDATE orders SET id = 16 WHERE id = 12"] {
-        let told = source.execute_batch(sql).unwrap_err().to_string();
-        assert!(told.contains("lseq migrate: no row gets an id beyond 15 here"), "{sql}: {told}");
+        let message = source.execute_batch(sql).unwrap_err().to_string();
+        assert!(
+            message.contains("lseq migrate: cannot update an ID to a value beyond 15"),
+            "{sql}: {message}"
+        );
     }
     env.done(&VERIFY);
-    // As an earlier release has fenced it.
+    // The first release installed no trigger against updates.
     source.execute_batch("DROP TRIGGER lseq_moves_15_orders").unwrap();
-    env.refuses(1, "fence it", &VERIFY);
+    env.refuses(1, "the source is not fenced", &VERIFY);
 }
 
-/// An instance of the first release asks the table, and the new side once that fails.
-fn first_release(session: &mut Session, env: &TestEnv) -> i64 {
+/// Inserts with a generated ID, descending back to a target ID after cutover.
+fn insert_with_fallback(session: &mut Session, env: &TestEnv) -> i64 {
     match session.run("INSERT INTO orders (x) VALUES (1)") {
         Ok(()) => session.ids("SELECT CAST(LAST_INSERT_ID() AS SIGNED)")[0],
-        Err(told) => {
-            assert!(told.contains(REFUSED), "{told}");
-            second_release(session, env)
+        Err(message) => {
+            assert!(message.contains(REFUSED), "{message}");
+            insert_with_target_id(session, env)
         }
     }
 }
 
-/// An instance of the second release asks the new side alone.
-fn second_release(session: &mut Session, env: &TestEnv) -> i64 {
+/// Inserts with a target ID.
+fn insert_with_target_id(session: &mut Session, env: &TestEnv) -> i64 {
     let id = env.done(&["alloc", "orders"]).trim().parse().unwrap();
     session.run(&format!("INSERT INTO orders VALUES ({id}, 2)")).unwrap();
     id
 }
 
-/// In two releases with the cut-over between them, no request fails.
+/// No request fails if the application is deployed in two stages, before and after cutover.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
+#[ignore = "sources: needs MariaDB and MySQL"]
 fn sources_a_rolling_deployment_loses_no_row() {
     for database in Database::mariadb_and_mysql() {
-        database.run("CREATE TABLE orders (id bigint AUTO_INCREMENT PRIMARY KEY, x int); INSERT INTO orders VALUES (10, 0)");
+        database.run(
+            "CREATE TABLE orders (id bigint AUTO_INCREMENT PRIMARY KEY, x int); INSERT INTO \
+             orders VALUES (10, 0)",
+        );
         let env = &database.env;
         env.plan_and_seed("100000");
         env.done(&FENCE);
@@ -286,21 +319,24 @@ fn sources_a_rolling_deployment_loses_no_row() {
                     let (mut ids, mut after) = (Vec::new(), 0);
                     while after < 5 {
                         after += i32::from(is_deployed.load(Ordering::Relaxed));
-                        ids.push(first_release(&mut session, env));
+                        ids.push(insert_with_fallback(&mut session, env));
                     }
                     ids
                 })
             });
             let cutover = ["migrate", "cutover", "plan.toml", "--measure", "200ms", "--execute"];
-            env.refuses(1, "more ids within", &cutover);
+            env.refuses(1, "more IDs within", &cutover);
             env.done(&[&cutover[..], &["--in-use", "--only", "orders"]].concat());
             let mut session = database.session();
-            let new = (0..5).map(|_| second_release(&mut session, env)).collect();
+            let new = (0..5).map(|_| insert_with_target_id(&mut session, env)).collect();
             is_deployed.store(true, Ordering::Relaxed);
             old.into_iter().map(|old| old.join().unwrap()).chain([new]).collect()
         });
-        let (all, line) = (ids.concat(), 100_010);
-        assert!(ids[0].first().unwrap() <= &line && ids[0].last().unwrap() > &line, "{ids:?}");
+        let (all, boundary) = (ids.concat(), 100_010);
+        assert!(
+            ids[0].first().unwrap() <= &boundary && ids[0].last().unwrap() > &boundary,
+            "{ids:?}"
+        );
         let count = database.session().ids("SELECT COUNT(*) FROM orders")[0];
         assert_eq!(usize::try_from(count).unwrap(), all.len() + 1);
         assert_distinct(all);
@@ -308,23 +344,27 @@ fn sources_a_rolling_deployment_loses_no_row() {
     }
 }
 
-/// The first release refused every new row beyond the line, and none that was moved there.
+/// Fences of the first release rejected inserts beyond the boundary, but not updates.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_a_fence_of_the_first_release_is_set_anew() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_a_fence_of_the_first_release_is_upgraded() {
     for database in Database::mariadb_and_mysql() {
         let env = &database.env;
-        database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int); INSERT INTO orders VALUES (10, 0)");
+        database.run(
+            "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int); INSERT INTO orders \
+             VALUES (10, 0)",
+        );
         env.plan_and_seed("5");
         env.refuses(1, "", &VERIFY);
         database.run(
-            "CREATE TRIGGER lseq_fence_15_orders AFTER INSERT ON orders FOR EACH ROW IF NEW.`id` > 15 THEN SIGNAL SQLSTATE '45000' \
-             SET MESSAGE_TEXT = 'lseq migrate: ids beyond 15 are not given here any more'; END IF",
+            "CREATE TRIGGER lseq_fence_15_orders AFTER INSERT ON orders FOR EACH ROW IF NEW.`id` \
+             > 15 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'lseq migrate: ids beyond 15 \
+             are not given here any more'; END IF",
         );
-        env.refuses(1, "fence it", &VERIFY);
+        env.refuses(1, "the source is not fenced", &VERIFY);
         env.done(&FENCE);
         env.done(&VERIFY);
-        assert!(env.done(&FENCE).contains("fenced already"));
+        assert!(env.done(&FENCE).contains("already fenced"));
         env.done(&CUTOVER);
         assert_eq!(env.done(&["alloc", "orders"]), "16\n");
         database.run("INSERT INTO orders VALUES (16, 1)");

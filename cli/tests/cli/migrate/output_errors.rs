@@ -1,9 +1,9 @@
-//! A reader that goes away, as `head` does, and a full disk: what was asked for is done to its end all the same.
+//! Migration steps run to completion even if standard output is a closed pipe or a full disk.
 
 use std::process::Stdio;
 
 use super::{FENCE, shop};
-use crate::env::{TestEnv, closed_pipe, full_disk};
+use crate::env::{TestEnv, closed_pipe};
 
 const EXECUTE: [&[&str]; 3] = [
     &["fence", "plan.toml", "--measure", "1ms", "--execute"],
@@ -11,10 +11,11 @@ const EXECUTE: [&[&str]; 3] = [
     &["rollback", "plan.toml", "--execute"],
 ];
 
-/// Three tables, seeded.
+/// Returns a seeded source with three tables.
 fn seeded() -> TestEnv {
     let env = shop(
-        "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT); CREATE TABLE b (id INTEGER PRIMARY KEY AUTOINCREMENT);
+        "CREATE TABLE a (id INTEGER PRIMARY KEY AUTOINCREMENT); CREATE TABLE b (id INTEGER \
+         PRIMARY KEY AUTOINCREMENT);
          CREATE TABLE c (id INTEGER PRIMARY KEY AUTOINCREMENT);",
     );
     env.plan_and_seed("9");
@@ -25,14 +26,14 @@ fn run(env: &TestEnv, step: &[&str], stdout: impl Into<Stdio>) -> String {
     env.run_into(stdout, &[&["migrate", "-q"], step].concat())
 }
 
-/// Whether nothing is left to do for a step.
+/// Returns whether rerunning a step finds nothing to do.
 fn is_done(env: &TestEnv, step: &[&str]) -> bool {
     let lines = env.done(&[&["migrate"], step].concat());
     lines.lines().count() == 3 && lines.lines().all(|line| line.starts_with("-- "))
 }
 
 #[test]
-fn a_step_whose_reader_has_gone_is_done_to_its_end() {
+fn a_step_completes_on_a_closed_pipe() {
     let env = seeded();
     for step in EXECUTE {
         assert_eq!(run(&env, step, closed_pipe()), "", "{step:?}");
@@ -41,27 +42,28 @@ fn a_step_whose_reader_has_gone_is_done_to_its_end() {
 }
 
 #[test]
-fn a_step_on_a_full_disk_is_done_to_its_end_and_says_so() {
+#[cfg(target_os = "linux")]
+fn a_step_completes_on_a_full_disk_and_reports_the_write_error() {
     let env = seeded();
     for step in EXECUTE {
-        let Ok(full) = full_disk() else { return };
-        let shown = run(&env, step, full);
+        let full = std::fs::File::options().write(true).open("/dev/full").unwrap();
+        let output = run(&env, step, full);
         let expected = "--- exit 3\nerror: the operation succeeded, but ";
-        assert!(shown.starts_with(expected), "{step:?}: {shown}");
+        assert!(output.starts_with(expected), "{step:?}: {output}");
         assert!(is_done(&env, step), "{step:?}");
     }
 }
 
-/// A cron job that pipes it into a filter must not take a violation for a success.
+/// A cron job that pipes the output into a filter must not mistake a violation for success.
 #[test]
-fn what_is_wrong_is_told_though_nobody_reads_what_is_right() {
+fn problems_are_reported_despite_a_closed_pipe() {
     let env = seeded();
     env.done(&FENCE);
     env.done(&["drop", "c", "--yes"]);
-    let shown = run(&env, &["verify", "plan.toml"], closed_pipe());
-    assert!(shown.starts_with("--- exit 1\nerror: c: it was dropped: "), "{shown}");
+    let output = run(&env, &["verify", "plan.toml"], closed_pipe());
+    assert!(output.starts_with("--- exit 1\nerror: c: it was dropped: "), "{output}");
     let watch = ["watch", "plan.toml", "--measure", "1ms"];
     super::change(&env, "INSERT INTO c VALUES (9)");
-    let shown = run(&env, &watch, closed_pipe());
-    assert!(shown.starts_with("--- exit 1\nerror: c: 0 ids are left"), "{shown}");
+    let output = run(&env, &watch, closed_pipe());
+    assert!(output.starts_with("--- exit 1\nerror: c: 0 IDs left"), "{output}");
 }

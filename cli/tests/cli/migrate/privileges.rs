@@ -1,37 +1,37 @@
-//! What the user of a MariaDB or a MySQL may not see or do, and servers that follow another.
+//! Missing privileges and replica detection in MariaDB and MySQL.
 
 use std::process::Output;
 
 use super::server::Database;
 use super::{FENCE, ROLLBACK, SEED, VERIFY};
 
-/// A user with these rights, who is gone when the test ends.
+/// A database user that is dropped when the test ends.
 struct User<'d> {
     database: &'d Database,
     name: String,
 }
 
 impl<'d> User<'d> {
-    /// `rights`: as in `SELECT ON {}.orders`, with the database's name.
-    fn new(database: &'d Database, rights: &[&str]) -> Self {
+    /// Grants privileges such as `SELECT ON {}.orders`, where `{}` is the database name.
+    fn new(database: &'d Database, privileges: &[&str]) -> Self {
         let name = format!("u{}", &database.name()[5..]);
         database.run(&format!("CREATE USER {name}@'127.0.0.1' IDENTIFIED BY 'secret'"));
-        for right in rights {
-            let right = right.replace("{}", database.name());
-            database.run(&format!("GRANT {right} TO {name}@'127.0.0.1'"));
+        for privilege in privileges {
+            let privilege = privilege.replace("{}", database.name());
+            database.run(&format!("GRANT {privilege} TO {name}@'127.0.0.1'"));
         }
         Self { database, name }
     }
 
     fn output(&self, arguments: &[&str]) -> Output {
         let url = self.database.url();
-        let (_, place) = url.split_once('@').unwrap();
+        let (_, address) = url.split_once('@').unwrap();
         let mut command = self.database.env.command(arguments);
-        command.env("LSEQ_SOURCE", format!("mysql://{}@{place}", self.name));
+        command.env("LSEQ_SOURCE", format!("mysql://{}@{address}", self.name));
         command.env("MYSQL_PWD", "secret").output().unwrap()
     }
 
-    /// The exit code, and what is on standard error.
+    /// Returns the exit code and standard error.
     fn run(&self, arguments: &[&str]) -> (i32, String) {
         let output = self.output(arguments);
         (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
@@ -47,143 +47,154 @@ impl Drop for User<'_> {
 }
 
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_tables_that_rights_hide_are_told_of() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_hidden_tables_are_reported() {
     for database in Database::mariadb_and_mysql() {
-        database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY); CREATE TABLE users (id int AUTO_INCREMENT PRIMARY KEY)");
+        database.run(
+            "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY); CREATE TABLE users (id int \
+             AUTO_INCREMENT PRIMARY KEY)",
+        );
         let user = User::new(&database, &["SELECT, TRIGGER ON {}.orders"]);
-        let discover = ["migrate", "discover", "--head-room", "5", "-o", "plan.toml"];
-        let (_, told) = user.run(&discover);
-        assert!(told.contains("the user may not read the whole database"), "{told}");
+        let discover = ["migrate", "discover", "--headroom", "5", "-o", "plan.toml"];
+        let (_, message) = user.run(&discover);
+        assert!(message.contains("the user cannot read all tables"), "{message}");
         database.env.done(&SEED);
         database.env.done(&FENCE);
-        let (code, told) = user.run(&VERIFY);
-        assert!(code == 1 && told.contains("the user may not read the whole database"), "{told}");
-        // A person who names the tables wants no others.
+        let (code, message) = user.run(&VERIFY);
+        assert!(code == 1 && message.contains("the user cannot read all tables"), "{message}");
+        // Naming the tables excludes hidden ones, but hidden code still needs one decision.
+        let seeded = database.env.plan();
         std::fs::remove_file(database.env.path("plan.toml")).unwrap();
-        let (code, told) = user.run(&[&discover[..], &["--table", "orders"]].concat());
-        assert!(code == 0 && !told.contains("the user may not"), "{told}");
+        let (code, message) = user.run(&[&discover[..], &["--table", "orders"]].concat());
+        assert!(code == 1 && message.contains("hidden code: cannot be ruled out"), "{message}");
+        database.env.write("plan.toml", &seeded.replace("tables = []", "tables = [\"orders\"]"));
+        super::analysis::accept(&database.env, &message, "reviewed by the administrator");
+        let (code, message) = user.run(&VERIFY);
+        assert_eq!(code, 0, "{message}");
         database.run(&format!(
             "GRANT SELECT, TRIGGER, EXECUTE, EVENT ON {}.* TO {}@'127.0.0.1'",
             database.name(),
             user.name
         ));
-        let (code, told) = user.run(&["migrate", "discover", "--head-room", "5"]);
-        assert!(code == 0 && !told.contains("the user may not"), "{told}");
+        let (code, message) = user.run(&["migrate", "discover", "--headroom", "5"]);
+        assert!(code == 0 && !message.contains("the user cannot"), "{message}");
     }
 }
 
-/// One of them may number rows. The server shows no event and no procedure, or a procedure without its text.
+/// Without privileges, the server omits events and routines or lists them without their bodies.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_procedures_and_events_that_rights_hide_are_told_of() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_hidden_procedures_and_events_are_reported() {
     for database in Database::mariadb_and_mysql() {
         database.run(
-            "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY); CREATE TABLE bills (id int AUTO_INCREMENT PRIMARY KEY);
+            "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY); CREATE TABLE bills (id int \
+             AUTO_INCREMENT PRIMARY KEY);
              CREATE PROCEDURE bill() INSERT INTO bills SELECT MAX(id) + 1 FROM bills;
-             CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DISABLE DO INSERT INTO orders SELECT MAX(id) + 1 FROM orders WHERE 'it''s' <> ''",
+             CREATE EVENT nightly ON SCHEDULE EVERY 1 DAY DISABLE DO INSERT INTO orders SELECT \
+             MAX(id) + 1 FROM orders WHERE 'it''s' <> ''",
         );
         database.env.plan_and_seed("5");
         let user = User::new(&database, &["SELECT, TRIGGER ON {}.*"]);
-        let grant = |right: &str| {
-            database.run(&format!("GRANT {right} TO {}@'127.0.0.1'", user.name));
+        let grant = |privilege: &str| {
+            database.run(&format!("GRANT {privilege} TO {}@'127.0.0.1'", user.name));
         };
         for what in ["events", "procedures and functions"] {
-            let hidden = format!("the user may not see what the {what} of ");
-            let (code, told) = user.run(&VERIFY);
-            assert!(code == 1 && told.contains(&hidden), "{told}");
-            let (_, told) = user.run(&["migrate", "discover", "--head-room", "5"]);
-            let (_, told) = told.split_once(&hidden).unwrap();
-            let (_, right) = told.split_once(": GRANT ").unwrap();
-            grant(right.split_once(" to it").unwrap().0);
+            let hidden = format!("the user cannot read all {what} of ");
+            let (code, message) = user.run(&VERIFY);
+            assert!(code == 1 && message.contains(&hidden), "{message}");
+            let (_, message) = user.run(&["migrate", "discover", "--headroom", "5"]);
+            let (_, message) = message.split_once(&hidden).unwrap();
+            let (_, privilege) = message.split_once(": GRANT ").unwrap();
+            grant(privilege.split_once(" to the user").unwrap().0);
             grant(&format!("EXECUTE ON {}.*", database.name()));
         }
-        let output = user.output(&["migrate", "discover", "--head-room", "5"]);
-        let told = String::from_utf8(output.stderr).unwrap();
-        assert!(!told.contains("the user may not"), "{told}");
+        let output = user.output(&["migrate", "discover", "--headroom", "5"]);
+        let message = String::from_utf8(output.stderr).unwrap();
+        assert!(!message.contains("the user cannot"), "{message}");
         let plan = String::from_utf8(output.stdout).unwrap();
-        for maker in ["bill", "nightly"] {
-            assert!(plan.contains(&format!("the trigger {maker} may set its ids")), "{plan}");
+        for routine in ["bill", "nightly"] {
+            assert!(plan.contains(&format!("{routine} may set its IDs")), "{plan}");
         }
     }
 }
 
-/// A second plan would take a fence that is not shown for none, and start among ids of the first.
+/// A second plan would miss the hidden fence and start among the first plan's IDs.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_a_user_who_can_not_see_triggers_is_refused() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_a_user_who_cannot_see_triggers_is_refused() {
     for database in Database::mariadb_and_mysql() {
         database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY)");
         database.env.plan_and_fence("5");
         let user = User::new(&database, &["SELECT, INSERT ON {}.*"]);
-        let discover = ["migrate", "discover", "--head-room", "5", "-o", "second.toml"];
+        let discover = ["migrate", "discover", "--headroom", "5", "-o", "second.toml"];
         for step in [&discover[..], &VERIFY, &SEED, &ROLLBACK] {
-            let (code, told) = user.run(step);
+            let (code, message) = user.run(step);
             assert!(
-                code == 1 && told.contains("the user may not see the triggers of orders"),
-                "{told}"
+                code == 1 && message.contains("the user cannot see the triggers of orders"),
+                "{message}"
             );
         }
         assert_eq!(database.env.done(&["alloc", "orders"]), "6\n", "nothing was dropped");
     }
 }
 
-/// MySQL and MariaDB say "You do not have the SUPER privilege", and few have it.
+/// The server's own error asks for the SUPER privilege, which few users have.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_the_setting_that_lets_others_set_triggers_is_named() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_the_binary_log_error_names_the_required_setting() {
     for database in Database::mariadb_and_mysql() {
         database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY)");
         let user = User::new(&database, &["ALL ON {}.*"]);
         for step in [
-            &["discover", "--head-room", "5", "-o", "plan.toml"][..],
+            &["discover", "--headroom", "5", "-o", "plan.toml"][..],
             &["seed", "plan.toml", "--execute"],
         ] {
-            let (code, told) = user.run(&[&["migrate"], step].concat());
-            assert_eq!(code, 0, "{told}");
+            let (code, message) = user.run(&[&["migrate"], step].concat());
+            assert_eq!(code, 0, "{message}");
         }
-        let (code, told) = user.run(&FENCE);
+        let (code, message) = user.run(&FENCE);
         assert_eq!(code, 1);
-        assert!(told.contains("SET GLOBAL log_bin_trust_function_creators = 1"), "{told}");
+        assert!(message.contains("SET GLOBAL log_bin_trust_function_creators = 1"), "{message}");
         database.run("INSERT INTO orders VALUES (NULL)");
     }
 }
 
-/// A server that is read only, and one that follows another in a channel of its own.
+/// Checks a read-only server and one with a named replication channel.
 fn refuses_a_replica(database: &Database, follow: &str, end: &str) {
     database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY)");
     let user = User::new(database, &["SELECT, TRIGGER ON {}.*"]);
-    let discover = ["migrate", "discover", "--head-room", "5"];
+    let discover = ["migrate", "discover", "--headroom", "5"];
     let refused = |is_shown: bool| {
-        let told = database.env.run(&discover);
+        let message = database.env.run(&discover);
         assert!(
-            told.contains("--- exit 1\n") && told.contains("the source is a replica"),
-            "{told}"
+            message.contains("--- exit 1\n") && message.contains("the source is a replica"),
+            "{message}"
         );
-        let (_, told) = user.run(&discover);
-        assert_eq!(told.contains("the source is a replica"), is_shown, "{told}");
+        let (_, message) = user.run(&discover);
+        assert_eq!(message.contains("the source is a replica"), is_shown, "{message}");
     };
     database.run("SET GLOBAL read_only = 1");
     refused(true);
     database.run("SET GLOBAL read_only = 0");
     database.run(follow);
-    // Without the right to see it, only one that runs is known.
+    // An unprivileged user can detect replication only while it is running.
     refused(false);
     database.run(end);
     database.env.done(&discover);
 }
 
 #[test]
-#[ignore = "sources: needs a MariaDB"]
+#[ignore = "sources: needs MariaDB"]
 fn sources_a_replica_is_refused_in_mariadb() {
     let follow = "CHANGE MASTER 'other' TO MASTER_HOST = '127.0.0.1', MASTER_PORT = 1";
     refuses_a_replica(&Database::mariadb_alone(), follow, "RESET SLAVE 'other' ALL");
 }
 
 #[test]
-#[ignore = "sources: needs a MySQL"]
+#[ignore = "sources: needs MySQL"]
 fn sources_a_replica_is_refused_in_mysql() {
-    let follow = "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = 1 FOR CHANNEL 'other'";
+    let follow = "CHANGE REPLICATION SOURCE TO SOURCE_HOST = '127.0.0.1', SOURCE_PORT = 1 FOR \
+        CHANNEL 'other'";
     let end = "RESET REPLICA ALL FOR CHANNEL 'other'";
     refuses_a_replica(&Database::mysql_alone(), follow, end);
 }

@@ -1,13 +1,13 @@
-//! Rows whose ids come by way of triggers, and from other tables.
+//! Fencing, cutover and rollback of tables that triggers write to.
 
 use super::server::Database;
 use super::{CUTOVER, ROLLBACK, VERIFY, change, shop};
 use crate::env::TestEnv;
 
-/// The plan of a source that is fenced.
+/// Plans, seeds and fences the source, and returns the plan.
 fn fenced(env: &TestEnv) -> String {
     env.plan_and_fence("5");
-    std::fs::read_to_string(env.path("plan.toml")).unwrap()
+    env.plan()
 }
 
 fn run(env: &TestEnv, sql: &str) -> Result<(), String> {
@@ -15,53 +15,55 @@ fn run(env: &TestEnv, sql: &str) -> Result<(), String> {
     source.execute_batch(sql).map_err(|error| error.to_string())
 }
 
-/// A payment brings about an invoice, whose id is the largest one and 1.
+/// A payment creates an invoice with the ID `max(id) + 1`.
 #[test]
-fn an_id_that_a_trigger_makes_does_not_pass_the_line() {
+fn a_trigger_cannot_generate_ids_beyond_the_boundary() {
     let env = shop(
-        "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, paid); INSERT INTO orders (paid) VALUES (0);
+        "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, paid); INSERT INTO orders \
+         (paid) VALUES (0);
          CREATE TABLE invoices (id INTEGER PRIMARY KEY AUTOINCREMENT, orders);
          CREATE TRIGGER bill AFTER UPDATE OF paid ON orders BEGIN
-             INSERT INTO invoices (id, orders) VALUES ((SELECT coalesce(max(id), 0) + 1 FROM invoices), NEW.id); END",
+         INSERT INTO invoices (id, orders) VALUES ((SELECT coalesce(max(id), 0) + 1 FROM \
+         invoices), NEW.id); END",
     );
-    assert!(fenced(&env).contains("the trigger bill may set its ids"));
+    assert!(fenced(&env).contains("bill may set its IDs"));
     assert_eq!(env.done(&["alloc", "invoices", "--count", "2"]), "6\n7\n");
     for _ in 1..=5 {
         run(&env, "UPDATE orders SET paid = 1").unwrap();
     }
-    let told = run(&env, "UPDATE orders SET paid = 1").unwrap_err();
-    assert!(told.contains("no id beyond 5 comes in here"), "{told}");
+    let message = run(&env, "UPDATE orders SET paid = 1").unwrap_err();
+    assert!(message.contains("IDs beyond 5 are fenced off"), "{message}");
     env.done(&VERIFY);
 }
 
-/// SQLite knows the key by other names as well, and a statement may have several rows.
 #[test]
-fn a_trigger_that_hides_the_id_is_found_all_the_same() {
-    for (does, says) in [
-        ("(rowid, x) SELECT max(id) + 1, 1 FROM orders", "bill may set its ids"),
+fn ids_written_through_rowid_or_a_query_are_detected() {
+    for (statement, expected) in [
+        ("(rowid, x) SELECT max(id) + 1, 1 FROM orders", "bill may set its IDs"),
         (
             "(id, x) SELECT NULL, 1 UNION ALL SELECT max(id) + 1, 1 FROM orders",
-            "gets ids by the trigger bill",
+            "receives IDs from trigger bill",
         ),
         (
             "(id, x) SELECT next, 1 FROM (SELECT max(id) + 1 AS next FROM orders)",
-            "gets ids by the trigger bill",
+            "receives IDs from trigger bill",
         ),
-        ("(id, x) VALUES (NEW.id, 1)", "gets ids by the trigger bill"),
+        ("(id, x) VALUES (NEW.id, 1)", "receives IDs from trigger bill"),
     ] {
         let env = shop(&format!(
-            "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x); CREATE TABLE carts (id INT, x);
-             CREATE TRIGGER bill AFTER INSERT ON carts BEGIN INSERT INTO orders {does}; END"
+            "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x); CREATE TABLE carts \
+             (id INT, x);
+             CREATE TRIGGER bill AFTER INSERT ON carts BEGIN INSERT INTO orders {statement}; END"
         ));
-        let discovered = env.run(&["migrate", "discover", "--head-room", "5", "-o", "plan.toml"]);
-        let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
-        assert!(plan.contains(says) && plan.contains("\norders = {"), "{plan}");
-        if says.starts_with("gets") {
+        let discovered = env.run(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
+        let plan = env.plan();
+        assert!(plan.contains(expected) && plan.contains("\norders = {"), "{plan}");
+        if expected.starts_with("receives") {
             assert!(discovered.contains("--- exit 1"), "{discovered}");
             env.done(&super::SEED);
             env.done(&super::FENCE);
-            env.refuses(1, "main.orders.id: gets ids by the trigger bill", &VERIFY);
-            let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+            env.refuses(1, "main.orders.id: receives IDs from trigger bill", &VERIFY);
+            let plan = env.plan();
             let fenced = plan.replacen(
                 "\"orders\", \"id\"]] }",
                 "\"orders\", \"id\"]], fence = \"table\" }",
@@ -73,13 +75,15 @@ fn a_trigger_that_hides_the_id_is_found_all_the_same() {
     }
 }
 
-/// A row that is deleted goes on elsewhere, with the id that it had.
+/// Deleted rows move to the archive and keep their IDs.
 #[test]
-fn an_archive_takes_whatever_ids_its_table_has() {
+fn an_archive_table_needs_no_sequence() {
     let env = shop(
-        "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x); INSERT INTO orders VALUES (5000, 1);
+        "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x); INSERT INTO orders VALUES \
+         (5000, 1);
          CREATE TABLE archive (id INTEGER PRIMARY KEY AUTOINCREMENT, x);
-         CREATE TRIGGER keep AFTER DELETE ON orders BEGIN INSERT INTO archive VALUES (OLD.id, OLD.x); END",
+         CREATE TRIGGER keep AFTER DELETE ON orders BEGIN INSERT INTO archive VALUES (OLD.id, \
+         OLD.x); END",
     );
     let plan = fenced(&env);
     assert!(
@@ -91,14 +95,15 @@ fn an_archive_takes_whatever_ids_its_table_has() {
     env.done(&VERIFY);
 }
 
-/// An audit trail, which nobody but the trigger writes to: every change of an order would fail if it were closed.
-const AUDITED: &str = "CREATE TABLE orders (id {} PRIMARY KEY, x int); CREATE TABLE audit (id {} PRIMARY KEY, x int);";
+/// Only a trigger writes to `audit`. Closing that table would make every update of an order fail.
+const AUDITED: &str = "CREATE TABLE orders (id {} PRIMARY KEY, x int); CREATE TABLE audit (id {} \
+    PRIMARY KEY, x int);";
 
 fn stays_open(env: &TestEnv, mut run: impl FnMut(&str) -> Result<(), String>) {
     env.plan_and_fence("5");
     let closed = env.done(&CUTOVER);
     assert!(
-        closed.contains("audit: stays as it is, since the trigger trail fills its table"),
+        closed.contains("audit: not closed, because trigger trail fills its table"),
         "{closed}"
     );
     let id: i64 = env.done(&["alloc", "orders"]).trim().parse().unwrap();
@@ -106,7 +111,7 @@ fn stays_open(env: &TestEnv, mut run: impl FnMut(&str) -> Result<(), String>) {
     run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
     run("UPDATE orders SET x = 2").unwrap();
     env.done(&VERIFY);
-    // One table goes back by itself.
+    // Roll back only the audit table.
     env.done(&[&ROLLBACK[..], &["--only", "audit"]].concat());
     for _ in 0..9 {
         run("UPDATE orders SET x = 1").unwrap();
@@ -121,22 +126,25 @@ fn stays_open(env: &TestEnv, mut run: impl FnMut(&str) -> Result<(), String>) {
 }
 
 #[test]
-fn what_a_trigger_fills_is_not_closed() {
-    let trail = "CREATE TRIGGER trail AFTER UPDATE ON orders BEGIN INSERT INTO audit (x) VALUES (NEW.x); END";
+fn cutover_leaves_a_table_filled_by_a_trigger_open() {
+    let trail = "CREATE TRIGGER trail AFTER UPDATE ON orders BEGIN INSERT INTO audit (x) VALUES \
+        (NEW.x); END";
     let env = shop(&(AUDITED.replace("{}", "INTEGER") + trail));
     stays_open(&env, |sql| run(&env, sql));
 }
 
 #[test]
-#[ignore = "sources: needs a MariaDB, a MySQL and a PostgreSQL"]
-fn sources_what_a_trigger_fills_is_not_closed() {
-    let trail = "CREATE TRIGGER trail AFTER UPDATE ON orders FOR EACH ROW INSERT INTO audit (x) VALUES (NEW.x)";
+#[ignore = "sources: needs MariaDB, MySQL and PostgreSQL"]
+fn sources_cutover_leaves_a_table_filled_by_a_trigger_open() {
+    let trail = "CREATE TRIGGER trail AFTER UPDATE ON orders FOR EACH ROW INSERT INTO audit (x) \
+        VALUES (NEW.x)";
     for database in Database::mariadb_and_mysql() {
         database.run(&(AUDITED.replace("{}", "int AUTO_INCREMENT") + trail));
         let mut session = database.session();
         stays_open(&database.env, |sql| session.run(sql));
     }
-    let trail = "CREATE FUNCTION trail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO audit (x) VALUES (NEW.x); RETURN NEW; END';
+    let trail = "CREATE FUNCTION trail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO \
+        audit (x) VALUES (NEW.x); RETURN NEW; END';
         CREATE TRIGGER trail AFTER UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION trail()";
     let database = Database::postgres();
     database.run(&(AUDITED.replace("{} PRIMARY", "serial PRIMARY") + trail));
@@ -144,14 +152,15 @@ fn sources_what_a_trigger_fills_is_not_closed() {
     stays_open(&database.env, |sql| session.run(sql));
 }
 
-/// The number of a row stands in a table of counters, which nothing moves on the way back.
+/// Rollback cannot advance a counter that is stored in an ordinary table.
 #[test]
-fn whoever_numbers_rows_by_a_trigger_has_to_see_to_its_counter() {
+fn rollback_refuses_ids_generated_by_a_trigger() {
     let env = shop(
         "CREATE TABLE counters (last); INSERT INTO counters VALUES (0);
          CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x);
          CREATE TRIGGER number AFTER INSERT ON orders BEGIN
-             UPDATE counters SET last = last + 1; UPDATE orders SET id = (SELECT last FROM counters) WHERE id = NEW.id; END;
+         UPDATE counters SET last = last + 1; UPDATE orders SET id = (SELECT last FROM counters) \
+         WHERE id = NEW.id; END;
          INSERT INTO orders (x) VALUES (1)",
     );
     fenced(&env);
@@ -159,28 +168,30 @@ fn whoever_numbers_rows_by_a_trigger_has_to_see_to_its_counter() {
     env.refuses(1, "orders: its ids are not a counter's values", &ROLLBACK);
 }
 
-/// An ORM writes `id = VALUES(id)` into each upsert: the row that is there gets the id that was made for the new one.
+/// Some ORMs add `id = VALUES(id)` to upserts, which assigns a new ID to the existing row.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_an_upsert_in_mariadb_moves_no_row_beyond_the_line() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_an_upsert_cannot_move_a_row_beyond_the_boundary() {
     for database in Database::mariadb_and_mysql() {
-        database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, mail varchar(9) UNIQUE); INSERT INTO orders VALUES (1, 'a')");
+        database.run(
+            "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, mail varchar(9) UNIQUE); \
+             INSERT INTO orders VALUES (1, 'a')",
+        );
         fenced(&database.env);
         let mut session = database.session();
-        let upsert =
-            "INSERT INTO orders VALUES (DEFAULT, 'a') ON DUPLICATE KEY UPDATE id = VALUES(id)";
+        let upsert = "INSERT INTO orders VALUES (DEFAULT, 'a') ON DUPLICATE KEY UPDATE id = \
+            VALUES(id)";
         let refused = (0..9).find_map(|_| session.run(upsert).err()).unwrap();
-        assert!(refused.contains("no row gets an id beyond 6 here"), "{refused}");
+        assert!(refused.contains("cannot update an ID to a value beyond 6"), "{refused}");
         assert_eq!(session.ids("SELECT id FROM orders"), [6]);
         database.env.done(&VERIFY);
     }
 }
 
-/// A trigger refuses some rows with a text that has an apostrophe in it, and numbers the others. MySQL's catalogue shows such texts without
-/// what keeps them from ending there, and MariaDB's in another spelling.
+/// In `information_schema`, MySQL drops the escapes from string literals and MariaDB rewrites them.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_an_apostrophe_in_a_trigger_hides_nothing_behind_it() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_escaped_quotes_hide_no_statement() {
     for database in Database::mariadb_and_mysql() {
         database.run(
             r"CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int);
@@ -196,18 +207,19 @@ fn sources_an_apostrophe_in_a_trigger_hides_nothing_behind_it() {
         );
         let plan = fenced(&database.env);
         for trigger in ["number", "bill", "file"] {
-            assert!(plan.contains(&format!("the trigger {trigger} may set its ids")), "{plan}");
+            assert!(plan.contains(&format!("{trigger} may set its IDs")), "{plan}");
         }
     }
 }
 
-/// What an `UPDATE` cuts off a period becomes a row of its own, with an id that its insert seems to bring.
+/// Updating part of a period inserts rows whose generated IDs look explicit to a trigger.
 #[test]
-#[ignore = "sources: needs a MariaDB"]
-fn sources_a_period_that_is_split_gets_no_id_beyond_the_line() {
+#[ignore = "sources: needs MariaDB"]
+fn sources_splitting_a_period_cannot_cross_the_boundary() {
     let database = Database::mariadb();
     database.run(
-        "CREATE TABLE rents (id int AUTO_INCREMENT PRIMARY KEY, x int, s date, e date, PERIOD FOR p (s, e));
+        "CREATE TABLE rents (id int AUTO_INCREMENT PRIMARY KEY, x int, s date, e date, PERIOD FOR \
+         p (s, e));
          INSERT INTO rents VALUES (1, 1, '2020-01-01', '2021-01-01')",
     );
     fenced(&database.env);
@@ -223,22 +235,23 @@ fn sources_a_period_that_is_split_gets_no_id_beyond_the_line() {
     database.env.done(&VERIFY);
 }
 
-/// The server keeps a row if a trigger has caught the error that refused it.
+/// The server keeps a rejected row if an enclosing trigger catches the error.
 #[test]
-#[ignore = "sources: needs a MariaDB and a MySQL"]
-fn sources_a_trigger_that_catches_errors_is_named() {
+#[ignore = "sources: needs MariaDB and MySQL"]
+fn sources_a_trigger_that_catches_errors_is_reported() {
     for database in Database::mariadb_and_mysql() {
         database.run(
-        "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int);
-         CREATE TABLE log (id int AUTO_INCREMENT PRIMARY KEY, x int);
-         CREATE TRIGGER note AFTER INSERT ON orders FOR EACH ROW BEGIN
-             DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; INSERT INTO log (x) VALUES (NEW.x); END",
-    );
+            "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int);
+             CREATE TABLE log (id int AUTO_INCREMENT PRIMARY KEY, x int);
+             CREATE TRIGGER note AFTER INSERT ON orders FOR EACH ROW BEGIN
+             DECLARE CONTINUE HANDLER FOR SQLEXCEPTION BEGIN END; INSERT INTO log (x) VALUES \
+             (NEW.x); END",
+        );
         let env = &database.env;
         env.plan_and_seed("5");
-        env.refuses(1, "log: note catches errors, and by it rows may come into log", &super::FENCE);
-        env.refuses(1, "log: note catches errors, and by it rows may come into log", &VERIFY);
-        let plan = std::fs::read_to_string(env.path("plan.toml")).unwrap();
+        env.refuses(1, "note catches errors and may write to log", &super::FENCE);
+        env.refuses(1, "note catches errors and may write to log", &VERIFY);
+        let plan = env.plan();
         let accepted = plan.replace(
             "\"log\", \"id\"]] }\n",
             "\"log\", \"id\"]], accepted = \"it is gone by then\" }\n",
@@ -250,7 +263,7 @@ fn sources_a_trigger_that_catches_errors_is_named() {
 }
 
 #[test]
-fn a_key_that_refers_to_a_table_that_is_gone_counts_by_itself() {
+fn a_key_that_references_a_dropped_table_gets_a_sequence() {
     let env = shop(
         "CREATE TABLE users (id INTEGER PRIMARY KEY AUTOINCREMENT REFERENCES users__old (id))",
     );
