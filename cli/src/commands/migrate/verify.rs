@@ -25,7 +25,8 @@ pub(crate) struct Args {
     /// Also check that a target table has no ID beyond its sequence's watermark (repeatable)
     ///
     /// Scans the whole table, which must be in the same cluster as the sequences.
-    #[arg(long = "target", value_name = "SEQUENCE=KEYSPACE.TABLE.COLUMN", value_parser = Target::parse)]
+    #[arg(long = "target", value_name = "SEQUENCE=KEYSPACE.TABLE.COLUMN")]
+    #[arg(value_parser = Target::parse)]
     targets: Vec<Target>,
 }
 

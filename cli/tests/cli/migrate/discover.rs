@@ -17,10 +17,11 @@ fn the_plan_is_human_readable() {
     orders: starts at 1005001, main.orders.id has reached 5000
     ");
     assert_snapshot!(env.filtered(&env.plan()), @r#"
-    # 2 sequences: 1 needs a look and comes first.
-    # The source gave no ids for 1ms; `lseq migrate watch` tells how long it can go on.
-    # The source gives the ids before a start_value, the sequence those from it on. Review this file, edit it, commit it; then run `lseq migrate seed`.
-    # What needs no sequence is deleted here, and its columns are named in `ignored`, as "schema.table.column".
+    # Sequences: 2. To review (listed first): 1. Unresolved: 0.
+    # The source issued no IDs in 1ms; `lseq migrate watch` shows how long the headroom lasts.
+    # The source issues the IDs before each start_value, and the target issues the rest.
+    # Review, edit and commit this file, then run `lseq migrate seed`.
+    # To skip a column, delete its entry and add "schema.table.column" to `ignored`.
 
     version = 2
     source = { kind = "sqlite", identity = "[FOLDER]/shop.db" }
@@ -31,16 +32,16 @@ fn the_plan_is_human_readable() {
     ignored = []
 
     [sequences]
-    # it has no counter of its own: ids of deleted rows above the largest are not known
+    # no AUTOINCREMENT: deleted IDs above the current maximum are unknown
     customers = { start_value = 1000001, furthest = 0, columns = [["main", "customers", "id"]] }
 
     orders = { start_value = 1005001, furthest = 5000, columns = [["main", "orders", "id"]] }
     "#);
     assert_snapshot!(env.run(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]), @"
     --- exit 1
-    error: plan.toml is there already
+    error: plan.toml already exists
 
-    hint: nothing was written: a plan may have been edited, so it is never replaced; name another file
+    hint: nothing was written: plans are never overwritten; choose another file
     ");
     let printed = env.done(&["migrate", "discover", "--measure", "1ms"]);
     assert_eq!(printed, env.plan());
@@ -202,15 +203,15 @@ fn a_csv_file_is_a_source() {
     {"sequence":"orders","source":"orders.id","furthest":60,"start_value":71,"remarks":[]}
     {"sequence":"a,b","source":"a,b.id","furthest":7,"start_value":18,"remarks":[]}
     --- exit 1
-    {"error":"full.id: the source has reached 2147483647 of 2147483647, and no id is left behind a head-room of 10","causes":[],"hint":null,"exit":1}
-    {"error":"missing in the plan: 1","causes":[],"hint":"mend what the errors say and discover again, or see to those by hand","exit":1}
+    {"error":"full.id: the source is at 2147483647 of 2147483647, so a headroom of 10 leaves no IDs for the target","causes":[],"hint":null,"exit":1}
+    {"error":"the plan is incomplete: 1 problem","causes":[],"hint":"fix the errors above and discover again, or resolve them in the plan","exit":1}
     "#);
     env.write("columns.csv", "table,column,type,max_id,counter\norders,id,int,,\n");
     assert_snapshot!(env.run(&["migrate", "discover", "--headroom", "10"]), @"
     --- exit 1
-    error: [FOLDER]/columns.csv: line 2: max_id and counter are both empty
+    error: [FOLDER]/columns.csv: line 2: max_id and counter are both empty: use 0 for a table that never had a row
 
-    hint: one line names the columns table,column,type,max_id,counter, and those below it hold them: type is smallint, int or bigint, max_id the largest id in the column and counter the last one that the database has given; either may be empty, not both
+    hint: expected the header table,column,type,max_id,counter, where type is smallint, int or bigint, max_id is the largest stored ID and counter is the last issued ID; at least one of the last two is required
     ");
     env.write(
         "columns.csv",
@@ -218,9 +219,9 @@ fn a_csv_file_is_a_source() {
     );
     assert_snapshot!(env.run(&["migrate", "discover", "--headroom", "10"]), @"
     --- exit 1
-    error: [FOLDER]/columns.csv: line 2: `9223372036854775808` is not a bigint: write all its digits, and nothing else
+    error: [FOLDER]/columns.csv: line 2: `9223372036854775808` is not a bigint: write all its digits, without separators
 
-    hint: one line names the columns table,column,type,max_id,counter, and those below it hold them: type is smallint, int or bigint, max_id the largest id in the column and counter the last one that the database has given; either may be empty, not both
+    hint: expected the header table,column,type,max_id,counter, where type is smallint, int or bigint, max_id is the largest stored ID and counter is the last issued ID; at least one of the last two is required
     ");
 }
 
@@ -231,7 +232,7 @@ fn a_headroom_beyond_the_column_range_is_refused() {
     let all = i64::MAX.to_string();
     assert_snapshot!(env.run(&["migrate", "discover", "--headroom", &all, "--json"]), @r#"
     --- exit 1
-    {"error":"main.t.id: the source has reached 0 of 9223372036854775807, and no id is left behind a head-room of 9223372036854775807","causes":[],"hint":null,"exit":1}
-    {"error":"missing in the plan: 1","causes":[],"hint":"mend what the errors say and discover again, or see to those by hand","exit":1}
+    {"error":"main.t.id: the source is at 0 of 9223372036854775807, so a headroom of 9223372036854775807 leaves no IDs for the target","causes":[],"hint":null,"exit":1}
+    {"error":"the plan is incomplete: 1 problem","causes":[],"hint":"fix the errors above and discover again, or resolve them in the plan","exit":1}
     "#);
 }

@@ -9,7 +9,7 @@ use crate::env::{TestEnv, assert_distinct};
 /// The error for a row without an ID after cutover.
 const REFUSED: &str = "lseq migrate: this table no longer generates IDs";
 /// The error for a row beyond the boundary before cutover.
-const TOO_EARLY: &str = "comes in here: see `lseq migrate cutover`";
+const TOO_EARLY: &str = "are fenced off; see `lseq migrate cutover`";
 
 fn refused(result: Result<(), String>, message: &str, sql: &str) {
     let error = result.expect_err(sql);

@@ -187,7 +187,7 @@ fn sources_no_id_origin_causes_duplicates() {
         );
     }
     database.env.done(&VERIFY);
-    database.env.refuses(1, "multiplied: this step moves public.s1 beyond", &ROLLBACK);
+    database.env.refuses(1, "multiplied: rollback advances public.s1 past", &ROLLBACK);
 }
 
 /// Plans of the first release had only counter fences.
@@ -243,7 +243,11 @@ fn sources_a_foreign_table_cannot_be_fenced() {
     let env = &database.env;
     env.plan_and_seed(HEADROOM);
     for step in [&FENCE[..], &VERIFY] {
-        env.refuses(1, "far: the rows of \"public\".\"far\" are elsewhere", step);
+        env.refuses(
+            1,
+            "far: cannot fence \"public\".\"far\" because it is not a local table",
+            step,
+        );
     }
 }
 

@@ -165,7 +165,7 @@ fn rollback_refuses_ids_generated_by_a_trigger() {
     );
     fenced(&env);
     assert_eq!(env.done(&["alloc", "orders"]), "7\n");
-    env.refuses(1, "orders: its ids are not a counter's values", &ROLLBACK);
+    env.refuses(1, "past 7 because its IDs do not come from a counter", &ROLLBACK);
 }
 
 /// Some ORMs add `id = VALUES(id)` to upserts, which assigns a new ID to the existing row.
@@ -195,15 +195,20 @@ fn sources_escaped_quotes_hide_no_statement() {
     for database in Database::mariadb_and_mysql() {
         database.run(
             r"CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int);
-               CREATE TRIGGER number BEFORE INSERT ON orders FOR EACH ROW BEGIN
-                   IF NEW.x < 0 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'x can''t be negative'; END IF;
-                   SET NEW.id = (SELECT COALESCE(MAX(id), 0) + 1 FROM orders); END;
-               CREATE TABLE invoices (id int AUTO_INCREMENT PRIMARY KEY, why varchar(50));
-               CREATE PROCEDURE bill() BEGIN # It's for an order.
-                   INSERT INTO invoices (why, id) SELECT '5\' wide, \\', COALESCE(MAX(id), 0) + 1 FROM invoices; END;
-               CREATE TRIGGER bills AFTER INSERT ON orders FOR EACH ROW CALL bill();
-               CREATE TABLE files (id int AUTO_INCREMENT PRIMARY KEY, path varchar(50)); SET SESSION sql_mode = 'NO_BACKSLASH_ESCAPES';
-               CREATE TRIGGER file BEFORE INSERT ON files FOR EACH ROW SET NEW.path = 'C:\', NEW.id = UUID_SHORT() % 1000",
+             CREATE TRIGGER number BEFORE INSERT ON orders FOR EACH ROW BEGIN
+                 IF NEW.x < 0 THEN
+                     SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'x can''t be negative';
+                 END IF;
+                 SET NEW.id = (SELECT COALESCE(MAX(id), 0) + 1 FROM orders); END;
+             CREATE TABLE invoices (id int AUTO_INCREMENT PRIMARY KEY, why varchar(50));
+             CREATE PROCEDURE bill() BEGIN # It's for an order.
+                 INSERT INTO invoices (why, id)
+                 SELECT '5\' wide, \\', COALESCE(MAX(id), 0) + 1 FROM invoices; END;
+             CREATE TRIGGER bills AFTER INSERT ON orders FOR EACH ROW CALL bill();
+             CREATE TABLE files (id int AUTO_INCREMENT PRIMARY KEY, path varchar(50));
+             SET SESSION sql_mode = 'NO_BACKSLASH_ESCAPES';
+             CREATE TRIGGER file BEFORE INSERT ON files FOR EACH ROW
+                 SET NEW.path = 'C:\', NEW.id = UUID_SHORT() % 1000",
         );
         let plan = fenced(&database.env);
         for trigger in ["number", "bill", "file"] {
