@@ -5,7 +5,7 @@ use sqlparser::keywords::ALL_KEYWORDS;
 use super::body::{Call, Effects};
 use super::dml::{Name, Value, Write};
 use super::graph::Graph;
-use super::lexer::Engine;
+use super::lexer::{Engine, is_row};
 use super::schema::{Relation, RelationKind, Routine, Schema, Trigger, lowercase, may_refer_to};
 use crate::supply::{ColumnPath, CounterPath, dotted};
 
@@ -190,8 +190,11 @@ impl<'a> Resolver<'a> {
                     None
                 }
                 ([.., row, name], _) if row == variable && name == field => Some(value.clone()),
+                // Assigning ROW(...) to NEW or OLD would also rename their fields.
                 ([row], Value::Row(values))
-                    if row == variable && !values.iter().take(position + 1).any(is_star) =>
+                    if row == variable
+                        && !is_row(target)
+                        && !values.iter().take(position + 1).any(is_star) =>
                 {
                     values.get(position).cloned()
                 }

@@ -107,6 +107,7 @@ fn changes_to_the_new_row_are_detected() {
             "r := NEW; r.id := 5; RETURN r;",
             "RETURN CASE WHEN true THEN NEW ELSE r END",
             "NEW := r",
+            "NEW := ROW(1, NULL); NEW.f2 := 7",
             "t.new.id := 7",
             "OLD.id := 7; RETURN OLD",
             "GET DIAGNOSTICS NEW.id = ROW_COUNT",

@@ -51,6 +51,9 @@ const BUILTINS: &str = "
 SELECT name FROM pragma_function_list UNION SELECT name FROM pragma_module_list
 UNION VALUES ('json_each'), ('json_tree')";
 
+const MIXED_TYPES: &str = "mixes integers with other values, which is unsupported: list it in \
+    `ignored` and migrate it manually";
+
 /// A row of [`KEYS`].
 struct Key {
     column: ColumnPath,
@@ -87,9 +90,7 @@ impl Sqlite {
             match if is_integer { (true, false) } else { self.stored_types(&column)? } {
                 (false, _) => {}
                 (true, true) => {
-                    let problem = "mixes integers with other values, which is unsupported: list it in \
-                         `ignored` and migrate it manually";
-                    survey.unresolved.push((supply, problem.to_owned()));
+                    survey.unresolved.push((supply, MIXED_TYPES.to_owned()));
                 }
                 (true, false) => {
                     let generator = (!is_rowid).then_some(Generator::Application);

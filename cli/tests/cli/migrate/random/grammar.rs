@@ -151,7 +151,7 @@ const POSTGRES_RULES: Rules = &[
             "new~.~{id} = {value}",
             "f.new.id := {value}",
             "SELECT 1, {value} INTO STRICT NEW.x,~NEW.{id}",
-            "NEW := ROW({row})",
+            "NEW := ROW({row})::orders",
             "NEW := jsonb_populate_record(NEW, jsonb_build_object('id', {value}))",
             "FOREACH NEW.id IN ARRAY ARRAY[{value}] LOOP END LOOP",
             "PERFORM generate_series(1, 20); GET DIAGNOSTICS NEW.id = ROW_COUNT",

@@ -2,6 +2,7 @@
 //!
 //! Set `LSEQ_TEST_BINARY` to test another build of `lseq`.
 
+use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::process::Command;
 
 use fastrand::Rng;
@@ -117,34 +118,36 @@ impl Migration<'_> {
     }
 }
 
+/// Runs every seed, so that one long run reports all failures. Returns the number of seeds.
+fn for_each_seed(mut test: impl FnMut(u64)) -> usize {
+    let fails = |seed: &u64| catch_unwind(AssertUnwindSafe(|| test(*seed))).is_err();
+    let failed: Vec<_> = seeds(DEFAULT_SEEDS).filter(fails).collect();
+    assert!(failed.is_empty(), "failed seeds: {failed:?}");
+    seeds(DEFAULT_SEEDS).count()
+}
+
 fn verified_plans_prevent_duplicates(grammar: &Grammar, fixture: &Fixture<'_>) {
-    let (mut total, mut verified, mut failures) = (0, 0, Vec::new());
-    for seed in seeds(DEFAULT_SEEDS) {
+    let mut verified = 0;
+    let total = for_each_seed(|seed| {
         let mut rng = Rng::with_seed(seed);
         let [tables, code] = grammar.generate("dangerous", &mut rng);
         let migration = Migration { fixture, plan: format!("dangerous-{seed}") };
-        total += 1;
-        match migration.duplicates(&tables, &code, &mut rng) {
-            Ok(ids) if ids.is_empty() => verified += 1,
-            Ok(ids) => failures.push(format!("seed {seed}: duplicates {ids:?} from {code:?}")),
-            Err(_) => {}
+        if let Ok(ids) = migration.duplicates(&tables, &code, &mut rng) {
+            assert!(ids.is_empty(), "seed {seed}: duplicate IDs {ids:?} from {code:?}");
+            verified += 1;
         }
-    }
-    report(&format!(
-        "{total} seeds: {verified} verified safely, {} with duplicates",
-        failures.len()
-    ));
-    assert!(failures.is_empty(), "{}", failures.join("\n"));
+    });
+    report(&format!("{verified} of {total} migrations were verified; the rest were refused"));
     assert!(total == 1 || verified > 0, "every migration was refused");
 }
 
 fn harmless_triggers_verify_unedited(grammar: &Grammar, fixture: &Fixture<'_>) {
-    for seed in seeds(DEFAULT_SEEDS) {
+    for_each_seed(|seed| {
         let sql = grammar.generate("harmless", &mut Rng::with_seed(seed)).join("; ");
         let migration = Migration { fixture, plan: format!("harmless-{seed}") };
         migration.reset(&sql);
         migration.verify_unedited().unwrap_or_else(|error| panic!("seed {seed}: {error}\n{sql}"));
-    }
+    });
 }
 
 fn check(grammar: &Grammar, fixture: &Fixture<'_>) {
