@@ -3,6 +3,7 @@
 use lamport_seq::testing::simulation::run;
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn the_same_seed_produces_an_identical_history() {
     for seed in 0..50 {
         let (one, again) = (run(seed), run(seed));
@@ -13,6 +14,7 @@ fn the_same_seed_produces_an_identical_history() {
 
 /// `cargo xtask test` runs 10,000 seeds.
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn simulations_cover_all_faults_and_find_no_violations() {
     let (mut unknown, mut stops, mut ids, mut refused) = (0, 0, 0, 0);
     let mut accidents = std::collections::BTreeSet::new();

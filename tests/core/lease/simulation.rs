@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use lamport_seq::testing::simulation::leases::run;
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn lease_simulations_find_no_violations() {
     let mut happened: BTreeMap<&str, u64> = BTreeMap::new();
     for seed in 0..100 {

@@ -23,7 +23,6 @@ macro_rules! operations {
         /// Operations are forwarded to [`inner`](Self::inner) by default. The optional
         /// capabilities (`peek`, `create_at_once` and `records`) are off by default, because they
         /// would bypass the overridden reads and writes.
-        #[allow(clippy::elidable_lifetime_names, reason = "operations share one template")]
         pub trait Interceptor: Send + Sync + 'static {
             /// Returns the store that receives forwarded operations.
             fn inner(&self) -> &dyn Store;
@@ -31,6 +30,11 @@ macro_rules! operations {
             /// Intercepts [`Store::location`].
             fn location(&self) -> String {
                 self.inner().location()
+            }
+
+            /// Intercepts [`Store::check`].
+            fn check(&self, deadline: Instant) -> impl Future<Output = StoreResult<()>> + Send {
+                self.inner().check(deadline)
             }
 
             /// Intercepts [`Store::peek`].
@@ -69,10 +73,13 @@ macro_rules! operations {
             )*
         }
 
-        #[allow(clippy::elidable_lifetime_names, reason = "operations share one template")]
         impl<I: Interceptor> Store for Intercepted<I> {
             fn location(&self) -> String {
                 self.0.location()
+            }
+
+            fn check(&self, deadline: Instant) -> StoreFuture<'_, ()> {
+                Box::pin(self.0.check(deadline))
             }
 
             fn peek<'a>(
@@ -110,7 +117,6 @@ macro_rules! operations {
 }
 
 operations! {
-    check() -> ();
     read(name: &'a SequenceName) -> Option<Row>;
     read_birth(name: &'a SequenceName) -> Option<Uuid>;
     confirm_absent(name: &'a SequenceName) -> bool;
