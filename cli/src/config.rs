@@ -4,7 +4,7 @@ use std::borrow::Cow;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lamport_seq::text::line_at;
+use lamport_seq::__private::text::line_at;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 

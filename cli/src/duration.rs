@@ -8,7 +8,7 @@ const TIMEOUTS: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::
 
 /// Parses a duration such as `500ms`, `1.5s` or `1m30s`, including zero.
 pub(crate) fn of_any_length(text: &str) -> Result<Duration, String> {
-    lamport_seq::text::duration(text).map_err(|error| error.to_string())
+    lamport_seq::__private::text::duration(text).map_err(|error| error.to_string())
 }
 
 /// Parses a timeout between 1 ms and 1 h.

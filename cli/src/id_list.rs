@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lamport_seq::text::visible;
+use lamport_seq::__private::text::visible;
 
 /// Placeholders for a missing value, which must not be mistaken for a header.
 const NULLS: [&str; 9] = ["null", "\\n", "nan", "n/a", "#n/a", "na", "none", "nil", "-"];
@@ -80,7 +80,7 @@ fn is_row_count(line: &str) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use lamport_seq::text;
+    use lamport_seq::__private::text;
     use proptest::prelude::*;
 
     use super::*;

@@ -4,7 +4,7 @@ use std::env::{self, VarError};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lamport_seq::text;
+use lamport_seq::__private::text;
 
 use crate::config::Config;
 use crate::failure::Failure;

@@ -2,7 +2,7 @@
 
 use std::fmt::Write as _;
 
-use lamport_seq::text::{visible, visible_name};
+use lamport_seq::__private::text::{visible, visible_name};
 use lamport_seq::{Catalog, Error, SequenceName};
 use serde_json::{Value, json};
 

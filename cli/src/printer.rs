@@ -3,7 +3,7 @@
 use std::fmt::Display;
 use std::io::{self, IsTerminal, Write};
 
-use lamport_seq::text::visible;
+use lamport_seq::__private::text::visible;
 use serde_json::{Value, json};
 
 use crate::secret;

@@ -1,7 +1,7 @@
 //! Maps errors to messages, hints and exit codes.
 
+use lamport_seq::__private::text::{one_line, shell_word};
 use lamport_seq::Error;
-use lamport_seq::text::{one_line, shell_word};
 #[cfg(feature = "migrate")]
 use lamport_seq_migrate::ErrorKind;
 

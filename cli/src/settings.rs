@@ -5,8 +5,8 @@ use std::fs::DirBuilder;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lamport_seq::store::address;
-use lamport_seq::text;
+use lamport_seq::__private::address;
+use lamport_seq::__private::text;
 
 use crate::config::Config;
 use crate::failure::Failure;

@@ -5,7 +5,7 @@ use std::io;
 
 use clap::CommandFactory as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
-use lamport_seq::text::one_line;
+use lamport_seq::__private::text::one_line;
 
 use crate::args::Cli;
 use crate::exit::Exit;

@@ -3,7 +3,8 @@
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use lamport_seq::{BoxFuture, StoreHandle};
+use lamport_seq::__private::BoxFuture;
+use lamport_seq::StoreHandle;
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;

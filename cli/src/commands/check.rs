@@ -4,8 +4,8 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::PathBuf;
 
+use lamport_seq::__private::text::visible;
 use lamport_seq::history::{self, HistoryError, Options, Report, Source, check};
-use lamport_seq::text::visible;
 use serde_json::json;
 
 use super::Context;

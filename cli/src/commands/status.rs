@@ -1,6 +1,6 @@
 //! `lseq status`
 
-use lamport_seq::text::visible_name;
+use lamport_seq::__private::text::visible_name;
 use lamport_seq::{Error, SequenceInfo};
 use serde_json::{Value, json};
 

@@ -61,7 +61,8 @@ fn foreign_writers(facts: &Facts) -> Option<Draft> {
         row.is_some_and(|row| row.created.is_some() && !is_attempt(row.timestamp.node))
     });
     let names: Vec<_> = written.map(|listed| listed.name.as_str()).collect();
-    let shown: Vec<_> = names.iter().map(|name| lamport_seq::text::visible_name(name)).collect();
+    let shown: Vec<_> =
+        names.iter().map(|name| lamport_seq::__private::text::visible_name(name)).collect();
     let problem = format!(
         "{} {} last written by a program that does not follow docs/protocol.md (`node` is not a \
          UUIDv8)",

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lamport_seq::text::visible_name;
+use lamport_seq::__private::text::visible_name;
 use lamport_seq::{SequenceName, store::Listed};
 use uuid::Uuid;
 

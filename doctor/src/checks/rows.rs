@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lamport_seq::__private::text::visible_name;
 use lamport_seq::SequenceName;
 use lamport_seq::store::{Listed, Row};
-use lamport_seq::text::visible_name;
 
 use super::nodes::median_offset;
 use super::{CheckResult, SkipReason, applicable};

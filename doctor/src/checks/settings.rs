@@ -79,7 +79,10 @@ fn is(settings: &Settings, name: &str, value: &str) -> bool {
 /// Parses a setting such as `10000ms` or `10s`, or its legacy `_in_ms` form.
 fn duration(settings: &Settings, name: &str) -> Option<Duration> {
     let text = settings.get(name).or_else(|| settings.get(&format!("{name}_in_ms")))?;
-    text.parse().map(Duration::from_millis).or_else(|_| lamport_seq::text::duration(text)).ok()
+    text.parse()
+        .map(Duration::from_millis)
+        .or_else(|_| lamport_seq::__private::text::duration(text))
+        .ok()
 }
 
 pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use lamport_seq::text::{self, atomic_write};
+use lamport_seq::__private::text::{self, atomic_write};
 use toml_edit::{DocumentMut, Item, Table};
 
 use super::{MAX_PLAN_BYTES, Plan, Planned, SeedRecord, Seeded, file};

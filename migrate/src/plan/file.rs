@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
-use lamport_seq::text::{line_at, one_line, visible};
+use lamport_seq::__private::text::{line_at, one_line, visible};
 use lamport_seq::{Definition, SequenceName};
 use serde_json::json;
 

@@ -9,7 +9,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lamport_seq::{Definition, SequenceName, text};
+use lamport_seq::__private::text;
+use lamport_seq::{Definition, SequenceName};
 
 pub(crate) use self::file::{acceptance, render};
 pub(crate) use self::review::Review;

@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
+use lamport_seq::__private::BoxFuture;
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::response::query_result::QueryRowsResult;
 use lamport_seq::store::cql::scylla::serialize::row::SerializeRow;
 use lamport_seq::store::cql::scylla::statement::{Consistency, Statement};
 use lamport_seq::store::cql::scylla::value::CqlValue;
-use lamport_seq::{BoxFuture, SequenceName, StoreHandle};
+use lamport_seq::{SequenceName, StoreHandle};
 
 use super::Sequences;
 use super::concurrent::run_concurrently;

@@ -17,7 +17,7 @@ use std::fmt;
 use std::future::ready;
 use std::time::Duration;
 
-use lamport_seq::BoxFuture;
+use lamport_seq::__private::BoxFuture;
 
 pub(crate) use self::analysis::Opaque;
 #[cfg(fuzzing)]

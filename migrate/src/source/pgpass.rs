@@ -6,7 +6,7 @@ use std::io::Read as _;
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::PathBuf;
 
-use lamport_seq::text::shell_word;
+use lamport_seq::__private::text::shell_word;
 
 /// Explains why the driver ignored `PGPASSFILE` or `~/.pgpass`. The driver itself only logs the
 /// reason.

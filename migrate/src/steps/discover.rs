@@ -56,7 +56,7 @@ impl Discovery {
 
     /// Writes the plan atomically. Fails if `file` exists, since it may contain manual edits.
     pub fn write(&self, file: &Path) -> io::Result<()> {
-        lamport_seq::text::atomic_write::create(file, &self.to_toml())
+        lamport_seq::__private::text::atomic_write::create(file, &self.to_toml())
     }
 }
 

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use lamport_seq::text::is_hidden;
+use lamport_seq::__private::text::is_hidden;
 use lamport_seq::{Definition, SequenceName};
 use unicode_normalization::UnicodeNormalization as _;
 

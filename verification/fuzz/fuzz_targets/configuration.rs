@@ -2,7 +2,7 @@
 #![no_main]
 
 libfuzzer_sys::fuzz_target!(|bytes: &[u8]| {
-    if let Ok(text) = lamport_seq::text::saved(bytes) {
+    if let Ok(text) = lamport_seq::__private::text::saved(bytes) {
         lamport_seq_cli::fuzz_configuration(&text);
     }
 });

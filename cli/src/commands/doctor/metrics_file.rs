@@ -4,7 +4,7 @@ use std::fs::File;
 use std::io::Read as _;
 use std::path::Path;
 
-use lamport_seq::text::atomic_write;
+use lamport_seq::__private::text::atomic_write;
 
 use crate::failure::Failure;
 

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::io::{self, Read as _};
 use std::path::Path;
 
-use lamport_seq::text;
+use lamport_seq::__private::text;
 use lamport_seq::{Explained, IdRange, IdStatus};
 
 use super::finding::{Finding, was_never_issued};

@@ -1,6 +1,6 @@
 //! `lseq lease list`
 
-use lamport_seq::text::visible;
+use lamport_seq::__private::text::visible;
 use lamport_seq::{Catalog, Error, LeaseInfo, SequenceName};
 use serde_json::Value;
 

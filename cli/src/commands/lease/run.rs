@@ -4,7 +4,8 @@ use std::ffi::OsString;
 use std::future::IntoFuture as _;
 use std::time::Duration;
 
-use lamport_seq::{Error, Lease, SequenceName, since_boot};
+use lamport_seq::__private::since_boot;
+use lamport_seq::{Error, Lease, SequenceName};
 
 use super::job::{self, Job};
 use crate::client::Client;

@@ -2,8 +2,8 @@
 
 use std::time::{Duration, SystemTime, UNIX_EPOCH};
 
+use lamport_seq::__private::text::{visible, visible_name};
 use lamport_seq::LeaseInfo;
-use lamport_seq::text::{visible, visible_name};
 use serde_json::{Value, json};
 
 use crate::context::Context;

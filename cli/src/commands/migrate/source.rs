@@ -3,7 +3,7 @@
 use std::sync::Mutex;
 use std::time::Duration;
 
-use lamport_seq::text;
+use lamport_seq::__private::text;
 use lamport_seq_migrate::{Progress, Source, SourceOptions};
 
 use super::Context;

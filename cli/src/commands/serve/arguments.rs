@@ -5,7 +5,8 @@ use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
 use std::time::Duration;
 
-use lamport_seq::{SequenceName, text};
+use lamport_seq::__private::text;
+use lamport_seq::SequenceName;
 use lamport_seq_serve::{Options, TlsFiles, View};
 
 use super::values::{address, sequence, view};

@@ -2,7 +2,8 @@
 
 use std::net::{Ipv4Addr, SocketAddr};
 
-use lamport_seq::{SequenceName, text};
+use lamport_seq::__private::text;
+use lamport_seq::SequenceName;
 use lamport_seq_serve::{Answers, View};
 
 pub(super) fn address(given: &str) -> Result<SocketAddr, String> {

@@ -4,7 +4,7 @@ mod parse;
 
 use std::time::Duration;
 
-use lamport_seq::text;
+use lamport_seq::__private::text;
 
 use self::parse::Entry;
 use super::file::SourceFile;

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use ::csv::ReaderBuilder;
-use lamport_seq::text::{is_hidden, visible_name};
+use lamport_seq::__private::text::{is_hidden, visible_name};
 
 use crate::source::bounds_of;
 

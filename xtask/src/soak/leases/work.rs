@@ -117,7 +117,7 @@ impl LogWriter {
     /// Appends an event with a single write, so that a killed client leaves no partial line.
     fn add(&mut self, event: Event) -> anyhow::Result<()> {
         // Use the same clock as histories.
-        let time = u64::try_from(lamport_seq::monotonic().as_nanos())?;
+        let time = u64::try_from(lamport_seq::__private::monotonic().as_nanos())?;
         let line = Line { time, row: self.row, token: self.token, event };
         Ok(self.file.write_all(format!("{line}\n").as_bytes())?)
     }
