@@ -63,10 +63,10 @@ impl Args {
             let (name, why) = (&file.file, &file.why);
             printer.note(&format!("cannot determine all line numbers in {name}: {why}"));
         }
-        let printed = printer.answer(text(&report), &json!(report));
+        let output = printer.answer(text(&report), &json!(report));
         let is_clean = report.is_clean();
         let found = if is_clean { "no violations were found" } else { "violations were found" };
-        super::verdict(printed, is_clean, found)
+        super::verdict(output, is_clean, found)
     }
 }
 

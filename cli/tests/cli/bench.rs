@@ -214,10 +214,10 @@ fn invalid_plan_is_rejected_before_opening_the_store() {
 fn worker_error_is_shown_unchanged() {
     let env = TestEnv::embedded();
     env.done(&["create", "few", "--max", "10"]);
-    let arguments = ["bench", "few", "--existing", "--mode", "reserve"];
+    let arguments = ["bench", "few", "--existing", "--mode", "reserve", "--block", "11"];
     assert_snapshot!(env.run(&[&arguments, &BRIEF[..]].concat()), @"
     --- exit 1
-    error: sequence `few` is exhausted: 0 IDs remain before its limit 10, 1 requested
+    error: sequence `few` is exhausted: 10 IDs remain before its limit 10, 11 requested
 
     hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");

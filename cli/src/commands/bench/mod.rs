@@ -186,7 +186,7 @@ fn finish(subjects: Subjects, client: &Client, printer: Printer) {
             Ok(()) => printer
                 .note(&format!("dropped temporary sequence {name}; its row remains in the store")),
             Err(error) => {
-                printer.warning(&format!("cannot drop temporary sequence {name}: {error}"))
+                printer.warning(&format!("cannot drop temporary sequence {name}: {error}"));
             }
         }
     }

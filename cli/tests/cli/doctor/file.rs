@@ -140,7 +140,8 @@ fn metrics_file_is_replaced_atomically() {
     env.refuses(1, "", &["doctor", "-q", "--metrics", "lseq.prom"]);
     let text = std::fs::read_to_string(env.path("lseq.prom")).unwrap();
     assert!(text.contains("{id=\"exhaustion\",level=\"outage\"} 1\n"), "{text}");
-    assert!(text.ends_with("lamport_seq_used_ratio{sequence=\"orders\"} 0.6\n"), "{text}");
+    assert!(text.contains("lamport_seq_used_ratio{sequence=\"orders\"} 0.6\n"), "{text}");
+    assert!(text.ends_with("lamport_seq_full_ratio{sequence=\"orders\"} 0.6\n"), "{text}");
     for entry in std::fs::read_dir(env.path("")).unwrap() {
         let name = entry.unwrap().file_name().into_string().unwrap();
         assert!(name == "lseq.prom" || name.starts_with("ids.db"), "leftover file {name}");
