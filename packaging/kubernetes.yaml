@@ -30,6 +30,7 @@ spec:
             - {name: postgres, containerPort: 7432}
             - {name: http, containerPort: 7080}
           # Readiness does not depend on the cluster: buffered IDs outlast a short outage.
+          # With --tls-cert, add `scheme: HTTPS` to both probes.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
             periodSeconds: 2
@@ -43,6 +44,8 @@ spec:
             readOnlyRootFilesystem: true
             runAsNonRoot: true
             capabilities: {drop: [ALL]}
+            seccompProfile: {type: RuntimeDefault}
+          # Updates to the secret apply without a restart, unless it is mounted with subPath.
           volumeMounts:
             - {name: passwords, mountPath: /run/secrets/lseq, readOnly: true}
       volumes:

@@ -4,12 +4,13 @@
 //!
 //! ```no_run
 //! use lamport_seq::StoreHandle;
-//! use lamport_seq_serve::{Options, Server};
+//! use lamport_seq_serve::{Config, Options, Server};
 //!
 //! # async fn example() -> Result<(), Box<dyn std::error::Error>> {
 //! let store = StoreHandle::connect("cassandra://127.0.0.1/shop").await?;
 //! let options = Options { redis: Some("127.0.0.1:7379".parse()?), ..Options::default() };
-//! let server = Server::bind(store, options).await?;
+//! let config = Config::new(options).password_file("/run/secrets/serve");
+//! let server = Server::bind_with(store, config).await?;
 //! server.run(std::future::pending()).await;
 //! # Ok(())
 //! # }
@@ -18,17 +19,22 @@
 //! Internally, `redis`, `postgres` and `http` decode requests and encode responses, `ids`
 //! allocates, and `net` manages connections.
 
+mod config;
+mod credentials;
 mod error;
 mod http;
 mod ids;
+mod memory;
 mod net;
 mod options;
-mod password;
 mod postgres;
+mod random;
 mod redis;
 mod server;
 mod shared;
 
+pub use self::config::Config;
+pub use self::credentials::ReloadHandle;
 pub use self::error::Error;
 pub use self::options::{Answers, BlockAnchor, Options, TlsFiles, View};
 pub use self::server::Server;

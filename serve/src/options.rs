@@ -18,6 +18,9 @@ const AHEAD: RangeInclusive<Duration> = Duration::from_secs(3)..=Duration::from_
 const WAITS: RangeInclusive<Duration> = Duration::from_millis(1)..=Duration::from_secs(3600);
 
 /// The addresses, authentication and limits of a server.
+///
+/// Adding a field here would break struct literals, so further settings are on
+/// [`Config`](crate::Config).
 #[derive(Clone)]
 pub struct Options {
     /// The address for Redis clients. `None` disables the protocol.
@@ -188,7 +191,7 @@ impl Options {
     }
 }
 
-fn within<T: PartialOrd + fmt::Display>(
+pub(crate) fn within<T: PartialOrd + fmt::Display>(
     what: &str,
     value: &T,
     bounds: &RangeInclusive<T>,
@@ -200,7 +203,7 @@ fn within<T: PartialOrd + fmt::Display>(
     Err(invalid(format!("{what}: {value} is not between {min} and {max}")))
 }
 
-fn invalid(message: impl Into<String>) -> Error {
+pub(crate) fn invalid(message: impl Into<String>) -> Error {
     Error::Option(message.into())
 }
 

@@ -6,15 +6,16 @@ use std::sync::Arc;
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::StoreHandle;
 use tokio::net::TcpListener;
-use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinSet;
 
+use crate::config::Config;
+use crate::credentials::{ReloadHandle, Reloader};
 use crate::error::Error;
-use crate::http::Http;
+use crate::http::{Http, install_recorder};
 use crate::ids::Ids;
-use crate::net::{Stage, Stages, Threads, Tls, listen};
+use crate::memory::Budget;
+use crate::net::{ConnectionLimits, Listener, Stage, Stages, Threads, describe_metrics};
 use crate::options::Options;
-use crate::password::Password;
 use crate::postgres::Postgres;
 use crate::redis::Redis;
 use crate::shared::Shared;
@@ -26,27 +27,40 @@ pub struct Server {
     postgres: Option<TcpListener>,
     http: Option<TcpListener>,
     threads: Arc<Threads>,
-    stage: watch::Sender<Stage>,
-    stages: Stages,
+    reloader: Reloader,
 }
 
 impl Server {
-    /// Listens where `options` say. Clients wait until the server runs.
+    /// Binds the addresses in `options`. Clients wait until the server runs.
+    ///
+    /// If HTTP is enabled, running the server installs a global metrics recorder unless one exists.
+    /// Use [`bind_with`](Self::bind_with) to avoid that.
     pub async fn bind(store: StoreHandle, options: Options) -> Result<Self, Error> {
-        options.check()?;
-        let ids = Arc::new(Ids::new(store, &options));
+        Self::bind_with(store, Config::new(options).install_recorder(true)).await
+    }
+
+    /// Loads the credentials and binds the addresses in `config`. Clients wait until the server
+    /// runs.
+    pub async fn bind_with(store: StoreHandle, config: Config) -> Result<Self, Error> {
+        config.check()?;
+        let options = &config.options;
+        let ids = Arc::new(Ids::new(store, &config));
         if let Some(error) = ids.view_name_conflict().await {
             return Err(Error::Option(error.to_string()));
         }
-        let tls = options.tls.as_ref().map(Tls::read).transpose()?;
-        let password = options.password.clone().map(Password::new).map(Arc::new);
+        let reloader = Reloader::load(&config)?;
         let redis = bind(options.redis).await?;
         let postgres = bind(options.postgres).await?;
         let http = bind(options.http).await?;
         let threads = Threads::start(options.threads).map(Arc::new).map_err(Error::Threads)?;
-        let (stage, stages) = Stages::new();
-        let shared = Shared { ids, password, tls, options: Arc::new(options) };
-        Ok(Self { shared, redis, postgres, http, threads, stage, stages })
+        let credentials = reloader.credentials.clone();
+        let shared = Shared { ids, credentials, config: Arc::new(config) };
+        Ok(Self { shared, redis, postgres, http, threads, reloader })
+    }
+
+    /// Returns a handle that reloads the password and certificate, for example on SIGHUP.
+    pub fn reload_handle(&self) -> ReloadHandle {
+        self.reloader.handle.clone()
     }
 
     /// Returns the bound Redis address, with the actual port if port 0 was requested.
@@ -74,27 +88,29 @@ impl Server {
     }
 
     async fn serve(self, stop: BoxFuture<'_, ()>) {
-        let Self { shared, redis, postgres, http, threads, stage, stages } = self;
-        let places = Arc::new(Semaphore::new(shared.options.connections));
+        let Self { shared, redis, postgres, http, threads, reloader } = self;
+        let config = &shared.config;
+        if config.install_recorder && http.is_some() {
+            install_recorder();
+        }
+        describe_metrics();
+        let (stage, stages) = Stages::new();
+        let limits = ConnectionLimits::new(config.options.connections);
+        let listener =
+            Listener { threads, limits, budget: Budget::new(config.client_memory), stages };
         let mut listeners = JoinSet::new();
         if let Some(socket) = redis {
-            let redis = Redis::new(shared.clone());
-            listeners.spawn(listen(socket, redis, threads.clone(), places.clone(), stages.clone()));
+            listeners.spawn(listener.clone().run(socket, Redis::new(shared.clone())));
         }
         if let Some(socket) = postgres {
-            let postgres = Postgres::new(shared.clone());
-            listeners.spawn(listen(
-                socket,
-                postgres,
-                threads.clone(),
-                places.clone(),
-                stages.clone(),
-            ));
+            listeners.spawn(listener.clone().run(socket, Postgres::new(shared.clone())));
         }
         if let Some(socket) = http {
-            let http = Http::new(shared.clone());
-            listeners.spawn(listen(socket, http, threads.clone(), places, stages));
+            listeners.spawn(listener.clone().run(socket, Http::new(shared.clone())));
         }
+        // The set aborts the reloader when the server stops or is dropped.
+        let mut background = JoinSet::new();
+        background.spawn(reloader.run());
         let ids = shared.ids.clone();
         let warm_up = tokio::spawn(async move { ids.warm_up().await });
         let is_up = async {
@@ -106,9 +122,9 @@ impl Server {
             () = stop => {}
             () = is_up => {}
         }
-        tracing::info!(after = ?shared.options.linger, "stopping");
+        tracing::info!(after = ?config.options.linger, "stopping");
         stage.send_replace(Stage::Draining);
-        tokio::time::sleep(shared.options.linger).await;
+        tokio::time::sleep(config.options.linger).await;
         stage.send_replace(Stage::Closing);
         while listeners.join_next().await.is_some() {}
         shared.ids.close().await;

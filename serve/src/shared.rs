@@ -4,26 +4,36 @@ use std::io;
 use std::sync::Arc;
 
 use tokio::time::timeout;
+use tokio_io_timeout::TimeoutReader;
 
+use crate::config::Config;
+use crate::credentials::Credentials;
 use crate::ids::Ids;
-use crate::net::{LOGIN_TIMEOUT, Stream, Tls};
-use crate::options::Options;
-use crate::password::Password;
+use crate::net::{LOGIN_TIMEOUT, Stream};
 
 #[derive(Clone)]
 pub(crate) struct Shared {
     pub(crate) ids: Arc<Ids>,
-    pub(crate) password: Option<Arc<Password>>,
-    pub(crate) tls: Option<Tls>,
-    pub(crate) options: Arc<Options>,
+    pub(crate) credentials: Arc<Credentials>,
+    pub(crate) config: Arc<Config>,
 }
 
 impl Shared {
-    /// Begins TLS on a connection, where clients speak it from the start.
+    /// Performs the TLS handshake if TLS is enabled.
     pub(crate) async fn accept_tls(&self, stream: Stream) -> io::Result<Stream> {
-        match &self.tls {
-            Some(tls) => timeout(LOGIN_TIMEOUT, tls.begin(stream)).await?,
+        match self.credentials.tls.load_full() {
+            Some(tls) => timeout(LOGIN_TIMEOUT, tls.accept(stream)).await?,
             None => Ok(stream),
         }
+    }
+
+    /// Applies the idle timeout, if one is configured.
+    pub(crate) fn with_idle_timeout(&self, stream: Stream) -> Stream {
+        if self.config.idle_timeout.is_none() {
+            return stream;
+        }
+        let mut stream = TimeoutReader::new(stream);
+        stream.set_timeout(self.config.idle_timeout);
+        Box::new(Box::pin(stream))
     }
 }

@@ -1,24 +1,50 @@
 //! HTTP authentication and cross-origin request checks.
 
+use std::net::IpAddr;
+use std::sync::Arc;
+
+use arc_swap::ArcSwapOption;
 use base64::Engine as _;
 use base64::prelude::BASE64_STANDARD;
 use hyper::StatusCode;
 use hyper::header::{AUTHORIZATION, HOST, HeaderMap, ORIGIN};
+use hyper::http::uri::Authority;
 
 use super::response::HttpError;
-use crate::password::Password;
+use crate::credentials::{Credentials, Password};
+use crate::net::Context;
 
-/// Refuses whoever does not know the password, if there is one.
-pub(super) fn check(password: Option<&Password>, headers: &HeaderMap) -> Result<(), HttpError> {
-    let Some(password) = password else { return Ok(()) };
-    let Some(header) = headers.get(AUTHORIZATION) else {
-        return Err(HttpError::unauthorized("this server wants a password").hint(
-            "`Authorization: Bearer PASSWORD`, or Basic with any user: `curl -u :PASSWORD`",
-        ));
-    };
-    match credentials(header.as_bytes()) {
-        Some(credentials) if password.is(&credentials) => Ok(()),
-        _ => Err(HttpError::unauthorized("the password is wrong")),
+/// The password that a connection last authenticated with.
+///
+/// It stays valid on that connection after a reload, until the client presents the new one. Like
+/// Redis and PostgreSQL sessions, keep-alive clients therefore survive a rotation.
+#[derive(Default)]
+pub(super) struct Login(ArcSwapOption<Password>);
+
+impl Login {
+    /// Authenticates a request, if the server has a password.
+    pub(super) fn check(
+        &self,
+        server: &Credentials,
+        headers: &HeaderMap,
+        context: &Context,
+    ) -> Result<(), HttpError> {
+        let (current, previous) = (server.password.load(), self.0.load());
+        let Some(current) = &*current else { return Ok(()) };
+        let Some(header) = headers.get(AUTHORIZATION) else {
+            return Err(HttpError::unauthorized("authentication required")
+                .hint("send `Authorization: Bearer PASSWORD`, or use `curl -u :PASSWORD`"));
+        };
+        let candidate = credentials(header.as_bytes()).unwrap_or_default();
+        if previous.as_ref().is_some_and(|previous| previous.matches(&candidate)) {
+            return Ok(());
+        }
+        if !current.matches(&candidate) {
+            context.record_auth_failure();
+            return Err(HttpError::unauthorized("wrong password"));
+        }
+        self.0.store(Some(Arc::clone(current)));
+        Ok(())
     }
 }
 
@@ -38,17 +64,31 @@ pub(super) fn credentials(header: &[u8]) -> Option<Vec<u8>> {
     Some(decoded[colon + 1..].to_vec())
 }
 
-/// Refuses what a page of another site makes a browser send, with the password that the browser
-/// keeps.
-pub(super) fn check_origin(headers: &HeaderMap) -> Result<(), HttpError> {
+/// Rejects a POST that another website made a browser send. Only browsers set `Origin`.
+pub(super) fn check_origin(server: &Credentials, headers: &HeaderMap) -> Result<(), HttpError> {
     let Some(origin) = headers.get(ORIGIN) else { return Ok(()) };
     let origin = origin.to_str().ok().and_then(|origin| origin.split_once("://"));
     let host = headers.get(HOST).and_then(|host| host.to_str().ok());
-    if origin.is_some_and(|(_, origin)| Some(origin) == host) {
-        return Ok(());
+    let forbidden = |detail| HttpError::new(StatusCode::FORBIDDEN, detail);
+    let Some((_, host)) = origin.filter(|(_, origin)| Some(*origin) == host) else {
+        return Err(forbidden("cross-origin requests cannot allocate IDs")
+            .hint("send the request from a backend service instead of a browser"));
+    };
+    // DNS rebinding makes another site look same-origin. It needs a DNS name, and it cannot get
+    // past a password or certificate verification.
+    if server.password.load().is_none() && server.tls.load().is_none() && !is_ip_or_localhost(host)
+    {
+        return Err(forbidden("browsers cannot allocate IDs by host name without a password")
+            .hint("use an IP address or localhost, or configure a password or TLS"));
     }
-    Err(HttpError::new(StatusCode::FORBIDDEN, "a page of another site asks for ids")
-        .hint("ask from a program, not from a browser: one click there could use up a sequence"))
+    Ok(())
+}
+
+fn is_ip_or_localhost(authority: &str) -> bool {
+    authority.parse::<Authority>().is_ok_and(|authority| {
+        let host = authority.host().trim_matches(['[', ']']);
+        host.eq_ignore_ascii_case("localhost") || host.parse::<IpAddr>().is_ok()
+    })
 }
 
 #[cfg(test)]

@@ -8,15 +8,24 @@ use lamport_seq::{Definition, IdRange, SequenceInfo};
 use serde_json::{Value, json};
 
 use super::request::IdRequest;
-use super::response::{HttpError, Response, TEXT, json, response};
+use super::response::{HttpError, JSON, Response, TEXT, guarded, json, response};
 use crate::ids::{AllocError, Ids};
+use crate::memory::{ALLOWANCE, Budget};
+
+/// The longest ID in a JSON list, including its quotes and comma.
+const BYTES_PER_ID: u64 = 23;
 
 /// Allocates all of the requested IDs or none.
 pub(super) async fn allocate(
     ids: &Ids,
     name: &str,
     requested: &IdRequest,
+    budget: &Budget,
 ) -> Result<Response, HttpError> {
+    ids.check(requested.count)?;
+    // Charge first, so that a request over the budget burns no IDs.
+    let bytes = usize::try_from(requested.count * BYTES_PER_ID).unwrap_or(usize::MAX);
+    let charge = budget.charge(bytes, ALLOWANCE)?;
     let ranges = ranges(ids, name, requested.count).await?;
     let single = ranges.iter().copied().flatten();
     if requested.as_text {
@@ -25,15 +34,15 @@ pub(super) async fn allocate(
             // Writing to a string never fails.
             let _ = writeln!(lines, "{id}");
         }
-        return Ok(response(StatusCode::OK, TEXT, lines));
+        return Ok(response(StatusCode::OK, TEXT, guarded(lines, charge)));
     }
     let single: Vec<_> = single.map(|id| id.to_string()).collect();
     let ranges: Vec<_> = ranges.iter().map(range).collect();
-    Ok(json(&json!({ "id": single.first(), "ids": single, "ranges": ranges })))
+    let body = json!({ "id": single.first(), "ids": single, "ranges": ranges });
+    Ok(response(StatusCode::OK, JSON, guarded(format!("{body}\n"), charge)))
 }
 
 async fn ranges(ids: &Ids, name: &str, count: u64) -> Result<Vec<IdRange>, AllocError> {
-    ids.check(count)?;
     let sequence = ids.sequence(name).await?;
     if count > 1 {
         return ids.many(&sequence, count).await;
@@ -64,6 +73,7 @@ pub(super) fn describe(info: &SequenceInfo) -> Value {
         "last_reserved": info.timestamp.value.to_string(),
         "left": info.remaining().to_string(),
         "used_percent": info.used_percent(),
+        "full_percent": info.full_percent(),
         "dropped": info.retired,
         "definition": definition(&info.definition),
     })

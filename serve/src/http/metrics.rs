@@ -5,11 +5,12 @@ use lamport_seq_doctor::prometheus::gauge;
 
 use super::recorder;
 use crate::ids::Ids;
+use crate::memory::Budget;
 
 pub(super) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
 
 /// Renders the recorded metrics, followed by gauges of the server's current state.
-pub(super) fn render(ids: &Ids, is_ready: bool) -> String {
+pub(super) fn render(ids: &Ids, budget: &Budget, is_ready: bool) -> String {
     let mut text = recorder::render();
     gauge(
         &mut text,
@@ -17,7 +18,19 @@ pub(super) fn render(ids: &Ids, is_ready: bool) -> String {
         "Whether the server is ready for clients.",
         [([], u8::from(is_ready))],
     );
+    gauge(
+        &mut text,
+        "lamport_seq_server_client_memory_available_bytes",
+        "The unused part of the client memory limit.",
+        [([], budget.available())],
+    );
     let opened = ids.opened();
+    let fullness = opened.iter().map(|open| {
+        let percent = open.definition().full_percent(open.remaining());
+        ([("sequence", open.name().as_str())], percent / 100.0)
+    });
+    let help = "The used share of the ID range, including values before the start.";
+    gauge(&mut text, "lamport_seq_full_ratio", help, fullness);
     let mut per_sequence = |name, help, value: fn(&Sequence) -> u64| {
         let samples = opened.iter().map(|open| ([("sequence", open.name().as_str())], value(open)));
         gauge(&mut text, name, help, samples);

@@ -16,6 +16,7 @@ mod status;
 
 use std::convert::Infallible;
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
@@ -23,21 +24,29 @@ use hyper::body::Incoming;
 use hyper::header::{CONNECTION, HeaderValue};
 use hyper::server::conn::http1;
 use hyper::service::service_fn;
-use hyper::{Method, Request, StatusCode};
+use hyper::{Request, StatusCode};
 use hyper_util::rt::{TokioIo, TokioTimer};
+use tokio::sync::Semaphore;
+use tokio::task::spawn_blocking;
 use tokio::time::sleep;
 use tokio_io_timeout::TimeoutWriter;
 
-use self::response::{HttpError, Response};
+use self::auth::Login;
+pub(crate) use self::recorder::install as install_recorder;
+use self::response::{HttpError, JSON, Response, guarded, response};
 use self::route::Route;
 use self::status::Status;
-use crate::net::{LOGIN_TIMEOUT, Protocol, Stage, Stages, Stream, WRITE_TIMEOUT};
+use crate::memory::ALLOWANCE;
+use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Stage, Stream, WRITE_TIMEOUT};
 use crate::shared::Shared;
 
 /// How long a keep-alive connection may be idle.
 const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum size of the request line and headers, in bytes.
 const MAX_HEADER_BYTES: usize = 16 * 1024;
+/// How many `/metrics` responses may be in memory. They are exempt from the client memory budget,
+/// so that scrapes succeed when it is exhausted.
+const MAX_SCRAPES: usize = 4;
 
 const OPEN_API: &str = include_str!("openapi.json");
 
@@ -45,13 +54,21 @@ const OPEN_API: &str = include_str!("openapi.json");
 pub(crate) struct Http {
     shared: Shared,
     status: Status,
+    scrapes: Arc<Semaphore>,
+}
+
+/// The state of one HTTP connection.
+struct Client {
+    context: Arc<Context>,
+    login: Login,
+    /// Whether the connection is over the limit, and may only make one monitoring request.
+    is_overflow: bool,
 }
 
 impl Http {
     pub(crate) fn new(shared: Shared) -> Self {
-        recorder::install();
         let status = Status::new(shared.ids.clone());
-        Self { shared, status }
+        Self { shared, status, scrapes: Arc::new(Semaphore::new(MAX_SCRAPES)) }
     }
 
     async fn prepare(&self, stream: Stream) -> io::Result<TokioIo<Stream>> {
@@ -60,20 +77,21 @@ impl Http {
         Ok(TokioIo::new(Box::new(Box::pin(stream))))
     }
 
-    async fn respond(&self, request: Request<Incoming>, stage: Stage) -> Response {
+    async fn respond(&self, request: Request<Incoming>, client: &Client) -> Response {
+        client.context.requests.increment(1);
+        let stage = client.context.stages.now();
         let id = request::id(request.headers());
         let (method, uri) = (request.method().clone(), request.uri().clone());
         let mut response =
-            self.dispatch(request, stage).await.unwrap_or_else(HttpError::into_response);
+            self.dispatch(request, client, stage).await.unwrap_or_else(HttpError::into_response);
         let status = response.status();
         let path = uri.path();
         tracing::debug!(request = ?id, %method, path, status = status.as_u16(), "request handled");
         if status.is_client_error() || status.is_server_error() {
-            let labels = [("protocol", "http".to_owned()), ("status", status.as_str().to_owned())];
-            ::metrics::counter!("lamport_seq_server_errors_total", &labels).increment(1);
+            client.context.record_error(status.as_str());
         }
         response.headers_mut().insert(request::ID, id);
-        if stage >= Stage::Draining {
+        if stage >= Stage::Draining || client.is_overflow {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
         response
@@ -82,39 +100,48 @@ impl Http {
     async fn dispatch(
         &self,
         request: Request<Incoming>,
+        client: &Client,
         stage: Stage,
     ) -> Result<Response, HttpError> {
-        let route = Route::parse(request.uri().path())?;
-        if !route.is_public() {
-            auth::check(self.shared.password.as_deref(), request.headers())?;
+        let (Shared { ids, credentials, .. }, context) = (&self.shared, &client.context);
+        let route = Route::parse(request.uri().path());
+        if client.is_overflow && !route.as_ref().is_ok_and(Route::is_monitoring) {
+            context.record_rejection();
+            return Err(HttpError::unavailable("too many connections"));
         }
-        let method = match *request.method() {
-            // hyper omits the body in responses to HEAD.
-            Method::HEAD => &Method::GET,
-            ref method => method,
-        };
-        if *method != route.method() {
+        let route = route?;
+        if !route.is_public() {
+            client.login.check(credentials, request.headers(), context)?;
+        }
+        if !route.allows(request.method()) {
             return Err(route.wrong_method());
         }
-        let ids = &self.shared.ids;
         match route {
             Route::Ids(name) => {
-                auth::check_origin(request.headers())?;
+                auth::check_origin(credentials, request.headers())?;
                 let requested = request::IdRequest::parse(request).await?;
-                ids::allocate(ids, &name, &requested).await
+                context.timed(ids::allocate(ids, &name, &requested, &context.budget)).await
             }
-            Route::Sequence(name) => ids::lookup(ids, &name).await,
-            Route::Sequences => Ok(self.status.render(ids, stage).await),
+            Route::Sequence(name) => context.timed(ids::lookup(ids, &name)).await,
+            Route::Sequences => {
+                let status = self.status.render(ids, stage).await;
+                let charge = context.budget.charge(status.len(), ALLOWANCE)?;
+                Ok(response(StatusCode::OK, JSON, guarded(status, charge)))
+            }
             Route::Alive => Ok(probes::alive()),
             Route::Ready => probes::ready(ids, stage),
             Route::Metrics => {
-                let (ids, is_ready) = (ids.clone(), probes::ready(ids, stage).is_ok());
+                let permit = self.scrapes.clone().acquire_owned().await;
+                let is_ready = probes::ready(ids, stage).is_ok();
+                let (ids, budget) = (ids.clone(), context.budget.clone());
                 // Rendering thousands of sequences would stall this thread's other clients.
-                let text = tokio::task::spawn_blocking(move || metrics::render(&ids, is_ready));
-                let text = text.await.map_err(|error| HttpError::unavailable(error.to_string()))?;
-                Ok(response::response(StatusCode::OK, metrics::CONTENT_TYPE, text))
+                let body = spawn_blocking(move || {
+                    guarded(metrics::render(&ids, &budget, is_ready), permit)
+                });
+                let body = body.await.map_err(|error| HttpError::unavailable(error.to_string()))?;
+                Ok(response(StatusCode::OK, metrics::CONTENT_TYPE, body))
             }
-            Route::OpenApi => Ok(response::response(StatusCode::OK, response::JSON, OPEN_API)),
+            Route::OpenApi => Ok(response(StatusCode::OK, JSON, OPEN_API)),
             Route::Page => Ok(page::render()),
         }
     }
@@ -123,13 +150,13 @@ impl Http {
 impl Protocol for Http {
     const NAME: &'static str = "http";
 
-    async fn serve_connection(&self, stream: Stream, mut stages: Stages) -> io::Result<()> {
+    async fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
         let stream = self.prepare(stream).await?;
-        let (now, has_request) = (stages.clone(), AtomicBool::new(false));
+        let (mut stages, has_request) = (context.stages.clone(), AtomicBool::new(false));
+        let client = &Client { context, login: Login::default(), is_overflow: false };
         let service = service_fn(|request| {
             has_request.store(true, Ordering::Relaxed);
-            let stage = now.now();
-            async move { Ok::<_, Infallible>(self.respond(request, stage).await) }
+            async move { Ok::<_, Infallible>(self.respond(request, client).await) }
         });
         let connection = server().serve_connection(stream, service);
         let (first, mut is_first, mut is_ending) = (sleep(LOGIN_TIMEOUT), true, false);
@@ -151,16 +178,11 @@ impl Protocol for Http {
         }
     }
 
-    async fn reject(&self, stream: Stream) -> io::Result<()> {
+    async fn serve_overflow(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
         let stream = self.prepare(stream).await?;
-        let service = service_fn(async |request: Request<Incoming>| {
-            // A full server is alive: whoever restarts it now makes things worse.
-            let mut response = match Route::parse(request.uri().path()) {
-                Ok(Route::Alive) => probes::alive(),
-                _ => HttpError::unavailable("too many connections").into_response(),
-            };
-            response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
-            Ok::<_, Infallible>(response)
+        let client = &Client { context, login: Login::default(), is_overflow: true };
+        let service = service_fn(|request| async move {
+            Ok::<_, Infallible>(self.respond(request, client).await)
         });
         server().serve_connection(stream, service).await.map_err(io::Error::other)
     }
@@ -180,5 +202,7 @@ fn server() -> http1::Builder {
         .timer(TokioTimer::new())
         .header_read_timeout(IDLE_TIMEOUT)
         .max_buf_size(MAX_HEADER_BYTES);
+    // Queue bodies instead of copying them, so that each holds its memory charge until it is sent.
+    server.writev(true);
     server
 }

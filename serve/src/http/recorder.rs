@@ -63,6 +63,8 @@ impl Recorder for Collector {
     }
 
     fn register_histogram(&self, key: &Key, metadata: &Metadata<'_>) -> Histogram {
-        self.0.register_histogram(&Key::from_name(key.name_shared()), metadata)
+        let labels: Vec<_> =
+            key.labels().filter(|label| label.key() != "sequence").cloned().collect();
+        self.0.register_histogram(&Key::from_parts(key.name_shared(), labels), metadata)
     }
 }

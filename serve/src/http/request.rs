@@ -11,18 +11,14 @@ use tokio::time::timeout;
 
 use super::response::HttpError;
 use crate::net::LOGIN_TIMEOUT;
+use crate::random::random;
 
 /// The header that correlates a request across the logs of proxies and servers.
 pub(super) const ID: HeaderName = HeaderName::from_static("x-request-id");
 
 /// Returns the client's request ID, or generates one. Request IDs are unrelated to sequences.
 pub(super) fn id(headers: &HeaderMap) -> HeaderValue {
-    static PROCESS: LazyLock<u64> = LazyLock::new(|| {
-        let mut random = [0; 8];
-        // If this fails, the counter still makes request IDs unique within the process.
-        let _ = aws_lc_rs::rand::fill(&mut random);
-        u64::from_ne_bytes(random)
-    });
+    static PROCESS: LazyLock<u64> = LazyLock::new(|| u64::from_ne_bytes(random()));
     static NUMBER: AtomicU64 = AtomicU64::new(1);
     let given = headers.get(ID).filter(|id| (1..=128).contains(&id.len()));
     given.cloned().unwrap_or_else(|| {

@@ -9,6 +9,7 @@ use hyper::header::{
 use serde_json::{Value, json};
 
 use crate::ids::{AllocError, ErrorKind};
+use crate::memory::OutOfMemory;
 
 pub(super) type Response = hyper::Response<Full<Bytes>>;
 
@@ -32,6 +33,22 @@ pub(super) fn response(
 
 pub(super) fn json(value: &Value) -> Response {
     response(StatusCode::OK, JSON, format!("{value}\n"))
+}
+
+/// Returns a body that keeps `guard`, such as a memory charge, alive until it has been sent.
+pub(super) fn guarded(text: String, guard: impl Send + 'static) -> Bytes {
+    struct Guarded<G> {
+        text: Box<str>,
+        _guard: G,
+    }
+
+    impl<G> AsRef<[u8]> for Guarded<G> {
+        fn as_ref(&self) -> &[u8] {
+            self.text.as_bytes()
+        }
+    }
+
+    Bytes::from_owner(Guarded { text: text.into(), _guard: guard })
 }
 
 /// An error response. No ID was issued.
@@ -86,6 +103,12 @@ impl HttpError {
             response.headers_mut().insert(name, HeaderValue::from_static(value));
         }
         response
+    }
+}
+
+impl From<OutOfMemory> for HttpError {
+    fn from(error: OutOfMemory) -> Self {
+        Self::unavailable(error.to_string())
     }
 }
 

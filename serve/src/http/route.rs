@@ -46,8 +46,18 @@ impl Route {
         }
     }
 
-    pub(super) fn method(&self) -> Method {
-        if matches!(self, Self::Ids(_)) { Method::POST } else { Method::GET }
+    pub(super) fn allows(&self, method: &Method) -> bool {
+        match self {
+            Self::Ids(_) => method == Method::POST,
+            // HAProxy's `option httpchk /readyz` sends OPTIONS.
+            Self::Alive | Self::Ready if method == Method::OPTIONS => true,
+            _ => matches!(*method, Method::GET | Method::HEAD),
+        }
+    }
+
+    /// Returns whether the route stays available at the connection limit.
+    pub(super) fn is_monitoring(&self) -> bool {
+        matches!(self, Self::Alive | Self::Ready | Self::Metrics)
     }
 
     /// Returns whether the route needs no password. Metrics and the status page need one because

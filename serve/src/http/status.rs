@@ -3,7 +3,6 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hyper::StatusCode;
 use lamport_seq::{Error, Sequence, SequenceInfo, SequenceName, State};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -12,7 +11,6 @@ use super::diagnostics::Diagnostics;
 use super::ids::describe;
 use super::listing::ListingCache;
 use super::rate::{Rates, SAMPLE_INTERVAL};
-use super::response::{JSON, Response, response};
 use crate::ids::Ids;
 use crate::net::Stage;
 
@@ -45,7 +43,7 @@ impl Status {
     }
 
     /// Renders the status of all sequences as JSON, sorted by name.
-    pub(super) async fn render(&self, ids: &Ids, stage: Stage) -> Response {
+    pub(super) async fn render(&self, ids: &Ids, stage: Stage) -> String {
         let listing = self.listing.get(ids).await;
         let mut sequences = BTreeMap::<&SequenceName, (Option<_>, Option<_>)>::new();
         for info in listing.sequences.iter() {
@@ -78,7 +76,7 @@ impl Status {
         let all = format!(
             r#"{{"server":{server},"store":{store},"doctor":{doctor},"sequences":[{sequences}]}}"#
         );
-        response(StatusCode::OK, JSON, all + "\n")
+        all + "\n"
     }
 
     /// Returns this server's statistics for a sequence.
@@ -92,6 +90,7 @@ impl Status {
             "last_given": sequence.timestamp().value.to_string(),
             "left": left.to_string(),
             "used_percent": sequence.definition().used_percent(left),
+            "full_percent": sequence.definition().full_percent(left),
             "buffered": statistics.buffered.to_string(),
             "given": statistics.given.to_string(),
             "burned": statistics.burned.to_string(),

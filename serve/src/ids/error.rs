@@ -16,6 +16,8 @@ pub(crate) enum AllocError {
     /// A view has the name of a sequence, whose clients would receive duplicate IDs.
     #[error("`{name}` is a sequence and cannot also be a view of `{sequence}`; rename the view")]
     NameTaken { name: SequenceName, sequence: SequenceName },
+    #[error("too many clients are listing sequences; retry, or filter by name")]
+    Busy,
     #[error(transparent)]
     Ids(#[from] Error),
 }
@@ -47,6 +49,7 @@ impl AllocError {
             Self::Ids(error) if error.is_retryable() || error.is_unknown() => {
                 ErrorKind::Unavailable
             }
+            Self::Busy => ErrorKind::Unavailable,
             Self::NameTaken { .. } | Self::Ids(_) => ErrorKind::Stopped,
         }
     }

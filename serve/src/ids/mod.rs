@@ -3,16 +3,21 @@
 mod error;
 
 use std::collections::HashMap;
+use std::ops::RangeInclusive;
 use std::sync::{Arc, PoisonError, RwLock};
 use std::time::Duration;
 
 use lamport_seq::history::Recorder;
-use lamport_seq::{Catalog, Error, IdRange, Sequence, SequenceInfo, SequenceName, StoreHandle};
-use tokio::sync::OnceCell;
-use tokio::time::Instant;
+use lamport_seq::{
+    Catalog, Error, IdRange, Sequence, SequenceInfo, SequenceName, State, StoreHandle,
+};
+use tokio::sync::{OnceCell, Semaphore};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout};
 
 pub(crate) use self::error::{AllocError, ErrorKind};
-use crate::options::{Options, View};
+use crate::config::Config;
+use crate::options::View;
 
 /// How long shutdown waits for the records of burned IDs to be written.
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -20,6 +25,10 @@ const FLUSH_TIMEOUT: Duration = Duration::from_secs(2);
 const CLOSE_BATCH: usize = 100;
 
 const PAGE_SIZE: u32 = 1000;
+/// How many sequences are read concurrently when listing by name.
+const READ_BATCH: usize = 16;
+/// The limit on concurrent full scans, each of which holds every sequence in memory.
+const MAX_SCANS: usize = 4;
 
 /// A generator that is open or being opened.
 type Opened = Arc<OnceCell<Sequence>>;
@@ -35,12 +44,15 @@ pub(crate) struct Ids {
     wait: Duration,
     ahead: Duration,
     history: Option<Recorder>,
+    block_sizes: HashMap<Option<SequenceName>, RangeInclusive<u64>>,
+    scans: Semaphore,
     /// Generators by name. Names that fail to open are removed, so typos do not accumulate.
     open: RwLock<HashMap<Box<str>, Opened>>,
 }
 
 impl Ids {
-    pub(crate) fn new(store: StoreHandle, options: &Options) -> Self {
+    pub(crate) fn new(store: StoreHandle, config: &Config) -> Self {
+        let options = &config.options;
         Self {
             store,
             only: options.only.clone(),
@@ -49,6 +61,8 @@ impl Ids {
             wait: options.wait,
             ahead: options.ahead,
             history: options.history.clone(),
+            block_sizes: config.block_sizes.clone(),
+            scans: Semaphore::new(MAX_SCANS),
             open: RwLock::default(),
         }
     }
@@ -65,12 +79,16 @@ impl Ids {
             let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
             open.entry(name.into()).or_default().clone()
         };
+        let sizes = self.block_sizes.get(&Some(sequence.clone())).or(self.block_sizes.get(&None));
         let opening = || async {
             // S6: never create a sequence here; an unknown name is an error.
             let mut open = Sequence::open(&self.store, sequence)
                 .timeout(self.wait)
                 .ahead(self.ahead)
                 .label_metrics();
+            if let Some(sizes) = sizes {
+                open = open.block_sizes(sizes.clone());
+            }
             if let Some(history) = &self.history {
                 open = open.record(history);
             }
@@ -103,6 +121,10 @@ impl Ids {
         let Some((view, is_free)) = self.view_named(name) else { return Ok(None) };
         is_free.get_or_try_init(|| self.check_view(view)).await?;
         Ok(Some(view))
+    }
+
+    pub(crate) fn is_view(&self, name: &str) -> bool {
+        self.view_named(name).is_some()
     }
 
     fn view_named(&self, name: &str) -> Option<&(View, OnceCell<()>)> {
@@ -196,8 +218,49 @@ impl Ids {
         Ok(self.catalog().get(self.allowed(name)?).await?)
     }
 
-    /// Lists the served sequences in store order, stopping after the page that reaches `limit`.
+    /// Checks that a sequence exists. Skips the store if its generator is running.
+    pub(crate) async fn check_exists(&self, name: &str) -> Result<(), AllocError> {
+        match self.get_open(name).map(|sequence| sequence.state()) {
+            None | Some(State::Stopped { .. }) => self.lookup(name).await.map(drop),
+            Some(_) => Ok(()),
+        }
+    }
+
+    /// Reads the named sequences, omitting any that are missing, dropped, corrupt or not served.
+    pub(crate) async fn list_named(
+        &self,
+        names: &[SequenceName],
+    ) -> Result<Vec<SequenceInfo>, AllocError> {
+        let mut names: Vec<_> = names.iter().filter(|name| self.is_served(name)).collect();
+        names.sort_unstable();
+        names.dedup();
+        let mut found = Vec::new();
+        for batch in names.chunks(READ_BATCH) {
+            let mut reads = JoinSet::new();
+            for &name in batch {
+                let (catalog, name) = (self.catalog(), name.clone());
+                reads.spawn(async move { catalog.get(name).await });
+            }
+            for result in reads.join_all().await {
+                match result {
+                    Ok(info) if !info.retired => found.push(info),
+                    Ok(_) => {}
+                    Err(error) if is_unusable(&error) => {}
+                    Err(error) => return Err(error.into()),
+                }
+            }
+        }
+        Ok(found)
+    }
+
+    /// Lists the served sequences in no particular order. A scan of the store stops after the page
+    /// that reaches `limit`.
     pub(crate) async fn list(&self, limit: usize) -> Result<Vec<SequenceInfo>, AllocError> {
+        if !self.only.is_empty() {
+            return self.list_named(&self.only).await;
+        }
+        let _permit =
+            timeout(self.wait, self.scans.acquire()).await.map_err(|_| AllocError::Busy)?;
         let (mut served, mut last) = (Vec::new(), None);
         loop {
             let page = self.catalog().list(last.as_ref(), PAGE_SIZE).await?;
@@ -206,8 +269,7 @@ impl Ids {
                 Ok(info) => info.name.clone(),
                 Err(corrupt) => corrupt.name.clone(),
             });
-            let used = page.into_iter().flatten().filter(|info| !info.retired);
-            served.extend(used.filter(|info| self.is_served(&info.name)));
+            served.extend(page.into_iter().flatten().filter(|info| !info.retired));
             if is_last || served.len() >= limit {
                 return Ok(served);
             }
@@ -261,17 +323,23 @@ impl Ids {
     }
 }
 
+/// Returns whether an error concerns one sequence rather than the store as a whole.
+fn is_unusable(error: &Error) -> bool {
+    matches!(error, Error::NotFound { .. } | Error::NotAdopted { .. } | Error::Stopped(_))
+}
+
 #[cfg(test)]
 mod tests {
     use lamport_seq::Definition;
     use lamport_seq::testing::MemoryStore;
 
     use super::*;
+    use crate::options::Options;
 
     async fn ids(options: Options) -> Arc<Ids> {
         let store = StoreHandle::new(MemoryStore::new());
         Catalog::new(&store).create("orders", Definition::default()).await.unwrap();
-        Arc::new(Ids::new(store, &options))
+        Arc::new(Ids::new(store, &Config::new(options)))
     }
 
     #[tokio::test]

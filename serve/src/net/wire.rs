@@ -4,14 +4,26 @@ use std::future::ready;
 use std::io;
 use std::ops::Range;
 use std::pin::pin;
+use std::sync::Arc;
 
-use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
 use tokio::time::timeout;
 
-use super::{Stage, Stages, Stream, WRITE_TIMEOUT};
+use super::context::Context;
+use super::limits::WRITE_TIMEOUT;
+use super::stage::{Stage, Stages};
+use crate::memory::Charge;
 
 /// The read size, and the capacity that an idle connection keeps for each buffer.
 const CHUNK: usize = 16 * 1024;
+
+/// A bidirectional byte stream.
+pub(crate) trait Duplex: AsyncRead + AsyncWrite + Send + Sync + Unpin {}
+
+impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Duplex for T {}
+
+/// A plaintext or TLS connection.
+pub(crate) type Stream = Box<dyn Duplex>;
 
 /// A stream with its unconsumed input and the output for the next [`flush`](Self::flush).
 pub(crate) struct Wire {
@@ -20,11 +32,25 @@ pub(crate) struct Wire {
     input: Vec<u8>,
     unused: Range<usize>,
     pub(crate) output: Vec<u8>,
+    pub(crate) context: Arc<Context>,
+    /// Requests since the last flush. Counting here keeps atomics out of pipelined requests.
+    pub(crate) requests: u64,
+    memory: Charge,
 }
 
 impl Wire {
-    pub(crate) fn new(stream: Stream, stages: Stages) -> Self {
-        Self { stream, stages, input: Vec::new(), unused: 0..0, output: Vec::new() }
+    pub(crate) fn new(stream: Stream, context: Arc<Context>) -> Self {
+        let (stages, memory) = (context.stages.clone(), context.budget.account(4 * CHUNK));
+        Self {
+            stream,
+            stages,
+            input: Vec::new(),
+            unused: 0..0,
+            output: Vec::new(),
+            context,
+            requests: 0,
+            memory,
+        }
     }
 
     /// Returns the unconsumed input.
@@ -63,6 +89,8 @@ impl Wire {
         if self.input.len() < pending + CHUNK / 2 {
             self.input.resize((pending + CHUNK).min(limit), 0);
         }
+        self.output.shrink_to(2 * CHUNK);
+        self.memory.resize(self.capacity()).map_err(io::Error::other)?;
         let read = tokio::select! {
             biased;
             read = self.stream.read(&mut self.input[pending..]) => read?,
@@ -81,18 +109,26 @@ impl Wire {
             () = ready(()) => {}
         }
         self.flush().await?;
-        Ok(response.await)
+        self.output.shrink_to(2 * CHUNK);
+        Ok(self.context.timed(response).await)
+    }
+
+    fn capacity(&self) -> usize {
+        self.input.capacity() + self.output.capacity()
     }
 
     /// Writes the buffered output.
     ///
     /// # Errors
     ///
-    /// Fails if the client does not read the output within the write timeout.
+    /// Fails if the client does not read the output within the write timeout, or if the memory
+    /// budget cannot hold it until then.
     pub(crate) async fn flush(&mut self) -> io::Result<()> {
         if self.output.is_empty() {
             return Ok(());
         }
+        self.context.requests.increment(std::mem::take(&mut self.requests));
+        let capacity = self.capacity();
         let (stream, output) = (&mut self.stream, &self.output);
         let mut sent = pin!(async {
             stream.write_all(output).await?;
@@ -102,7 +138,10 @@ impl Wire {
             biased;
             sent = &mut sent => sent?,
             // Most writes complete immediately, so start the timer only when one blocks.
-            () = ready(()) => timeout(WRITE_TIMEOUT, sent).await??,
+            () = ready(()) => {
+                self.memory.resize(capacity).map_err(io::Error::other)?;
+                timeout(WRITE_TIMEOUT, sent).await??;
+            }
         }
         self.output.clear();
         Ok(())

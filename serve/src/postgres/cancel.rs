@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use lamport_seq::__private::lock;
 use tokio::sync::Notify;
 
-use super::random;
+use crate::random::random;
 
 /// The cancellation keys of all sessions.
 #[derive(Default)]

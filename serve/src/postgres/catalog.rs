@@ -207,13 +207,23 @@ fn type_name_filter(
 }
 
 impl CatalogQuery {
-    /// Filters and projects a table row. Returns `None` if the row does not match.
-    pub(crate) fn project(&self, row: &[Value], parameters: &[Value]) -> Option<Vec<Value>> {
-        let matches = |(column, values): &(usize, Vec<Argument>)| {
+    /// Returns the value that `sequence_name` must equal, if the query has such a condition.
+    pub(crate) fn sequence_name<'a>(&'a self, parameters: &'a [Value]) -> Option<&'a Value> {
+        let name = self.table.column("sequence_name")?;
+        let (_, values) = self.conditions.iter().find(|(column, _)| *column == name)?;
+        Some(values.first()?.of(parameters))
+    }
+
+    /// Returns whether a table row satisfies the `WHERE` clause.
+    pub(crate) fn matches(&self, row: &[Value], parameters: &[Value]) -> bool {
+        self.conditions.iter().all(|(column, values)| {
             values.iter().any(|value| *value.of(parameters) == row[*column])
-        };
-        let field = |field: &Option<usize>| field.map_or(Value::Null, |field| row[field].clone());
-        self.conditions.iter().all(matches).then(|| self.fields.iter().map(field).collect())
+        })
+    }
+
+    /// Selects the result columns from a table row.
+    pub(crate) fn project(&self, row: &[Value]) -> Vec<Value> {
+        self.fields.iter().map(|field| field.map_or(Value::Null, |at| row[at].clone())).collect()
     }
 }
 

@@ -6,6 +6,7 @@ use std::io;
 use lamport_seq::Error;
 
 use crate::ids::{AllocError, ErrorKind};
+use crate::memory::OutOfMemory;
 
 const QUOTING_HINT: &str =
     "double-quote names that contain uppercase letters, as in nextval('\"Orders\"'); ";
@@ -71,6 +72,12 @@ impl PgError {
             ErrorKind::Stopped => "XX001",
         };
         Self { code, message: error.to_string().into(), hint: error.hint().map(Cow::Owned) }
+    }
+}
+
+impl From<OutOfMemory> for PgError {
+    fn from(error: OutOfMemory) -> Self {
+        Self::new("53200", error.to_string())
     }
 }
 

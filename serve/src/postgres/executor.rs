@@ -1,25 +1,40 @@
 //! Query execution, the only step of the PostgreSQL protocol that allocates IDs.
 
+use std::sync::Arc;
+
+use lamport_seq::{IdRange, SequenceName};
+
 use super::cancel::Key;
 use super::catalog;
 use super::error::{PgError, RequestError};
+use super::message::MAX_MESSAGE_BYTES;
 use super::rows::{Cells, Rows};
 use super::sequences::SessionSequences;
 use super::statement::{Argument, CatalogQuery, Column, Expression, Query, Source, Table};
 use super::value::{Type, Value};
+use crate::memory::Budget;
 use crate::net::Wire;
 use crate::shared::Shared;
+
+/// The memory charged per value of a catalog result.
+const BYTES_PER_VALUE: usize = 64;
 
 /// Executes the queries of one session.
 pub(crate) struct Executor {
     pub(crate) shared: Shared,
-    pub(crate) user: String,
-    pub(crate) database: String,
+    pub(crate) budget: Budget,
+    pub(crate) user: Arc<str>,
+    pub(crate) database: Arc<str>,
     pub(crate) process: u32,
     pub(crate) sequences: SessionSequences,
 }
 
 impl Executor {
+    /// Resets `currval` and `lastval`.
+    pub(crate) fn reset_sequences(&mut self) {
+        self.sequences = SessionSequences::new(&self.budget);
+    }
+
     /// Executes a query unless a cancel request arrives first.
     pub(crate) async fn rows(
         &mut self,
@@ -47,10 +62,7 @@ impl Executor {
                     series.as_ref().map_or(Ok(1), |series| series_length(series, parameters))?;
                 self.expressions(&query.columns, items, count, parameters).await
             }
-            Source::CatalogQuery(catalog) => {
-                let rows = self.catalog(catalog, parameters).await?;
-                Ok(Rows::table(query.columns.len(), rows))
-            }
+            Source::CatalogQuery(catalog) => self.catalog(catalog, parameters).await,
         }
     }
 
@@ -66,21 +78,36 @@ impl Executor {
             let checked = self.shared.ids.check(cells);
             checked.map_err(|error| PgError::limit(error.to_string()))?;
         }
+        let (mut row_bytes, mut view_results) = (0, 0);
         // Resolve every name first, so that an unknown one fails before any ID is allocated.
         for (column, expression) in columns.iter().zip(items) {
+            if let Expression::Argument(argument) = expression
+                && let Value::Text(text) = argument.of(parameters)
+            {
+                row_bytes += text.len();
+            }
             if let Expression::Next(name) = expression {
                 let name = name.of(parameters)?;
                 self.sequences.open(&self.shared, &name).await?;
+                if count > 1 && self.shared.ids.is_view(&name) {
+                    view_results += count;
+                }
                 if column.kind == Type::Int4 {
                     self.sequences.position(&name).map_or(Ok(()), |id| fits(column.kind, id))?;
                 }
             }
         }
+        if row_bytes > MAX_MESSAGE_BYTES {
+            return Err(PgError::limit(format!("result row exceeds {MAX_MESSAGE_BYTES} bytes")));
+        }
+        // IDs from a sequence are held as a few ranges, but each result of a view is its own range.
+        let ranges = usize::try_from(view_results).unwrap_or(usize::MAX);
+        let charge = self.budget.charge(ranges.saturating_mul(size_of::<IdRange>()), 0)?;
         let mut cells = Vec::with_capacity(items.len());
         for (column, expression) in columns.iter().zip(items) {
             cells.push(self.cells(column.kind, expression, count, parameters).await?);
         }
-        Ok(Rows { left: count, cells })
+        Ok(Rows { left: count, cells, _charge: charge })
     }
 
     async fn cells(
@@ -107,8 +134,8 @@ impl Executor {
             }
             Expression::Last => Value::Integer(self.sequences.last()?),
             Expression::Argument(argument) => argument.of(parameters).clone(),
-            Expression::Database => self.database.as_str().into(),
-            Expression::User => self.user.as_str().into(),
+            Expression::Database => Value::Text(self.database.clone()),
+            Expression::User => Value::Text(self.user.clone()),
             Expression::Process => Value::Integer(self.process.into()),
         };
         if let Value::Integer(id) = value {
@@ -117,24 +144,34 @@ impl Executor {
         Ok(Cells::Same(value))
     }
 
-    async fn catalog(
-        &self,
-        catalog: &CatalogQuery,
-        parameters: &[Value],
-    ) -> Result<Vec<Vec<Value>>, PgError> {
-        let project = |row: Vec<Value>| catalog.project(&row, parameters);
-        Ok(match catalog.table {
+    async fn catalog(&self, catalog: &CatalogQuery, parameters: &[Value]) -> Result<Rows, PgError> {
+        let mut table = match catalog.table {
             Table::Empty => Vec::new(),
-            Table::Settings => catalog::settings().filter_map(project).collect(),
-            Table::Types => catalog::types().filter_map(project).collect(),
-            Table::Sequences => self.sequences().await?.into_iter().filter_map(project).collect(),
-        })
+            Table::Settings => catalog::settings().collect(),
+            Table::Types => catalog::types().collect(),
+            Table::Sequences => self.sequences(catalog.sequence_name(parameters)).await?,
+        };
+        table.retain(|row| catalog.matches(row, parameters));
+        let width = catalog.fields.len();
+        // The charge for the statement covers one row.
+        let row_bytes = width * BYTES_PER_VALUE;
+        let charge = self.budget.charge(table.len().saturating_mul(row_bytes), row_bytes)?;
+        Ok(Rows::table(width, table.iter().map(|row| catalog.project(row)).collect(), charge))
     }
 
-    /// Returns the rows for sequences and block views, sorted by name.
-    async fn sequences(&self) -> Result<Vec<Vec<Value>>, PgError> {
-        let views = &self.shared.options.views;
-        let listed = self.shared.ids.list(usize::MAX).await;
+    /// Returns the rows for sequences and block views, sorted by name. With a `name`, reads only
+    /// the sequence that it refers to.
+    async fn sequences(&self, name: Option<&Value>) -> Result<Vec<Vec<Value>>, PgError> {
+        let views = &self.shared.config.options.views;
+        let listed = match name {
+            None => self.shared.ids.list(usize::MAX).await,
+            Some(Value::Text(name)) => {
+                let view = views.iter().find(|view| view.name.as_str() == &**name);
+                let name = view.map_or(&**name, |view| view.sequence.as_str());
+                self.shared.ids.list_named(SequenceName::try_from(name).ok().as_slice()).await
+            }
+            Some(_) => Ok(Vec::new()),
+        };
         let mut rows = Vec::new();
         for info in listed.map_err(|error| PgError::from_allocation("sequences", &error))? {
             for view in views.iter().filter(|view| view.sequence == info.name) {

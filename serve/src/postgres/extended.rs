@@ -20,7 +20,9 @@ impl Session {
             }
         };
         let types = parsed.parameters.types(types);
-        self.statements.add(name, text.len(), Arc::new(Prepared { parsed, types }))?;
+        let memory = parsed.memory + text.len();
+        let prepared = Arc::new(Prepared { parsed, types, memory });
+        self.statements.add(name, text.len(), memory, prepared)?;
         self.reply().done(Done::Parse);
         Ok(())
     }
@@ -44,10 +46,12 @@ impl Session {
         for (index, (value, kind)) in bind.values.iter().zip(&prepared.types).enumerate() {
             parameters.push(Value::read(*value, *kind, formats.of(index))?);
         }
-        let bytes = bind.values.iter().flatten().map(|value| value.len()).sum();
+        let bytes: usize = bind.values.iter().flatten().map(|value| value.len()).sum();
         let formats = Formats(bind.results.clone());
+        // A portal keeps its statement alive even after the client closes the statement.
+        let memory = prepared.memory + bytes + bind.results.len();
         let portal = Portal { prepared, parameters, formats, rows: None };
-        self.portals.add(bind.portal, bytes, portal)?;
+        self.portals.add(bind.portal, bytes, memory, portal)?;
         self.reply().done(Done::Bind);
         Ok(())
     }

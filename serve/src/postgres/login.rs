@@ -1,21 +1,26 @@
 //! Connection startup: TLS negotiation, cancel requests and authentication.
 
 use std::io;
+use std::sync::Arc;
 
 use super::cancel::{Key, Keys};
 use super::error::{PgError, RequestError};
 use super::message::{Fields, receive};
-use super::random;
 use super::reply::{Reply, Transaction, text};
-use super::scram::{MECHANISM, Verifier};
 use super::setting::REPORTED;
-use crate::net::{MAX_LOGIN_BYTES, Stages, Stream, Tls, Wire};
+use crate::credentials::Tls;
+use crate::credentials::scram::{MECHANISM, Verifier};
+use crate::net::{Context, MAX_LOGIN_BYTES, Stream, Wire};
+use crate::random::random;
+use crate::shared::Shared;
 
 const CANCEL: u32 = 80_877_102;
 const TLS: u32 = 80_877_103;
 const KERBEROS: u32 = 80_877_104;
 /// The supported major protocol version.
 const MAJOR: u32 = 3;
+/// User and database names are truncated to this many characters, since results can repeat them.
+const MAX_NAME_CHARS: usize = 255;
 
 /// The client's startup parameters. Any user and database name is accepted.
 #[derive(Default)]
@@ -25,21 +30,23 @@ pub(crate) struct Startup {
     /// Protocol extensions that the client requested and this server does not support.
     extensions: Vec<String>,
     is_newer: bool,
+    is_encrypted: bool,
 }
 
 /// Reads the startup message, negotiating TLS first if requested. Returns `None` if no session
 /// follows, as after a cancel request or a TCP health check.
 pub(crate) async fn open(
     stream: Stream,
-    stages: &Stages,
-    mut tls: Option<&Tls>,
+    context: &Arc<Context>,
+    mut tls: Option<Arc<Tls>>,
     keys: &Keys,
 ) -> Result<Option<(Wire, Startup)>, RequestError> {
-    let mut wire = Wire::new(stream, stages.clone());
+    let mut wire = Wire::new(stream, context.clone());
+    let mut is_encrypted = false;
     loop {
         let Some(packet) = packet(&mut wire).await? else { return Ok(None) };
         let mut fields = Fields(&packet);
-        match (u32::from_be_bytes(fields.array()?), tls) {
+        match (u32::from_be_bytes(fields.array()?), &tls) {
             (CANCEL, _) => {
                 let (process, secret) = (fields.array()?, fields.array()?);
                 keys.cancel(u32::from_be_bytes(process), u32::from_be_bytes(secret));
@@ -52,16 +59,18 @@ pub(crate) async fn open(
                 let ahead =
                     || io::Error::new(io::ErrorKind::InvalidData, "data before TLS handshake");
                 let stream = wire.into_stream().ok_or_else(ahead)?;
-                wire = Wire::new(acceptor.begin(stream).await?, stages.clone());
+                wire = Wire::new(acceptor.accept(stream).await?, context.clone());
                 // Decline a second TLS request.
                 tls = None;
+                is_encrypted = true;
             }
             (TLS | KERBEROS, _) => {
                 wire.output.push(b'N');
                 wire.flush().await?;
             }
             (version, _) if version >> 16 == MAJOR => {
-                return Ok(Some((wire, startup(fields, version & 0xFFFF)?)));
+                let startup = Startup { is_encrypted, ..startup(fields, version & 0xFFFF)? };
+                return Ok(Some((wire, startup)));
             }
             (version, _) => {
                 let (major, minor) = (version >> 16, version & 0xFFFF);
@@ -104,8 +113,8 @@ fn startup(mut fields: Fields<'_>, minor: u32) -> Result<Startup, PgError> {
         }
         let value = fields.text()?;
         match name {
-            "user" => value.clone_into(&mut startup.user),
-            "database" => value.clone_into(&mut startup.database),
+            "user" => startup.user = value.chars().take(MAX_NAME_CHARS).collect(),
+            "database" => startup.database = value.chars().take(MAX_NAME_CHARS).collect(),
             name if name.starts_with("_pq_.") => startup.extensions.push(name.to_owned()),
             _ => {}
         }
@@ -120,9 +129,13 @@ fn startup(mut fields: Fields<'_>, minor: u32) -> Result<Startup, PgError> {
 pub(crate) async fn log_in(
     wire: &mut Wire,
     startup: &Startup,
-    verifier: Option<&Verifier>,
+    shared: &Shared,
     key: &Key,
 ) -> Result<(), RequestError> {
+    if shared.config.require_tls && !startup.is_encrypted {
+        let error = PgError::new("28000", "this server requires TLS");
+        return Err(error.hint("connect with sslmode=verify-full or sslmode=require").into());
+    }
     if startup.is_newer || !startup.extensions.is_empty() {
         Reply(&mut wire.output).message(b'v', |body| {
             body.extend((MAJOR << 16).to_be_bytes());
@@ -131,8 +144,8 @@ pub(crate) async fn log_in(
             startup.extensions.iter().for_each(|name| text(body, name));
         });
     }
-    if let Some(verifier) = verifier {
-        authenticate(wire, startup, verifier).await?;
+    if let Some(password) = shared.credentials.password.load_full() {
+        authenticate(wire, startup, &password.scram).await?;
     }
     let mut reply = Reply(&mut wire.output);
     authentication(&mut reply, 0, |_| ());
@@ -167,12 +180,15 @@ async fn authenticate(
         return Err(PgError::protocol("only SCRAM-SHA-256 authentication is supported").into());
     }
     fields.array::<4>()?;
-    let exchange = verifier.begin(utf8(fields.0)?, &random::<18>())?;
+    let exchange = verifier
+        .begin(utf8(fields.0)?, &random::<18>())
+        .ok_or_else(|| PgError::protocol("malformed SCRAM message"))?;
     authentication(&mut Reply(&mut wire.output), 11, |body| {
         body.extend_from_slice(exchange.challenge.as_bytes());
     });
     read_password_message(wire, &mut message).await?;
     let Some(proof) = exchange.finish(utf8(&message)?) else {
+        wire.context.record_auth_failure();
         let message = format!("password authentication failed for user \"{}\"", startup.user);
         return Err(PgError::new("28P01", message).into());
     };

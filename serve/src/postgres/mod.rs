@@ -18,7 +18,6 @@ mod prepared;
 mod registry;
 mod reply;
 mod rows;
-mod scram;
 mod select;
 mod sequences;
 mod session;
@@ -30,7 +29,6 @@ mod value;
 use std::io;
 use std::sync::Arc;
 
-use aws_lc_rs::rand;
 use tokio::time::timeout;
 
 use self::cancel::Keys;
@@ -38,49 +36,46 @@ use self::error::{PgError, RequestError};
 use self::executor::Executor;
 use self::login::{log_in, open};
 use self::reply::Reply;
-use self::scram::Verifier;
 use self::sequences::SessionSequences;
 use self::session::Session;
-use crate::net::{LOGIN_TIMEOUT, Protocol, Stage, Stages, Stream, Wire};
+use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Stage, Stream, Wire};
 use crate::shared::Shared;
 
 /// The PostgreSQL protocol handler.
 pub(crate) struct Postgres {
     shared: Shared,
-    verifier: Option<Verifier>,
     keys: Arc<Keys>,
 }
 
 impl Postgres {
     pub(crate) fn new(shared: Shared) -> Self {
-        let verifier = shared.password.as_ref().map(|password| Verifier::new(password.text()));
-        Self { shared, verifier, keys: Arc::default() }
+        Self { shared, keys: Arc::default() }
     }
 
     /// Runs startup and authentication. Returns `None` if no session results.
-    async fn start_session(&self, stream: Stream, stages: &Stages) -> io::Result<Option<Session>> {
-        let opened = open(stream, stages, self.shared.tls.as_ref(), &self.keys).await?;
+    async fn start_session(
+        &self,
+        stream: Stream,
+        context: &Arc<Context>,
+    ) -> io::Result<Option<Session>> {
+        let opened =
+            open(stream, context, self.shared.credentials.tls.load_full(), &self.keys).await?;
         let Some((mut wire, startup)) = opened else { return Ok(None) };
         let key = self.keys.add();
-        let logged_in = log_in(&mut wire, &startup, self.verifier.as_ref(), &key).await;
+        let logged_in = log_in(&mut wire, &startup, &self.shared, &key).await;
         if !report_fatal(&mut wire, logged_in).await? {
             return Ok(None);
         }
         let executor = Executor {
             shared: self.shared.clone(),
-            user: startup.user,
-            database: startup.database,
+            budget: context.budget.clone(),
+            user: startup.user.into(),
+            database: startup.database.into(),
             process: key.process,
-            sequences: SessionSequences::default(),
+            sequences: SessionSequences::new(&context.budget),
         };
         Ok(Some(Session::new(wire, executor, key)))
     }
-}
-
-fn random<const N: usize>() -> [u8; N] {
-    let mut bytes = [0; N];
-    rand::fill(&mut bytes).expect("the operating system has random numbers");
-    bytes
 }
 
 /// Sends a failed outcome to the client as a fatal error. Returns whether the outcome was `Ok`.
@@ -89,6 +84,7 @@ async fn report_fatal(wire: &mut Wire, outcome: Result<(), RequestError>) -> io:
         Ok(()) => Ok(true),
         Err(RequestError::Connection(error)) => Err(error),
         Err(RequestError::PgError(error)) => {
+            wire.context.record_error(error.code);
             Reply(&mut wire.output).fatal(&error);
             wire.flush().await?;
             Ok(false)
@@ -99,14 +95,15 @@ async fn report_fatal(wire: &mut Wire, outcome: Result<(), RequestError>) -> io:
 impl Protocol for Postgres {
     const NAME: &'static str = "postgres";
 
-    async fn serve_connection(&self, stream: Stream, stages: Stages) -> io::Result<()> {
+    async fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
+        let stream = self.shared.with_idle_timeout(stream);
         let Some(mut session) =
-            timeout(LOGIN_TIMEOUT, self.start_session(stream, &stages)).await??
+            timeout(LOGIN_TIMEOUT, self.start_session(stream, &context)).await??
         else {
             return Ok(());
         };
         let mut outcome = session.serve_connection().await;
-        if outcome.is_ok() && stages.now() >= Stage::Closing {
+        if outcome.is_ok() && context.stages.now() >= Stage::Closing {
             // Connection pools discard the connection on this code.
             let message = "terminating connection due to administrator command";
             outcome = Err(PgError::new("57P01", message).into());
@@ -114,10 +111,11 @@ impl Protocol for Postgres {
         report_fatal(&mut session.wire, outcome).await.map(drop)
     }
 
-    async fn reject(&self, stream: Stream) -> io::Result<()> {
-        let (_stage, stages) = Stages::new();
-        let opened = open(stream, &stages, self.shared.tls.as_ref(), &self.keys).await?;
+    async fn serve_overflow(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
+        let opened =
+            open(stream, &context, self.shared.credentials.tls.load_full(), &self.keys).await?;
         let Some((mut wire, _)) = opened else { return Ok(()) };
+        context.record_rejection();
         let error = PgError::new("53300", "sorry, too many clients already");
         report_fatal(&mut wire, Err(error.into())).await.map(drop)
     }

@@ -8,6 +8,9 @@ use super::token::{Lexer, Token};
 use super::value::Type;
 use super::{catalog, command, select};
 
+/// The memory charged per token or parameter, for its syntax node and its value at execution.
+const BYTES_PER_ITEM: usize = 128;
+
 /// Parses a query string. Fails if any of its statements is invalid.
 pub(crate) fn parse(text: &str) -> Result<Statements, PgError> {
     let folded = text.to_ascii_lowercase();
@@ -20,7 +23,11 @@ pub(crate) fn parse(text: &str) -> Result<Statements, PgError> {
     }
     if statements.is_empty() {
         let nothing = Statement::Empty;
-        statements.push(Arc::new(Parsed { statement: nothing, parameters: Parameters::default() }));
+        statements.push(Arc::new(Parsed {
+            statement: nothing,
+            parameters: Parameters::default(),
+            memory: 0,
+        }));
     }
     Ok(statements.into())
 }
@@ -43,7 +50,8 @@ fn parse_statement(tokens: &[Token<'_>]) -> Result<Parsed, PgError> {
         [Token::Word("show"), setting @ ..] => Statement::Query(select::show(setting)?),
         _ => Statement::Command(command::parse(tokens).ok_or_else(unsupported)?),
     };
-    Ok(Parsed { statement, parameters })
+    let memory = (tokens.len() + parameters.count()) * BYTES_PER_ITEM;
+    Ok(Parsed { statement, parameters, memory })
 }
 
 fn query(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result<Query, PgError> {

@@ -12,6 +12,8 @@ pub(crate) struct Prepared {
     pub(crate) parsed: Arc<Parsed>,
     /// The type OIDs of the parameters.
     pub(crate) types: Vec<u32>,
+    /// An estimate of the bytes that the statement occupies.
+    pub(crate) memory: usize,
 }
 
 /// A prepared statement bound to parameter values.

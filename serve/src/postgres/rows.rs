@@ -5,11 +5,13 @@ use lamport_seq::IdRange;
 use super::reply::{Formats, Reply};
 use super::statement::Column;
 use super::value::Value;
+use crate::memory::Charge;
 
 /// The unsent rows of a result. Their IDs are already allocated.
 pub(crate) struct Rows {
     pub(crate) left: u64,
     pub(crate) cells: Vec<Cells>,
+    pub(crate) _charge: Option<Charge>,
 }
 
 /// The values of one column.
@@ -35,14 +37,14 @@ impl Cells {
 
 impl Rows {
     /// Builds a result from materialized rows.
-    pub(crate) fn table(width: usize, rows: Vec<Vec<Value>>) -> Self {
+    pub(crate) fn table(width: usize, rows: Vec<Vec<Value>>, charge: Option<Charge>) -> Self {
         let left = rows.len() as u64;
         let mut columns = vec![Vec::with_capacity(rows.len()); width];
         for row in rows {
             columns.iter_mut().zip(row).for_each(|(column, value)| column.push(value));
         }
         let cells = columns.into_iter().map(|column| Cells::Each(column.into_iter()));
-        Self { left, cells: cells.collect() }
+        Self { left, cells: cells.collect(), _charge: charge }
     }
 
     /// Writes the next row. Returns `false` if none remain.

@@ -6,13 +6,15 @@ use lamport_seq::IdRange;
 
 use super::error::PgError;
 use super::id_source::IdSource;
+use crate::memory::{ALLOWANCE, Budget, Charge};
 use crate::shared::Shared;
 
 /// The sequences that a session has opened, and the last ID it received from each.
-#[derive(Default)]
 pub(crate) struct SessionSequences {
     by_name: HashMap<Box<str>, OpenSequence>,
     last: Option<i64>,
+    memory: usize,
+    charge: Charge,
 }
 
 struct OpenSequence {
@@ -21,11 +23,18 @@ struct OpenSequence {
 }
 
 impl SessionSequences {
+    pub(crate) fn new(budget: &Budget) -> Self {
+        Self { by_name: HashMap::new(), last: None, memory: 0, charge: budget.account(ALLOWANCE) }
+    }
+
     /// Opens a sequence if necessary, without allocating an ID.
     pub(crate) async fn open(&mut self, shared: &Shared, name: &str) -> Result<(), PgError> {
         if !self.by_name.contains_key(name) {
             let opened = IdSource::open(&shared.ids, name).await;
             let source = opened.map_err(|error| PgError::from_allocation(name, &error))?;
+            let memory = self.memory + name.len() + size_of::<(Box<str>, OpenSequence)>();
+            self.charge.resize(memory)?;
+            self.memory = memory;
             self.by_name.insert(name.into(), OpenSequence { source, last: None });
         }
         Ok(())

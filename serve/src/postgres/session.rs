@@ -13,12 +13,9 @@ use super::prepared::{Portal, Prepared};
 use super::registry::Registry;
 use super::reply::{Done, Formats, Reply, Transaction};
 use super::rows::Rows;
-use super::sequences::SessionSequences;
 use super::statement::{Column, Statement, Statements};
+use crate::memory::ALLOWANCE;
 use crate::net::{FLUSH_THRESHOLD, Wire};
-
-/// The size limit of the cached query.
-const MAX_CACHED_BYTES: usize = 1024;
 
 /// The state of an authenticated connection.
 pub(crate) struct Session {
@@ -37,14 +34,14 @@ pub(crate) struct Session {
 impl Session {
     pub(crate) fn new(wire: Wire, executor: Executor, key: Key) -> Self {
         Self {
-            wire,
             executor,
             transaction: Transaction::default(),
-            statements: Registry::default(),
-            portals: Registry::default(),
+            statements: Registry::new(&wire.context.budget),
+            portals: Registry::new(&wire.context.budget),
             key,
             latest: None,
             is_skipping: false,
+            wire,
         }
     }
 
@@ -60,6 +57,8 @@ impl Session {
             if message == Message::Terminate {
                 break;
             }
+            self.wire.requests +=
+                u64::from(matches!(message, Message::Query(_) | Message::Execute { .. }));
             match self.handle(message).await {
                 Err(RequestError::PgError(error)) => {
                     self.fail(&error);
@@ -100,6 +99,7 @@ impl Session {
     }
 
     fn fail(&mut self, error: &PgError) {
+        self.wire.context.record_error(error.code);
         self.reply().error(error);
         if self.transaction == Transaction::Open {
             self.transaction = Transaction::Failed;
@@ -123,7 +123,7 @@ impl Session {
                 let parsed = parse(text)?;
                 // Queries for IDs are short, so long ones are not worth caching.
                 self.latest =
-                    (text.len() <= MAX_CACHED_BYTES).then(|| (text.into(), parsed.clone()));
+                    (memory(text, &parsed) <= ALLOWANCE).then(|| (text.into(), parsed.clone()));
                 Ok(parsed)
             }
         }
@@ -131,7 +131,10 @@ impl Session {
 
     /// Runs a simple query, which may contain several statements.
     async fn query(&mut self, text: &str) -> Result<(), RequestError> {
-        for parsed in self.parse_cached(text)?.iter() {
+        let statements = self.parse_cached(text)?;
+        let charge = self.executor.budget.charge(memory(text, &statements), ALLOWANCE);
+        let _charge = charge.map_err(PgError::from)?;
+        for parsed in statements.iter() {
             self.check_transaction(&parsed.statement)?;
             match &parsed.statement {
                 Statement::Empty => self.reply().done(Done::EmptyQuery),
@@ -190,14 +193,19 @@ impl Session {
             }
             Effect::Deallocate(name) => self.statements.remove(name),
             Effect::DeallocateAll => self.statements.clear(),
-            Effect::DiscardSequences => self.executor.sequences = SessionSequences::default(),
+            Effect::DiscardSequences => self.executor.reset_sequences(),
             Effect::DiscardAll => {
                 self.statements.clear();
-                self.executor.sequences = SessionSequences::default();
+                self.executor.reset_sequences();
             }
         }
         self.reply().complete(tag);
     }
+}
+
+/// Estimates the bytes that a query string and its parsed form occupy together.
+fn memory(text: &str, statements: &Statements) -> usize {
+    2 * text.len() + statements.iter().map(|parsed| parsed.memory).sum::<usize>()
 }
 
 /// Sends up to `max_rows` rows and returns the number sent.

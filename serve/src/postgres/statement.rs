@@ -94,6 +94,8 @@ impl Argument {
 pub(crate) struct Parsed {
     pub(crate) statement: Statement,
     pub(crate) parameters: Parameters,
+    /// An estimate of the bytes that the statement occupies, apart from its string contents.
+    pub(crate) memory: usize,
 }
 
 /// Parameter types inferred from a statement.
@@ -101,6 +103,10 @@ pub(crate) struct Parsed {
 pub(crate) struct Parameters(Vec<Type>);
 
 impl Parameters {
+    pub(crate) fn count(&self) -> usize {
+        self.0.len()
+    }
+
     /// Records that the one-based parameter `number` is used as `kind`.
     pub(crate) fn add(&mut self, number: usize, kind: Type) -> Result<Argument, PgError> {
         if number > MAX_PARAMETERS {

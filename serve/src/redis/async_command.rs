@@ -13,6 +13,9 @@ pub(super) enum AsyncCommand<'a> {
     Allocate { name: &'a [u8], count: u64 },
     /// Reads the state of sequences without allocating an ID.
     Lookup { kind: LookupKind, names: Arguments<'a> },
+    /// SETNX (which replies 0) or SET NX (nil). Neither changes an existing sequence, and a missing
+    /// sequence is an error (S6).
+    SetIfAbsent { name: &'a [u8], integer_reply: bool },
 }
 
 /// The read-only commands.
@@ -27,21 +30,24 @@ pub(super) enum LookupKind {
 }
 
 impl AsyncCommand<'_> {
-    /// Executes the command and returns the encoded reply, which may be an error.
-    pub(super) async fn run(self, ids: &Ids, version: Version) -> Vec<u8> {
-        let mut response = Vec::new();
-        let outcome = match self {
+    /// Executes the command, and returns the encoded reply or an error message.
+    pub(super) async fn run(self, ids: &Ids, version: Version) -> Result<Vec<u8>, String> {
+        let mut output = Vec::new();
+        match self {
             Self::Allocate { name, count } => {
-                allocate(ids, name, count).await.map(|id| reply::integer(&mut response, id))
+                reply::integer(&mut output, allocate(ids, name, count).await?);
             }
-            Self::Lookup { kind, names } => {
-                lookup(ids, names).await.map(|found| kind.encode(&found, version, &mut response))
+            Self::Lookup { kind, names } => kind.run(ids, names, version, &mut output).await?,
+            Self::SetIfAbsent { name, integer_reply } => {
+                ids.check_exists(text(name)?).await.map_err(with_hint)?;
+                if integer_reply {
+                    reply::integer(&mut output, 0);
+                } else {
+                    version.null(&mut output);
+                }
             }
-        };
-        if let Err(error) = outcome {
-            reply::error(&mut response, &format_args!("ERR {error}"));
         }
-        response
+        Ok(output)
     }
 }
 
@@ -53,39 +59,58 @@ async fn allocate(ids: &Ids, name: &[u8], count: u64) -> Result<i64, String> {
     Ok(ids.range(&sequence, count).await.map_err(with_hint)?.last())
 }
 
-/// Returns each sequence's last reserved ID. Only a missing sequence yields `None`, never a
-/// failure, because clients start counting from zero when they see nil.
-async fn lookup(ids: &Ids, names: Arguments<'_>) -> Result<Vec<Option<i64>>, String> {
-    let mut found = Vec::new();
-    for name in names {
-        found.push(match ids.lookup(text(name)?).await {
-            Ok(sequence) => Some(sequence.timestamp.value),
-            Err(AllocError::Ids(Error::NotFound { .. })) => None,
-            Err(error) => return Err(with_hint(error)),
-        });
-    }
-    Ok(found)
-}
-
 impl LookupKind {
-    fn encode(self, found: &[Option<i64>], version: Version, output: &mut Vec<u8>) {
-        let count = found.iter().flatten().count();
+    async fn run(
+        self,
+        ids: &Ids,
+        names: Arguments<'_>,
+        version: Version,
+        output: &mut Vec<u8>,
+    ) -> Result<(), String> {
         match self {
             Self::Get | Self::MultiGet => {
                 if self == Self::MultiGet {
-                    reply::array(output, found.len());
+                    reply::array(output, names.len());
                 }
-                for value in found {
-                    match value {
-                        Some(value) => reply::bulk(output, value.to_string().as_bytes()),
+                for name in names {
+                    match found(ids.lookup(text(name)?).await)? {
+                        Some(info) => {
+                            reply::bulk(output, info.timestamp.value.to_string().as_bytes());
+                        }
                         None => version.null(output),
                     }
                 }
             }
-            Self::Exists => reply::integer(output, count),
-            Self::Type => reply::simple(output, if count > 0 { "string" } else { "none" }),
-            Self::TimeToLive => reply::integer(output, if count > 0 { -1 } else { -2 }),
+            Self::Exists => reply::integer(output, count_existing(ids, names).await?),
+            Self::Type => {
+                let exists = count_existing(ids, names).await? > 0;
+                reply::simple(output, if exists { "string" } else { "none" });
+            }
+            Self::TimeToLive => {
+                let exists = count_existing(ids, names).await? > 0;
+                reply::integer(output, if exists { -1 } else { -2 });
+            }
         }
+        Ok(())
+    }
+}
+
+/// Counts the sequences that exist. Django sends EXISTS before every increment, so this must not
+/// read the store for an open sequence.
+async fn count_existing(ids: &Ids, names: Arguments<'_>) -> Result<usize, String> {
+    let mut count = 0;
+    for name in names {
+        count += usize::from(found(ids.check_exists(text(name)?).await)?.is_some());
+    }
+    Ok(count)
+}
+
+/// Maps a missing sequence to `None`. Other failures must stay errors, because clients start
+/// counting from zero when they see nil.
+fn found<T>(result: Result<T, AllocError>) -> Result<Option<T>, String> {
+    match result {
+        Err(AllocError::Ids(Error::NotFound { .. })) => Ok(None),
+        result => result.map(Some).map_err(with_hint),
     }
 }
 

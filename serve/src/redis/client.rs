@@ -22,10 +22,12 @@ impl Client {
             let (input, output) = self.wire.parts();
             let (used, pause) = self.session.process(input, output);
             self.wire.consume(used);
+            self.wire.requests += std::mem::take(&mut self.session.requests);
             before_login = before_login.saturating_sub(used);
             match pause {
                 Pause::Output => self.wire.flush().await?,
                 Pause::Async(requests) => self.run(&requests).await?,
+                Pause::Exec(transaction) => self.run(&transaction.requests).await?,
                 Pause::End => return self.wire.flush().await,
                 Pause::Input => {
                     self.wire.flush().await?;
@@ -49,8 +51,10 @@ impl Client {
             let Ok(command) = Command::read(arguments) else { continue };
             if let Some(command) = self.session.try_execute(command, &mut self.wire.output) {
                 let response = command.run(&self.session.shared.ids, self.session.version);
-                let response = self.wire.wait(response).await?;
-                self.wire.output.extend(response);
+                match self.wire.wait(response).await? {
+                    Ok(response) => self.wire.output.extend(response),
+                    Err(error) => self.session.fail(&mut self.wire.output, &format!("ERR {error}")),
+                }
             }
             if self.wire.output.len() >= FLUSH_THRESHOLD {
                 self.wire.flush().await?;

@@ -25,6 +25,9 @@ pub(super) enum Command<'a> {
     Id,
     /// A command that is acknowledged but has no effect.
     NoOp,
+    /// The GET that `StackExchange.Redis` sends while connecting. It returns nil without reading
+    /// the store, so that the client can connect during an outage.
+    TieBreaker,
     Quit,
 }
 
@@ -52,6 +55,12 @@ impl<'a> Command<'a> {
                 let [name, count] = exactly(word, request)?;
                 Self::Async(AsyncCommand::Allocate { name, count: read_count(count)? })
             }
+            b"SETNX" => {
+                let [name, _value] = exactly(word, request)?;
+                Self::Async(AsyncCommand::SetIfAbsent { name, integer_reply: true })
+            }
+            b"SET" => Self::Async(set_if_absent(request).ok_or_else(|| unsupported(b"SET", word))?),
+            b"GET" if request.clone().eq([b"__Booksleeve_TieBreak"]) => Self::TieBreaker,
             b"GET" => Self::parse_lookup(word, request, LookupKind::Get)?,
             b"MGET" => Self::parse_lookup(word, request, LookupKind::MultiGet)?,
             b"EXISTS" => Self::parse_lookup(word, request, LookupKind::Exists)?,
@@ -86,6 +95,24 @@ impl<'a> Command<'a> {
         }
         Ok(Self::Async(AsyncCommand::Lookup { kind, names }))
     }
+}
+
+/// Parses the arguments of `SET name value NX`. An expiry is ignored, as Redis ignores it for an
+/// existing key. Returns `None` for any other form of SET.
+fn set_if_absent(mut request: Arguments<'_>) -> Option<AsyncCommand<'_>> {
+    let (name, _value) = (request.next()?, request.next()?);
+    let mut has_nx = false;
+    while let Some(option) = request.next() {
+        match uppercase(option, &mut [0; 16]) {
+            b"NX" => has_nx = true,
+            b"KEEPTTL" => {}
+            b"EX" | b"PX" | b"EXAT" | b"PXAT" => {
+                str::from_utf8(request.next()?).ok()?.parse::<u64>().ok()?;
+            }
+            _ => return None,
+        }
+    }
+    has_nx.then_some(AsyncCommand::SetIfAbsent { name, integer_reply: false })
 }
 
 fn hello(mut request: Arguments<'_>) -> Result<Command<'_>, String> {
@@ -135,7 +162,7 @@ fn read_count(count: &[u8]) -> Result<u64, String> {
 /// Returns the error message for an unsupported command.
 fn unsupported(name: &[u8], word: &[u8]) -> String {
     let reason = match name {
-        b"SET" | b"SETNX" | b"SETEX" | b"PSETEX" | b"GETSET" | b"MSET" | b"MSETNX" | b"APPEND"
+        b"SET" | b"SETEX" | b"PSETEX" | b"GETSET" | b"MSET" | b"MSETNX" | b"APPEND"
         | b"SETRANGE" => CANNOT_SET,
         b"DEL" | b"UNLINK" | b"GETDEL" | b"RENAME" | b"RENAMENX" | b"FLUSHALL" | b"FLUSHDB" => {
             CANNOT_DELETE

@@ -12,6 +12,7 @@ mod session;
 mod transaction;
 
 use std::io;
+use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use tokio::io::AsyncWriteExt as _;
@@ -19,7 +20,7 @@ use tokio::time::Instant;
 
 use self::client::Client;
 use self::session::Session;
-use crate::net::{LOGIN_TIMEOUT, Protocol, Stages, Stream, Wire};
+use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Stream, Wire};
 use crate::shared::Shared;
 
 /// The Redis protocol handler.
@@ -37,15 +38,16 @@ impl Redis {
 impl Protocol for Redis {
     const NAME: &'static str = "redis";
 
-    async fn serve_connection(&self, stream: Stream, stages: Stages) -> io::Result<()> {
+    async fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
         let deadline = Instant::now() + LOGIN_TIMEOUT;
-        let stream = self.shared.accept_tls(stream).await?;
+        let stream = self.shared.accept_tls(self.shared.with_idle_timeout(stream)).await?;
         let id = self.clients.fetch_add(1, Ordering::Relaxed);
-        let session = Session::new(self.shared.clone(), id);
-        Client { wire: Wire::new(stream, stages), session }.serve(deadline).await
+        let session = Session::new(self.shared.clone(), context.clone(), id);
+        Client { wire: Wire::new(stream, context), session }.serve(deadline).await
     }
 
-    async fn reject(&self, mut stream: Stream) -> io::Result<()> {
+    async fn serve_overflow(&self, mut stream: Stream, context: Arc<Context>) -> io::Result<()> {
+        context.record_rejection();
         // Some clients retry on this exact message. TLS clients see a failed handshake instead.
         stream.write_all(b"-ERR max number of clients reached\r\n").await
     }
@@ -77,7 +79,7 @@ mod tests {
     fn word() -> impl Strategy<Value = String> {
         let known = [
             "incr", "INCRBY", "get", "MGET", "ttl", "ping", "HELLO", "3", "auth", "SETNAME",
-            "select", "0", "-1", "MULTI", "client", "id", "set", "EXPIRE",
+            "select", "0", "-1", "MULTI", "client", "id", "set", "EXPIRE", "SETNX", "nx", "EX",
         ];
         prop_oneof![prop::sample::select(known.to_vec()).prop_map(str::to_owned), "\\PC{1,20}"]
     }

@@ -1,5 +1,7 @@
 //! Per-connection state, and the commands that complete without waiting.
 
+use std::sync::Arc;
+
 use lamport_seq::Sequence;
 
 use super::async_command::AsyncCommand;
@@ -7,19 +9,21 @@ use super::command::Command;
 use super::reply::{self, Version};
 use super::request::Arguments;
 use super::transaction::Transaction;
-use crate::net::FLUSH_THRESHOLD;
+use crate::net::{Context, FLUSH_THRESHOLD};
 use crate::shared::Shared;
 
 /// The advertised Redis version.
 const VERSION: &str = "7.2.0";
 const NO_LOGIN: &str = "NOAUTH Authentication required; hint: AUTH with the server's password";
-const TOO_LONG: &str = "ERR transaction is too large; hint: use INCRBY to allocate many IDs";
 const WRONG_PASSWORD: &str =
     "WRONGPASS invalid username-password pair; hint: use the server's password with any user name";
 
 /// The protocol state of one connection.
 pub(super) struct Session {
     pub(super) shared: Shared,
+    context: Arc<Context>,
+    /// Requests that have not been added to the metrics yet.
+    pub(super) requests: u64,
     id: u64,
     pub(super) version: Version,
     /// Always true if the server has no password.
@@ -35,17 +39,21 @@ pub(super) enum Pause {
     Input,
     /// The output buffer must be flushed.
     Output,
-    /// These requests may wait for the store. They are copied to release the input buffer.
+    /// This request may wait for the store. It is copied to release the input buffer.
     Async(Vec<u8>),
+    /// The client sent EXEC.
+    Exec(Transaction),
     /// The client sent QUIT or a malformed request.
     End,
 }
 
 impl Session {
-    pub(super) fn new(shared: Shared, id: u64) -> Self {
-        let authenticated = shared.password.is_none();
+    pub(super) fn new(shared: Shared, context: Arc<Context>, id: u64) -> Self {
+        let authenticated = shared.credentials.password.load().is_none();
         Self {
             shared,
+            context,
+            requests: 0,
             id,
             version: Version::default(),
             authenticated,
@@ -62,7 +70,7 @@ impl Session {
                 Ok(Some(request)) => request,
                 Ok(None) => return (used, Pause::Input),
                 Err(malformed) => {
-                    reply::error(output, &format_args!("ERR Protocol error: {malformed}"));
+                    self.fail(output, &format!("ERR Protocol error: {malformed}"));
                     return (used, Pause::End);
                 }
             };
@@ -83,10 +91,11 @@ impl Session {
         request: &[u8],
         output: &mut Vec<u8>,
     ) -> Option<Pause> {
+        self.requests += 1;
         let command = match self.read(arguments) {
             Ok(command) => command,
             Err(error) => {
-                reply::error(output, &error);
+                self.fail(output, &error);
                 self.transaction.as_mut().map(Transaction::abort);
                 return None;
             }
@@ -96,41 +105,49 @@ impl Session {
                 reply::simple(output, "OK");
                 return Some(Pause::End);
             }
-            (Command::Multi, Some(_)) => reply::error(output, &"ERR MULTI calls can not be nested"),
+            (Command::Multi, Some(_)) => self.fail(output, "ERR MULTI calls can not be nested"),
             (Command::Multi, none) => {
-                *none = Some(Transaction::default());
+                *none = Some(Transaction::new(&self.context.budget));
                 reply::simple(output, "OK");
             }
             (Command::Exec | Command::Discard, None) => {
-                reply::error(output, &"ERR no MULTI is in progress");
+                self.fail(output, "ERR no MULTI is in progress");
             }
             (Command::Discard, some) => {
                 *some = None;
                 reply::simple(output, "OK");
             }
-            (Command::Exec, some) => match some.take().and_then(Transaction::finish) {
-                Some((count, requests)) => {
-                    reply::array(output, count);
-                    return Some(Pause::Async(requests));
+            (Command::Exec, some) => match some.take() {
+                Some(transaction) if !transaction.aborted => {
+                    reply::array(output, transaction.count);
+                    return Some(Pause::Exec(transaction));
                 }
-                None => reply::error(
-                    output,
-                    &"EXECABORT Transaction discarded because of previous errors.",
-                ),
+                _ => {
+                    self.fail(
+                        output,
+                        "EXECABORT Transaction discarded because of previous errors.",
+                    );
+                }
             },
-            (_, Some(transaction)) => {
-                if transaction.push(request) {
-                    reply::simple(output, "QUEUED");
-                } else {
-                    reply::error(output, &TOO_LONG);
+            (_, Some(transaction)) => match transaction.push(request) {
+                Ok(()) => reply::simple(output, "QUEUED"),
+                Err(error) => {
+                    transaction.abort();
+                    self.fail(output, &error);
                 }
-            }
+            },
             (command, None) => {
                 let command = self.try_execute(command, output);
                 return command.map(|_| Pause::Async(request.to_vec()));
             }
         }
         None
+    }
+
+    /// Writes an error reply and counts it by its code, the first word of `message`.
+    pub(super) fn fail(&self, output: &mut Vec<u8>, message: &str) {
+        self.context.record_error(message.split(' ').next().unwrap_or_default());
+        reply::error(output, &message);
     }
 
     fn read<'a>(&self, arguments: Arguments<'a>) -> Result<Command<'a>, String> {
@@ -158,10 +175,11 @@ impl Session {
             Command::Ping(Some(text)) | Command::Echo(text) => reply::bulk(output, text),
             Command::Hello { version, password } => self.hello(version, password, output),
             Command::Auth(password) if self.log_in(password) => reply::simple(output, "OK"),
-            Command::Auth(_) => reply::error(output, &WRONG_PASSWORD),
+            Command::Auth(_) => self.fail(output, WRONG_PASSWORD),
             Command::Info => reply::bulk(output, info().as_bytes()),
             Command::Help => reply::array(output, 0),
             Command::Id => reply::integer(output, self.id),
+            Command::TieBreaker => self.version.null(output),
             Command::NoOp => reply::simple(output, "OK"),
             // `process_one` handles these and never queues them.
             Command::Multi | Command::Exec | Command::Discard | Command::Quit => {}
@@ -180,17 +198,21 @@ impl Session {
     }
 
     fn log_in(&mut self, given: &[u8]) -> bool {
-        let is_right = self.shared.password.as_ref().is_none_or(|password| password.is(given));
+        let password = self.shared.credentials.password.load();
+        let is_right = password.as_ref().is_none_or(|password| password.matches(given));
+        if !is_right {
+            self.context.record_auth_failure();
+        }
         self.authenticated |= is_right;
         is_right
     }
 
     fn hello(&mut self, version: Option<Version>, password: Option<&[u8]>, output: &mut Vec<u8>) {
         if password.is_some_and(|password| !self.log_in(password)) {
-            return reply::error(output, &WRONG_PASSWORD);
+            return self.fail(output, WRONG_PASSWORD);
         }
         if !self.authenticated {
-            return reply::error(output, &NO_LOGIN);
+            return self.fail(output, NO_LOGIN);
         }
         self.version = version.unwrap_or(self.version);
         self.version.map(output, 7);

@@ -1,37 +1,47 @@
 //! The command queue between MULTI and EXEC.
 
+use crate::memory::{ALLOWANCE, Budget, Charge};
+
 /// The queue limit: enough for 10,000 increments from redis-py, with room for long names.
 const MAX_BYTES: usize = 512 * 1024;
+const TOO_LARGE: &str = "ERR transaction is too large; hint: use INCRBY to allocate many IDs";
 
 /// Raw requests waiting for EXEC.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Transaction {
-    requests: Vec<u8>,
-    count: usize,
+    pub(super) requests: Vec<u8>,
+    pub(super) count: usize,
     /// Set when a request fails to queue, which makes EXEC fail.
-    aborted: bool,
+    pub(super) aborted: bool,
+    memory: Charge,
 }
 
 impl Transaction {
-    /// Adds a request that can be read. `false`: there are too many.
-    pub(super) fn push(&mut self, request: &[u8]) -> bool {
-        let fits = self.requests.len() + request.len() <= MAX_BYTES;
-        if !fits {
-            self.abort();
-        } else if !self.aborted {
-            self.requests.extend_from_slice(request);
-            self.count += 1;
+    pub(super) fn new(budget: &Budget) -> Self {
+        Self { requests: Vec::new(), count: 0, aborted: false, memory: budget.account(ALLOWANCE) }
+    }
+
+    /// Queues a well-formed request. An error is the message for the client.
+    pub(super) fn push(&mut self, request: &[u8]) -> Result<(), String> {
+        if self.aborted {
+            return Ok(());
         }
-        fits
+        let length = self.requests.len() + request.len();
+        if length > MAX_BYTES {
+            return Err(TOO_LARGE.to_owned());
+        }
+        let capacity = length.next_power_of_two();
+        self.memory.resize(capacity).map_err(|error| format!("OOM {error}"))?;
+        self.requests.reserve_exact(capacity - self.requests.len());
+        self.requests.extend_from_slice(request);
+        self.count += 1;
+        Ok(())
     }
 
     /// Discards the queue and makes EXEC fail.
     pub(super) fn abort(&mut self) {
-        *self = Self { aborted: true, ..Self::default() };
-    }
-
-    /// How many requests there are, and all of them; `None` if one was an error.
-    pub(super) fn finish(self) -> Option<(usize, Vec<u8>)> {
-        (!self.aborted).then_some((self.count, self.requests))
+        self.aborted = true;
+        self.requests = Vec::new();
+        self.memory.shrink_to(0);
     }
 }

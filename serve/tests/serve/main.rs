@@ -5,13 +5,14 @@ mod http;
 mod lifecycle;
 mod postgres;
 mod redis;
+mod reload;
 mod tls;
 
 use std::net::SocketAddr;
 
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Catalog, Definition, StoreHandle};
-use lamport_seq_serve::{Answers, Options, Server, View};
+use lamport_seq_serve::{Answers, Config, Options, Server, View};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
 
@@ -39,6 +40,19 @@ impl TestServer {
 
     /// Starts a server on the given store.
     async fn with_store(store: StoreHandle, options: Options) -> Self {
+        Self::launch(store, options, |config| config).await
+    }
+
+    /// Starts a server with additional settings.
+    async fn with_config(options: Options, configure: impl FnOnce(Config) -> Config) -> Self {
+        Self::launch(StoreHandle::new(MemoryStore::new()), options, configure).await
+    }
+
+    async fn launch(
+        store: StoreHandle,
+        options: Options,
+        configure: impl FnOnce(Config) -> Config,
+    ) -> Self {
         Catalog::new(&store).create_if_missing("orders", Definition::default()).await.unwrap();
         let free = "127.0.0.1:0".parse().ok();
         let options = Options {
@@ -48,7 +62,8 @@ impl TestServer {
             linger: std::time::Duration::ZERO,
             ..options
         };
-        let server = Server::bind(store.clone(), options).await.unwrap();
+        let config = configure(Config::new(options).install_recorder(true));
+        let server = Server::bind_with(store.clone(), config).await.unwrap();
         let (redis, postgres, http) = (server.redis(), server.postgres(), server.http());
         let (stop, stopped) = oneshot::channel();
         let server = tokio::spawn(server.run(async {

@@ -25,11 +25,15 @@ pub(crate) async fn connect(server: SocketAddr) -> TlsStream<TcpStream> {
 
 /// Upgrades an existing connection to TLS.
 pub(crate) async fn begin(stream: TcpStream) -> TlsStream<TcpStream> {
+    handshake(stream).await.unwrap()
+}
+
+pub(crate) async fn handshake(stream: TcpStream) -> std::io::Result<TlsStream<TcpStream>> {
     let mut trusted = RootCertStore::empty();
     trusted.add(CertificateDer::from_pem_file(files().certificate).unwrap()).unwrap();
     let config = ClientConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
         .with_safe_default_protocol_versions();
     let config = config.unwrap().with_root_certificates(trusted).with_no_client_auth();
     let connector = TlsConnector::from(Arc::new(config));
-    connector.connect("localhost".try_into().unwrap(), stream).await.unwrap()
+    connector.connect("localhost".try_into().unwrap(), stream).await
 }

@@ -1,5 +1,6 @@
 //! The options of `lseq serve`, on the command line and in the configuration file.
 
+use std::env;
 use std::net::{Ipv4Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 use std::thread::available_parallelism;
@@ -7,14 +8,14 @@ use std::time::Duration;
 
 use lamport_seq::__private::text;
 use lamport_seq::SequenceName;
-use lamport_seq_serve::{Options, TlsFiles, View};
+use lamport_seq_serve::{Config as ServerConfig, Options, TlsFiles, View};
 
-use super::values::{address, sequence, view};
+use super::values::{BlockSize, address, block_size, sequence, view};
 use crate::commands::count;
 use crate::config::{Config, Setting};
 use crate::duration;
 use crate::failure::Failure;
-use crate::input::{environment_password, read_password};
+use crate::input::{environment_password, path_variable, read_password};
 
 /// Default Redis, PostgreSQL and HTTP ports. The standard ports may be in use on the same host.
 const PORTS: [u16; 3] = [7379, 7432, 7080];
@@ -22,8 +23,9 @@ const PORTS: [u16; 3] = [7379, 7432, 7080];
 /// Serve IDs over the Redis, PostgreSQL and HTTP protocols
 ///
 /// By default, listens on loopback ports 7379 (Redis), 7432 (PostgreSQL) and 7080 (HTTP). SIGTERM
-/// or Ctrl-C starts a graceful shutdown; a second signal exits immediately. See docs/serve.md for
-/// client examples.
+/// or Ctrl-C starts a graceful shutdown; a second signal exits immediately. The password and
+/// certificate files are reloaded when they change, and on SIGHUP. See docs/serve.md for client
+/// examples.
 #[derive(Debug, Default, clap::Args)]
 #[command(after_help = "\
 Environment: LSEQ_SERVE_PASSWORD, or LSEQ_SERVE_PASSWORD_FILE to read the password from a file.
@@ -60,6 +62,10 @@ pub(crate) struct Args {
     /// PEM file with the certificate's private key
     #[arg(long, value_name = "FILE", requires = "tls_cert")]
     tls_key: Option<PathBuf>,
+    /// Reject PostgreSQL clients that do not use TLS; with a certificate, Redis and HTTP always
+    /// require it
+    #[arg(long)]
+    require_tls: bool,
     /// Serve only this sequence; can be repeated [default: all]
     #[arg(long, value_name = "NAME", value_parser = sequence)]
     only: Vec<SequenceName>,
@@ -76,6 +82,17 @@ pub(crate) struct Args {
     /// Maximum number of concurrent connections [default: 1024]
     #[arg(long, value_name = "N", value_parser = count)]
     connections: Option<u64>,
+    /// Close Redis and PostgreSQL connections that are idle for this long [default: never]
+    #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
+    idle_timeout: Option<Duration>,
+    /// Memory in MiB that all connections together may use for queued commands, prepared statements
+    /// and unsent responses [default: 64]
+    #[arg(long, value_name = "MIB", value_parser = count)]
+    client_memory: Option<u64>,
+    /// Limit the IDs per reservation, for one sequence or all; smaller blocks burn fewer IDs on
+    /// restart; can be repeated [default: 100..1048576]
+    #[arg(long, value_name = "[NAME=]MIN..MAX", value_parser = block_size)]
+    block_size: Vec<BlockSize>,
     /// How long a request waits for the store when no IDs are buffered [default: 5s]
     #[arg(long, value_name = "TIME", value_parser = duration::parse)]
     wait: Option<Duration>,
@@ -118,6 +135,7 @@ impl Args {
     /// Sets one option by its key. Errors omit the value, which may be a password.
     fn set(&mut self, name: &str, value: &str) -> Result<(), String> {
         let path = || text::path(value).map(Some).map_err(|error| error.to_string());
+        let boolean = || value.parse().map_err(|_| "expected true or false");
         match name {
             "redis" => self.redis = Some(address(value)?),
             "postgres" => self.postgres = Some(address(value)?),
@@ -127,9 +145,7 @@ impl Args {
                 self.password = Some(password.to_owned());
             }
             "password_file" => self.password_file = path()?,
-            "no_password" => {
-                self.no_password = value.parse().map_err(|_| "expected true or false")?
-            }
+            "no_password" => self.no_password = boolean()?,
             "tls_cert" => self.tls_cert = path()?,
             "tls_key" => self.tls_key = path()?,
             "only" => self.only.push(sequence(value)?),
@@ -137,6 +153,10 @@ impl Args {
             "create" => self.create.push(sequence(value)?),
             "ids_per_call" => self.ids_per_call = Some(count(value)?),
             "connections" => self.connections = Some(count(value)?),
+            "require_tls" => self.require_tls = boolean()?,
+            "idle_timeout" => self.idle_timeout = Some(duration::of_any_length(value)?),
+            "client_memory" => self.client_memory = Some(count(value)?),
+            "block_size" => self.block_size.push(block_size(value)?),
             "wait" => self.wait = Some(duration::parse(value)?),
             "ahead" => self.ahead = Some(duration::of_any_length(value)?),
             "linger" => self.linger = Some(duration::of_any_length(value)?),
@@ -174,6 +194,46 @@ impl Args {
             linger: self.linger.or(file.linger).unwrap_or(defaults.linger),
             history: None,
         })
+    }
+
+    /// Adds the settings that [`Options`] has no fields for.
+    pub(super) fn server_config(
+        &self,
+        file: &Self,
+        options: Options,
+    ) -> Result<ServerConfig, Failure> {
+        let mut config = ServerConfig::new(options)
+            .install_recorder(true)
+            .require_tls(self.require_tls || file.require_tls);
+        // A pipe has already been read into `options`, and cannot be read again.
+        if let Some(path) = self.password_path(file)?.filter(|path| path.is_file()) {
+            config = config.password_file(path);
+        }
+        if let Some(timeout) = self.idle_timeout.or(file.idle_timeout) {
+            config = config.idle_timeout(timeout);
+        }
+        if let Some(mib) = self.client_memory.or(file.client_memory) {
+            config =
+                config.client_memory(mib.saturating_mul(1 << 20).try_into().unwrap_or(usize::MAX));
+        }
+        for (name, sizes) in flags_or_file(&self.block_size, &file.block_size).iter().cloned() {
+            config = match name {
+                Some(name) => config.block_sizes(name, sizes),
+                None => config.default_block_sizes(sizes),
+            };
+        }
+        Ok(config)
+    }
+
+    /// Returns the file that [`password`](Self::password) reads, if it reads one.
+    fn password_path(&self, file: &Self) -> Result<Option<PathBuf>, Failure> {
+        if self.no_password
+            || self.password_file.is_some()
+            || env::var_os("LSEQ_SERVE_PASSWORD").is_some()
+        {
+            return Ok(self.password_file.clone());
+        }
+        Ok(path_variable("LSEQ_SERVE_PASSWORD_FILE")?.or_else(|| file.password_file.clone()))
     }
 
     fn password(&self, file: &Self, timeout: Duration) -> Result<Option<String>, Failure> {

@@ -9,12 +9,12 @@ use std::io;
 
 use lamport_seq::SequenceName;
 use lamport_seq_serve::{Options, Server, View};
-use signal_hook::consts::{SIGINT, SIGTERM};
+use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::sync::oneshot;
 
 use self::announce::announce;
 pub(crate) use self::arguments::Args;
-use self::system::notify;
+use self::system::{notify, raise_descriptor_limit};
 use super::Context;
 use crate::client::Client;
 use crate::exit::Exit;
@@ -25,10 +25,13 @@ use crate::signals::Signals;
 
 impl Args {
     pub(super) fn run(&self, context: &Context) -> anyhow::Result<Exit> {
+        // Install this first: startup can block, and SIGHUP must never terminate the server.
+        let hangups = listen_for(&[SIGHUP])?;
         let timeout = context.timeout()?;
         let file = Self::from_config(context.file()?)?;
         let mut options = self.options(&file, timeout)?;
-        options.check().map_err(to_failure)?;
+        self.server_config(&file, options.clone())?.check().map_err(to_failure)?;
+        raise_descriptor_limit(options.connections);
         let created = self.created(&file);
         check_names(created, &options.views).map_err(to_failure)?;
         if exposes_password(&options) {
@@ -45,14 +48,19 @@ impl Args {
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
         let client = Client::on(runner, context.settings()?, !created.is_empty())?;
-        let bound = client.wait(Server::bind(client.store.clone(), options.clone()));
+        let config = self.server_config(&file, options.clone())?;
+        let bound = client.wait(Server::bind_with(client.store.clone(), config));
         let server = bound.map_err(to_failure)?;
         created.iter().try_for_each(|name| client.create_if_missing(name))?;
-        let signals = Signals::new(&[SIGINT, SIGTERM])
-            .map_err(|error| Failure::refused("cannot install signal handlers").source(error))?;
+        let signals = listen_for(&[SIGINT, SIGTERM])?;
         announce(context.printer, &server, &options, created)?;
-        Ok(client.wait(until_stopped(server, signals)))
+        Ok(client.wait(until_stopped(server, signals, hangups)))
     }
+}
+
+fn listen_for(signals: &[i32]) -> Result<Signals, Failure> {
+    Signals::new(signals)
+        .map_err(|error| Failure::refused("cannot install signal handlers").source(error))
 }
 
 /// Returns whether the password would cross a network in plaintext. PostgreSQL clients use SCRAM,
@@ -74,7 +82,15 @@ fn check_names(created: &[SequenceName], views: &[View]) -> Result<(), lamport_s
 }
 
 /// Serves until a graceful shutdown completes or a second termination signal arrives.
-async fn until_stopped(server: Server, mut signals: Signals) -> Exit {
+async fn until_stopped(server: Server, mut signals: Signals, mut hangups: Signals) -> Exit {
+    let credentials = server.reload_handle();
+    tokio::spawn(async move {
+        loop {
+            hangups.next().await;
+            tracing::info!("received SIGHUP; checking the password and certificate files");
+            credentials.reload();
+        }
+    });
     let (stop, stopped) = oneshot::channel::<()>();
     let running = server.run(async {
         let _ = stopped.await;

@@ -1,5 +1,20 @@
 //! Operating system integration.
 
+use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
+
+/// Raises the soft limit on open files to fit `connections`, as far as the hard limit allows.
+pub(super) fn raise_descriptor_limit(connections: usize) {
+    /// Room for store connections, event loops and overflow connections.
+    const HEADROOM: u64 = 4096;
+
+    let Rlimit { current, maximum } = getrlimit(Resource::Nofile);
+    let wanted = (connections as u64 + HEADROOM).min(maximum.unwrap_or(u64::MAX));
+    if current.is_some_and(|current| current < wanted) {
+        // If this fails, the server lowers its connection limit and logs a warning.
+        let _ = setrlimit(Resource::Nofile, Rlimit { current: Some(wanted), maximum });
+    }
+}
+
 /// Reports the service state to systemd when running under `Type=notify`.
 #[cfg(target_os = "linux")]
 pub(super) fn notify(state: &str) {

@@ -1,6 +1,7 @@
 //! Parsers for option values. Errors omit the value, which may be a misplaced password.
 
 use std::net::{Ipv4Addr, SocketAddr};
+use std::ops::RangeInclusive;
 
 use lamport_seq::__private::text;
 use lamport_seq::SequenceName;
@@ -37,9 +38,37 @@ pub(super) fn view(given: &str) -> Result<View, String> {
     Ok(View { name: sequence(name)?, sequence: sequence(from)?, block, answers })
 }
 
+/// Block size limits for one sequence, or for all if there is no name.
+pub(super) type BlockSize = (Option<SequenceName>, RangeInclusive<u64>);
+
+/// Parses `[NAME=]MIN..MAX`, or `[NAME=]N` for a fixed size.
+pub(super) fn block_size(given: &str) -> Result<BlockSize, String> {
+    let (name, sizes) = match given.rsplit_once('=') {
+        Some((name, sizes)) => (Some(sequence(name)?), sizes),
+        None => (None, given),
+    };
+    let (min, max) = sizes.split_once("..").unwrap_or((sizes, sizes));
+    // Reject Rust's `10..=100`, which would otherwise name a sequence `10..`.
+    match (min.parse(), max.parse()) {
+        (Ok(min), Ok(max)) if !given.contains("..=") => Ok((name, min..=max)),
+        _ => Err("expected [NAME=]MIN..MAX or [NAME=]N, such as orders=10..1000".to_owned()),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    proptest::proptest! {
+        #[test]
+        fn block_size_round_trips(name in "[a-z][a-z=:]{0,9}", min: u64, max: u64) {
+            let parsed = block_size(&format!("{name}={min}..{max}"));
+            assert_eq!(parsed, Ok((name.parse().ok(), min..=max)));
+            assert_eq!(block_size(&max.to_string()), Ok((None, max..=max)));
+            block_size(&format!("{min}..={max}")).unwrap_err();
+            block_size(&name).unwrap_err();
+        }
+    }
 
     #[test]
     fn view_allows_separators_in_the_sequence_name() {

@@ -90,3 +90,13 @@ fn kubernetes_container_starts_and_passes_its_probes() {
         wait_until(path, || served.get(path).contains(" 200 "));
     }
 }
+
+#[test]
+fn systemd_reload_command_signals_the_server() {
+    let env = TestEnv::embedded();
+    let served = Served::start(&env, &[]);
+    let line = values(UNIT, "ExecReload=")[0].replace("${MAINPID}", &served.process().to_string());
+    assert!(Command::new("/bin/sh").args(["-c", &line]).status().unwrap().success());
+    served.wait_for_log("received SIGHUP", 1);
+    assert_eq!(served.client().id(), 1);
+}

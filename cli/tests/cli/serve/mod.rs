@@ -4,12 +4,17 @@ mod deployment;
 mod docs;
 mod hints;
 mod lifecycle;
+mod limits;
+mod metrics;
 mod options;
+mod reload;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
-use std::process::{Child, ChildStdout};
+use std::process::{Child, ChildStdout, Command, Stdio};
+use std::sync::{Arc, Mutex};
 use std::thread::JoinHandle;
+use std::time::Duration;
 
 use rustix::process::Signal;
 use serde_json::Value;
@@ -26,21 +31,31 @@ pub(crate) struct Served {
     postgres: SocketAddr,
     http: SocketAddr,
     _stdout: BufReader<ChildStdout>,
-    errors: Option<JoinHandle<String>>,
+    log: Arc<Mutex<String>>,
+    log_reader: Option<JoinHandle<()>>,
 }
 
 impl Served {
     /// Starts a server on the store of `env`, creating the sequence `orders`.
     pub(crate) fn start(env: &TestEnv, options: &[&str]) -> Self {
-        let ports =
-            ["--redis", "127.0.0.1:0", "--postgres", "127.0.0.1:0", "--http", "127.0.0.1:0"];
-        let arguments = [&["serve", "--json", "--create", "orders"][..], &ports, options].concat();
-        let mut child = env.spawn(&arguments);
-        let mut stderr = child.stderr.take().unwrap();
-        let errors = std::thread::spawn(move || {
-            let mut text = String::new();
-            stderr.read_to_string(&mut text).unwrap();
-            text
+        Self::attach(Self::spawn(env.command(&[]), options))
+    }
+
+    /// Starts a server with `lseq`, without waiting for it to listen.
+    fn spawn(mut lseq: Command, options: &[&str]) -> Child {
+        lseq.args(on_free_ports(["serve", "--json", "--create", "orders"].into_iter()));
+        lseq.args(options).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
+    }
+
+    /// Waits until a spawned server listens.
+    fn attach(mut child: Child) -> Self {
+        let stderr = BufReader::new(child.stderr.take().unwrap());
+        let log = Arc::<Mutex<String>>::default();
+        let sink = log.clone();
+        let log_reader = std::thread::spawn(move || {
+            for line in stderr.lines() {
+                sink.lock().unwrap().push_str(&(line.unwrap() + "\n"));
+            }
         });
         let mut stdout = BufReader::new(child.stdout.take().unwrap());
         let [redis, postgres, http] = ["redis", "postgres", "http"].map(|protocol| {
@@ -50,12 +65,12 @@ impl Served {
             assert_eq!(announced["protocol"], protocol);
             announced["address"].as_str().unwrap().parse().unwrap()
         });
-        Self { child, redis, postgres, http, _stdout: stdout, errors: Some(errors) }
+        Self { child, redis, postgres, http, _stdout: stdout, log, log_reader: Some(log_reader) }
     }
 
     /// Opens an unauthenticated Redis connection.
     pub(crate) fn client(&self) -> Client {
-        Client(BufReader::new(TcpStream::connect(self.redis).unwrap()))
+        Client::connect(self.redis)
     }
 
     /// Replaces the default ports in `text` with this server's ports.
@@ -69,8 +84,15 @@ impl Served {
 
     /// Sends a GET request and returns the status line.
     fn get(&self, path: &str) -> String {
-        let mut client = Client(BufReader::new(TcpStream::connect(self.http).unwrap()));
+        let mut client = Client::connect(self.http);
         client.request(&format!("GET {path} HTTP/1.0\r\n"))
+    }
+
+    /// Scrapes `/metrics` and returns the value of `lamport_seq_server_{name}`.
+    fn metric(&self, password: &str, name: &str) -> Option<u64> {
+        let (_, body) = Client::connect(self.http).http("GET /metrics", password);
+        let prefix = format!("lamport_seq_server_{name} ");
+        body.lines().find_map(|line| line.strip_prefix(&prefix)?.parse().ok())
     }
 
     pub(crate) fn process(&self) -> u32 {
@@ -85,7 +107,13 @@ impl Served {
     pub(crate) fn wait(mut self) -> (Option<i32>, String) {
         wait_until("the server has exited", || self.child.try_wait().unwrap().is_some());
         let code = self.child.wait().unwrap().code();
-        (code, self.errors.take().unwrap().join().unwrap())
+        self.log_reader.take().unwrap().join().unwrap();
+        (code, self.log.lock().unwrap().clone())
+    }
+
+    /// Waits until `message` has been logged exactly `count` times.
+    fn wait_for_log(&self, message: &str, count: usize) {
+        wait_until(message, || self.log.lock().unwrap().matches(message).count() == count);
     }
 }
 
@@ -127,10 +155,30 @@ impl Drop for Served {
     }
 }
 
-/// A minimal line-based Redis client.
+/// A minimal line-based Redis and HTTP client.
 pub(crate) struct Client(BufReader<TcpStream>);
 
 impl Client {
+    fn connect(address: SocketAddr) -> Self {
+        let stream = TcpStream::connect(address).unwrap();
+        stream.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
+        Self(BufReader::new(stream))
+    }
+
+    /// Sends a keep-alive HTTP request, and returns the status and body.
+    fn http(&mut self, request: &str, password: &str) -> (u16, String) {
+        let status =
+            self.request(&format!("{request} HTTP/1.1\r\nAuthorization: Bearer {password}\r\n"));
+        let mut body = Vec::new();
+        for header in std::iter::repeat_with(|| self.line()).take_while(|line| !line.is_empty()) {
+            if let Some(length) = header.strip_prefix("content-length: ") {
+                body.resize(length.parse().unwrap(), 0);
+            }
+        }
+        self.0.read_exact(&mut body).unwrap();
+        (status.split(' ').nth(1).unwrap().parse().unwrap(), String::from_utf8(body).unwrap())
+    }
+
     fn request(&mut self, command: &str) -> String {
         self.0.get_mut().write_all(format!("{command}\r\n").as_bytes()).unwrap();
         self.line()

@@ -71,3 +71,32 @@ async fn certificate_makes_tls_mandatory() {
     assert!(!send(running.http, request).await.contains("HTTP"), "plaintext must be rejected");
     running.stop().await;
 }
+
+#[tokio::test]
+async fn browser_needs_a_password_to_allocate_by_host_name() {
+    let (open, protected) = (TestServer::start(Options::default()).await, with_password().await);
+    for (server, host, status) in [
+        (&open, "ids.example:7080", 403),
+        (&open, "localhost.example", 403),
+        (&open, "localhost:7080", 200),
+        (&open, "[::1]:7080", 200),
+        (&protected, "ids.example:7080", 200),
+    ] {
+        let request = format!(
+            "POST /v1/sequences/orders/ids HTTP/1.0\r\nHost: {host}\r\nOrigin: http://{host}\r\n\
+             Authorization: Bearer pa:ss wörd\r\n\r\n"
+        );
+        let response = Response::parse(&send(server.http, request.as_bytes()).await);
+        assert_eq!(response.status, status, "{host}");
+    }
+}
+
+#[tokio::test]
+async fn metrics_require_the_password_at_the_connection_limit() {
+    let password = Some("secret".to_owned());
+    let running =
+        TestServer::start(Options { password, connections: 1, ..Options::default() }).await;
+    let _first = tokio::net::TcpStream::connect(running.http).await.unwrap();
+    assert_eq!(fetch(running.http, "GET /", "").await.status, 503);
+    assert_eq!(fetch(running.http, "GET /metrics", "").await.status, 401);
+}

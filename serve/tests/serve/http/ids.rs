@@ -160,3 +160,16 @@ async fn request_for_a_view_points_to_its_sequence() {
     }
     running.stop().await;
 }
+
+#[tokio::test]
+async fn response_over_the_memory_limit_allocates_nothing() {
+    let options = Options { ids_per_call: 100_000, ..Options::default() };
+    let running = TestServer::with_config(options, |config| config.client_memory(1 << 20)).await;
+    let post = "POST /v1/sequences/orders/ids";
+    assert_eq!(fetch(running.http, &format!("{post}?count=100000"), "").await.status, 503);
+    // Each of these takes most of the budget, so the first must have returned its share.
+    for first in ["1", "40001"] {
+        let response = fetch(running.http, &format!("{post}?count=40000"), "").await;
+        assert_eq!(response.json()["id"], first);
+    }
+}

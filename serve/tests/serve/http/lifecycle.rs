@@ -9,7 +9,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
 
-use super::{Response, fetch};
+use super::{Response, fetch, send};
 use crate::TestServer;
 
 /// Load balancers keep sending clients to a stopping server unless its readiness probe fails.
@@ -34,6 +34,7 @@ async fn draining_server_is_not_ready_but_still_issues_ids() {
     while fetch(http, "GET /readyz", "").await.status != 503 {
         tokio::task::yield_now().await;
     }
+    assert_eq!(fetch(http, "OPTIONS /readyz", "").await.status, 503);
     let mut client = TcpStream::connect(http).await.unwrap();
     client.write_all(b"POST /v1/sequences/orders/ids HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
     let mut text = String::new();
@@ -96,7 +97,20 @@ async fn probes_succeed_at_the_connection_limit() {
     assert!(first.read(&mut [0; 1000]).await.unwrap() > 0);
     let refused = fetch(running.http, "POST /v1/sequences/orders/ids", "").await;
     assert_eq!((refused.status, refused.header("retry-after")), (503, Some("1")));
-    assert_eq!(fetch(running.http, "GET /healthz", "").await.status, 200);
+    for request in ["GET /healthz", "GET /readyz", "GET /metrics"] {
+        assert_eq!(fetch(running.http, request, "").await.status, 200, "{request}");
+    }
     drop(first);
+    running.stop().await;
+}
+
+/// `option httpchk /readyz` in a load balancer's configuration sends this request.
+#[tokio::test]
+async fn probes_respond_to_options() {
+    let running = TestServer::start(Options::default()).await;
+    for path in ["/healthz", "/readyz"] {
+        let request = format!("OPTIONS {path} HTTP/1.0\r\n\r\n");
+        assert_eq!(Response::parse(&send(running.http, request.as_bytes()).await).status, 200);
+    }
     running.stop().await;
 }

@@ -118,3 +118,19 @@ async fn status_page_is_self_contained_and_never_inserts_html() {
     assert_eq!(head.header("content-length"), Some(&*page.body.len().to_string()));
     running.stop().await;
 }
+
+#[tokio::test]
+async fn migrated_column_is_reported_as_nearly_full() {
+    let running = TestServer::start(Options::default()).await;
+    let int = Definition::builder().start_value(2_000_000_000).max_value(i32::MAX.into());
+    Catalog::new(&running.store).create("int", int.build().unwrap()).await.unwrap();
+    fetch(running.http, "POST /v1/sequences/int/ids", "").await;
+    let status = fetch(running.http, "GET /v1/sequences", "").await.json();
+    for side in ["store", "server"] {
+        let percent = |key: &str| status["sequences"][0][side][key].as_f64().unwrap();
+        assert!((93.0..94.0).contains(&percent("full_percent")), "{status}");
+        assert!(percent("used_percent") < 0.01, "{status}");
+    }
+    let metrics = fetch(running.http, "GET /metrics", "").await.body;
+    assert!(metrics.contains("lamport_seq_full_ratio{sequence=\"int\"} 0.93"), "{metrics}");
+}

@@ -1,11 +1,13 @@
 //! Tests with a real driver, sqlx.
 
 use std::collections::HashSet;
+use std::time::Duration;
 
 use lamport_seq::{Catalog, Definition};
 use lamport_seq_serve::Options;
 use sqlx::postgres::{PgConnectOptions, PgDatabaseError, PgPool, PgPoolOptions};
 use tokio::task::JoinSet;
+use tokio::time::{sleep, timeout};
 
 use crate::TestServer;
 
@@ -75,4 +77,34 @@ async fn a_wrong_password_gets_no_id() {
         assert_eq!(code(&pool(&running, wrong).await.unwrap_err()), "28P01", "{wrong}");
     }
     running.stop().await;
+}
+
+#[tokio::test]
+async fn password_is_accepted_as_written_and_normalized() {
+    for forms in [["pass²word", "pass2word"], ["abcµ2", "abc\u{3bc}2"], ["a\u{a0}b", "a b"]] {
+        let password = Some(forms[0].to_owned());
+        let running = TestServer::start(Options { password, ..Options::default() }).await;
+        for form in forms {
+            pool(&running, form).await.unwrap().close().await;
+        }
+    }
+}
+
+#[tokio::test]
+async fn password_file_is_reloaded_without_closing_sessions() {
+    let file = tempfile::NamedTempFile::new().unwrap();
+    std::fs::write(&file, "old\n").unwrap();
+    let running =
+        TestServer::with_config(Options::default(), |config| config.password_file(file.path()))
+            .await;
+    let mut session = pool(&running, "old").await.unwrap().acquire().await.unwrap();
+    std::fs::write(&file, "new\n").unwrap();
+    let reloaded = async {
+        while pool(&running, "new").await.is_err() {
+            sleep(Duration::from_millis(200)).await;
+        }
+    };
+    timeout(Duration::from_secs(60), reloaded).await.unwrap();
+    assert_eq!(code(&pool(&running, "old").await.unwrap_err()), "28P01");
+    sqlx::query("SELECT nextval('orders')").execute(&mut *session).await.unwrap();
 }

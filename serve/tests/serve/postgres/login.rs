@@ -112,3 +112,20 @@ async fn silent_client_times_out() {
     assert!(began.elapsed() < Duration::from_secs(6));
     running.stop().await;
 }
+
+#[tokio::test]
+async fn require_tls_rejects_plaintext_before_asking_for_the_password() {
+    let options = Options { tls: Some(tls::files()), ..with_password() };
+    let running = TestServer::with_config(options, |config| config.require_tls(true)).await;
+    let mut plaintext = Client::open(running.postgres).await;
+    plaintext.send(&[startup()]).await;
+    assert_eq!(plaintext.next().await.unwrap(), "E 28000");
+    assert_eq!(plaintext.next().await, None);
+
+    let mut client = Client::open(running.postgres).await;
+    client.send(&[TLS_REQUEST.to_vec()]).await;
+    assert_eq!(client.stream.read_u8().await.unwrap(), b'S');
+    let mut client = tls::begin(client.stream).await;
+    client.write_all(&startup()).await.unwrap();
+    assert_eq!(client.read_u8().await.unwrap(), b'R');
+}

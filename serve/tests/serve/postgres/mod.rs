@@ -4,6 +4,7 @@ mod client;
 mod compatibility;
 mod driver;
 mod extended;
+mod limits;
 mod login;
 mod outage;
 mod statements;

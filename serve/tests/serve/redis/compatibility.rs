@@ -2,6 +2,7 @@
 
 use lamport_seq::{Catalog, Definition};
 use lamport_seq_serve::Options;
+use test_support::faulty::FaultyStore;
 
 use super::{Client, array, start};
 use crate::{TestServer, orders_seq};
@@ -133,4 +134,37 @@ async fn request_for_a_view_points_to_its_sequence() {
     }
     client.exchange("INCR orders", ":1\r\n").await;
     running.stop().await;
+}
+
+/// Spring's `RedisAtomicLong` sends SETNX, and Django's `cache.add` sends SET with NX.
+#[tokio::test]
+async fn set_if_absent_never_changes_or_creates_a_sequence() {
+    let (running, mut client) = start(Options::default()).await;
+    for id in 1..=2 {
+        client.exchange("SETNX orders 0", ":0\r\n").await;
+        for options in ["NX", "EX 300 NX", "nx px 5", "NX KEEPTTL"] {
+            client.exchange(&format!("SET orders 0 {options}"), "$-1\r\n").await;
+        }
+        client.exchange("INCRBY orders 1", &format!(":{id}\r\n")).await;
+    }
+    for request in ["SETNX ordres 0", "SET ordres 0 NX"] {
+        client.expect_error(request, "does not exist").await;
+    }
+    for rest in ["NX", "0 XX", "0 NX XX", "0 NX GET", "0 EX NX", "0 EX 5", "0 NX EX"] {
+        client.expect_error(&format!("SET orders {rest}"), "cannot set a sequence").await;
+    }
+    running.stop().await;
+}
+
+#[tokio::test]
+async fn framework_commands_work_during_a_store_outage() {
+    let store = FaultyStore::new();
+    let running = TestServer::with_store(store.handle(), Options::default()).await;
+    let mut client = Client::new(&running).await;
+    client.exchange("INCR orders", ":1\r\n").await;
+    store.set_unavailable(true);
+    client.exchange("GET __Booksleeve_TieBreak", "$-1\r\n").await;
+    client.exchange("SETNX orders 0", ":0\r\n").await;
+    client.exchange("EXISTS orders", ":1\r\n").await;
+    client.exchange("INCRBY orders 1", ":2\r\n").await;
 }

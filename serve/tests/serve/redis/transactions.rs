@@ -2,7 +2,8 @@
 
 use lamport_seq_serve::Options;
 
-use super::{array, start};
+use super::{Client, array, start};
+use crate::TestServer;
 
 #[tokio::test]
 async fn queued_commands_run_in_order() {
@@ -59,4 +60,24 @@ async fn queue_holds_ten_thousand_commands_but_is_bounded() {
     client.expect_error("EXEC", "EXECABORT").await;
     client.exchange("INCR orders", &format!(":{}\r\n", count + 1)).await;
     running.stop().await;
+}
+
+#[tokio::test]
+async fn transactions_share_the_memory_limit() {
+    let running =
+        TestServer::with_config(Options::default(), |config| config.client_memory(1 << 20)).await;
+    let echo = array(&["ECHO", &"x".repeat(1000)]);
+    let queue = async |count: usize| {
+        let mut client = Client::new(&running).await;
+        client.exchange("MULTI", "+OK\r\n").await;
+        client.pipeline(&echo.repeat(count), &"+QUEUED\r\n".repeat(count)).await;
+        client
+    };
+    let (mut first, _second, mut third) = (queue(500).await, queue(500).await, queue(16).await);
+    third.send(&echo).await;
+    assert!(third.line().await.starts_with("-OOM"));
+    third.expect_error("EXEC", "EXECABORT").await;
+    third.exchange("INCR orders", ":1\r\n").await;
+    first.exchange("DISCARD", "+OK\r\n").await;
+    queue(500).await;
 }

@@ -9,8 +9,7 @@ use aws_lc_rs::pbkdf2;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD as BASE64;
 
-use super::error::PgError;
-use super::random;
+use crate::random::random;
 
 pub(crate) const MECHANISM: &str = "SCRAM-SHA-256";
 /// PostgreSQL's default iteration count.
@@ -19,8 +18,29 @@ const ITERATIONS: NonZeroU32 = NonZeroU32::new(4096).expect("4096 is not 0");
 /// Keys derived from the password in advance, so that logins do not run PBKDF2.
 pub(crate) struct Verifier {
     salt: String,
-    stored_key: [u8; 32],
-    server_key: [u8; 32],
+    /// Keys for the password as written and, if different, normalized (RFC 4013). libpq normalizes
+    /// passwords, but some drivers do not.
+    keys: Vec<Keys>,
+}
+
+struct Keys {
+    stored: [u8; 32],
+    server: [u8; 32],
+}
+
+impl Keys {
+    fn derive(password: &str, salt: &[u8]) -> Self {
+        let mut salted = [0; 32];
+        let password = password.as_bytes();
+        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, ITERATIONS, salt, password, &mut salted);
+        Self { stored: hash(&sign(&salted, b"Client Key")), server: sign(&salted, b"Server Key") }
+    }
+
+    fn verify(&self, mut proof: [u8; 32], transcript: &[u8]) -> bool {
+        let signature = sign(&self.stored, transcript);
+        proof.iter_mut().zip(signature).for_each(|(byte, mask)| *byte ^= mask);
+        verify_slices_are_equal(&hash(&proof), &self.stored).is_ok()
+    }
 }
 
 impl Verifier {
@@ -29,30 +49,29 @@ impl Verifier {
     }
 
     fn salted(password: &str, salt: &[u8]) -> Self {
-        let mut salted = [0; 32];
-        let password = password.as_bytes();
-        pbkdf2::derive(pbkdf2::PBKDF2_HMAC_SHA256, ITERATIONS, salt, password, &mut salted);
-        Self {
-            salt: BASE64.encode(salt),
-            stored_key: hash(&sign(&salted, b"Client Key")),
-            server_key: sign(&salted, b"Server Key"),
+        let mut keys = vec![Keys::derive(password, salt)];
+        if let Ok(normalized) = stringprep::saslprep(password)
+            && !normalized.is_empty()
+            && normalized != password
+        {
+            keys.push(Keys::derive(&normalized, salt));
         }
+        Self { salt: BASE64.encode(salt), keys }
     }
 
-    /// Processes the client's first message. `random` must be unique to this exchange.
-    pub(crate) fn begin(&self, first: &str, random: &[u8]) -> Result<Exchange<'_>, PgError> {
+    /// Processes the client's first message, or returns `None` if it is malformed. `random` must be
+    /// unique to this exchange.
+    pub(crate) fn begin(&self, first: &str, random: &[u8]) -> Option<Exchange<'_>> {
         // Channel binding is not offered, so the client must not require it.
-        let bare = ["n,,", "y,,"].into_iter().find_map(|head| first.strip_prefix(head));
-        let bare = bare.ok_or_else(malformed)?;
+        let bare = ["n,,", "y,,"].into_iter().find_map(|head| first.strip_prefix(head))?;
         let head = &first[..first.len() - bare.len()];
         // The user name is ignored: all users share one password.
-        let theirs =
-            bare.split(',').find_map(|part| part.strip_prefix("r=")).ok_or_else(malformed)?;
+        let theirs = bare.split(',').find_map(|part| part.strip_prefix("r="))?;
         let nonce = format!("{theirs}{}", BASE64.encode(random));
         let challenge = format!("r={nonce},s={},i={ITERATIONS}", self.salt);
         let signed = format!("{bare},{challenge},");
         let begin = format!("c={},r={nonce}", BASE64.encode(head));
-        Ok(Exchange { verifier: self, challenge, signed, begin })
+        Some(Exchange { verifier: self, challenge, signed, begin })
     }
 }
 
@@ -75,13 +94,10 @@ impl Exchange<'_> {
             return None;
         }
         self.signed.push_str(begin);
-        let signature = sign(&self.verifier.stored_key, self.signed.as_bytes());
-        let mut key: [u8; 32] = BASE64.decode(proof).ok()?.try_into().ok()?;
-        key.iter_mut().zip(signature).for_each(|(key, signature)| *key ^= signature);
-        verify_slices_are_equal(&hash(&key), &self.verifier.stored_key).ok()?;
-        let mut proof = "v=".to_owned();
-        BASE64.encode_string(sign(&self.verifier.server_key, self.signed.as_bytes()), &mut proof);
-        Some(proof)
+        let transcript = self.signed.as_bytes();
+        let proof = BASE64.decode(proof).ok()?.try_into().ok()?;
+        let keys = self.verifier.keys.iter().find(|keys| keys.verify(proof, transcript))?;
+        Some(format!("v={}", BASE64.encode(sign(&keys.server, transcript))))
     }
 }
 
@@ -95,10 +111,6 @@ fn hash(bytes: &[u8]) -> [u8; 32] {
 
 fn fixed(bytes: &[u8]) -> [u8; 32] {
     bytes.try_into().expect("SHA-256 has 32 bytes")
-}
-
-fn malformed() -> PgError {
-    PgError::protocol("a message of SCRAM-SHA-256 can't be read")
 }
 
 #[cfg(test)]
@@ -147,8 +159,9 @@ mod tests {
             first in "(n,,|y,,|p=)?(n=,)?(r=)?.{0,20}",
             last in "(c=biws,r=)?.{0,9}(,p=)?.{0,9}",
         ) {
-            let verifier = Verifier { salt: String::new(), stored_key: [0; 32], server_key: [0; 32] };
-            if let Ok(exchange) = verifier.begin(&first, b"x") {
+            let keys = vec![Keys { stored: [0; 32], server: [0; 32] }];
+            let verifier = Verifier { salt: String::new(), keys };
+            if let Some(exchange) = verifier.begin(&first, b"x") {
                 prop_assert_eq!(exchange.finish(&last), None);
             }
         }

@@ -1,0 +1,130 @@
+//! The extensible server configuration.
+
+use std::collections::HashMap;
+use std::ops::RangeInclusive;
+use std::path::PathBuf;
+use std::time::Duration;
+
+use lamport_seq::SequenceName;
+
+use crate::error::Error;
+use crate::options::{Options, invalid, within};
+
+const MIB: usize = 1024 * 1024;
+/// The block sizes that a generator accepts.
+const BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 30;
+
+/// The configuration for [`Server::bind_with`](crate::Server::bind_with): [`Options`] plus further
+/// settings.
+#[derive(Clone, Debug)]
+#[must_use]
+pub struct Config {
+    pub(crate) options: Options,
+    pub(crate) password_file: Option<PathBuf>,
+    pub(crate) require_tls: bool,
+    pub(crate) idle_timeout: Option<Duration>,
+    pub(crate) client_memory: usize,
+    /// Block size limits by sequence. The key `None` applies to all other sequences.
+    pub(crate) block_sizes: HashMap<Option<SequenceName>, RangeInclusive<u64>>,
+    pub(crate) install_recorder: bool,
+}
+
+impl Config {
+    /// Creates a configuration with defaults for everything that `options` does not cover.
+    pub fn new(options: Options) -> Self {
+        Self {
+            options,
+            password_file: None,
+            require_tls: false,
+            idle_timeout: None,
+            client_memory: 64 * MIB,
+            block_sizes: HashMap::new(),
+            install_recorder: false,
+        }
+    }
+
+    /// Reads the password from a file and reloads it when the file changes. Overrides
+    /// [`Options::password`].
+    pub fn password_file(mut self, path: impl Into<PathBuf>) -> Self {
+        self.password_file = Some(path.into());
+        self
+    }
+
+    /// Rejects PostgreSQL clients that do not use TLS, and fails to start without [`Options::tls`].
+    /// Redis and HTTP always require TLS when it is enabled.
+    pub fn require_tls(mut self, required: bool) -> Self {
+        self.require_tls = required;
+        self
+    }
+
+    /// Closes Redis and PostgreSQL connections that are idle for this long, 1 ms to 24 h. By
+    /// default they stay open.
+    pub fn idle_timeout(mut self, timeout: Duration) -> Self {
+        self.idle_timeout = Some(timeout);
+        self
+    }
+
+    /// Limits the memory that all connections together hold in queued commands, prepared statements
+    /// and unsent responses, beyond a small allowance each. The minimum is 1 MiB, and the default
+    /// is 64 MiB.
+    pub fn client_memory(mut self, bytes: usize) -> Self {
+        self.client_memory = bytes;
+        self
+    }
+
+    /// Sets the minimum and maximum block size, 1 to 2^30, for sequences without their own limits.
+    /// The default is 100 to 2^20.
+    pub fn default_block_sizes(mut self, sizes: RangeInclusive<u64>) -> Self {
+        self.block_sizes.insert(None, sizes);
+        self
+    }
+
+    /// Sets the minimum and maximum block size of one sequence, 1 to 2^30.
+    pub fn block_sizes(mut self, sequence: SequenceName, sizes: RangeInclusive<u64>) -> Self {
+        self.block_sizes.insert(Some(sequence), sizes);
+        self
+    }
+
+    /// Installs a process-wide [`metrics`] recorder that backs `/metrics`, unless one exists.
+    ///
+    /// This is off by default so that the application can install its own recorder. `/metrics` then
+    /// has only the gauges of the server's current state.
+    pub fn install_recorder(mut self, install: bool) -> Self {
+        self.install_recorder = install;
+        self
+    }
+
+    /// Validates the configuration without reading any file.
+    ///
+    /// # Errors
+    ///
+    /// Returns an error that names the first invalid setting.
+    pub fn check(&self) -> Result<(), Error> {
+        let mut options = self.options.clone();
+        // The file provides the password that a non-loopback address requires.
+        options.no_password |= self.password_file.is_some();
+        options.check()?;
+        if self.require_tls && options.tls.is_none() {
+            return Err(invalid("TLS is required, but no certificate is configured"));
+        }
+        if self.client_memory < MIB {
+            return Err(invalid("the client memory limit is below the minimum of 1 MiB"));
+        }
+        let timeouts = Duration::from_millis(1)..=Duration::from_secs(24 * 3600);
+        if self.idle_timeout.is_some_and(|timeout| !timeouts.contains(&timeout)) {
+            return Err(invalid("the idle timeout must be between 1ms and 24h"));
+        }
+        for (name, sizes) in &self.block_sizes {
+            within("maximum block size", sizes.end(), &BLOCK_SIZES)?;
+            within("minimum block size", sizes.start(), &(1..=*sizes.end()))?;
+            if let Some(view) = options.views.iter().find(|view| Some(&view.name) == name.as_ref())
+            {
+                return Err(invalid(format!(
+                    "`{}` is a view; set the block size of `{}` instead",
+                    view.name, view.sequence
+                )));
+            }
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,65 @@
+//! Certificate loading and TLS handshakes.
+
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio_rustls::TlsAcceptor;
+use tokio_rustls::rustls::client::verify_server_cert_signed_by_trust_anchor;
+use tokio_rustls::rustls::crypto::aws_lc_rs;
+use tokio_rustls::rustls::pki_types::pem::PemObject as _;
+use tokio_rustls::rustls::pki_types::{CertificateDer, PrivateKeyDer, UnixTime};
+use tokio_rustls::rustls::server::ParsedCertificate;
+use tokio_rustls::rustls::{self, CertificateError, RootCertStore, ServerConfig};
+
+use crate::error::Error;
+use crate::net::Stream;
+use crate::options::TlsFiles;
+
+/// A TLS acceptor for one certificate chain.
+pub(crate) struct Tls {
+    acceptor: TlsAcceptor,
+    pub(super) chain: Vec<CertificateDer<'static>>,
+}
+
+impl Tls {
+    /// Reads the certificate chain and checks that the key matches it. Blocks the thread.
+    pub(crate) fn read(files: &TlsFiles) -> Result<Self, Error> {
+        let TlsFiles { certificate, key } = files;
+        let problem = |file: &Path, problem: String| Error::Tls { file: file.to_owned(), problem };
+        let chain = CertificateDer::pem_file_iter(certificate)
+            .and_then(Iterator::collect::<Result<Vec<_>, _>>)
+            .map_err(|error| problem(certificate, error.to_string()))?;
+        if chain.is_empty() {
+            return Err(problem(certificate, "no certificate found".to_owned()));
+        }
+        let secret =
+            PrivateKeyDer::from_pem_file(key).map_err(|error| problem(key, error.to_string()))?;
+        let config = ServerConfig::builder_with_provider(Arc::new(aws_lc_rs::default_provider()))
+            .with_safe_default_protocol_versions()
+            .and_then(|config| config.with_no_client_auth().with_single_cert(chain.clone(), secret))
+            .map_err(|error| problem(key, error.to_string()))?;
+        Ok(Self { acceptor: TlsAcceptor::from(Arc::new(config)), chain })
+    }
+
+    /// Returns the time at which the leaf certificate expires.
+    pub(super) fn expiry(&self) -> Option<UnixTime> {
+        // rustls exposes this date only in its error for an expired certificate. Verifying at a
+        // time in the far future obtains it without a second X.509 parser.
+        let leaf = ParsedCertificate::try_from(self.chain.first()?).ok()?;
+        let (roots, time) = (RootCertStore::empty(), UnixTime::since_unix_epoch(Duration::MAX));
+        match verify_server_cert_signed_by_trust_anchor(&leaf, &roots, &[], time, &[]) {
+            Err(rustls::Error::InvalidCertificate(CertificateError::ExpiredContext {
+                not_after,
+                ..
+            })) => Some(not_after),
+            _ => None,
+        }
+    }
+
+    /// Performs the server side of the handshake.
+    pub(crate) async fn accept(&self, stream: Stream) -> io::Result<Stream> {
+        Ok(Box::new(self.acceptor.accept(stream).await?))
+    }
+}

@@ -1,0 +1,149 @@
+//! The accept loop.
+
+use std::collections::VecDeque;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use socket2::{SockRef, TcpKeepalive};
+use tokio::net::{TcpListener, TcpStream};
+use tokio::sync::OwnedSemaphorePermit;
+use tokio::task::{JoinHandle, JoinSet};
+use tokio::time::{Instant, sleep, timeout, timeout_at};
+
+use super::context::{Context, register_counters};
+use super::limits::{ConnectionLimits, LOGIN_TIMEOUT};
+use super::stage::{Stage, Stages};
+use super::threads::Threads;
+use super::throttle::Throttle;
+use super::wire::Stream;
+use crate::memory::Budget;
+
+const TCP_KEEPALIVE: Duration = Duration::from_secs(60);
+/// How long connections have to finish after the listener closes.
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
+/// How long an overflow connection is protected from eviction.
+const OVERFLOW_GRACE: Duration = Duration::from_millis(100);
+
+/// The server side of a wire protocol.
+pub(crate) trait Protocol: Send + Sync + 'static {
+    /// The protocol's name in logs and metrics.
+    const NAME: &'static str;
+
+    /// Serves a client until it disconnects or the server is [closing](Stage::Closing).
+    fn serve_connection(
+        &self,
+        stream: Stream,
+        context: Arc<Context>,
+    ) -> impl Future<Output = io::Result<()>> + Send;
+
+    /// Responds once to a client that is over the connection limit.
+    fn serve_overflow(
+        &self,
+        stream: Stream,
+        context: Arc<Context>,
+    ) -> impl Future<Output = io::Result<()>> + Send;
+}
+
+/// The resources for accepting connections. Clones share their limits.
+#[derive(Clone)]
+pub(crate) struct Listener {
+    pub(crate) threads: Arc<Threads>,
+    pub(crate) limits: ConnectionLimits,
+    pub(crate) budget: Budget,
+    pub(crate) stages: Stages,
+}
+
+impl Listener {
+    /// Accepts clients until the server is closing, then waits for them to finish.
+    pub(crate) async fn run<P: Protocol>(mut self, socket: TcpListener, protocol: P) {
+        register_counters(P::NAME);
+        let protocol = Arc::new(protocol);
+        let (limit_log, auth_log) = (Throttle::default(), Arc::<Throttle>::default());
+        let (mut connections, mut overflow) = (JoinSet::new(), Overflow::default());
+        loop {
+            let accepted = tokio::select! {
+                accepted = socket.accept() => accepted,
+                Some(_) = connections.join_next() => continue,
+                () = self.stages.reached(Stage::Closing) => break,
+            };
+            // Deregister the socket so that it can move to a worker's event loop.
+            let (client, peer) = match accepted.and_then(|(tcp, peer)| Ok((tcp.into_std()?, peer)))
+            {
+                Ok(accepted) => accepted,
+                Err(error) => {
+                    if limit_log.allow() {
+                        tracing::warn!(protocol = P::NAME, %error, "cannot accept a connection");
+                    }
+                    sleep(ACCEPT_RETRY_DELAY).await;
+                    continue;
+                }
+            };
+            let (stages, budget) = (self.stages.clone(), self.budget.clone());
+            let context = Context::new(P::NAME, peer, stages, budget, auth_log.clone());
+            let permit = self.limits.permits.clone().try_acquire_owned().ok();
+            let is_admitted = permit.is_some();
+            let task = handle(protocol.clone(), client, Arc::new(context), permit);
+            if is_admitted {
+                connections.spawn_on(task, &self.threads.next());
+                continue;
+            }
+            if limit_log.allow() {
+                tracing::warn!(
+                    protocol = P::NAME,
+                    "connection limit reached; raise `--connections` or set `--idle-timeout`"
+                );
+            }
+            overflow.push(self.threads.next().spawn(task), self.limits.overflow).await;
+        }
+        drop(socket);
+        let drained = async { while connections.join_next().await.is_some() {} };
+        if timeout(SHUTDOWN_TIMEOUT, drained).await.is_err() {
+            tracing::info!(protocol = P::NAME, count = connections.len(), "aborted connections");
+        }
+    }
+}
+
+/// The connections over the limit, oldest first. Evicting the oldest keeps silent clients from
+/// using up the file descriptors or locking out probes.
+#[derive(Default)]
+struct Overflow(VecDeque<(Instant, JoinHandle<()>)>);
+
+impl Overflow {
+    /// Adds a connection, and waits until at most `capacity` are open.
+    async fn push(&mut self, task: JoinHandle<()>, capacity: usize) {
+        self.0.push_back((Instant::now() + OVERFLOW_GRACE, task));
+        self.0.retain(|(_, task)| !task.is_finished());
+        if self.0.len() > capacity
+            && let Some((deadline, mut oldest)) = self.0.pop_front()
+            && timeout_at(deadline, &mut oldest).await.is_err()
+        {
+            oldest.abort();
+            let _ = oldest.await;
+        }
+    }
+}
+
+async fn handle<P: Protocol>(
+    protocol: Arc<P>,
+    client: std::net::TcpStream,
+    context: Arc<Context>,
+    permit: Option<OwnedSemaphorePermit>,
+) {
+    let served = async {
+        let client = TcpStream::from_std(client)?;
+        // Responses are already batched, so Nagle's algorithm would only add latency.
+        client.set_nodelay(true)?;
+        SockRef::from(&client).set_tcp_keepalive(&TcpKeepalive::new().with_time(TCP_KEEPALIVE))?;
+        let client = Box::new(client);
+        match permit {
+            Some(_permit) => protocol.serve_connection(client, context).await,
+            None => timeout(LOGIN_TIMEOUT, protocol.serve_overflow(client, context)).await?,
+        }
+    };
+    // Log at debug level, because TCP health checks disconnect abruptly all the time.
+    if let Err(error) = served.await {
+        tracing::debug!(protocol = P::NAME, %error, "connection closed");
+    }
+}
