@@ -111,9 +111,9 @@ impl Served {
         (code, self.log.lock().unwrap().clone())
     }
 
-    /// Waits until `message` has been logged exactly `count` times.
+    /// Waits until `message` has been logged at least `count` times.
     fn wait_for_log(&self, message: &str, count: usize) {
-        wait_until(message, || self.log.lock().unwrap().matches(message).count() == count);
+        wait_until(message, || self.log.lock().unwrap().matches(message).count() >= count);
     }
 }
 

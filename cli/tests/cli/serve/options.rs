@@ -19,7 +19,7 @@ fn invalid_options_are_rejected_before_binding() {
     ");
     assert_snapshot!(env.run(&["serve", "--redis", "127.0.0.1:0", "--password-file", "absent"]), @"
     --- exit 2
-    error: the password file absent can't be read
+    error: the password file absent cannot be read
     caused by: No such file or directory (os error 2)
 
     hint: the file must contain only the password
@@ -119,7 +119,7 @@ fn serve_table_accepts_the_command_line_options() {
          connections = 10\nwait = '1s'\nlinger = '1s'\n"
     ), @"
     --- exit 2
-    error: the password file absent can't be read
+    error: the password file absent cannot be read
     caused by: No such file or directory (os error 2)
 
     hint: the file must contain only the password
