@@ -13,35 +13,35 @@ fn invalid_source_is_rejected() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["migrate", "discover"]), @"
     --- exit 2
-    error: no source is given
+    error: no source specified
 
-    hint: --source or LSEQ_SOURCE names it: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
+    hint: pass --source or set LSEQ_SOURCE: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
     ");
     assert_snapshot!(env.run(&["migrate", "discover", "--source", "oracle://shop"]), @"
     --- exit 2
-    error: the source is of no kind that is known
+    error: unsupported source URL scheme
 
     hint: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
     ");
     assert_snapshot!(env.run(&["migrate", "discover", "--source", "sqlite:no.db"]), @"
     --- exit 1
-    error: can't open the source sqlite:no.db
+    error: cannot open the source sqlite:no.db
     caused by: No such file or directory (os error 2)
 
-    hint: nothing was changed: sqlite:FILE names a file that is there
+    hint: nothing was changed: sqlite:FILE must name an existing file
     ");
     assert_snapshot!(env.run(&["migrate", "discover", "--source", "mysql://root@127.0.0.1:1"]), @"
     --- exit 2
-    error: the source's URL names no database
+    error: the source URL has no database name
 
     hint: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
     ");
     assert_snapshot!(env.run(&["migrate", "discover", "--source", "postgres://a@127.0.0.1:1/shop"]), @"
     --- exit 4
-    error: the source can't be reached, or has gone
+    error: the connection to the source failed
     caused by: error communicating with database: Connection refused (os error 111)
 
-    hint: nothing was changed: is it up, and is its address right? --timeout waits longer
+    hint: nothing was changed: check the URL and that the server is running, or increase --timeout
     ");
     env.write(
         "text.db",
@@ -77,10 +77,10 @@ fn invalid_plan_is_rejected() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY)");
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
     --- exit 2
-    error: can't read the plan plan.toml
+    error: cannot read the plan plan.toml
     caused by: No such file or directory (os error 2)
 
-    hint: `lseq migrate discover -o FILE` writes one
+    hint: create a plan with `lseq migrate discover -o FILE`
     ");
     env.done(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
     let good = env.plan();
@@ -89,23 +89,23 @@ fn invalid_plan_is_rejected() {
     --- exit 2
     error: plan.toml: sequence `t`: start_value 0 is not between min_value 1 and max_value 9223372036854775807
 
-    hint: nothing was changed: mend the plan, or have a new one written by `lseq migrate discover`
+    hint: nothing was changed: fix the plan, or create a new one with `lseq migrate discover`
     ");
     env.write("plan.toml", &good.replace("start_value", "start"));
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
     --- exit 2
-    error: plan.toml: line 16: unknown field `start`, expected one of `name`, `start_value`, `increment_by`, `min_value`, `max_value`, `furthest`, `counter`, `columns`, `fence`, `accepted`
+    error: plan.toml: line 17: unknown field `start`, expected one of `name`, `start_value`, `increment_by`, `min_value`, `max_value`, `furthest`, `counter`, `columns`, `fence`, `accepted`
 
-    hint: nothing was changed: mend the plan, or have a new one written by `lseq migrate discover`
+    hint: nothing was changed: fix the plan, or create a new one with `lseq migrate discover`
     ");
     env.write("plan.toml", &good);
     std::fs::copy(env.path("shop.db"), env.path("copy.db")).unwrap();
     let other = ["migrate", "seed", "plan.toml", "--source", "sqlite:copy.db"];
     assert_snapshot!(env.run(&other), @"
     --- exit 1
-    error: the plan is for sqlite [FOLDER]/shop.db, and this source is sqlite [FOLDER]/copy.db
+    error: the plan is for sqlite [FOLDER]/shop.db, but this source is sqlite [FOLDER]/copy.db
 
-    hint: nothing was changed; where the database has moved, put its new identity into the plan by hand
+    hint: nothing was changed; if the database has moved, update `source.identity` in the plan
     ");
     assert!(!exists(&env.path("ids.db")), "no store may be created");
 }
@@ -136,10 +136,10 @@ fn missing_output_directory_is_reported_before_measuring() {
     let discover = ["migrate", "discover", "--measure", "1h", "-o", "plans/plan.toml"];
     assert_snapshot!(env.run(&discover), @"
     --- exit 1
-    error: can't write plans/plan.toml
+    error: cannot write plans/plan.toml
     caused by: No such file or directory (os error 2)
 
-    hint: nothing was written: -o names a new file in a folder that is there
+    hint: nothing was written: -o must name a new file in an existing directory
     ");
 }
 

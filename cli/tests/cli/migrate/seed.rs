@@ -24,15 +24,15 @@ fn sequences_start_beyond_the_source() {
     --- exit 1
     error: items: it was not seeded
     error: orders: it was not seeded
-    error: verification failed: 2
+    error: verification failed: 2 problems
 
-    hint: docs/migration.md says how to go on
+    hint: see docs/migration.md for how to resolve each problem
     ");
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
     items: would be created, starts at 1071; the source is at 70 (0 issued since discovery, 1000 left)
     orders: would be created, starts at 6001; the source is at 5000 (0 issued since discovery, 1000 left)
     --- exit 0
-    note: nothing was changed: this was a dry run, and --execute does it
+    note: dry run, nothing was changed; pass --execute to apply
     ");
     assert_eq!(env.done(&["list"]), "", "a dry run creates nothing");
     change(&env, "INSERT INTO orders VALUES (5042)");
@@ -46,11 +46,11 @@ fn sequences_start_beyond_the_source() {
     "#);
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: the source is not fenced: fence it
-    error: orders: the source is not fenced: fence it
-    error: verification failed: 2
+    error: items: the source is not fenced; run `lseq migrate fence`
+    error: orders: the source is not fenced; run `lseq migrate fence`
+    error: verification failed: 2 problems
 
-    hint: docs/migration.md says how to go on
+    hint: see docs/migration.md for how to resolve each problem
     ");
     assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "6001\n6002\n");
     assert_eq!(env.done(&["alloc", "items"]), "1071\n");
@@ -61,21 +61,21 @@ fn sequences_start_beyond_the_source() {
 fn failed_entry_is_reported_and_the_rest_are_seeded() {
     let env = planned(TABLES);
     change(&env, "INSERT INTO orders VALUES (7000)");
-    assert_snapshot!(env.run(&SEED), @r#"
+    assert_snapshot!(env.run(&SEED), @"
     items: created, starts at 1071; the source is at 70 (0 issued since discovery, 1000 left)
     --- exit 1
-    error: orders: the source has reached 7000 in main.orders.id, but the target starts at 6001: an id may be there twice; if its ids are another table's, name it in `ignored`, and if not, discover again
+    error: orders: the source has reached 7000 in main.orders.id, but the target starts at 6001, so IDs may be duplicated; if the column copies another table's IDs, list it in `ignored`; otherwise discover again
     error: seeding incomplete: 1 problem
 
     hint: fix the errors above and retry; completed work is kept
-    "#);
+    ");
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: the source is not fenced: fence it
+    error: items: the source is not fenced; run `lseq migrate fence`
     error: orders: it was not seeded
-    error: verification failed: 2
+    error: verification failed: 2 problems
 
-    hint: docs/migration.md says how to go on
+    hint: see docs/migration.md for how to resolve each problem
     ");
     assert_eq!(env.done(&["alloc", "items"]), "1071\n");
 }
@@ -89,10 +89,10 @@ fn a_sequence_that_is_behind_and_was_used_is_refused() {
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
     error: items: it was not seeded
-    error: orders: it stands at 1, and must start at 6001: seed it
-    error: verification failed: 2
+    error: orders: the sequence is at 1 but must start at 6001: run `lseq migrate seed`
+    error: verification failed: 2 problems
 
-    hint: docs/migration.md says how to go on
+    hint: see docs/migration.md for how to resolve each problem
     ");
     env.refuses(
         1,
@@ -129,7 +129,7 @@ fn incompatible_existing_sequence_is_rejected() {
     --- exit 1
     error: items: sequence `items` is defined as start -1 increment -1 min -9223372036854775808 max -1, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N items` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
     error: orders: sequence `orders` is defined as start 1 increment 1 min 1 max 9223372036854775807, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N orders` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
-    error: not seeded: 2
+    error: seeding incomplete: 2 problems
 
     hint: fix the errors above and retry; completed work is kept
     ");

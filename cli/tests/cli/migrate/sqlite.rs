@@ -28,11 +28,11 @@ fn the_source_stops_at_the_fence() {
     let env = seeded("3");
     assert_snapshot!(env.run(&VERIFY), @r#"
     --- exit 1
-    error: old "items: the source is not fenced: fence it
-    error: orders: the source is not fenced: fence it
-    error: verification failed: 2
+    error: old "items: the source is not fenced; run `lseq migrate fence`
+    error: orders: the source is not fenced; run `lseq migrate fence`
+    error: verification failed: 2 problems
 
-    hint: docs/migration.md says how to go on
+    hint: see docs/migration.md for how to resolve each problem
     "#);
     assert_snapshot!(env.run(&["migrate", "fence", "plan.toml", "--measure", "1ms"]), @r#"
     -- old "items: 3 IDs left, and the source is idle
@@ -51,8 +51,8 @@ fn the_source_stops_at_the_fence() {
     CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 5003'); END;
     COMMIT;
     --- exit 0
-    note: each statement waits for whoever writes to the file, up to the lock timeout; at the limit an INSERT without an id fails with SQLITE_CONSTRAINT_TRIGGER, and a message that names lseq migrate
-    note: nothing was changed: this was a dry run, and --execute does it
+    note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate
+    note: dry run, nothing was changed; pass --execute to apply
     "#);
     let first = env.done(&FENCE);
     assert!(first.contains("CREATE TRIGGER"), "{first}");
@@ -60,7 +60,7 @@ fn the_source_stops_at_the_fence() {
     -- old "items: already fenced, 3 IDs left, and the source is idle
     -- orders: already fenced, 3 IDs left, and the source is idle
     --- exit 0
-    note: each statement waits for whoever writes to the file, up to the lock timeout; at the limit an INSERT without an id fails with SQLITE_CONSTRAINT_TRIGGER, and a message that names lseq migrate
+    note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate
     "#);
     env.done(&VERIFY);
     let issued: Vec<i64> = (0..3).map(|_| insert(&env, "orders").unwrap()).collect();
@@ -234,16 +234,16 @@ fn watch_fails_when_headroom_is_exhausted() {
     orders: the source is at 5003, 0 IDs left, and the source is idle
     --- exit 1
     error: orders: 0 IDs left, and the source is idle
-    error: too near: 1
+    error: headroom is low: 1 problem
 
-    hint: cut over in time, or go back with `lseq migrate rollback` and carry out a new plan: its starts lie further on
+    hint: cut over soon, or run `lseq migrate rollback` and create a new plan with more headroom
     "#);
     assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--measure", "1ms", "--json", "-q"]), @r#"
     {"sequence":"old \"items","furthest":70,"left":3,"per_day":0.0,"days_left":null}
     {"sequence":"orders","furthest":5003,"left":0,"per_day":0.0,"days_left":null}
     --- exit 1
     {"error":"orders: 0 IDs left, and the source is idle","causes":[],"hint":null,"exit":1}
-    {"error":"too near: 1","causes":[],"hint":"cut over in time, or go back with `lseq migrate rollback` and carry out a new plan: its starts lie further on","exit":1}
+    {"error":"headroom is low: 1 problem","causes":[],"hint":"cut over soon, or run `lseq migrate rollback` and create a new plan with more headroom","exit":1}
     "#);
 }
 
@@ -274,7 +274,7 @@ fn partial_cutover_does_not_claim_that_nothing_changed() {
     --- exit 1
     error: old "items: main.old "items.id: the source is busy: database is locked
     error: orders: main.orders.id: the source is busy: database is locked
-    error: not closed: 2
+    error: cutover incomplete: 2 problems
 
     hint: fix the errors above and retry; completed work is kept
     "#);
@@ -301,13 +301,13 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 5003'); END;
     COMMIT;
     --- exit 0
-    note: generators that run hold blocks beyond the source's ids, and may keep them
+    note: running generators need no restart: their blocks are beyond the boundary
     "#);
     assert_snapshot!(env.run(&CUTOVER), @r#"
     -- old "items: the source is idle at 70, already closed
     -- orders: the source is idle at 5001, already closed
     --- exit 0
-    note: generators that run hold blocks beyond the source's ids, and may keep them
+    note: running generators need no restart: their blocks are beyond the boundary
     "#);
     assert!(insert(&env, "orders").is_err());
     assert!(insert(&env, "\"old \"\"items\"").is_err());
@@ -330,7 +330,7 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     DROP TRIGGER "lseq_moves_5003_orders";
     COMMIT;
     --- exit 0
-    note: nothing was changed: this was a dry run, and --execute does it
+    note: dry run, nothing was changed; pass --execute to apply
     "#);
     assert_eq!(env.done(&["alloc", "orders"]), "5005\n", "a dry run drops nothing");
     env.done(&ROLLBACK);
