@@ -108,6 +108,7 @@ fn the_design_links_to_every_case() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn no_interleaving_of_the_hot_path_issues_a_duplicate() {
     let status = Command::new(env!("CARGO_BIN_EXE_interleavings")).status().unwrap();
     assert!(status.success());
