@@ -115,7 +115,7 @@ fn live_adopts_an_existing_table() {
         format!("INSERT INTO {keyspace}.counters (name, node, value) VALUES ('old', uuid(), 41)"),
     ])
     .unwrap();
-    live.env.refuses(1, "was made by hand", &["init"]);
+    live.env.refuses(1, "was created manually", &["init"]);
     live.env.refuses(1, "--adopt", &["init"]);
     let adopted = live.run(&["init", "--adopt"]);
     assert!(adopted.contains("--- exit 0\n") && adopted.contains("ALTER TABLE"), "{adopted}");
@@ -137,13 +137,13 @@ fn live_init_is_idempotent() {
     hint: create it with `lseq init --rf 3`, which uses three replicas per datacenter
     "#);
     let refused = live.run(&["init"]);
-    assert!(refused.starts_with("--- exit 2\nerror: how many replicas"), "{refused}");
-    let (_, rest) = refused.split_once("The cluster has ").unwrap();
+    assert!(refused.starts_with("--- exit 2\nerror: keyspace [KEYSPACE] needs"), "{refused}");
+    let (_, rest) = refused.split_once("the cluster has ").unwrap();
     let datacenter = rest.split(' ').next().unwrap();
     assert!(rest.starts_with(&format!("{datacenter} (3 nodes); pass `--rf N`")), "{refused}");
     let elsewhere = ["init", "--replication", "nowhere=3"];
     live.env.refuses(2, "there is no datacenter `nowhere`", &elsewhere);
-    live.env.refuses(2, "can't hold 4 replicas", &["init", "--rf", "4"]);
+    live.env.refuses(2, "cannot hold 4 replicas", &["init", "--rf", "4"]);
     let dry = live.run(&["init", "--rf", "3", "--dry-run"]);
     assert_snapshot!(dry.replace(datacenter, "[DATACENTER]"), @r#"
     CREATE KEYSPACE IF NOT EXISTS "[KEYSPACE]"

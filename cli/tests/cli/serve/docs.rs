@@ -7,6 +7,7 @@ use crate::env::TestEnv;
 const PAGE: &str = include_str!("../../../../docs/serve.md");
 
 #[test]
+#[cfg(feature = "migrate")]
 #[ignore = "live: needs a PostgreSQL server"]
 fn live_a_column_takes_its_default_from_the_server() {
     let database = crate::migrate::server::Database::postgres();
