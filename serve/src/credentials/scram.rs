@@ -66,8 +66,8 @@ impl Verifier {
         let bare = ["n,,", "y,,"].into_iter().find_map(|head| first.strip_prefix(head))?;
         let head = &first[..first.len() - bare.len()];
         // The user name is ignored: all users share one password.
-        let theirs = bare.split(',').find_map(|part| part.strip_prefix("r="))?;
-        let nonce = format!("{theirs}{}", BASE64.encode(random));
+        let client_nonce = bare.split(',').find_map(|part| part.strip_prefix("r="))?;
+        let nonce = format!("{client_nonce}{}", BASE64.encode(random));
         let challenge = format!("r={nonce},s={},i={ITERATIONS}", self.salt);
         let signed = format!("{bare},{challenge},");
         let begin = format!("c={},r={nonce}", BASE64.encode(head));

@@ -159,20 +159,21 @@ impl Protocol for Http {
             async move { Ok::<_, Infallible>(self.respond(request, client).await) }
         });
         let connection = server().serve_connection(stream, service);
-        let (first, mut is_first, mut is_ending) = (sleep(LOGIN_TIMEOUT), true, false);
-        tokio::pin!(connection, first);
+        let (login_timeout, mut awaiting_request, mut is_closing) =
+            (sleep(LOGIN_TIMEOUT), true, false);
+        tokio::pin!(connection, login_timeout);
         loop {
             tokio::select! {
                 done = connection.as_mut() => return done.map_err(io::Error::other),
-                () = first.as_mut(), if is_first => {
+                () = login_timeout.as_mut(), if awaiting_request => {
                     if !has_request.load(Ordering::Relaxed) {
                         return Err(io::ErrorKind::TimedOut.into());
                     }
-                    is_first = false;
+                    awaiting_request = false;
                 }
-                () = stages.reached(Stage::Closing), if !is_ending => {
+                () = stages.reached(Stage::Closing), if !is_closing => {
                     connection.as_mut().graceful_shutdown();
-                    is_ending = true;
+                    is_closing = true;
                 }
             }
         }

@@ -22,7 +22,7 @@ pub(super) struct Rates(Mutex<HashMap<SequenceName, [Sample; 2]>>);
 #[derive(Clone, Copy)]
 struct Sample {
     at: Instant,
-    given: u64,
+    issued: u64,
     left: u64,
 }
 
@@ -30,7 +30,7 @@ struct Sample {
 #[derive(Clone, Copy, Debug, PartialEq)]
 pub(super) struct Rate {
     /// IDs issued by this server.
-    pub(super) given: f64,
+    pub(super) issued: f64,
     /// IDs reserved by all clients, as far as this server has observed.
     pub(super) used: f64,
 }
@@ -57,8 +57,8 @@ impl Rates {
 
 impl Sample {
     fn of(sequence: &Sequence) -> Self {
-        let given = sequence.statistics().given;
-        Self { at: Instant::now(), given, left: sequence.remaining() }
+        let issued = sequence.statistics().given;
+        Self { at: Instant::now(), issued, left: sequence.remaining() }
     }
 
     #[expect(clippy::cast_precision_loss, reason = "rates are estimates")]
@@ -67,7 +67,7 @@ impl Sample {
         // The subtractions saturate because widening a sequence increases its remaining IDs.
         let rate = |ids: u64| ids as f64 / time.as_secs_f64();
         (time >= MIN_PERIOD).then(|| Rate {
-            given: rate(self.given.saturating_sub(before.given)),
+            issued: rate(self.issued.saturating_sub(before.issued)),
             used: rate(before.left.saturating_sub(self.left)),
         })
     }
@@ -97,7 +97,7 @@ mod tests {
                 }
             }
             let rate = rates.of(&orders).unwrap();
-            assert!((rate.given - expected).abs() < 0.5, "{rate:?}");
+            assert!((rate.issued - expected).abs() < 0.5, "{rate:?}");
             assert!((rate.used - expected).abs() < 0.5, "{rate:?}");
         }
     }

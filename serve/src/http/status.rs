@@ -94,7 +94,7 @@ impl Status {
             "buffered": statistics.buffered.to_string(),
             "given": statistics.given.to_string(),
             "burned": statistics.burned.to_string(),
-            "given_per_second": rate.map(|rate| rate.given),
+            "given_per_second": rate.map(|rate| rate.issued),
             "used_per_second": rate.map(|rate| rate.used),
             "exhausted_in_seconds": end.map(f64::round),
         })

@@ -11,7 +11,7 @@ use tokio::sync::oneshot;
 /// A pool of threads that exit when it is dropped. An empty pool uses the current runtime.
 pub(crate) struct Threads {
     loops: Vec<EventLoop>,
-    taken: AtomicUsize,
+    next_index: AtomicUsize,
 }
 
 struct EventLoop {
@@ -23,13 +23,13 @@ struct EventLoop {
 impl Threads {
     pub(crate) fn start(count: usize) -> io::Result<Self> {
         let loops = (0..count).map(|_| EventLoop::start()).collect::<io::Result<_>>()?;
-        Ok(Self { loops, taken: AtomicUsize::new(0) })
+        Ok(Self { loops, next_index: AtomicUsize::new(0) })
     }
 
     /// Picks the runtime for the next connection, round-robin.
     pub(crate) fn next(&self) -> Handle {
-        let taken = self.taken.fetch_add(1, Ordering::Relaxed);
-        let next = taken.checked_rem(self.loops.len()).map(|index| &self.loops[index]);
+        let next_index = self.next_index.fetch_add(1, Ordering::Relaxed);
+        let next = next_index.checked_rem(self.loops.len()).map(|index| &self.loops[index]);
         next.map_or_else(Handle::current, |next| next.handle.clone())
     }
 }

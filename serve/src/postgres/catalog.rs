@@ -211,13 +211,13 @@ impl CatalogQuery {
     pub(crate) fn sequence_name<'a>(&'a self, parameters: &'a [Value]) -> Option<&'a Value> {
         let name = self.table.column("sequence_name")?;
         let (_, values) = self.conditions.iter().find(|(column, _)| *column == name)?;
-        Some(values.first()?.of(parameters))
+        Some(values.first()?.resolve(parameters))
     }
 
     /// Returns whether a table row satisfies the `WHERE` clause.
     pub(crate) fn matches(&self, row: &[Value], parameters: &[Value]) -> bool {
         self.conditions.iter().all(|(column, values)| {
-            values.iter().any(|value| *value.of(parameters) == row[*column])
+            values.iter().any(|value| *value.resolve(parameters) == row[*column])
         })
     }
 

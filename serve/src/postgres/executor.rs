@@ -82,12 +82,12 @@ impl Executor {
         // Resolve every name first, so that an unknown one fails before any ID is allocated.
         for (column, expression) in columns.iter().zip(items) {
             if let Expression::Argument(argument) = expression
-                && let Value::Text(text) = argument.of(parameters)
+                && let Value::Text(text) = argument.resolve(parameters)
             {
                 row_bytes += text.len();
             }
             if let Expression::Next(name) = expression {
-                let name = name.of(parameters)?;
+                let name = name.resolve(parameters)?;
                 self.sequences.open(&self.shared, &name).await?;
                 if count > 1 && self.shared.ids.is_view(&name) {
                     view_results += count;
@@ -120,20 +120,20 @@ impl Executor {
         let value = match expression {
             Expression::Next(_) if count == 0 => Value::Null,
             Expression::Next(name) if count == 1 => {
-                Value::Integer(self.sequences.next(&self.shared, &name.of(parameters)?).await?)
+                Value::Integer(self.sequences.next(&self.shared, &name.resolve(parameters)?).await?)
             }
             Expression::Next(name) => {
                 let ranges =
-                    self.sequences.many(&self.shared, &name.of(parameters)?, count).await?;
+                    self.sequences.many(&self.shared, &name.resolve(parameters)?, count).await?;
                 let ends = ranges.iter().flat_map(|range| [range.first(), range.last()]);
                 ends.into_iter().try_for_each(|id| fits(kind, id))?;
                 return Ok(Cells::ids(ranges));
             }
-            Expression::Current(name) => {
-                Value::Integer(self.sequences.current(&self.shared, &name.of(parameters)?).await?)
-            }
+            Expression::Current(name) => Value::Integer(
+                self.sequences.current(&self.shared, &name.resolve(parameters)?).await?,
+            ),
             Expression::Last => Value::Integer(self.sequences.last()?),
-            Expression::Argument(argument) => argument.of(parameters).clone(),
+            Expression::Argument(argument) => argument.resolve(parameters).clone(),
             Expression::Database => Value::Text(self.database.clone()),
             Expression::User => Value::Text(self.user.clone()),
             Expression::Process => Value::Integer(self.process.into()),
@@ -200,7 +200,7 @@ fn fits(kind: Type, id: i64) -> Result<(), PgError> {
 /// Returns the number of rows in an inclusive `generate_series` range.
 fn series_length(series: &[Argument; 2], parameters: &[Value]) -> Result<u64, PgError> {
     let bound = |argument: &Argument| {
-        let bound = argument.of(parameters).integer().map(i128::from);
+        let bound = argument.resolve(parameters).integer().map(i128::from);
         bound.ok_or_else(|| PgError::new("22P02", "generate_series bound is not an integer"))
     };
     let (from, to) = (bound(&series[0])?, bound(&series[1])?);

@@ -14,7 +14,7 @@ pub(crate) enum Name {
 }
 
 impl Name {
-    pub(crate) fn of<'a>(&'a self, parameters: &[Value]) -> Result<Cow<'a, str>, PgError> {
+    pub(crate) fn resolve<'a>(&'a self, parameters: &[Value]) -> Result<Cow<'a, str>, PgError> {
         match self {
             Self::Known(name) => Ok((&**name).into()),
             Self::Parameter(index) => match parameters.get(*index) {

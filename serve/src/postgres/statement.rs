@@ -81,7 +81,7 @@ pub(crate) enum Argument {
 }
 
 impl Argument {
-    pub(crate) fn of<'a>(&'a self, parameters: &'a [Value]) -> &'a Value {
+    pub(crate) fn resolve<'a>(&'a self, parameters: &'a [Value]) -> &'a Value {
         match self {
             Self::Value(value) => value,
             Self::Parameter(index) => parameters.get(*index).unwrap_or(&Value::Null),

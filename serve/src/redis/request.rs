@@ -10,11 +10,11 @@ pub(super) const MAX_BYTES: usize = (MAX_ARGUMENTS + 1) * (MAX_ARGUMENT_BYTES + 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub(super) enum Malformed {
     #[error("expected an array of bulk strings or an inline command")]
-    Form,
+    Syntax,
     #[error("request has more than {MAX_ARGUMENTS} arguments")]
     Arguments,
     #[error("argument or inline command exceeds {MAX_ARGUMENT_BYTES} bytes")]
-    Text,
+    TooLong,
     #[error("this looks like TLS, which is not enabled on this server")]
     Tls,
     /// A PostgreSQL client never sends a newline, so it would otherwise hang.
@@ -31,7 +31,7 @@ type Read<'a, T> = Result<Option<(T, &'a [u8])>, Malformed>;
 /// An iterator over a request's command name and arguments, borrowed from the input buffer.
 #[derive(Clone, Debug)]
 pub(super) struct Arguments<'a> {
-    left: &'a [u8],
+    rest: &'a [u8],
     count: usize,
     is_inline: bool,
 }
@@ -55,19 +55,23 @@ impl<'a> Arguments<'a> {
         if count > MAX_ARGUMENTS {
             return Err(Malformed::Arguments);
         }
-        let mut left = first;
+        let mut rest = first;
         for _ in 0..count {
-            let Some((_, next)) = read_bulk(left)? else { return Ok(None) };
-            left = next;
+            let Some((_, next)) = read_bulk(rest)? else { return Ok(None) };
+            rest = next;
         }
-        let arguments = Self { left: first, count, is_inline: false };
-        Ok(Some((arguments, input.len() - left.len())))
+        let arguments = Self { rest: first, count, is_inline: false };
+        Ok(Some((arguments, input.len() - rest.len())))
     }
 
     fn read_line(input: &'a [u8]) -> Result<Option<(Self, usize)>, Malformed> {
         let Some(end) = input.iter().take(MAX_ARGUMENT_BYTES).position(|byte| *byte == b'\n')
         else {
-            return if input.len() < MAX_ARGUMENT_BYTES { Ok(None) } else { Err(Malformed::Text) };
+            return if input.len() < MAX_ARGUMENT_BYTES {
+                Ok(None)
+            } else {
+                Err(Malformed::TooLong)
+            };
         };
         let line = &input[..end];
         if words(line).last().is_some_and(|word| word.starts_with(b"HTTP/")) {
@@ -77,7 +81,7 @@ impl<'a> Arguments<'a> {
         if count > MAX_ARGUMENTS {
             return Err(Malformed::Arguments);
         }
-        Ok(Some((Self { left: line, count, is_inline: true }, end + 1)))
+        Ok(Some((Self { rest: line, count, is_inline: true }, end + 1)))
     }
 }
 
@@ -86,14 +90,14 @@ impl<'a> Iterator for Arguments<'a> {
 
     fn next(&mut self) -> Option<&'a [u8]> {
         self.count = self.count.checked_sub(1)?;
-        let (argument, left) = if self.is_inline {
-            let word = words(self.left).next()?;
-            let text = self.left.trim_ascii_start();
+        let (argument, rest) = if self.is_inline {
+            let word = words(self.rest).next()?;
+            let text = self.rest.trim_ascii_start();
             (word, &text[word.len()..])
         } else {
-            read_bulk(self.left).ok()??
+            read_bulk(self.rest).ok()??
         };
-        self.left = left;
+        self.rest = rest;
         Some(argument)
     }
 
@@ -112,14 +116,14 @@ fn read_bulk(input: &[u8]) -> Read<'_, &[u8]> {
     match input.first() {
         None => return Ok(None),
         Some(b'$') => {}
-        Some(_) => return Err(Malformed::Form),
+        Some(_) => return Err(Malformed::Syntax),
     }
     let Some((length, text)) = read_length(&input[1..])? else { return Ok(None) };
     if length > MAX_ARGUMENT_BYTES {
-        return Err(Malformed::Text);
+        return Err(Malformed::TooLong);
     }
     let Some((text, rest)) = text.split_at_checked(length) else { return Ok(None) };
-    Ok(after_crlf(rest)?.map(|left| (text, left)))
+    Ok(after_crlf(rest)?.map(|rest| (text, rest)))
 }
 
 /// Reads a length of up to five digits, followed by CRLF.
@@ -128,8 +132,8 @@ fn read_length(input: &[u8]) -> Read<'_, usize> {
     for (at, byte) in input.iter().enumerate() {
         match byte {
             b'0'..=b'9' if at < 5 => length = length * 10 + usize::from(byte - b'0'),
-            b'\r' if at > 0 => return Ok(after_crlf(&input[at..])?.map(|left| (length, left))),
-            _ => return Err(Malformed::Form),
+            b'\r' if at > 0 => return Ok(after_crlf(&input[at..])?.map(|rest| (length, rest))),
+            _ => return Err(Malformed::Syntax),
         }
     }
     Ok(None)
@@ -137,9 +141,9 @@ fn read_length(input: &[u8]) -> Read<'_, usize> {
 
 fn after_crlf(input: &[u8]) -> Result<Option<&[u8]>, Malformed> {
     match input {
-        [b'\r', b'\n', left @ ..] => Ok(Some(left)),
+        [b'\r', b'\n', rest @ ..] => Ok(Some(rest)),
         [] | [b'\r'] => Ok(None),
-        _ => Err(Malformed::Form),
+        _ => Err(Malformed::Syntax),
     }
 }
 
@@ -190,12 +194,12 @@ mod tests {
         for garbage in
             ["*x", "*-1\r\n", "*1\r\n:1\r\n", "*1\r\n$-1\r\n", "*1\r\n$1\r\nab", "*\r\n", "*000001"]
         {
-            assert_eq!(error(garbage.as_bytes()), Malformed::Form, "{garbage:?}");
+            assert_eq!(error(garbage.as_bytes()), Malformed::Syntax, "{garbage:?}");
         }
         assert_eq!(error(b"*65\r\n"), Malformed::Arguments);
         assert_eq!(error(&[&b"a ".repeat(65)[..], b"\n"].concat()), Malformed::Arguments);
-        assert_eq!(error(b"*1\r\n$1025\r\n"), Malformed::Text);
-        assert_eq!(error(&[b'x'; 1024]), Malformed::Text);
+        assert_eq!(error(b"*1\r\n$1025\r\n"), Malformed::TooLong);
+        assert_eq!(error(&[b'x'; 1024]), Malformed::TooLong);
         assert_eq!(error(b"\x16\x03\x01"), Malformed::Tls);
         assert_eq!(error(b"POST / HTTP/1.1\r\n"), Malformed::Http);
         // The SSLRequest that psql sends first.

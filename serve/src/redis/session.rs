@@ -197,14 +197,14 @@ impl Session {
         self.sequence.as_ref()?.try_next_id().ok()
     }
 
-    fn log_in(&mut self, given: &[u8]) -> bool {
+    fn log_in(&mut self, candidate: &[u8]) -> bool {
         let password = self.shared.credentials.password.load();
-        let is_right = password.as_ref().is_none_or(|password| password.matches(given));
-        if !is_right {
+        let is_valid = password.as_ref().is_none_or(|password| password.matches(candidate));
+        if !is_valid {
             self.context.record_auth_failure();
         }
-        self.authenticated |= is_right;
-        is_right
+        self.authenticated |= is_valid;
+        is_valid
     }
 
     fn hello(&mut self, version: Option<Version>, password: Option<&[u8]>, output: &mut Vec<u8>) {
@@ -233,10 +233,10 @@ impl Session {
 
 /// Returns the INFO fields that clients check when connecting.
 fn info() -> String {
-    let ours = env!("CARGO_PKG_VERSION");
+    let version = env!("CARGO_PKG_VERSION");
     format!(
         "# Server\r\nredis_version:{VERSION}\r\nredis_mode:standalone\r\n\
-         lamport_seq_version:{ours}\r\n\r\n\
+         lamport_seq_version:{version}\r\n\r\n\
          # Persistence\r\nloading:0\r\n\r\n\
          # Replication\r\nrole:master\r\nconnected_slaves:0\r\n"
     )

@@ -268,8 +268,8 @@ impl Args {
 }
 
 /// Returns the list from the command line, or the file's list if that is empty.
-fn flags_or_file<'a, T>(given: &'a [T], file: &'a [T]) -> &'a [T] {
-    if given.is_empty() { file } else { given }
+fn flags_or_file<'a, T>(flags: &'a [T], file: &'a [T]) -> &'a [T] {
+    if flags.is_empty() { file } else { flags }
 }
 
 #[cfg(test)]
@@ -287,11 +287,11 @@ mod tests {
     #[test]
     fn ahead_and_linger_accept_the_same_range_as_the_server() {
         let check = |ahead: &str, linger: &str| {
-            let given = Command::try_parse_from(["serve", "--ahead", ahead, "--linger", linger]);
+            let flags = Command::try_parse_from(["serve", "--ahead", ahead, "--linger", linger]);
             let mut file = Args::default();
             file.set("ahead", ahead).unwrap();
             file.set("linger", linger).unwrap();
-            [given.unwrap().args, file].map(|args| {
+            [flags.unwrap().args, file].map(|args| {
                 let options = args.options(&Args::default(), Duration::ZERO).unwrap();
                 options.check().is_ok()
             })

@@ -7,8 +7,8 @@ use lamport_seq::__private::text;
 use lamport_seq::SequenceName;
 use lamport_seq_serve::{Answers, View};
 
-pub(super) fn address(given: &str) -> Result<SocketAddr, String> {
-    let address = text::value(given).map_err(|error| error.to_string())?;
+pub(super) fn address(value: &str) -> Result<SocketAddr, String> {
+    let address = text::value(value).map_err(|error| error.to_string())?;
     let address = match address.strip_prefix("localhost:") {
         Some(port) => format!("{}:{port}", Ipv4Addr::LOCALHOST),
         None => address.to_owned(),
@@ -23,11 +23,11 @@ pub(super) fn sequence(name: &str) -> Result<SequenceName, String> {
 }
 
 /// Parses `NAME=SEQUENCE:IDS`, optionally followed by `:first` or `:last`.
-pub(super) fn view(given: &str) -> Result<View, String> {
-    let (rest, answers) = match given.rsplit_once(':') {
+pub(super) fn view(value: &str) -> Result<View, String> {
+    let (rest, answers) = match value.rsplit_once(':') {
         Some((rest, "first")) => (rest, Answers::First),
         Some((rest, "last")) => (rest, Answers::Last),
-        _ => (given, Answers::default()),
+        _ => (value, Answers::default()),
     };
     let parts = rest.split_once('=').and_then(|(name, rest)| {
         let (from, block) = rest.rsplit_once(':')?;
@@ -42,15 +42,15 @@ pub(super) fn view(given: &str) -> Result<View, String> {
 pub(super) type BlockSize = (Option<SequenceName>, RangeInclusive<u64>);
 
 /// Parses `[NAME=]MIN..MAX`, or `[NAME=]N` for a fixed size.
-pub(super) fn block_size(given: &str) -> Result<BlockSize, String> {
-    let (name, sizes) = match given.rsplit_once('=') {
+pub(super) fn block_size(value: &str) -> Result<BlockSize, String> {
+    let (name, sizes) = match value.rsplit_once('=') {
         Some((name, sizes)) => (Some(sequence(name)?), sizes),
-        None => (None, given),
+        None => (None, value),
     };
     let (min, max) = sizes.split_once("..").unwrap_or((sizes, sizes));
     // Reject Rust's `10..=100`, which would otherwise name a sequence `10..`.
     match (min.parse(), max.parse()) {
-        (Ok(min), Ok(max)) if !given.contains("..=") => Ok((name, min..=max)),
+        (Ok(min), Ok(max)) if !value.contains("..=") => Ok((name, min..=max)),
         _ => Err("expected [NAME=]MIN..MAX or [NAME=]N, such as orders=10..1000".to_owned()),
     }
 }

@@ -1,4 +1,4 @@
-//! PostgreSQL clients, as bytes and as a driver.
+//! PostgreSQL tests, using raw messages and a real driver.
 
 mod client;
 mod compatibility;
@@ -15,7 +15,7 @@ use lamport_seq_serve::Options;
 use self::client::Client;
 use crate::TestServer;
 
-/// A server, and a client that has logged in.
+/// Starts a server and connects an authenticated client.
 async fn start(options: Options) -> (TestServer, Client) {
     let running = TestServer::start(options).await;
     let client = Client::connect(running.postgres).await;

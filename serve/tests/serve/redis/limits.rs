@@ -77,7 +77,7 @@ async fn completed_replies_are_flushed_before_waiting_for_the_store() {
     let mut client = Client::new(&running).await;
     client.exchange("INCRBY orders 10000", ":10000\r\n").await;
     store.set_unavailable(true);
-    // More than is buffered.
+    // Request more IDs than are buffered.
     client.send("PING\r\nINCRBY orders 10000\r\nINCRBY orders 10000\r\nPING\r\n").await;
     client.expect("+PONG\r\n").await;
     store.set_unavailable(false);
