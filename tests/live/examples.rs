@@ -1,7 +1,11 @@
 //! Runs the examples that need a cluster.
 
+use std::process::Command;
+
+use lamport_seq::{Catalog, Definition};
+use test_support::{example, run_example};
+
 use crate::support::{Keyspace, contact_points};
-use test_support::run_example;
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
@@ -30,4 +34,20 @@ one partition: 4 on duty, 3 want to leave: [\"left\", \"left\", \"stays\"], 2 le
 retry: same outcome
 ";
     assert_eq!(run_example("on_duty", &environment), expected);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+#[ignore = "live: needs a Cassandra cluster"]
+async fn live_tutorial_stores_orders() {
+    let keyspace = Keyspace::create(3).await;
+    let definition = Definition::builder().start_value(1001).build().unwrap();
+    Catalog::new(&keyspace.connect().await).create("orders", definition).await.unwrap();
+    let url = format!("cassandra://{}/{}", contact_points()[0], keyspace.name);
+    for items in ["lamp desk", "chair"] {
+        let mut command = Command::new(example("tutorial"));
+        let output = command.env("LSEQ_STORE", &url).args(items.split(' ')).output().unwrap();
+        assert!(output.status.success() && !output.stdout.is_empty(), "{output:?}");
+        let transcript = format!("{items}\n{}", String::from_utf8_lossy(&output.stdout));
+        assert!(include_str!("../../docs/tutorial.md").contains(&transcript), "{transcript}");
+    }
 }

@@ -9,6 +9,7 @@ use std::time::Duration;
 use insta::assert_snapshot;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::scylla::response::query_result::QueryResult;
+use lamport_seq::store::cql::{CqlOptions, CqlStore};
 pub(crate) use test_support::contact_points;
 use test_support::{Fault, should_drop_keyspaces};
 
@@ -356,6 +357,26 @@ fn succeeded(outputs: &[Output]) -> Vec<i64> {
 pub(crate) fn encrypted(ca: &str) -> String {
     let dir = std::env::var("LSEQ_TEST_TLS_DIR").expect("LSEQ_TEST_TLS_DIR: certificates");
     format!("tls=true&ca={dir}/{ca}&cert={dir}/client.pem&key={dir}/client-key.pem")
+}
+
+/// Returns the URL of a keyspace on the secured cluster.
+pub(crate) fn secured_url(user: &str, keyspace: &str) -> String {
+    let host = std::env::var("LSEQ_TEST_SECURED").expect("LSEQ_TEST_SECURED is a secured node");
+    format!("cassandra://{user}@{host}/{keyspace}?{}", encrypted("ca.pem"))
+}
+
+/// Runs statements as the superuser.
+pub(crate) fn administer(statements: &[String]) {
+    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
+    runtime.block_on(async {
+        let options =
+            CqlOptions::from_url(&secured_url("cassandra", "lseq")).unwrap().password("cassandra");
+        let store = CqlStore::connect(options).await.unwrap();
+        for statement in statements {
+            let done = store.session().query_unpaged(statement.as_str(), ()).await;
+            done.unwrap_or_else(|error| panic!("{statement}: {error}"));
+        }
+    });
 }
 
 #[test]

@@ -2,41 +2,26 @@
 
 use std::io::{BufRead as _, BufReader, Read as _};
 
-use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use serde_json::Value;
 
 use super::fixes::{findings, nodetool, texts, with_id};
 use super::node::Node;
 use crate::env::{TestEnv, wait_until};
-use crate::live::encrypted;
+use crate::live::{administer, secured_url};
 
 const KEYSPACE: &str = "doctor_rights";
 
 /// Returns the TLS store URL for `user`.
 fn url(user: &str) -> String {
-    format!("{}?{}", plaintext_url(user), encrypted("ca.pem"))
+    secured_url(user, KEYSPACE)
 }
 
 fn plaintext_url(user: &str) -> String {
-    let host = std::env::var("LSEQ_TEST_SECURED").expect("LSEQ_TEST_SECURED is a secured node");
-    format!("cassandra://{user}@{host}/{KEYSPACE}")
+    url(user).split_once('?').unwrap().0.to_owned()
 }
 
 fn env(user: &str, password: &str) -> TestEnv {
     TestEnv::bare().with("LSEQ_STORE", &url(user)).with("LSEQ_PASSWORD", password)
-}
-
-/// Runs statements as the superuser.
-fn administer(statements: &[String]) {
-    let runtime = tokio::runtime::Builder::new_multi_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
-        let options = CqlOptions::from_url(&url("cassandra")).unwrap().password("cassandra");
-        let store = CqlStore::connect(options).await.unwrap();
-        for statement in statements {
-            let done = store.session().query_unpaged(statement.as_str(), ()).await;
-            done.unwrap_or_else(|error| panic!("{statement}: {error}"));
-        }
-    });
 }
 
 /// Returns the statements in `cql/grants.cql`.
@@ -61,7 +46,7 @@ fn clean_up() {
     administer(&[format!("DROP KEYSPACE {KEYSPACE}"), "DROP ROLE lseq_client".to_owned()]);
 }
 
-/// Drakon-Systems-Ltd/ShieldCortex#132: a check passed when it could not read its input.
+/// A check must not pass when it cannot read its input.
 #[test]
 #[ignore = "secured: needs a Cassandra with password and TLS"]
 fn secured_files_doctor_suggests_the_missing_grants() {

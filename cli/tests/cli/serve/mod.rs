@@ -8,6 +8,7 @@ mod limits;
 mod metrics;
 mod options;
 mod reload;
+mod rotation;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
