@@ -124,12 +124,12 @@ fn serve_table_accepts_the_command_line_options() {
 
     hint: the file must contain only the password
     ");
-    assert_snapshot!(start("only = [['orders']]\n"), @r#"
+    assert_snapshot!(start("only = [['orders']]\n"), @"
     --- exit 2
     error: lseq.toml, line 3: `only` must be a string, integer or boolean, or an array of those
 
-    hint: its keys are store, password, password_file and timeout, all with a text as value: timeout = "10s"; the tables [serve] and [doctor] are for the commands of these names
-    "#);
+    hint: valid entries are the strings store, password, password_file and timeout, and the tables [serve] and [doctor]
+    ");
     assert_snapshot!(start("\nredi = '127.0.0.1:0'\n"), @"
     --- exit 2
     error: lseq.toml, line 4: `redi`: unknown option
