@@ -103,7 +103,7 @@ fn stays_open(env: &TestEnv, mut run: impl FnMut(&str) -> Result<(), String>) {
     env.plan_and_fence("5");
     let closed = env.done(&CUTOVER);
     assert!(
-        closed.contains("audit: not closed, because trigger trail fills its table"),
+        closed.contains("audit: not closed, because trigger trail inserts rows"),
         "{closed}"
     );
     let id: i64 = env.done(&["alloc", "orders"]).trim().parse().unwrap();
