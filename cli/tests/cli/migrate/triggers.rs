@@ -102,10 +102,7 @@ const AUDITED: &str = "CREATE TABLE orders (id {} PRIMARY KEY, x int); CREATE TA
 fn stays_open(env: &TestEnv, mut run: impl FnMut(&str) -> Result<(), String>) {
     env.plan_and_fence("5");
     let closed = env.done(&CUTOVER);
-    assert!(
-        closed.contains("audit: not closed, because trigger trail inserts rows"),
-        "{closed}"
-    );
+    assert!(closed.contains("audit: not closed, because trigger trail inserts rows"), "{closed}");
     let id: i64 = env.done(&["alloc", "orders"]).trim().parse().unwrap();
     run(&format!("INSERT INTO orders VALUES ({id}, 1)")).unwrap();
     run("INSERT INTO orders (x) VALUES (1)").unwrap_err();

@@ -227,7 +227,7 @@ impl Parser {
             let rest = skip(nodes, index + 2);
             match (pair[0].keyword(), pair[1].keyword()) {
                 ("do" | "key" | "then", "update") => {
-                    self.assignments(skip_any(rest, &["set"]), false)?
+                    self.assignments(skip_any(rest, &["set"]), false)?;
                 }
                 ("then", "insert") if self.engine == Engine::Postgres => self.insert(rest)?,
                 _ => {}

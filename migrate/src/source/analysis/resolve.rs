@@ -211,7 +211,8 @@ impl<'a> Resolver<'a> {
         for value in values {
             match value {
                 Value::Star(row) => {
-                    origins.extend(self.fields(row).unwrap_or_else(|| vec![Origin::Unknown; width]))
+                    origins
+                        .extend(self.fields(row).unwrap_or_else(|| vec![Origin::Unknown; width]));
                 }
                 _ => origins.push(self.origin(value)),
             }

@@ -9,10 +9,11 @@ pub(super) struct Privileges {
 }
 
 impl Privileges {
-    pub(super) fn new<'g>(grants: impl Iterator<Item = &'g str> + Clone) -> Self {
+    pub(super) fn new<'g>(grants: impl Iterator<Item = &'g str>) -> Self {
+        let grants: Vec<_> = grants.collect();
         let parse = |verb| {
             grants
-                .clone()
+                .iter()
                 .filter_map(|grant| parse_grant(grant.strip_prefix(verb)?))
                 .flatten()
                 .collect()

@@ -10,7 +10,7 @@ use fastrand::Rng;
 use super::grammar::{Grammar, MARIADB, MYSQL, POSTGRES, SQLITE};
 use super::{Fixture, file, report, seeds, server};
 use crate::env::{LSEQ, TestEnv, ids};
-use crate::migrate::server::Database;
+use crate::migrate::server::{Database, Session};
 
 const DEFAULT_SEEDS: u64 = 8;
 /// Fires every trigger. The explicit ID is below the boundary, and is allowed even after cutover.
@@ -44,7 +44,7 @@ impl Migration<'_> {
     }
 
     /// Replaces the contents of the source with `tables`.
-    fn reset(&self, tables: &str) {
+    fn reset(&self, tables: &str) -> Session {
         let url = &self.fixture.url;
         let name = url.rsplit('/').next().unwrap();
         let clear = match url.split_once(':').unwrap() {
@@ -55,26 +55,20 @@ impl Migration<'_> {
             ("mysql", _) => format!("DROP DATABASE {name}; CREATE DATABASE {name}; USE {name};"),
             _ => "DROP SCHEMA public CASCADE; CREATE SCHEMA public;".to_owned(),
         };
-        self.execute(&(clear + tables));
-    }
-
-    fn execute(&self, sql: &str) {
-        (self.fixture.session)()
-            .run(sql)
-            .unwrap_or_else(|error| panic!("{}: {error}\n{sql}", self.plan));
+        let mut session = (self.fixture.session)();
+        session.run(&(clear + tables)).expect(tables);
+        session
     }
 
     /// Runs the workload, and returns the IDs in `orders` and the errors raised.
-    fn fire(&self) -> (Vec<i64>, Vec<String>) {
-        let mut session = (self.fixture.session)();
+    fn fire(session: &mut Session) -> (Vec<i64>, Vec<String>) {
         let errors = WORKLOAD.iter().filter_map(|sql| session.run(sql).err()).collect();
         (session.ids("SELECT id FROM orders"), errors)
     }
 
     /// Returns the IDs on both sides, or the error of a step that refused the migration.
     fn duplicates(&self, tables: &str, code: &str, rng: &mut Rng) -> Result<Vec<i64>, String> {
-        self.reset(&format!("{tables}; {code}"));
-        let (stored, errors) = self.fire();
+        let (stored, errors) = Self::fire(&mut self.reset(&format!("{tables}; {code}")));
         assert!(
             stored.iter().any(|id| *id >= 20),
             "{}: no effect without a fence: {errors:?}\n{code}",
@@ -82,9 +76,9 @@ impl Migration<'_> {
         );
 
         let is_added_later = rng.u8(..4) == 0;
-        self.reset(tables);
+        let mut session = self.reset(tables);
         if !is_added_later {
-            self.execute(code);
+            session.run(code).unwrap();
         }
         // The plan is written even if it is incomplete, and operators may overlook the exit code.
         let _ = self.step("discover --head-room 10 -o");
@@ -93,15 +87,16 @@ impl Migration<'_> {
         let step = if self.fixture.url.starts_with("postgres") { "fence" } else { "cutover" };
         self.step(&format!("{step} --execute --measure 1ms"))?;
         if is_added_later {
-            self.execute(code);
+            session.run(code).unwrap();
         }
         self.step("verify")?;
         // The target issues nothing for a table that the plan omits.
         let issued = ids(self.lseq("alloc orders --count 100")?.as_bytes());
-        Ok(self.fire().0.into_iter().filter(|id| issued.contains(id)).collect())
+        Ok(Self::fire(&mut session).0.into_iter().filter(|id| issued.contains(id)).collect())
     }
 
-    fn verify_unedited(&self) -> Result<(), String> {
+    fn verify_unedited(&self, sql: &str) -> Result<(), String> {
+        let mut session = self.reset(sql);
         for step in [
             "discover --head-room 50 -o",
             "seed --execute",
@@ -114,7 +109,7 @@ impl Migration<'_> {
         if plan.contains("fence = ") {
             return Err(plan);
         }
-        self.fire().1.pop().map_or(Ok(()), Err)
+        Self::fire(&mut session).1.pop().map_or(Ok(()), Err)
     }
 }
 
@@ -145,8 +140,10 @@ fn harmless_triggers_verify_unedited(grammar: &Grammar, fixture: &Fixture<'_>) {
     for_each_seed(|seed| {
         let sql = grammar.generate("harmless", &mut Rng::with_seed(seed)).join("; ");
         let migration = Migration { fixture, plan: format!("harmless-{seed}") };
-        migration.reset(&sql);
-        migration.verify_unedited().unwrap_or_else(|error| panic!("seed {seed}: {error}\n{sql}"));
+
+        migration
+            .verify_unedited(&sql)
+            .unwrap_or_else(|error| panic!("seed {seed}: {error}\n{sql}"));
     });
 }
 

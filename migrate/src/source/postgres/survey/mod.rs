@@ -150,7 +150,7 @@ impl Grouped {
             let counters = &sequences[&column.path];
             match (column.sequence.clone(), counters.len()) {
                 (Some(sequence), 1) => {
-                    grouped.by_sequence.entry(sequence).or_default().push(column)
+                    grouped.by_sequence.entry(sequence).or_default().push(column);
                 }
                 (None, 0) => grouped.others.push(column),
                 // Report the column only once.
