@@ -109,7 +109,7 @@ impl FenceTriggers {
 
     /// Returns whether a supporting trigger with this prefix exists at or before `last`.
     pub(super) fn has_helper(&self, prefix: &str, last: i64) -> bool {
-        self.helpers.iter().any(|(name, own)| name.starts_with(prefix) && *own <= last)
+        self.helpers.iter().any(|(name, boundary)| name.starts_with(prefix) && *boundary <= last)
     }
 
     /// Returns the strictest boundary.
@@ -134,7 +134,7 @@ pub(super) struct Table {
     /// The largest stored ID.
     pub(super) largest: Option<i64>,
     /// The largest stored ID that the table may have generated itself.
-    pub(super) own: Option<i64>,
+    pub(super) largest_generated: Option<i64>,
 }
 
 /// Generates the fence SQL for one table.
@@ -164,7 +164,9 @@ impl Table {
     pub(super) fn reading(&self) -> Reading {
         let counter = match (self.counter, self.triggers.last()) {
             // After cutover, the counter only follows explicit IDs.
-            _ if self.triggers.closed_boundary().is_some() => Some(self.own.unwrap_or(0)),
+            _ if self.triggers.closed_boundary().is_some() => {
+                Some(self.largest_generated.unwrap_or(0))
+            }
             (Some(counter), Some(last)) => Some(counter.min(last)),
             (counter, _) => counter,
         };
@@ -243,8 +245,8 @@ impl Table {
         };
         let main = self.triggers.main.iter().map(|trigger| (&trigger.name, trigger.last));
         let helpers = self.triggers.helpers.iter().map(|(name, last)| (name, *last));
-        let own = main.chain(helpers).filter(|(_, own)| *own <= boundary || *own == NO_BOUNDARY);
-        statements.extend(own.map(|(name, _)| dialect.drop(name)));
+        let owned = main.chain(helpers).filter(|(_, at)| *at <= boundary || *at == NO_BOUNDARY);
+        statements.extend(owned.map(|(name, _)| dialect.drop(name)));
         statements.extend(dialect.drop_strays());
         if statements.is_empty() { statements } else { dialect.exclusively(statements) }
     }
@@ -294,7 +296,7 @@ mod tests {
 
     fn table(triggers: &[&str], counter: Option<i64>, largest: Option<i64>) -> Table {
         let triggers = FenceTriggers::new(triggers.iter().copied());
-        Table { triggers, counter, largest, own: largest }
+        Table { triggers, counter, largest, largest_generated: largest }
     }
 
     fn statements(table: &Table, limit: Limit) -> Vec<String> {
@@ -358,9 +360,9 @@ mod tests {
 
     #[test]
     fn application_triggers_are_not_mistaken_for_fences() {
-        let own = table(&["lseq_fence_mine", "LSEQxfence_7_t"], Some(7), Some(7));
-        assert_eq!(statements(&own, Limit::Fence(50))[2..], ["create lseq_fence_50_t"]);
-        assert_eq!(statements(&own, Limit::Reopen { last: 7, boundary: 50 }), [""; 0]);
+        let unfenced = table(&["lseq_fence_mine", "LSEQxfence_7_t"], Some(7), Some(7));
+        assert_eq!(statements(&unfenced, Limit::Fence(50))[2..], ["create lseq_fence_50_t"]);
+        assert_eq!(statements(&unfenced, Limit::Reopen { last: 7, boundary: 50 }), [""; 0]);
     }
 
     #[test]

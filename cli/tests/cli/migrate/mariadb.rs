@@ -125,13 +125,13 @@ fn sources_unsupported_mariadb_objects_are_reported() {
         "{output}"
     );
     assert!(
-        output.contains("shop.numbers is a sequence object that no column's default asks"),
+        output.contains("shop.numbers is a sequence object that no column default uses"),
         "{output}"
     );
     database.run("ALTER TABLE good ENGINE = MyISAM");
     database.env.done(&SEED);
     let fence = ["migrate", "fence", "plan.toml", "--measure", "1ms"];
-    database.env.refuses(1, "good: MyISAM keeps a row that a trigger refuses", &fence);
+    database.env.refuses(1, "good: MyISAM keeps rows that a trigger rejects", &fence);
 }
 
 #[test]
@@ -152,7 +152,7 @@ fn sources_mariadb_keys_without_auto_increment_get_table_fences() {
     );
     let env = &database.env;
     let discovered = env.run(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
-    assert!(discovered.contains("unused is a sequence object that no column's default asks"));
+    assert!(discovered.contains("unused is a sequence object that no column default uses"));
     let plan = env.plan();
     assert_eq!(plan.matches(", fence = \"table\" }").count(), 3, "{plan}");
     let borrowed = format!("need no sequence: {}.profiles.customer\n\n[seq", database.name());

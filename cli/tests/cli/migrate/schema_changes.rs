@@ -158,7 +158,7 @@ fn sources_switching_to_myisam_fails_verification() {
         database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int)");
         database.env.plan_and_fence("5");
         database.run("ALTER TABLE orders ENGINE = MyISAM");
-        database.env.refuses(1, "orders: MyISAM keeps a row that a trigger refuses", &VERIFY);
+        database.env.refuses(1, "orders: MyISAM keeps rows that a trigger rejects", &VERIFY);
     }
 }
 

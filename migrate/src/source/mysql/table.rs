@@ -53,7 +53,7 @@ impl MySql {
             text.map(|text| bigint(&text)).transpose()
         };
         let counter = number(0)?.map(|next| next.saturating_sub(1));
-        let state = Table { triggers, counter, largest: number(1)?, own: number(2)? };
+        let state = Table { triggers, counter, largest: number(1)?, largest_generated: number(2)? };
         let is_current = found.iter().all(|trigger| trigger.refers_to(column));
         let dialect = MySqlDialect::new(path, self.label(table, column), is_current);
         Ok((state, dialect))

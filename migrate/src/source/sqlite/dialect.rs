@@ -15,7 +15,7 @@ pub(super) struct SqliteDialect {
     pub(super) name: String,
     /// Whether the column holds another table's IDs. Existing values are then not checked, but the
     /// table still must not generate IDs beyond the boundary.
-    pub(super) is_borrowed: bool,
+    pub(super) is_derived: bool,
     /// The `CREATE TRIGGER` statement of each trigger on the table, by name.
     pub(super) triggers: BTreeMap<String, String>,
     /// Statements that drop this table's fence triggers from other tables, where a rename left
@@ -53,7 +53,7 @@ pub(super) fn belongs(name: &str, fenced: &str) -> bool {
 
 impl Dialect for SqliteDialect {
     fn check(&self, last: i64, boundary: Option<i64>) -> Vec<String> {
-        if self.is_borrowed {
+        if self.is_derived {
             return Vec::new();
         }
         let (table, column) = (quoted(&self.table), quoted(&self.column));

@@ -22,14 +22,14 @@ pub(super) struct Sqlite {
     file: SourceFile,
     timeout: Duration,
     /// The rowid keys found by the schema scan that starts each step.
-    rows: Vec<RowNumber>,
+    rowid_keys: Vec<RowidKey>,
 }
 
 /// An `INTEGER PRIMARY KEY`, which SQLite generates when an insert omits it.
-struct RowNumber {
+struct RowidKey {
     column: ColumnPath,
     /// The table whose IDs this key holds. A generated value could collide with any ID there.
-    lender: Option<String>,
+    parent: Option<String>,
 }
 
 impl Sqlite {
@@ -49,7 +49,7 @@ impl Sqlite {
                 },
             )?;
         }
-        Ok(Self { connection, file, timeout, rows: Vec::new() })
+        Ok(Self { connection, file, timeout, rowid_keys: Vec::new() })
     }
 
     /// Returns the last ID that `AUTOINCREMENT` issued, or `None` if the table does not use it.
@@ -67,28 +67,28 @@ impl Sqlite {
     }
 
     /// Returns the keys that hold IDs from `table`, directly or transitively.
-    fn borrowers_of<'b>(&'b self, table: &'b str) -> Vec<&'b ColumnPath> {
+    fn derived_keys<'b>(&'b self, table: &'b str) -> Vec<&'b ColumnPath> {
         let mut found: Vec<&ColumnPath> = Vec::new();
-        let mut lenders = vec![table];
-        while let Some(lender) = lenders.pop() {
-            for RowNumber { lender: candidate, column } in &self.rows {
-                let is_lender = candidate
+        let mut parents = vec![table];
+        while let Some(parent) = parents.pop() {
+            for RowidKey { parent: candidate, column } in &self.rowid_keys {
+                let is_child = candidate
                     .as_ref()
-                    .is_some_and(|candidate| candidate.eq_ignore_ascii_case(lender));
-                if is_lender && !found.contains(&column) {
+                    .is_some_and(|candidate| candidate.eq_ignore_ascii_case(parent));
+                if is_child && !found.contains(&column) {
                     found.push(column);
-                    lenders.push(&column[1]);
+                    parents.push(&column[1]);
                 }
             }
         }
         found
     }
 
-    fn row_number(&self, [_, table, column]: &ColumnPath) -> Option<&RowNumber> {
-        let matches = |row: &&RowNumber| {
+    fn rowid_key(&self, [_, table, column]: &ColumnPath) -> Option<&RowidKey> {
+        let matches = |row: &&RowidKey| {
             row.column[1].eq_ignore_ascii_case(table) && row.column[2].eq_ignore_ascii_case(column)
         };
-        self.rows.iter().find(matches)
+        self.rowid_keys.iter().find(matches)
     }
 
     fn dialect(&self, path: &ColumnPath) -> rusqlite::Result<SqliteDialect> {
@@ -109,7 +109,7 @@ impl Sqlite {
             }
             found => found.unwrap_or_else(|| column.clone()),
         };
-        let row = self.row_number(path);
+        let row = self.rowid_key(path);
         let name = if row.is_some() { table.clone() } else { format!("{table}.{column}") };
         let (mut triggers, mut strays) = (BTreeMap::new(), Vec::new());
         // A truncated trigger name ends in a hash instead of the table name.
@@ -131,8 +131,8 @@ impl Sqlite {
                 strays.push(format!("DROP TRIGGER IF EXISTS {}", quoted(&trigger)));
             }
         }
-        let is_borrowed = row.is_some_and(|row| row.lender.is_some());
-        Ok(SqliteDialect { table, column, name, is_borrowed, triggers, strays })
+        let is_derived = row.is_some_and(|row| row.parent.is_some());
+        Ok(SqliteDialect { table, column, name, is_derived, triggers, strays })
     }
 
     fn largest(&self, [_, table, column]: &ColumnPath) -> rusqlite::Result<Option<i64>> {
@@ -165,11 +165,11 @@ impl Sqlite {
             "SELECT (SELECT max({column}) FROM {table}) AS largest, \
              (SELECT max({column}) FROM {table} WHERE {column} <= ?1) AS generated"
         );
-        let (largest, own) = self
+        let (largest, largest_generated) = self
             .connection
             .query_row(&sql, [boundary], |row| Ok((row.get("largest")?, row.get("generated")?)))?;
         let counter = self.counter(&dialect.table, &dialect.column)?;
-        Ok(Table { triggers, counter, largest, own })
+        Ok(Table { triggers, counter, largest, largest_generated })
     }
 }
 
@@ -187,8 +187,8 @@ impl Catalog for Sqlite {
         for column in &supply.columns {
             let table = self.dialect(column).and_then(|dialect| self.table(&dialect));
             reading = reading.max(table.map_err(failure)?.reading());
-            for borrower in self.borrowers_of(&column[1]) {
-                let stored = self.largest(borrower).map_err(failure)?;
+            for key in self.derived_keys(&column[1]) {
+                let stored = self.largest(key).map_err(failure)?;
                 reading = reading.max(Reading { counter: None, stored });
             }
         }
@@ -207,7 +207,7 @@ impl Catalog for Sqlite {
             let (state, table) = (self.table(&dialect).map_err(failure)?, &*dialect.table);
             if let (Limit::Reopen { last, .. }, Fence::Counter, None) =
                 (limit, fence, state.counter)
-                && self.row_number(path).is_some()
+                && self.rowid_key(path).is_some()
                 && state.largest.unwrap_or(0) < last
             {
                 return Err(Error::refused(format!(
@@ -217,8 +217,8 @@ impl Catalog for Sqlite {
                 )));
             }
             statements.extend(state.statements(&dialect.name, fence, limit, &dialect));
-            for borrower in self.borrowers_of(table) {
-                let dialect = self.dialect(borrower).map_err(failure)?;
+            for key in self.derived_keys(table) {
+                let dialect = self.dialect(key).map_err(failure)?;
                 let state = self.table(&dialect).map_err(failure)?;
                 statements.extend(state.statements(&dialect.name, Fence::Counter, limit, &dialect));
             }

@@ -2,7 +2,7 @@
 
 use rusqlite::{Params, Row};
 
-use super::{RowNumber, Sqlite, failure};
+use super::{RowidKey, Sqlite, failure};
 use crate::error::Error;
 use crate::source::analysis::{
     Analysis, Dialect, Engine, Relation, RelationKind, Routine, Schema, Trigger,
@@ -75,13 +75,13 @@ impl Sqlite {
         })?;
         let mut survey =
             Survey { analysis: Analysis::new(&self.schema(&keys)?), ..Survey::default() };
-        self.rows.clear();
+        self.rowid_keys.clear();
         for Key { column, is_rowid, is_integer, parent } in keys {
             let supply = Supply::of(column.clone());
             let copied = survey.analysis.copied_from(&column, &supply, is_rowid);
             let parent = parent.or_else(|| copied.map(|[_, table, _]| table.clone()));
             if is_rowid {
-                self.rows.push(RowNumber { column: column.clone(), lender: parent.clone() });
+                self.rowid_keys.push(RowidKey { column: column.clone(), parent: parent.clone() });
             }
             if parent.is_some() {
                 survey.derived.extend(is_integer.then_some(supply));
