@@ -52,7 +52,7 @@ fn sources_plan_suggests_a_working_fix_for_generated_always() {
     let plan = env.plan();
     let (_, rest) = plan.split_once("public.Orders.id is GENERATED ALWAYS").unwrap();
     let (_, rest) = rest.split_once("ALTER TABLE ").unwrap();
-    let (statement, _) = rest.split_once(", or write OVERRIDING SYSTEM VALUE").unwrap();
+    let (statement, _) = rest.split_once(", or add OVERRIDING SYSTEM VALUE").unwrap();
     let id = ids(env.done(&["alloc", "Orders"]).as_bytes())[0];
     let (mut session, insert) =
         (database.session(), format!("INSERT INTO \"Orders\" VALUES ({id}, 1)"));
