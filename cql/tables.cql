@@ -1,6 +1,6 @@
 -- The tables that `lseq init` creates, here for the keyspace `lseq`. To create them manually, run
 -- cql/keyspace.cql and then this file with `cqlsh -f`.
--- All tables except `reservations` must be written only by lightweight transactions.
+-- Only lightweight transactions may write `counters`, `sequences`, `lseq_meta` and `leases`.
 
 -- One row per sequence. `value` is the last reserved ID, and `node` the attempt that reserved it.
 CREATE TABLE IF NOT EXISTS lseq.counters (
@@ -47,6 +47,20 @@ CREATE TABLE IF NOT EXISTS lseq.leases (
 ) WITH comment = 'Leases of lamport-seq: written by lightweight transactions only'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
+
+-- Durable watermarks: the furthest confirmed row of each sequence, used to detect a rollback.
+-- Leave this table in place when restoring the others.
+CREATE TABLE IF NOT EXISTS lseq.watermarks (
+    scope text,
+    name text,
+    lineage text,
+    position bigint,
+    watermark text,
+    PRIMARY KEY ((scope, name), lineage, position)
+) WITH CLUSTERING ORDER BY (lineage ASC, position DESC)
+    AND comment = 'Durable watermarks of lamport-seq'
+    AND default_time_to_live = 0
+    AND gc_grace_seconds = 86400;
 
 -- Reservation records for `lseq explain`, written in the background. To keep them for ten years:
 -- WITH default_time_to_live = 315360000 AND compaction = {..., 'compaction_window_size': 90}

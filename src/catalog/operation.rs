@@ -192,6 +192,10 @@ impl Operation {
                 }
             };
         self.reconcile_creation_record().await?;
+        if won {
+            let row = Row { timestamp: to, ..Row::unused(definition, created) };
+            self.protocol.record_watermark(&row, self.deadline).await?;
+        }
         Ok(won.then_some(advanced))
     }
 

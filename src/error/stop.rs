@@ -11,8 +11,9 @@ use crate::values::{Definition, LamportTimestamp, SequenceName};
 /// A stop is permanent for this sequence on this store handle. Every generator opened through the
 /// handle burns its buffered IDs and returns the same error from every call.
 ///
-/// Fix the cause *before* restarting the process or reconnecting: a new handle does not know about
-/// the stop and may issue duplicates. See `docs/operations.md` for the recovery procedure.
+/// Fix the cause *before* restarting the process or reconnecting: a new handle knows only what the
+/// durable watermarks record, and may issue duplicates. See `docs/recovery.md` for the recovery
+/// procedure.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("sequence `{sequence}` in {location} has stopped: {cause}; buffered IDs are burned")]
 pub struct Stop {
@@ -86,6 +87,28 @@ pub enum StopCause {
     /// The underlying storage was removed or replaced (S16).
     #[error("its store was removed or replaced: {0}")]
     Gone(String),
+    /// The row is missing or behind a durable watermark, or has the same value from a different
+    /// attempt (S17).
+    #[error(
+        "its row {}, but {evidence} records {seen} (did the database crash, or was a backup \
+         restored?)",
+        found.map_or_else(|| "is missing".to_owned(), |found| format!("holds {found}"))
+    )]
+    RolledBack {
+        /// The timestamp in the watermark.
+        seen: LamportTimestamp,
+        /// The timestamp in the row, or `None` if the row is missing.
+        found: Option<LamportTimestamp>,
+        /// A description of the watermark's location.
+        evidence: String,
+    },
+}
+
+impl StopCause {
+    /// Returns whether the store may have lost reservations, which other clients must learn (S19).
+    pub(crate) fn is_rollback(&self) -> bool {
+        !matches!(self, Self::Retired | Self::PlainWrite(_) | Self::Corrupt(_) | Self::Gone(_))
+    }
 }
 
 fn recreated(seen: Option<Uuid>, found: Option<Uuid>) -> String {
@@ -140,6 +163,11 @@ impl Stop {
 
     fn remedy(&self) -> String {
         let name = self.sequence.shell_argument();
+        let recover = format!("run `lseq recover {name}` to review the evidence and the fix");
+        let advance = format!(
+            "{STOP_ALL}, find out what wrote the row, then advance the sequence beyond every ID \
+             ever issued (`lseq advance --above N {name}`) and restart the clients"
+        );
         match &self.cause {
             StopCause::Retired => format!(
                 "leave it dropped if it moved to another store or `lseq migrate rollback` \
@@ -148,7 +176,14 @@ impl Stop {
                  beyond every ID ever issued"
             ),
             StopCause::Missing => {
-                format!("{}, and restart the clients", self.recreate_instructions())
+                let manually = self.recreate_instructions();
+                format!("{recover}. To recover manually, {manually}, and restart the clients")
+            }
+            StopCause::RolledBack { .. } => format!(
+                "{recover}. If this store is a clone, give it its own `--watermark-scope` instead"
+            ),
+            StopCause::Regressed { .. } | StopCause::Shadowed { .. } => {
+                format!("{recover}. To recover manually, {advance}")
             }
             StopCause::Gone(_) => {
                 // The store's advice explains how to prevent a recurrence.
@@ -172,11 +207,7 @@ impl Stop {
                  never modifies a corrupt row (see docs/protocol.md for the columns)"
                     .to_owned()
             }
-            _ => format!(
-                "{STOP_ALL}, find out what wrote the row, then advance the sequence beyond \
-                 every ID ever issued (`lseq advance --above N {name}`) and restart the \
-                 clients"
-            ),
+            _ => advance,
         }
     }
 

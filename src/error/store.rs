@@ -53,6 +53,11 @@ impl StoreError {
         self
     }
 
+    /// Prefixes the message with `context` and replaces the kind.
+    pub(crate) fn context(self, kind: StoreErrorKind, context: &str) -> Self {
+        Self { kind, message: format!("{context}: {}", self.message), ..self }
+    }
+
     /// Returns the error's category.
     pub fn kind(&self) -> StoreErrorKind {
         self.kind

@@ -94,7 +94,7 @@ impl From<&StopCause> for Cause {
     fn from(cause: &StopCause) -> Self {
         match cause {
             StopCause::Missing => Self::Missing,
-            StopCause::Regressed { .. } => Self::Regressed,
+            StopCause::Regressed { .. } | StopCause::RolledBack { .. } => Self::Regressed,
             StopCause::Recreated { .. } => Self::Recreated,
             StopCause::Retired => Self::Retired,
             StopCause::Shadowed { .. } => Self::Shadowed,

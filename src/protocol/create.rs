@@ -9,7 +9,7 @@ use super::Protocol;
 use super::retry::Retry;
 use crate::error::{Error, StopCause};
 use crate::runtime::Backoff;
-use crate::store::{Row, Swapped};
+use crate::store::{Pace, Row, Swapped};
 use crate::values::{Definition, LamportTimestamp};
 
 impl Protocol {
@@ -69,11 +69,17 @@ impl Protocol {
         definition: Definition,
         deadline: Instant,
     ) -> Result<Option<Row>, Error> {
+        // S17: a watermark means that the sequence was either lost or created concurrently.
+        let evidence = self.read_evidence(Pace::Immediate, deadline).await?;
+        if evidence.contradiction(None).is_some() && self.find_checked(deadline).await?.is_some() {
+            return Ok(None);
+        }
         let unused = LamportTimestamp::new(definition.initial_value(), Uuid::nil());
         self.create_at(unused, definition, deadline).await
     }
 
-    /// Like [`create`](Self::create), but the first ID follows `timestamp`.
+    /// Like [`create`](Self::create), but the first ID follows `timestamp`. Durable watermarks are
+    /// not checked, so that an operator can restore a lost sequence.
     pub(crate) async fn create_at(
         &self,
         timestamp: LamportTimestamp,
@@ -92,13 +98,17 @@ impl Protocol {
             };
         }
         let row = Row { timestamp, ..Row::unused(definition, self.rng.creation()?) };
-        if let Some(created) = self.create_at_once(&row, deadline).await? {
-            return Ok(created.then_some(row));
+        match self.create_at_once(&row, deadline).await? {
+            Some(true) => {}
+            Some(false) => return Ok(None),
+            None => {
+                if !self.record_creation(row.created.unwrap_or_default(), None, deadline).await? {
+                    return Ok(None);
+                }
+                self.insert(&row, deadline).await?;
+            }
         }
-        if !self.record_creation(row.created.unwrap_or_default(), None, deadline).await? {
-            return Ok(None);
-        }
-        self.insert(&row, deadline).await?;
+        self.record_watermark(&row, deadline).await?;
         Ok(Some(row))
     }
 

@@ -36,6 +36,9 @@
 //! | S14 | After `observe(t)`, every ID lies beyond `t` | `request.rs`, `sequence/buffer/` |
 //! | S15 | Strict IDs go only to callers that were waiting before the write was sent | `sequence/refill.rs` |
 //! | S16 | An embedded store uses one transaction per change, and its file must not be replaced | `store/sqlite/` |
+//! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `rollback.rs`, `store/durable/` |
+//! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `rollback.rs`, `store/durable/` |
+//! | S19 | A client that detects a rollback raises every durable watermark | `rollback.rs`, `store/durable/` |
 
 mod await_turn;
 mod confirm;
@@ -44,6 +47,7 @@ mod outage;
 mod pending;
 mod request;
 mod retry;
+mod rollback;
 mod state;
 mod turns;
 
@@ -58,7 +62,9 @@ pub(crate) use self::retry::Retry;
 pub(crate) use self::state::Protocol;
 pub use self::state::Verify;
 use crate::error::Error;
-use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped};
+use crate::store::{
+    Change, Pace, Row, StoreError, StoreErrorKind, StoreFuture, Swapped, WatermarkReport,
+};
 use crate::values::{LamportTimestamp, Reservation};
 
 impl Protocol {
@@ -69,21 +75,37 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<Reservation, Error> {
         let plan = |row: &Row| request(row).plan(&self.watermark, row);
-        let (range, timestamp) = self.propose(plan, deadline).await?;
+        let evidence = self.read_evidence(Pace::Reservation, deadline).await?;
+        let moved = self.move_row(plan, &evidence, Pace::Reservation, deadline).await;
+        let (range, timestamp) = self.publishing(moved, deadline).await?;
         self.counts.reservations.fetch_add(1, Ordering::Relaxed);
         Ok(Reservation { range, node: timestamp.node })
     }
 
     /// Advances the row according to `plan`, replanning after each conflict. Returns the plan's
     /// output and the row's new timestamp.
+    ///
+    /// Durable watermarks are not checked, so that an operator can advance a rolled-back row.
     pub(crate) async fn propose<T>(
         &self,
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
+        let moved =
+            self.move_row(plan, &WatermarkReport::default(), Pace::Immediate, deadline).await;
+        self.publishing(moved, deadline).await
+    }
+
+    async fn move_row<T>(
+        &self,
+        plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
+        evidence: &WatermarkReport,
+        pace: Pace,
+        deadline: Instant,
+    ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
         let mut row = match self.watermark.row() {
-            Some(known_row) => known_row,
+            Some(known_row) => self.catch_up(known_row, evidence),
             None => self.read_row(&mut retry).await?,
         };
         let mut is_fresh = false;
@@ -91,6 +113,12 @@ impl Protocol {
         loop {
             self.watermark.check()?;
             row = self.watermark.latest(row);
+            // S17: never write from a row that is behind a durable watermark.
+            if evidence.contradiction(Some(&row)).is_some() {
+                row = self.read_row(&mut retry).await?;
+                self.check_evidence(evidence, Some(&row))?;
+                is_fresh = true;
+            }
             let (value, output, note) = match plan(&row) {
                 Ok(Plan::Move { value, output, note }) => (value, output, note),
                 Ok(Plan::Keep(output)) if is_fresh => return Ok((output, row.timestamp)),
@@ -109,7 +137,12 @@ impl Protocol {
             let record = self.records.draft(note, row.timestamp, target);
             let increment = row.definition().increment_by();
             let mut pending = Pending::new(history, &self.records, record, increment);
-            let attempted = self.attempt(&row, target, &mut retry, &mut pending).await;
+            let mut attempted = self.attempt(&row, target, &mut retry, &mut pending).await;
+            if matches!(attempted, Ok(Attempt::Ours)) {
+                // S18: the range is burned unless its watermark is recorded.
+                let confirmed = Row { timestamp: target, ..row };
+                attempted = self.record_at(pace, &confirmed, deadline).await.and(attempted);
+            }
             pending.end(matches!(attempted, Ok(Attempt::Ours)));
             match attempted? {
                 Attempt::Ours => return Ok((output, target)),

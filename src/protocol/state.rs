@@ -7,7 +7,7 @@ use super::outage::OutageTracker;
 use super::turns::Turns;
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::ClientRng;
-use crate::store::{RecordWriter, Row, Store, StoreHandle, Watermark};
+use crate::store::{Locations, RecordWriter, Row, Store, StoreHandle, Watermark};
 use crate::values::SequenceName;
 
 /// Runs the reservation protocol for one sequence, one attempt at a time.
@@ -15,6 +15,7 @@ use crate::values::SequenceName;
 pub(crate) struct Protocol {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) watermark: Arc<Watermark>,
+    pub(super) locations: Arc<Locations>,
     pub(crate) rng: ClientRng,
     pub(super) verify: Verify,
     pub(crate) outage: OutageTracker,
@@ -52,6 +53,7 @@ impl Protocol {
         Self {
             store: store.store().clone(),
             watermark,
+            locations: store.locations().clone(),
             rng,
             verify,
             outage: OutageTracker::default(),

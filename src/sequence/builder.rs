@@ -253,14 +253,14 @@ impl SequenceBuilder {
     }
 
     async fn find_or_create(&self, protocol: &Protocol, deadline: Instant) -> Result<Row, Error> {
-        if let Some(row) = protocol.find(deadline).await? {
+        if let Some(row) = protocol.find_checked(deadline).await? {
             return Ok(row);
         }
         if let Some(definition) = self.expected.filter(|_| self.create) {
             // It does not matter whether this client or a concurrent one creates the sequence.
             protocol.create(definition, deadline).await?;
         }
-        protocol.find(deadline).await?.ok_or_else(|| protocol.not_found())
+        protocol.find_checked(deadline).await?.ok_or_else(|| protocol.not_found())
     }
 
     /// Checks the row against the caller's expectations (S5, S10, S15).

@@ -1,11 +1,13 @@
 //! The application's handle to a store, with a watermark for each sequence.
 
 use std::any::Any;
+use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc};
 use std::time::Duration;
 
+use futures_util::future::{join, join_all};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
@@ -14,9 +16,12 @@ use super::name_map::NameMap;
 use super::record_queue::RecordQueue;
 use super::record_writer::RecordWriter;
 use super::watermark::Watermark;
-use super::{Store, StoreError, StoreFuture};
+use super::{
+    Locations, Pace, Row, Store, StoreError, StoreFuture, WatermarkFailure, WatermarkOptions,
+    WatermarkOrigin, WatermarkReport,
+};
 use crate::error::Error;
-use crate::runtime::{Backoff, ClientRng, Clock, OsClock, lock};
+use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, TIMEOUT, deadline, lock};
 use crate::values::SequenceName;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
@@ -37,6 +42,7 @@ struct Inner {
     watermarks: sync::Mutex<NameMap<Watermark>>,
     watches: sync::Mutex<NameMap<Watch>>,
     records: Arc<RecordQueue>,
+    locations: Arc<Locations>,
     clock: Arc<dyn Clock>,
 }
 
@@ -65,6 +71,25 @@ impl StoreHandle {
     }
 
     fn on_clock(store: Arc<dyn Store>, clock: Arc<dyn Clock>) -> Self {
+        Self::build(store, clock, WatermarkOptions::default())
+    }
+
+    /// Returns a new handle to the same store that also keeps durable watermarks in the given
+    /// locations. Generators already opened through `self` are unaffected.
+    #[must_use]
+    pub fn with_watermarks(&self, options: WatermarkOptions) -> Self {
+        Self::build(self.store().clone(), self.clock().clone(), options)
+    }
+
+    /// Returns a new handle with the same store and watermark locations, but without the rows and
+    /// stops that this one remembers.
+    #[must_use]
+    pub fn fresh(&self) -> Self {
+        self.with_watermarks(self.0.locations.options())
+    }
+
+    fn build(store: Arc<dyn Store>, clock: Arc<dyn Clock>, options: WatermarkOptions) -> Self {
+        let locations = Arc::new(Locations::new(store.clone(), options));
         let location = store.location().into();
         let records = Arc::new(RecordQueue::new(store.clone(), clock.clone()));
         Self(Arc::new(Inner {
@@ -75,6 +100,7 @@ impl StoreHandle {
             watermarks: sync::Mutex::default(),
             watches: sync::Mutex::default(),
             records,
+            locations,
             clock,
         }))
     }
@@ -99,14 +125,79 @@ impl StoreHandle {
         store.downcast_ref()
     }
 
-    /// Writes the queued reservation records, waiting at most `timeout`. Returns whether every
-    /// record of this handle has been written.
+    /// Writes the queued reservation records and [watermarks](Self::flush_watermarks), waiting at
+    /// most `timeout`. Returns whether all of them have been written.
     ///
     /// Records are written in the background, so the last ones are lost when the process exits.
     /// Call this at shutdown, after [`Sequence::close`](crate::Sequence::close), so that
     /// `lseq explain` can report the unused IDs.
     pub async fn flush_records(&self, timeout: Duration) -> bool {
-        self.0.records.flush(timeout).await
+        let (records, watermarks) =
+            join(self.0.records.flush(timeout), self.flush_watermarks(timeout)).await;
+        records && watermarks
+    }
+
+    /// Completes the background writes of durable watermarks, waiting at most `max_wait`. Returns
+    /// whether they succeeded. Call this before the process exits, even after an error.
+    pub async fn flush_watermarks(&self, max_wait: Duration) -> bool {
+        let deadline = Instant::now() + max_wait.min(TIMEOUT);
+        let tracked: Vec<_> = lock(&self.0.watermarks).values().cloned().collect();
+        let flushes = tracked.iter().map(|state| self.0.locations.flush(state, deadline));
+        timeout(max_wait, join_all(flushes)).await.is_ok_and(|all| all.iter().all(Result::is_ok))
+    }
+
+    /// Describes the locations in which this handle keeps durable watermarks.
+    pub fn watermark_origins(&self) -> Vec<WatermarkOrigin> {
+        self.0.locations.origins()
+    }
+
+    /// Reads a sequence's durable watermarks. Locations that fail are listed in the report.
+    ///
+    /// Call this *before* reading the row, or a concurrent reservation looks like a rollback (S17).
+    pub async fn read_watermarks(
+        &self,
+        name: &SequenceName,
+        timeout: Duration,
+    ) -> Result<WatermarkReport, Error> {
+        let (_, deadline) = self.begin(timeout).await?;
+        let report = self.0.locations.inspect(name, deadline).await;
+        report.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
+    }
+
+    /// Returns the names that have a durable watermark, [applicable](WatermarkReport::applicable)
+    /// or not, and the locations that could not be listed.
+    pub async fn list_watermarks(
+        &self,
+        timeout: Duration,
+    ) -> Result<(BTreeSet<SequenceName>, Vec<WatermarkFailure>), Error> {
+        let (_, deadline) = self.begin(timeout).await?;
+        let listed = self.0.locations.list(deadline).await;
+        listed.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
+    }
+
+    /// Raises a sequence's durable watermarks to `row`, which the store must have confirmed. After
+    /// an error, some locations may have been raised; calling again is safe.
+    pub async fn raise_watermarks(
+        &self,
+        name: &SequenceName,
+        row: &Row,
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        let (rng, deadline) = self.begin(timeout).await?;
+        let (state, _) = self.track(name);
+        let raise =
+            || Box::pin(self.0.locations.raise(&state, row, Pace::Immediate, deadline)) as _;
+        self.retry_read(&rng, deadline, raise).await
+    }
+
+    pub(crate) fn locations(&self) -> &Arc<Locations> {
+        &self.0.locations
+    }
+
+    async fn begin(&self, timeout: Duration) -> Result<(ClientRng, Instant), Error> {
+        let (rng, deadline) = (ClientRng::draw(Arc::new(OsEntropy))?, deadline(timeout)?);
+        self.check(&rng, deadline).await?;
+        Ok((rng, deadline))
     }
 
     /// Validates the store until the first success on this handle (S9, S16).

@@ -7,6 +7,7 @@ mod address;
 mod connect;
 #[cfg(feature = "cassandra")]
 pub mod cql;
+mod durable;
 mod handle;
 mod lease;
 mod lease_watch;
@@ -22,6 +23,7 @@ use std::any::Any;
 use std::fmt;
 use std::future::Future;
 use std::pin::Pin;
+use std::sync::Arc;
 
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -29,6 +31,13 @@ use uuid::Uuid;
 #[doc(hidden)]
 pub use self::address::address;
 pub use self::connect::Connect;
+#[cfg(fuzzing)]
+pub use self::durable::check_compaction;
+pub use self::durable::{
+    DurableWatermark, FoundWatermark, StoreIdentity, Upkeep, WatermarkDirectory, WatermarkFailure,
+    WatermarkKind, WatermarkOptions, WatermarkOrigin, WatermarkReport, WatermarkStore,
+};
+pub(crate) use self::durable::{Locations, Pace};
 pub use self::handle::StoreHandle;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 pub(crate) use self::lease_watch::LeaseObservation;
@@ -184,6 +193,18 @@ pub trait Store: Any + Send + Sync {
     ) -> StoreFuture<'a, Vec<SequenceName>> {
         let _ = (after, limit, deadline);
         Box::pin(std::future::ready(Ok(Vec::new())))
+    }
+
+    /// Returns this store's own storage for durable watermarks, or `None` if it has none.
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        None
+    }
+
+    /// Returns the identity under which this store's durable watermarks are kept. The default is
+    /// its [`location`](Self::location), without an instance.
+    fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
+        let _ = deadline;
+        Box::pin(std::future::ready(Ok(StoreIdentity::new(self.location(), Uuid::nil()))))
     }
 
     /// Returns the storage for reservation records, or `None` if this store keeps none.

@@ -21,6 +21,10 @@ impl<T> Default for NameMap<T> {
 }
 
 impl<T> NameMap<T> {
+    pub(super) fn values(&self) -> impl Iterator<Item = &Arc<T>> {
+        self.entries.values()
+    }
+
     /// Returns the entry for `name`, creating it with `new` if necessary.
     ///
     /// Whenever the map has doubled in size, evicts unused entries unless `must_keep` returns

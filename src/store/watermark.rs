@@ -1,10 +1,11 @@
 //! A store handle's state for one sequence: the watermark (S4), the stop (S5) and the shared floor
 //! (S14).
 //!
-//! `protocol/mod.rs` lists the rules S1 to S16.
+//! `protocol/mod.rs` lists the rules.
 
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
+use super::durable::Backlog;
 use super::{Row, StoreError, StoreErrorKind};
 use crate::error::{Error, Stop, StopCause};
 use crate::recording::SharedRecording;
@@ -23,6 +24,7 @@ pub(crate) struct Watermark {
     /// lock-free path checks it before issuing an ID.
     generation: CachePadded<AtomicU64>,
     pub(crate) recording: SharedRecording,
+    pub(crate) backlog: Mutex<Backlog>,
 }
 
 #[derive(Debug, Default)]
@@ -48,6 +50,7 @@ impl Watermark {
             stop: OnceLock::new(),
             generation: CachePadded(AtomicU64::new(1)),
             recording: SharedRecording::default(),
+            backlog: Mutex::default(),
         }
     }
 

@@ -10,8 +10,8 @@ use uuid::Uuid;
 
 use crate::runtime::lock;
 use crate::store::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Record, RecordPage, Records, Row, Store,
-    StoreFuture, Swapped, day,
+    Change, DurableWatermark, LeaseChange, LeaseRow, Listed, ListedLease, Record, RecordPage,
+    Records, Row, Store, StoreFuture, Swapped, WatermarkStore, day,
 };
 use crate::values::SequenceName;
 
@@ -25,6 +25,7 @@ pub struct MemoryStore(Arc<Mutex<Tables>>);
 struct Tables {
     creations: BTreeMap<SequenceName, Uuid>,
     counters: BTreeMap<SequenceName, Row>,
+    watermarks: BTreeMap<(String, SequenceName), Vec<DurableWatermark>>,
     leases: BTreeMap<SequenceName, LeaseRow>,
     records: Vec<(SequenceName, Record)>,
 }
@@ -57,6 +58,12 @@ impl MemoryStore {
     /// written.
     pub fn tamper_records(&self, tamper: impl FnOnce(&mut Vec<(SequenceName, Record)>)) {
         tamper(&mut self.lock().records);
+    }
+
+    /// Deletes all durable watermarks. With [`tamper`](Self::tamper), this simulates a full
+    /// restore.
+    pub fn clear_watermarks(&self) {
+        self.lock().watermarks.clear();
     }
 
     fn lock(&self) -> MutexGuard<'_, Tables> {
@@ -171,6 +178,10 @@ impl Store for MemoryStore {
         })
     }
 
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        Some(Arc::new(self.clone()))
+    }
+
     fn records(&self) -> Option<&dyn Records> {
         Some(self)
     }
@@ -208,6 +219,46 @@ impl Store for MemoryStore {
             page(&tables.leases, after, limit)
                 .map(|(name, row)| ListedLease { name: name.clone(), row: Ok(row.clone()) })
                 .collect()
+        })
+    }
+}
+
+impl WatermarkStore for MemoryStore {
+    fn watermark_location(&self) -> String {
+        self.location()
+    }
+
+    fn read_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        _: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        let key = (scope.to_owned(), name.clone());
+        self.with_tables(move |tables| tables.watermarks.get(&key).cloned().unwrap_or_default())
+    }
+
+    fn raise_watermark<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        watermark: DurableWatermark,
+        _: Instant,
+    ) -> StoreFuture<'a, ()> {
+        let key = (scope.to_owned(), name.clone());
+        self.with_tables(move |tables| {
+            watermark.merge_into(tables.watermarks.entry(key).or_default());
+        })
+    }
+
+    fn list_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        _: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        self.with_tables(move |tables| {
+            let in_scope = tables.watermarks.keys().filter(|(found, _)| found == scope);
+            in_scope.map(|(_, name)| name.clone()).collect()
         })
     }
 }

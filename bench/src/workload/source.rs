@@ -33,7 +33,7 @@ impl Source {
     /// Opens the generator for one client.
     pub(crate) async fn open(trial: &Trial, store: &StoreHandle) -> Result<Self, Error> {
         // Use a separate handle, so that clients share no more state than separate processes do.
-        let store = StoreHandle::from_arc(store.store().clone());
+        let store = store.fresh();
         let mut builder = Sequence::open(&store, trial.sequence.as_str()).timeout(trial.timeout);
         if let Some(block) = trial.block {
             builder = builder.block_size(block);

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 use std::sync::atomic::AtomicBool;
-use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard};
+use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockWriteGuard};
 use std::time::Duration;
 
 use scylla::client::session::Session;
@@ -15,6 +15,7 @@ use scylla::serialize::row::SerializeRow;
 use scylla::statement::Statement;
 use scylla::statement::prepared::PreparedStatement;
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use super::failure;
 use super::routing::{Route, Suspects};
@@ -35,6 +36,8 @@ pub(super) struct Client {
     pub(super) suspects: Arc<Suspects>,
     prepared: RwLock<Prepared>,
     pub(super) leases_checked: AtomicBool,
+    /// The ID of the `counters` table at the last schema check.
+    pub(super) counters_id: Mutex<Option<Uuid>>,
 }
 
 #[derive(Default)]
@@ -55,6 +58,7 @@ impl Client {
             suspects: Arc::default(),
             prepared: RwLock::default(),
             leases_checked: AtomicBool::new(false),
+            counters_id: Mutex::default(),
         }
     }
 

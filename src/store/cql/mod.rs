@@ -18,6 +18,7 @@ mod rows;
 mod schema;
 mod statements;
 mod tables;
+mod watermarks;
 
 use std::fmt;
 use std::sync::Arc;
@@ -40,7 +41,7 @@ use self::statements::Action;
 use self::tables::Tables;
 use super::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Records, Row, Store, StoreError,
-    StoreErrorKind, StoreFuture, Swapped,
+    StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use crate::error::Error;
 use crate::store::lease::corrupt;
@@ -312,6 +313,14 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
         Box::pin(list::list::<Creation>(&self.client, after, limit, deadline))
+    }
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        Some(Arc::new(self.clone()))
+    }
+
+    fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
+        Box::pin(self.read_identity(deadline))
     }
 
     fn records(&self) -> Option<&dyn Records> {

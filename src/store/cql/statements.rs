@@ -53,6 +53,10 @@ pub(super) enum Action {
     Free,
     ListFirstLeases,
     ListLeasesAfter,
+    ReadWatermark,
+    RaiseWatermark,
+    ListFirstWatermarks,
+    ListWatermarksAfter,
     WriteRecord,
     RecordsAscending,
     RecordsDescending,
@@ -87,6 +91,9 @@ impl Action {
             Self::Renew => "renewing the lease",
             Self::Free => "freeing the lease",
             Self::ListFirstLeases | Self::ListLeasesAfter => "listing the leases",
+            Self::ReadWatermark => "reading the watermark",
+            Self::RaiseWatermark => "raising the watermark",
+            Self::ListFirstWatermarks | Self::ListWatermarksAfter => "listing the watermarks",
             Self::WriteRecord => "writing a record",
             Self::RecordsAscending | Self::RecordsDescending => "reading the records",
         }
@@ -109,6 +116,10 @@ impl Action {
             | Self::Free
             | Self::ListFirstLeases
             | Self::ListLeasesAfter => Tables::LEASES,
+            Self::ReadWatermark
+            | Self::RaiseWatermark
+            | Self::ListFirstWatermarks
+            | Self::ListWatermarksAfter => Tables::WATERMARKS,
             Self::WriteRecord | Self::RecordsAscending | Self::RecordsDescending => {
                 Tables::RESERVATIONS
             }
@@ -117,6 +128,7 @@ impl Action {
     }
 
     /// Returns the CQL text.
+    #[expect(clippy::too_many_lines, reason = "one arm per statement")]
     pub(super) fn text(self, tables: &Tables) -> String {
         let table = tables.cql(self.table());
         // S4: compare the node too, since another attempt may have written the same value. S9: the
@@ -204,6 +216,26 @@ impl Action {
             Self::ListLeasesAfter => {
                 format!("SELECT name, {LEASE} FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
+            Self::ReadWatermark => format!(
+                "SELECT lineage, watermark FROM {table} \
+                 WHERE scope = ? AND name = ? AND lineage > ? LIMIT 1"
+            ),
+            // A batch within one partition is atomic.
+            Self::RaiseWatermark => format!(
+                "BEGIN UNLOGGED BATCH \
+                 INSERT INTO {table} (scope, name, lineage, position, watermark) \
+                 VALUES (?, ?, ?, ?, ?); \
+                 DELETE FROM {table} \
+                 WHERE scope = ? AND name = ? AND lineage = ? AND position < ?; \
+                 APPLY BATCH"
+            ),
+            Self::ListFirstWatermarks => {
+                format!("SELECT DISTINCT scope, name FROM {table} LIMIT ?")
+            }
+            Self::ListWatermarksAfter => format!(
+                "SELECT DISTINCT scope, name FROM {table} \
+                 WHERE token(scope, name) > token(?, ?) LIMIT ?"
+            ),
             // Records are informational, so S9 does not require a condition.
             Self::WriteRecord => format!(
                 "INSERT INTO {table} (name, day, {RECORD}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"

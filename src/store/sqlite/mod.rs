@@ -9,6 +9,7 @@ mod mounts;
 mod path;
 mod records;
 mod tables;
+mod watermarks;
 
 use std::fmt;
 use std::path::{Path, PathBuf};
@@ -27,7 +28,7 @@ use self::path::DatabasePath;
 use self::tables::Content;
 use super::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Records, Row, Store, StoreError,
-    StoreErrorKind, StoreFuture, Swapped,
+    StoreErrorKind, StoreFuture, Swapped, WatermarkStore,
 };
 use crate::values::SequenceName;
 
@@ -346,7 +347,9 @@ impl Store for SqliteStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped> {
         let (name, expected) = (name.clone(), *expected);
-        self.write_transaction(deadline, move |db| tables::swap(db, &name, &expected, change))
+        self.write_transaction(deadline, move |db| {
+            watermarks::swap_and_raise(db, &name, &expected, change)
+        })
     }
 
     fn list<'a>(
@@ -369,6 +372,10 @@ impl Store for SqliteStore {
         self.read_transaction(deadline, move |db| {
             tables::list_table(db, "sequences", "created", after.as_ref(), limit, |name, _| name)
         })
+    }
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        Some(Arc::new(self.clone()))
     }
 
     fn records(&self) -> Option<&dyn Records> {

@@ -5,8 +5,8 @@ use rusqlite::{Connection, params};
 use tokio::time::Instant;
 
 use super::failure::Failure;
-use super::tables::{self, column, has_table, uuid};
-use super::{SqliteStore, StoreFuture};
+use super::tables::{column, has_table, uuid};
+use super::{SqliteStore, StoreFuture, watermarks};
 use crate::store::record::{RECORD_RETENTION, day, millis, time};
 use crate::store::{Change, Record, RecordKind, RecordPage, Records, Row, Swapped};
 use crate::values::{LamportTimestamp, SequenceName};
@@ -145,7 +145,7 @@ impl Records for SqliteStore {
         let (name, expected, record) = (name.clone(), *expected, record.clone());
         let change = Change::Move { to: LamportTimestamp::new(record.last, record.attempt) };
         Some(self.write_transaction(deadline, move |db| {
-            let swapped = tables::swap(db, &name, &expected, change)?;
+            let swapped = watermarks::swap_and_raise(db, &name, &expected, change)?;
             if swapped == Swapped::Applied {
                 write_best_effort(db, &name, &record)?;
             }

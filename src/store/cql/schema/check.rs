@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::agreement::{Scope, await_agreement};
 use super::layout::{LEASES, Layout, SEQUENCE_TABLES, TableStatus};
+use crate::runtime::lock;
 use crate::store::cql::client::Client;
 use crate::store::cql::statements::{Action, RowOrigin};
 use crate::store::cql::tables::{FORMAT, Tables, quoted};
@@ -32,6 +33,8 @@ pub(crate) async fn check(client: &Arc<Client>, deadline: Instant) -> Result<(),
     for expected in &SEQUENCE_TABLES {
         require_valid(&client.tables, expected.table, expected.validate(&layout, &client.tables))?;
     }
+    let counters = layout.tables.get(&client.tables.name(Tables::COUNTERS));
+    *lock(&client.counters_id) = counters.and_then(|table| table.id);
     let format = format(client, deadline).await?;
     require_supported(&client.tables, format.as_deref())?;
     prepare(client, &SEQUENCE_STATEMENTS, deadline).await

@@ -93,6 +93,19 @@ pub(super) static LEASES: ExpectedTable = ExpectedTable {
     required: 6,
 };
 
+/// The optional table of durable watermarks.
+static WATERMARKS: ExpectedTable = ExpectedTable {
+    table: Tables::WATERMARKS,
+    columns: &[
+        ("scope", "text"),
+        ("name", "text"),
+        ("lineage", "text"),
+        ("position", "bigint"),
+        ("watermark", "text"),
+    ],
+    required: 0,
+};
+
 /// The optional table of reservation records.
 static RESERVATIONS: ExpectedTable = ExpectedTable {
     table: Tables::RESERVATIONS,
@@ -114,7 +127,7 @@ static RESERVATIONS: ExpectedTable = ExpectedTable {
 
 /// Returns all tables in creation order.
 pub(super) fn all() -> impl Iterator<Item = &'static ExpectedTable> {
-    SEQUENCE_TABLES.iter().chain([&LEASES, &RESERVATIONS])
+    SEQUENCE_TABLES.iter().chain([&LEASES, &WATERMARKS, &RESERVATIONS])
 }
 
 const FOREIGN_TABLE_HINT: &str =

@@ -1,0 +1,133 @@
+//! Rollback protection: checks (S17), records (S18) and publishes (S19) durable watermarks.
+
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::{Protocol, Retry, hinted};
+use crate::error::{Error, StopCause};
+use crate::runtime::lock;
+use crate::store::{Pace, Row, StoreFuture, WatermarkReport};
+
+/// The longest that publishing may delay the error for a stop.
+const PUBLISH_TIMEOUT: Duration = Duration::from_secs(2);
+
+impl Protocol {
+    /// Like [`find`](Self::find), but fails if the result contradicts a durable watermark.
+    pub(crate) async fn find_checked(&self, deadline: Instant) -> Result<Option<Row>, Error> {
+        // S17: read the watermarks first, or a concurrent reservation would look like a rollback.
+        let evidence = self.read_evidence(Pace::Immediate, deadline).await?;
+        let found = self.find(deadline).await;
+        let checked =
+            found.and_then(|row| self.check_evidence(&evidence, row.as_ref()).map(|()| row));
+        self.publishing(checked, deadline).await
+    }
+
+    /// Reads the sequence's durable watermarks (S17).
+    pub(super) async fn read_evidence(
+        &self,
+        pace: Pace,
+        deadline: Instant,
+    ) -> Result<WatermarkReport, Error> {
+        let read = || Box::pin(self.locations.read(&self.watermark, pace, deadline)) as _;
+        self.retry_locations(deadline, read).await
+    }
+
+    /// Moves `row` up to a watermark that another client has raised, which saves a conflict or a
+    /// serial read. If the stored row is behind that watermark, the conditional write fails.
+    pub(super) fn catch_up(&self, row: Row, evidence: &WatermarkReport) -> Row {
+        evidence
+            .contradiction(Some(&row))
+            .filter(|found| found.watermark.row.created == row.created)
+            .and_then(|found| hinted(&row, found.watermark.row.timestamp))
+            .inspect(|row| self.turns.saw(row.timestamp.node, &self.rng))
+            .unwrap_or(row)
+    }
+
+    /// Stops the sequence if `row` contradicts `evidence`. The row must come from a serial read
+    /// that was sent after the evidence was read (S17).
+    pub(super) fn check_evidence(
+        &self,
+        evidence: &WatermarkReport,
+        row: Option<&Row>,
+    ) -> Result<(), Error> {
+        let Some(found) = evidence.contradiction(row) else { return Ok(()) };
+        // A watermark of another instance may come from a clone, which must not stop the other
+        // clients of this store.
+        if found.watermark.instance == evidence.instance {
+            found.watermark.merge_into(&mut lock(&self.watermark.backlog).evidence);
+        }
+        let cause = StopCause::RolledBack {
+            seen: found.watermark.row.timestamp,
+            found: row.map(|row| row.timestamp),
+            evidence: found.origin.to_string(),
+        };
+        Err(Error::Stopped(match row {
+            Some(_) => self.watermark.stop(cause),
+            // This handle has never seen the row, so it has no generator to stop.
+            None => self.watermark.describe(cause),
+        }))
+    }
+
+    /// Raises every durable watermark to a confirmed row (S18).
+    pub(crate) async fn record_watermark(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
+        self.record_at(Pace::Immediate, row, deadline).await
+    }
+
+    pub(super) async fn record_at(
+        &self,
+        mut pace: Pace,
+        row: &Row,
+        deadline: Instant,
+    ) -> Result<(), Error> {
+        let raise = || {
+            // A retry must not be deferred on account of the write that has just failed.
+            let pace = std::mem::replace(&mut pace, Pace::Immediate);
+            Box::pin(self.locations.raise(&self.watermark, row, pace, deadline)) as _
+        };
+        self.retry_locations(deadline, raise).await.map_err(|error| match error {
+            // These errors promise that nothing was changed, but the row has moved.
+            Error::Refused { location, source }
+            | Error::Unavailable { location, source: Some(source), .. } => {
+                Error::Unknown { location, source }
+            }
+            error => error,
+        })
+    }
+
+    /// Returns `result`. If it reports a rollback, first publishes what this client knows (S19).
+    pub(crate) async fn publishing<T>(
+        &self,
+        result: Result<T, Error>,
+        deadline: Instant,
+    ) -> Result<T, Error> {
+        if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_rollback()) {
+            let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
+            let publish = || Box::pin(self.locations.publish(&self.watermark, deadline)) as _;
+            if let Err(error) = self.retry_locations(deadline, publish).await {
+                let sequence = self.name();
+                tracing::warn!(%sequence, "cannot report the rollback to other clients: {error}");
+            }
+        }
+        result
+    }
+
+    /// Retries a request to the watermark locations. Unlike in [`retry_read`](Self::retry_read),
+    /// success does not end an outage, because the store may not have been contacted.
+    async fn retry_locations<'a, T>(
+        &self,
+        deadline: Instant,
+        mut request: impl FnMut() -> StoreFuture<'a, T>,
+    ) -> Result<T, Error> {
+        let mut retry = Retry::until(deadline);
+        loop {
+            let error = match request().await {
+                Ok(response) => return Ok(response),
+                Err(error) => error,
+            };
+            self.outage.failed(&error, &self.watermark);
+            retry.note_read(error, &self.watermark)?;
+            retry.wait(&self.rng, &self.watermark).await?;
+        }
+    }
+}

@@ -1,0 +1,132 @@
+//! One watermark location, and how its failures affect reservations.
+
+use std::fmt;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use tokio::time::Instant;
+
+use super::entry::DurableWatermark;
+use super::report::{FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin};
+use super::{OWN_SCOPE, StoreIdentity, Upkeep, WatermarkStore};
+use crate::runtime::lock;
+use crate::store::{StoreError, StoreErrorKind};
+use crate::values::SequenceName;
+
+/// How long an optional location is skipped after a permanent error, such as a missing table.
+const PAUSE_AFTER_REJECTION: Duration = Duration::from_secs(10);
+
+pub(super) struct Location {
+    pub(super) origin: WatermarkOrigin,
+    pub(super) store: Arc<dyn WatermarkStore>,
+    // Reads and writes pause separately, because a read-only location still holds evidence.
+    reads_resume: Mutex<Option<Instant>>,
+    writes_resume: Mutex<Option<Instant>>,
+    has_warned: AtomicBool,
+}
+
+impl Location {
+    pub(super) fn required(kind: WatermarkKind, store: Arc<dyn WatermarkStore>) -> Self {
+        let location = store.watermark_location().into();
+        Self {
+            origin: WatermarkOrigin { kind, location, is_required: true },
+            store,
+            reads_resume: Mutex::default(),
+            writes_resume: Mutex::default(),
+            has_warned: AtomicBool::new(false),
+        }
+    }
+
+    pub(super) fn optional(kind: WatermarkKind, store: Arc<dyn WatermarkStore>) -> Self {
+        let mut location = Self::required(kind, store);
+        location.origin.is_required = false;
+        location
+    }
+
+    pub(super) fn is_own(&self) -> bool {
+        self.origin.kind == WatermarkKind::Store
+    }
+
+    pub(super) fn scope<'a>(&self, identity: &'a StoreIdentity) -> &'a str {
+        if self.is_own() { OWN_SCOPE } else { &identity.scope }
+    }
+
+    pub(super) fn upkeep(&self) -> Upkeep {
+        if self.is_own() { self.store.upkeep() } else { Upkeep::Immediate }
+    }
+
+    pub(super) fn found(
+        &self,
+        watermarks: Vec<DurableWatermark>,
+    ) -> impl Iterator<Item = FoundWatermark> {
+        watermarks
+            .into_iter()
+            .map(|watermark| FoundWatermark { origin: self.origin.clone(), watermark })
+    }
+
+    pub(super) fn failure(&self, error: StoreError) -> WatermarkFailure {
+        WatermarkFailure { origin: self.origin.clone(), error }
+    }
+
+    pub(super) async fn read(
+        &self,
+        identity: &StoreIdentity,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Vec<DurableWatermark>, StoreError> {
+        let read = self.store.read_watermarks(self.scope(identity), name, deadline);
+        self.request("read", &self.reads_resume, read).await
+    }
+
+    pub(super) async fn raise(
+        &self,
+        identity: &StoreIdentity,
+        name: &SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let raise = self.store.raise_watermark(self.scope(identity), name, watermark, deadline);
+        self.request("write", &self.writes_resume, raise).await
+    }
+
+    /// Runs `request`. A permanent failure of an optional location counts as an empty response.
+    async fn request<T: Default>(
+        &self,
+        verb: &str,
+        resume_at: &Mutex<Option<Instant>>,
+        request: impl Future<Output = Result<T, StoreError>>,
+    ) -> Result<T, StoreError> {
+        if *lock(resume_at) > Some(Instant::now()) {
+            return Ok(T::default());
+        }
+        let error = match request.await {
+            Ok(response) => return Ok(response),
+            // S16: the sequence's row is gone too.
+            Err(error) if self.is_own() && error.kind() == StoreErrorKind::Gone => {
+                return Err(error);
+            }
+            Err(error) => error,
+        };
+        let context = format!("cannot {verb} {}", self.origin);
+        if error.is_transient() {
+            return Err(error.context(StoreErrorKind::NotApplied, &context));
+        }
+        if self.origin.is_required {
+            // Other kinds would be mistaken for damage to the sequence's row.
+            return Err(error.context(StoreErrorKind::Refused, &context));
+        }
+        *lock(resume_at) = Some(Instant::now() + PAUSE_AFTER_REJECTION);
+        if !self.has_warned.swap(true, Ordering::Relaxed) {
+            let hint = error.hint().unwrap_or_default();
+            tracing::warn!(hint, "{context}, so a rollback may go undetected: {error}");
+        }
+        Ok(T::default())
+    }
+}
+
+impl fmt::Debug for Location {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        fmt::Debug::fmt(&self.origin, f)
+    }
+}

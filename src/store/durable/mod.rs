@@ -1,0 +1,98 @@
+//! Durable watermarks: evidence of reserved IDs that outlives a process (S17 to S19).
+//!
+//! `protocol/rollback.rs` decides when to read and raise them. See `docs/rollback-protection.md`.
+
+mod directory;
+mod entry;
+mod location;
+mod locations;
+mod log;
+mod options;
+mod report;
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+pub use self::directory::WatermarkDirectory;
+pub use self::entry::DurableWatermark;
+pub(crate) use self::locations::{Backlog, Locations, Pace};
+#[cfg(fuzzing)]
+pub use self::log::check_compaction;
+pub use self::options::WatermarkOptions;
+pub use self::report::{
+    FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport,
+};
+use super::StoreFuture;
+use crate::values::SequenceName;
+
+/// The scope under which a store keeps the watermarks of its own sequences.
+pub(crate) const OWN_SCOPE: &str = "";
+
+/// A location that keeps durable watermarks.
+///
+/// A location can serve several stores, each under its own *scope*. Every call must complete by its
+/// deadline or shortly after (S13).
+pub trait WatermarkStore: Send + Sync {
+    /// Returns a path, or a URL without credentials, for use in messages.
+    fn watermark_location(&self) -> String;
+
+    /// Reads a sequence's watermarks. The result must reflect every completed raise.
+    fn read_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>>;
+
+    /// Stores `watermark` durably, as defined by [`DurableWatermark::merge_into`]. Concurrent,
+    /// repeated and delayed calls must never move a watermark backward.
+    fn raise_watermark<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()>;
+
+    /// Lists the sequences that have a watermark in `scope`, in any order.
+    fn list_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>>;
+
+    /// Returns how reservations maintain this location when it is the sequence's own store. Host
+    /// and independent locations are always [`Upkeep::Immediate`].
+    fn upkeep(&self) -> Upkeep {
+        Upkeep::Immediate
+    }
+}
+
+/// How reservations maintain the watermarks in a sequence's own store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Upkeep {
+    /// Every reservation reads and raises the watermark.
+    Immediate,
+    /// Reservations within 100 ms of each other share one read and one background write.
+    Coalesced,
+    /// The store raises the watermark itself, in the transaction that moves the row.
+    Transactional,
+}
+
+/// Identifies the store that a watermark belongs to, regardless of how clients connect to it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct StoreIdentity {
+    /// A name that survives a restore, such as the cluster name and keyspace.
+    pub scope: String,
+    /// An ID that changes when the store is recreated, or nil if the store has none.
+    pub instance: Uuid,
+}
+
+impl StoreIdentity {
+    /// Creates an identity.
+    pub fn new(scope: impl Into<String>, instance: Uuid) -> Self {
+        Self { scope: scope.into(), instance }
+    }
+}
