@@ -108,6 +108,8 @@ services:
     network_mode: host
     environment: {LSEQ_STORE: "cassandra://127.0.0.1/shop"}
     command: ["serve", "--create=orders"]
+    # Host watermarks, which detect a crash or restore of the cluster.
+    volumes: ["watermarks:/var/lib/lseq"]
     depends_on:
       cassandra-1: {condition: service_healthy}
       cassandra-2: {condition: service_healthy}
@@ -127,3 +129,4 @@ volumes:
   cassandra-2:
   cassandra-3:
   scylla:
+  watermarks:

@@ -6,6 +6,9 @@ RUN cargo install --locked --path cli --root /lseq
 
 FROM debian:trixie-slim
 COPY --from=build /lseq/bin/lseq /usr/local/bin/
+# Mount a volume at /var/lib/lseq, so that the host watermarks outlive the container.
+RUN install -d -o 65532 -g 65532 -m 0700 /var/lib/lseq
+ENV XDG_STATE_HOME=/var/lib
 # This user has no home directory, so the store must be configured explicitly. A default SQLite
 # file would be lost with the container, and its IDs would be reissued.
 USER 65532:65532

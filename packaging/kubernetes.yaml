@@ -1,18 +1,23 @@
 # Two replicas behind one Service, backed by a Cassandra cluster. Create the secret first:
 #   kubectl create secret generic lseq \
 #     --from-literal=store-password=... --from-literal=serve-password=...
+# Each replica keeps its watermarks on its own volume. Without persistent volumes, use a Deployment
+# with LSEQ_WATERMARK_DIR=off and LSEQ_WATERMARK_STORE; see docs/rollback-protection.md.
 apiVersion: apps/v1
-kind: Deployment
+kind: StatefulSet
 metadata:
   name: lseq
 spec:
   replicas: 2
+  serviceName: lseq
+  podManagementPolicy: Parallel
   selector:
     matchLabels: {app: lseq}
   template:
     metadata:
       labels: {app: lseq}
     spec:
+      securityContext: {fsGroup: 65532}
       containers:
         - name: lseq
           image: lseq:0.1.0
@@ -23,6 +28,7 @@ spec:
             - --http=0.0.0.0:7080
           env:
             - {name: LSEQ_STORE, value: "cassandra://lseq@cassandra/ids"}
+            - {name: LSEQ_WATERMARK_DIR, value: /var/lib/lseq/watermarks}
             - {name: LSEQ_PASSWORD_FILE, value: /run/secrets/lseq/store-password}
             - {name: LSEQ_SERVE_PASSWORD_FILE, value: /run/secrets/lseq/serve-password}
           ports:
@@ -48,9 +54,16 @@ spec:
           # Updates to the secret apply without a restart, unless it is mounted with subPath.
           volumeMounts:
             - {name: passwords, mountPath: /run/secrets/lseq, readOnly: true}
+            - {name: state, mountPath: /var/lib/lseq}
       volumes:
         - name: passwords
           secret: {secretName: lseq}
+  volumeClaimTemplates:
+    - metadata: {name: state}
+      spec:
+        accessModes: [ReadWriteOnce]
+        resources:
+          requests: {storage: 1Gi}
 ---
 apiVersion: v1
 kind: Service

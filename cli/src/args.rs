@@ -10,6 +10,7 @@ use crate::commands::Command;
 use crate::context::Context;
 use crate::duration;
 use crate::printer::Printer;
+use crate::watermarks::WatermarkFlags;
 
 const AFTER_HELP: &str = r#"Stores:
   sqlite:FILE                        SQLite file, safe for many processes on one machine
@@ -17,18 +18,26 @@ const AFTER_HELP: &str = r#"Stores:
   scylla://...                       Same syntax as cassandra://
   The default store is lseq/lseq.db in the user's data directory.
 
+Watermarks:
+  A watermark records the last reserved ID, so that a database crash or restore is detected before
+  IDs are reissued. Each store keeps its own. For a cluster, this host also keeps a copy in
+  lseq/watermarks in the user's state directory.
+
 Environment (flags override the environment, which overrides the configuration file):
   LSEQ_STORE                         Store URL
   LSEQ_CONFIG                        Configuration file
   LSEQ_PASSWORD, LSEQ_PASSWORD_FILE  Store password, or a file that contains it
+  LSEQ_WATERMARK_PASSWORD            Watermark store password; or LSEQ_WATERMARK_PASSWORD_FILE
   RUST_LOG                           Log filter; overrides -v
   NO_COLOR                           Disables colored output
   XDG_DATA_HOME                      Data directory [default: ~/.local/share]
+  XDG_STATE_HOME                     State directory [default: ~/.local/state]
 
 Configuration file (no default location; paths are relative to the working directory):
   store = "cassandra://shop@10.0.0.1/ids?dc=dc1"
   password = "..."                   Or password_file = "/run/secrets/lseq"
   timeout = "10s"
+  watermark_dir = "/var/lib/lseq"    Also watermark_store and watermark_scope
   [serve]                            Options of `lseq serve`, with _ in place of -
   [doctor]                           accept = ["ID", ...] lists accepted `lseq doctor` findings
 
@@ -72,6 +81,8 @@ pub(crate) struct Global {
     /// Store timeout, such as 500ms, 10s or 2m; at most 1h [default: 10s, or 2m for init]
     #[arg(long, value_name = "TIME", global = true, value_parser = duration::parse)]
     timeout: Option<Duration>,
+    #[command(flatten)]
+    watermarks: WatermarkFlags,
     /// Print one JSON object per line
     #[arg(long, global = true)]
     json: bool,
@@ -84,12 +95,13 @@ pub(crate) struct Global {
 }
 
 impl Global {
-    pub(crate) fn context(self) -> Context {
+    pub(crate) fn context(self, command: &Command) -> Context {
         Context {
             printer: Printer::new(self.json, self.quiet),
             store: self.store,
             config: self.config,
             timeout: self.timeout,
+            watermarks: command.uses_watermarks().then_some(self.watermarks),
             verbose: self.verbose,
             file: OnceCell::new(),
         }

@@ -4,6 +4,7 @@ use std::future::IntoFuture;
 use std::pin::Pin;
 use std::time::{Duration, Instant};
 
+use anyhow::Context as _;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use tokio::runtime::{Builder, Runtime};
@@ -115,12 +116,46 @@ impl Client {
     }
 }
 
-/// Connects to the configured store. With `create`, a missing SQLite file is created.
+impl Drop for Client {
+    fn drop(&mut self) {
+        // S18, S19: the process is about to exit, possibly because of a rollback.
+        self.wait(self.store.flush_watermarks(SHUTDOWN_TIMEOUT));
+    }
+}
+
+/// Connects to the configured store and its watermark locations. With `create`, the store's SQLite
+/// file is created if it is missing.
 pub(crate) fn store(
     runner: &Runner,
     settings: &Settings,
     create: bool,
 ) -> anyhow::Result<StoreHandle> {
+    let store = connect(runner, settings, create)?;
+    let mut options = settings.watermarks.options.clone();
+    if settings.watermarks.lacks_state_dir {
+        tracing::warn!(
+            hint = "set LSEQ_WATERMARK_DIR to a directory, or to `off`",
+            "neither XDG_STATE_HOME nor HOME is an absolute path, so this host keeps no \
+             watermarks and a rollback may go undetected"
+        );
+    }
+    if let Some(independent) = &settings.watermarks.independent {
+        // A missing file is never created, because an empty one would hide the loss of evidence.
+        let independent =
+            connect(runner, independent, false).context("cannot connect to the watermark store")?;
+        if independent.location() == store.location() {
+            let hint = "choose a store that is not restored together with the sequences";
+            return Err(Failure::usage("the watermark store is the store itself")
+                .hint(hint)
+                .into());
+        }
+        let location = independent.store().watermarks();
+        options = options.independent(location.context("that store cannot keep watermarks")?);
+    }
+    Ok(store.with_watermarks(options))
+}
+
+fn connect(runner: &Runner, settings: &Settings, create: bool) -> anyhow::Result<StoreHandle> {
     if let Some(dir) = &settings.default_dir {
         settings::create_private_dir(dir)?;
     }

@@ -10,7 +10,15 @@ use toml::de::{DeTable, DeValue};
 
 use crate::duration;
 
-const KEYS: [&str; 4] = ["store", "password", "password_file", "timeout"];
+const KEYS: [&str; 7] = [
+    "store",
+    "password",
+    "password_file",
+    "timeout",
+    "watermark_dir",
+    "watermark_store",
+    "watermark_scope",
+];
 /// Tables that hold options for the subcommand of the same name.
 const TABLES: [&str; 2] = ["serve", "doctor"];
 
@@ -32,6 +40,9 @@ pub(crate) struct Config {
     pub(crate) password: Option<String>,
     pub(crate) password_file: Option<String>,
     pub(crate) timeout: Option<Duration>,
+    pub(crate) watermark_dir: Option<String>,
+    pub(crate) watermark_store: Option<String>,
+    pub(crate) watermark_scope: Option<String>,
     #[allow(dead_code, reason = "unused without the `serve` feature")]
     pub(crate) serve: Vec<Setting>,
     pub(crate) doctor: Vec<Setting>,
@@ -72,6 +83,9 @@ impl Config {
             let value = value.to_string();
             let is_duplicate = match name {
                 "store" => config.store.replace(value).is_some(),
+                "watermark_dir" => config.watermark_dir.replace(value).is_some(),
+                "watermark_store" => config.watermark_store.replace(value).is_some(),
+                "watermark_scope" => config.watermark_scope.replace(value).is_some(),
                 "password" => config.password.replace(value).is_some(),
                 "password_file" => config.password_file.replace(value).is_some(),
                 _ => {

@@ -11,6 +11,7 @@ use crate::config::Config;
 use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::settings::{self, Settings};
+use crate::watermarks::WatermarkFlags;
 use crate::{input, logging};
 
 /// The global options, passed to every subcommand.
@@ -19,6 +20,8 @@ pub(crate) struct Context {
     pub(crate) store: Option<String>,
     pub(crate) config: Option<PathBuf>,
     pub(crate) timeout: Option<Duration>,
+    /// `None` if the command does not use watermarks.
+    pub(crate) watermarks: Option<WatermarkFlags>,
     pub(crate) verbose: u8,
     /// The parsed configuration file. Cached because a pipe can be read only once.
     pub(crate) file: OnceCell<Config>,
@@ -78,7 +81,11 @@ impl Context {
     /// Resolves the connection settings without printing a note, for worker processes.
     pub(crate) fn silent_settings(&self) -> Result<Settings, Failure> {
         let config = self.file()?;
-        Settings::new(self.store_url()?, config, self.timeout.or(config.timeout))
+        let settings = Settings::new(self.store_url()?, config, self.timeout.or(config.timeout))?;
+        match &self.watermarks {
+            Some(flags) => flags.apply(config, settings),
+            None => Ok(settings),
+        }
     }
 
     /// Resolves connection settings that never create the default store.
@@ -126,6 +133,8 @@ impl Context {
         if let Some(config) = &self.config {
             arguments.extend(["--config".into(), config.into()]);
         }
+        arguments
+            .extend(self.watermarks.iter().flat_map(WatermarkFlags::arguments).map(Into::into));
         if self.printer.is_json() {
             arguments.push("--json".into());
         }

@@ -66,10 +66,8 @@ pub(crate) fn configuration(path: &Path, timeout: Duration) -> Result<Config, Fa
     })?;
     let config = Config::parse(&text).map_err(|(at, problem)| {
         let line = text::line_at(&text, at);
-        Failure::usage(format!("{}, {line}: {problem}", path.display())).hint(
-            "valid entries are the strings store, password, password_file and timeout, and the \
-             tables [serve] and [doctor]",
-        )
+        Failure::usage(format!("{}, {line}: {problem}", path.display()))
+            .hint("`lseq --help` lists the valid entries")
     })?;
     Ok(Config { path: Some(path.to_owned()), ..config })
 }

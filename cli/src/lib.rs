@@ -24,6 +24,7 @@ mod settings;
 #[cfg(unix)]
 mod signals;
 mod usage;
+mod watermarks;
 
 use std::process::ExitCode;
 
@@ -54,7 +55,7 @@ pub fn main() -> ExitCode {
 }
 
 fn run(cli: Cli) -> Exit {
-    let context = cli.global.context();
+    let context = cli.global.context(&cli.command);
     match commands::run(cli.command, &context, Cli::command) {
         Ok(exit) => exit,
         Err(error) => report::report(&error, &context),

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use lamport_seq::__private::address;
 use lamport_seq::__private::text;
+use lamport_seq::store::WatermarkOptions;
 
 use crate::config::Config;
 use crate::failure::Failure;
@@ -17,6 +18,7 @@ use crate::secret;
 pub(crate) const TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Validated connection settings.
+#[derive(Default)]
 pub(crate) struct Settings {
     pub(crate) url: String,
     pub(crate) password: Option<String>,
@@ -26,6 +28,17 @@ pub(crate) struct Settings {
     pub(crate) timeout: Option<Duration>,
     /// The directory to create for the default store. `None` if a store was configured.
     pub(crate) default_dir: Option<PathBuf>,
+    pub(crate) watermarks: WatermarkSettings,
+}
+
+/// The watermark locations outside the store.
+#[derive(Default)]
+pub(crate) struct WatermarkSettings {
+    /// The host location and the scope.
+    pub(crate) options: WatermarkOptions,
+    pub(crate) independent: Option<Box<Settings>>,
+    /// Whether the default host location applies, but the user has no state directory.
+    pub(crate) lacks_state_dir: bool,
 }
 
 impl Settings {
@@ -54,7 +67,7 @@ impl Settings {
         } else {
             password(config, timeout.unwrap_or(TIMEOUT))?
         };
-        Ok(Self { url, password, password_file, timeout, default_dir: None })
+        Ok(Self { url, password, password_file, timeout, ..Self::default() })
     }
 
     /// Returns the timeout for one operation.
@@ -109,7 +122,7 @@ const LOCATION_HINT: &str = "choose another location with --store sqlite:FILE";
 
 /// Reads a directory from an environment variable. Ignores relative paths, as the XDG Base
 /// Directory Specification requires.
-fn dir_variable(name: &str) -> Result<Option<PathBuf>, Failure> {
+pub(crate) fn dir_variable(name: &str) -> Result<Option<PathBuf>, Failure> {
     let path = match env::var_os(name) {
         // Paths need not be valid UTF-8.
         Some(value) if value.is_empty() || value.to_str().is_none() => Some(value.into()),
@@ -135,7 +148,7 @@ fn default_store(timeout: Option<Duration>) -> Result<Settings, Failure> {
         return Err(Failure::usage(message).hint(LOCATION_HINT));
     };
     let url = format!("sqlite:{path}");
-    Ok(Settings { url, password: None, password_file: None, timeout, default_dir: Some(dir) })
+    Ok(Settings { url, timeout, default_dir: Some(dir), ..Settings::default() })
 }
 
 /// Creates a directory with mode 0700, as the XDG Base Directory Specification requires.

@@ -1,4 +1,4 @@
-//! Tests rules S1 to S15 against an in-memory store with injected faults.
+//! Tests the safety rules against an in-memory store with injected faults.
 
 #![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
@@ -18,6 +18,7 @@ mod observe;
 mod ownership;
 mod records;
 mod refill;
+mod rollback;
 mod simulation;
 mod strict;
 mod watermark;

@@ -17,3 +17,4 @@ mod outages;
 mod proxy;
 mod stops;
 mod support;
+mod watermarks;

@@ -6,6 +6,7 @@ mod broken_leases;
 mod cql;
 mod round_robin;
 mod sqlite;
+mod watermarks;
 
 use lamport_seq::store::sqlite::SqliteStore;
 use lamport_seq::testing::MemoryStore;

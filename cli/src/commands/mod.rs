@@ -57,6 +57,18 @@ pub(crate) enum Command {
     Man(man::Args),
 }
 
+impl Command {
+    /// Returns `false` for the commands that must work while the watermark store is unavailable.
+    pub(crate) fn uses_watermarks(&self) -> bool {
+        match self {
+            Self::Init(_) => false,
+            #[cfg(unix)]
+            Self::Lease(_) => false,
+            _ => true,
+        }
+    }
+}
+
 /// Validates a sequence or lease name.
 fn name(name: &str) -> Result<SequenceName, Error> {
     Ok(SequenceName::new(name)?)

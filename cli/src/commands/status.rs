@@ -1,7 +1,8 @@
 //! `lseq status`
 
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::{Error, SequenceInfo};
+use lamport_seq::store::{Row, WatermarkReport};
+use lamport_seq::{Error, SequenceInfo, SequenceName};
 use serde_json::{Value, json};
 
 use crate::context::Context;
@@ -17,6 +18,8 @@ const WARN_PERCENT: f64 = 90.0;
 /// `used` is the share of the sequence's own IDs that is reserved. `full` also counts the values
 /// before its start, so it shows how full a migrated column is. Warns at 90% full. The last writer
 /// is shown as a tag, which each generator picks at random when it opens.
+///
+/// Exits with 1 if a watermark shows that the sequence was rolled back.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"sequence":..,"value":..,"node":..,"tag":..,"start_value":..,"increment_by":..,
@@ -38,8 +41,18 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = super::name(&self.name)?;
         let client = context.connect()?;
-        let info = client.wait(client.catalog().get(&name))?;
+        // S17: read the watermarks before the row.
+        let watermarks = client.wait(client.store.read_watermarks(&name, client.remaining()))?;
+        let info = client.wait(client.catalog().timeout(client.timeout()).get(&name));
+        if matches!(info, Err(Error::NotFound { .. })) {
+            check_watermarks(&name, None, &watermarks)?;
+        }
+        let info = info?;
         let shown = context.printer.answer(text(&info), &object(&info));
+        for failure in &watermarks.failures {
+            context.printer.warning(&format!("cannot read {}: {}", failure.origin, failure.error));
+        }
+        check_watermarks(&name, Some(&info), &watermarks)?;
         let (used, full, left) = (usage(&info), fullness(&info), info.remaining());
         let message = format!(
             "sequence `{name}` is {full} full and has used {used} of its IDs; {left} remain"
@@ -58,6 +71,27 @@ impl Args {
         shown?;
         Ok(Exit::Done)
     }
+}
+
+/// Fails if a watermark contradicts the sequence's row, or its absence.
+fn check_watermarks(
+    name: &SequenceName,
+    info: Option<&SequenceInfo>,
+    watermarks: &WatermarkReport,
+) -> Result<(), Failure> {
+    let row = info.map(|&SequenceInfo { timestamp, created, definition, retired, .. }| Row {
+        timestamp,
+        created,
+        definition: Some(definition),
+        retired,
+        written: None,
+    });
+    let Some(found) = watermarks.contradiction(row.as_ref()) else { return Ok(()) };
+    let (origin, seen) = (&found.origin, found.watermark.row.timestamp);
+    let message = format!("sequence `{name}` was rolled back: {origin} records {seen}");
+    let name = name.shell_argument();
+    Err(Failure::refused(message)
+        .hint(format!("run `lseq recover {name}` to review the evidence and the fix")))
 }
 
 fn percent(text: &str) -> Result<f64, String> {

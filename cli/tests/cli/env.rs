@@ -51,8 +51,9 @@ impl TestEnv {
         reset_sigint();
         let dir = tempfile::tempdir().unwrap();
         let data = dir.path().join("data").display().to_string();
+        let state = dir.path().join("state").display().to_string();
         let environment = Vec::new();
-        Self { dir, environment }.with("XDG_DATA_HOME", &data)
+        Self { dir, environment }.with("XDG_DATA_HOME", &data).with("XDG_STATE_HOME", &state)
     }
 
     pub(crate) fn with(mut self, name: &str, value: &str) -> Self {

@@ -27,5 +27,6 @@ mod sequences;
 #[cfg(all(unix, feature = "serve"))]
 mod serve;
 mod settings;
+mod watermarks;
 #[cfg(feature = "migrate")]
 mod write_skew;

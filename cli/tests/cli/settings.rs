@@ -106,7 +106,7 @@ fn configuration_errors_name_the_line() {
         assert!(shown.starts_with("--- exit 2\nerror: "), "{shown}");
         assert!(shown.contains(expected), "{text}: {shown}");
         assert!(
-            shown.contains("\n\nhint: valid entries are the strings store, password"),
+            shown.contains("lists the valid entries"),
             "{shown}"
         );
         assert_eq!(shown.lines().count(), 4, "{shown}");

@@ -1,8 +1,10 @@
 //! A wrapper that overrides some operations of a [`Store`] and forwards the rest.
 
+use std::sync::Arc;
+
 use lamport_seq::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Records, Row, Store, StoreError,
-    StoreFuture, Swapped,
+    StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use lamport_seq::{LamportTimestamp, SequenceName};
 use tokio::time::Instant;
@@ -21,7 +23,7 @@ macro_rules! operations {
         /// Overrides for the operations of a store, which can be written as `async fn`.
         ///
         /// Operations are forwarded to [`inner`](Self::inner) by default. The optional
-        /// capabilities (`peek`, `create_at_once` and `records`) are off by default, because they
+        /// capabilities (such as `peek` and `records`) are off by default, because they
         /// would bypass the overridden reads and writes.
         pub trait Interceptor: Send + Sync + 'static {
             /// Returns the store that receives forwarded operations.
@@ -54,6 +56,16 @@ macro_rules! operations {
                 _deadline: Instant,
             ) -> Option<StoreFuture<'a, Swapped>> {
                 None
+            }
+
+            /// Intercepts [`Store::watermarks`].
+            fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+                None
+            }
+
+            /// Intercepts [`Store::identity`].
+            fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
+                self.inner().identity(deadline)
             }
 
             /// Intercepts [`Store::records`].
@@ -97,6 +109,14 @@ macro_rules! operations {
                 deadline: Instant,
             ) -> Option<StoreFuture<'a, Swapped>> {
                 self.0.create_at_once(name, row, deadline)
+            }
+
+            fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+                self.0.watermarks()
+            }
+
+            fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
+                self.0.identity(deadline)
             }
 
             fn records(&self) -> Option<&dyn Records> {
