@@ -68,6 +68,7 @@ mod values;
 
 pub use self::catalog::{
     Advance, Advanced, Catalog, CorruptSequence, Explained, IdStatus, RecordAuthor, SequenceInfo,
+    recovery,
 };
 // The original names of these types.
 pub use self::catalog::{IdStatus as Fate, RecordAuthor as Witness};

@@ -6,7 +6,7 @@ use super::Catalog;
 use crate::error::Error;
 use crate::values::SequenceName;
 
-const PAGE_SIZE: u32 = 1000;
+pub(super) const PAGE_SIZE: u32 = 1000;
 
 impl Catalog {
     /// Returns the sequences that have a creation record but no row, sorted by name.
@@ -46,7 +46,7 @@ impl Catalog {
         Ok(missing)
     }
 
-    async fn created_names(&self) -> Result<BTreeSet<SequenceName>, Error> {
+    pub(super) async fn created_names(&self) -> Result<BTreeSet<SequenceName>, Error> {
         let mut names = BTreeSet::new();
         let mut after = None;
         loop {

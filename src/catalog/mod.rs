@@ -5,6 +5,7 @@ mod info;
 mod leases;
 mod missing;
 mod operation;
+pub mod recovery;
 
 use std::fmt;
 use std::sync::Arc;

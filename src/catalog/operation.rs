@@ -46,7 +46,7 @@ impl Operation {
 
     /// Reads the row and creation record without validating them, so that operators can inspect a
     /// stopped sequence.
-    async fn read_unchecked(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
+    pub(super) async fn read_unchecked(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
         let mut retry = Retry::until(self.deadline);
         let row =
             self.protocol.retry_read(&mut retry, |p, until| p.store.read(p.name(), until)).await?;
@@ -65,7 +65,7 @@ impl Operation {
         }
     }
 
-    fn stopped(&self, cause: StopCause) -> Error {
+    pub(super) fn stopped(&self, cause: StopCause) -> Error {
         self.protocol.watermark.describe(cause).into()
     }
 

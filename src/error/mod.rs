@@ -196,6 +196,14 @@ pub enum Error {
         /// The store's last error.
         source: StoreError,
     },
+    /// A recovery plan has an unresolved blocker. Nothing was changed.
+    #[error("cannot recover sequence `{sequence}`: {reason}")]
+    RecoveryBlocked {
+        /// The sequence's name.
+        sequence: SequenceName,
+        /// A description of the first blocker.
+        reason: String,
+    },
     /// Another client holds the lease. Nothing was changed.
     #[error("lease `{lease}` is held by {}", text::visible(holder))]
     Held {

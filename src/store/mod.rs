@@ -41,7 +41,7 @@ pub(crate) use self::durable::{Locations, Pace};
 pub use self::handle::StoreHandle;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 pub(crate) use self::lease_watch::LeaseObservation;
-pub(crate) use self::record::day;
+pub(crate) use self::record::{RECORD_RETENTION, day};
 pub use self::record::{Record, RecordKind, RecordPage, Records};
 pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub(crate) use self::watermark::Watermark;

@@ -143,8 +143,7 @@ pub trait Records: Send + Sync {
 const DAY: Duration = Duration::from_secs(24 * 3600);
 
 /// How long records are kept by default.
-#[cfg(any(feature = "cassandra", feature = "sqlite"))]
-pub(super) const RECORD_RETENTION: Duration = Duration::from_secs(90 * DAY.as_secs());
+pub(crate) const RECORD_RETENTION: Duration = Duration::from_secs(90 * DAY.as_secs());
 
 /// Converts a Unix time to days since 1970-01-01.
 pub(crate) fn day(at: Duration) -> u32 {

@@ -1,0 +1,59 @@
+//! Finds every sequence that may need recovery.
+
+use std::collections::BTreeSet;
+
+use uuid::Uuid;
+
+use super::source::Unreadable;
+use crate::catalog::Catalog;
+use crate::catalog::missing::PAGE_SIZE;
+use crate::error::Error;
+use crate::values::SequenceName;
+
+/// The sequences known to a store or to its watermark locations.
+#[derive(Clone, Debug, Default)]
+#[non_exhaustive]
+pub struct Inventory {
+    /// Every name with a row, a creation record or a watermark.
+    pub names: BTreeSet<SequenceName>,
+    /// The store instances that have held one of the current sequences. After a restore into new
+    /// tables, these include the instance that was backed up.
+    pub instances: BTreeSet<Uuid>,
+    /// The watermark locations that could not be listed, so `names` may be incomplete.
+    pub unreadable: Vec<Unreadable>,
+}
+
+impl Catalog {
+    /// Lists all sequences, including lost ones. The catalog's timeout applies to each request.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
+    pub async fn inventory(&self) -> Result<Inventory, Error> {
+        let (names, failures) = self.store.list_watermarks(self.timeout).await?;
+        let unreadable = failures.into_iter().map(Unreadable::from).collect();
+        let mut inventory = Inventory { names, unreadable, ..Inventory::default() };
+        inventory.names.extend(self.created_names().await?);
+        let mut after = None;
+        loop {
+            let page = self.list(after.as_ref(), PAGE_SIZE).await?;
+            if page.is_empty() {
+                return Ok(inventory);
+            }
+            for entry in page {
+                let (name, identity) =
+                    entry.map_or_else(|row| (row.name, None), |row| (row.name, row.created));
+                // An unreachable location would cost one timeout per sequence.
+                let is_reachable = !inventory.unreadable.iter().any(|u| u.error.is_transient());
+                if identity.is_some() && is_reachable {
+                    let report = self.store.read_watermarks(&name, self.timeout).await?;
+                    let watermarks = report.found.iter().map(|found| found.watermark);
+                    let own = watermarks.filter(|watermark| watermark.row.created == identity);
+                    inventory.instances.extend(own.map(|watermark| watermark.instance));
+                }
+                inventory.names.insert(name.clone());
+                after = Some(name);
+            }
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! Recovery of sequences after a crash or a restore, and their transfer to another store.
+//!
+//! [`Catalog::plan_recovery`] compares a row with the surviving evidence of reserved IDs, and
+//! [`Catalog::recover`] moves the row past that evidence. See `docs/recovery.md` for the
+//! procedures.
+//!
+//! # Examples
+//!
+//! ```no_run
+//! use lamport_seq::recovery::RecoveryOptions;
+//!
+//! # async fn example(catalog: lamport_seq::Catalog) -> Result<(), lamport_seq::Error> {
+//! let plan = catalog.plan_recovery("orders", &RecoveryOptions::default()).await?;
+//! println!("{:?}: {:?}", plan.action, plan.target);
+//! catalog.recover(&plan).await?;
+//! # Ok(())
+//! # }
+//! ```
+
+mod concern;
+mod evidence;
+mod inventory;
+mod options;
+mod plan;
+mod records;
+mod source;
+
+pub use self::concern::Concern;
+pub use self::evidence::Evidence;
+pub use self::inventory::Inventory;
+pub use self::options::{RecoveryOptions, SavedSequence};
+pub use self::plan::{Action, Plan, Target};
+pub use self::source::{Observation, Source, Unreadable};
+use super::{Advance, Catalog};
+use crate::error::Error;
+use crate::values::{InvalidName, SequenceName};
+
+impl Catalog {
+    /// Gathers the evidence for a sequence and proposes a recovery. Changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotAdopted`] if the row has no creation record. Otherwise see
+    /// [`evidence`](Self::evidence).
+    pub async fn plan_recovery<N>(&self, name: N, options: &RecoveryOptions) -> Result<Plan, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        let name = name.try_into().map_err(Into::into)?;
+        let evidence = self.gather(name, options).await?;
+        if evidence.row.is_some() && evidence.creation.is_none() {
+            let location = self.store.location_arc().clone();
+            return Err(Error::NotAdopted { sequence: evidence.name, location });
+        }
+        Ok(Plan::new(evidence, options))
+    }
+
+    /// Carries out a plan, raises the watermarks and notifies clients that follow the store (S20).
+    ///
+    /// The row only moves forward. Followers discard their buffered IDs even if it does not move,
+    /// because an earlier recovery may have been interrupted before notifying them. Reopen all
+    /// other generators on a [fresh](crate::StoreHandle::fresh) handle, including those of this
+    /// handle.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::RecoveryBlocked`] if the plan has a blocker. After any other error, or if the
+    /// future is dropped, the recovery may be partial: plan and recover again.
+    pub async fn recover(&self, plan: &Plan) -> Result<(), Error> {
+        let name = &plan.evidence.name;
+        if let Some(blocker) = plan.blockers.first() {
+            return Err(Error::RecoveryBlocked {
+                sequence: name.clone(),
+                reason: blocker.to_string(),
+            });
+        }
+        let Some(Target { value, definition, .. }) = plan.target else { return Ok(()) };
+        // S5: the sequence may have stopped on the caller's handle.
+        let catalog = Self { store: self.store.fresh(), ..self.clone() };
+        let (row, _) = catalog.read_row(name).await?;
+        let stored = row.map_or(definition, |row| row.definition());
+        // S12: planning has already checked the jump.
+        let above = |value| Advance::above(value).max_jump(u64::MAX);
+        // If the row has changed since planning, recreating it could undo a new drop.
+        if matches!(plan.action, Action::Restore | Action::Revive) && row == plan.evidence.row {
+            // A dropped sequence cannot be altered, so it returns with its stored bounds.
+            let value = if stored.is_beyond(value, stored.end()) { stored.end() } else { value };
+            catalog.advance(name, above(value).recreate(definition)).await?;
+        }
+        if !definition.widens_to(&stored) {
+            catalog.alter(name, Some(definition.min_value()), Some(definition.max_value())).await?;
+        }
+        catalog.advance(name, above(value)).await?;
+        // S18: an advance that does not move the row leaves the watermarks alone.
+        if let (Some(row), _) = catalog.read_row(name).await? {
+            catalog.store.raise_watermarks(name, &row, self.timeout).await?;
+        }
+        catalog.store.flush_records(self.timeout).await;
+        Ok(())
+    }
+}

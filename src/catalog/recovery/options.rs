@@ -1,0 +1,110 @@
+//! The operator's input to a recovery.
+
+use std::collections::BTreeSet;
+
+use uuid::Uuid;
+
+use super::source::{Observation, Source, Unreadable};
+use crate::store::StoreError;
+use crate::values::Definition;
+
+/// The state of a sequence at an earlier time or in another store.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct SavedSequence {
+    /// The last reserved ID.
+    pub value: i64,
+    /// The start, increment and bounds.
+    pub definition: Definition,
+    /// Whether the sequence was dropped.
+    pub is_dropped: bool,
+}
+
+impl SavedSequence {
+    /// Creates a saved state.
+    pub fn new(value: i64, definition: Definition, is_dropped: bool) -> Self {
+        Self { value, definition, is_dropped }
+    }
+}
+
+/// Options and additional evidence for [`Catalog::plan_recovery`](crate::Catalog::plan_recovery).
+#[derive(Clone, Debug, Default)]
+#[must_use]
+pub struct RecoveryOptions {
+    pub(super) observations: Vec<Observation>,
+    pub(super) saved: Vec<SavedSequence>,
+    pub(super) unreadable: Vec<Unreadable>,
+    pub(super) definition: Option<Definition>,
+    pub(super) instances: BTreeSet<Uuid>,
+    pub(super) margin: Option<u64>,
+    pub(super) max_jump: u64,
+    pub(super) revive: bool,
+    pub(super) all_watermarks: bool,
+    pub(super) ignore_unreadable: bool,
+}
+
+impl RecoveryOptions {
+    /// Adds an ID that is known to have been issued.
+    pub fn observed(mut self, source: Source, value: i64) -> Self {
+        self.observations.push(Observation { source, value });
+        self
+    }
+
+    /// Adds the sequence's entry from the saved list called `list`.
+    pub fn saved(mut self, list: impl Into<String>, saved: SavedSequence) -> Self {
+        self.saved.push(saved);
+        self.observed(Source::Saved(list.into()), saved.value)
+    }
+
+    /// Adds a source that the caller failed to read, which blocks the recovery.
+    pub fn unreadable(mut self, source: Source, error: StoreError) -> Self {
+        self.unreadable.push(Unreadable { source, error });
+        self
+    }
+
+    /// Sets the definition to restore if no row, watermark or saved list has one.
+    pub fn definition(mut self, definition: Definition) -> Self {
+        self.definition = Some(definition);
+        self
+    }
+
+    /// Also uses the watermarks of these [store instances](super::Inventory::instances).
+    pub fn instances(mut self, instances: impl IntoIterator<Item = Uuid>) -> Self {
+        self.instances.extend(instances);
+        self
+    }
+
+    /// Sets whether to use every watermark in the store's scope, even those that appear to belong
+    /// to an unrelated store with the same name.
+    pub fn all_watermarks(mut self, enabled: bool) -> Self {
+        self.all_watermarks = enabled;
+        self
+    }
+
+    /// Sets the number of IDs to skip beyond the evidence.
+    ///
+    /// The default is a million IDs or ten times the last recorded block, whichever is larger, but
+    /// at most 1% of the remaining IDs.
+    pub fn margin(mut self, ids: u64) -> Self {
+        self.margin = Some(ids);
+        self
+    }
+
+    /// Allows added evidence and an explicit margin to skip up to `ids` IDs (S12).
+    pub fn max_jump(mut self, ids: u64) -> Self {
+        self.max_jump = ids;
+        self
+    }
+
+    /// Sets whether to bring a dropped sequence back into service.
+    pub fn revive(mut self, enabled: bool) -> Self {
+        self.revive = enabled;
+        self
+    }
+
+    /// Sets whether to proceed without unreadable sources, at the risk of reissuing IDs.
+    pub fn ignore_unreadable(mut self, enabled: bool) -> Self {
+        self.ignore_unreadable = enabled;
+        self
+    }
+}

@@ -1,0 +1,239 @@
+//! Decides how to recover a sequence, without any I/O.
+
+use super::concern::Concern;
+use super::evidence::{Evidence, same_direction};
+use super::options::RecoveryOptions;
+use super::source::Source;
+use crate::store::RecordKind;
+use crate::values::Definition;
+
+const MARGIN_IDS: u64 = 1_000_000;
+const MARGIN_BLOCKS: u64 = 10;
+
+/// The change that a recovery makes to a sequence.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub enum Action {
+    /// Keeps the row, which covers all evidence or cannot move any further.
+    Keep,
+    /// Moves the row past the evidence, and restores bounds that were widened.
+    Advance,
+    /// Recreates a row that is missing or does not match its creation record.
+    Restore,
+    /// Brings a dropped sequence back into service.
+    Revive,
+    /// Ignores a sequence that was dropped or belongs to another store.
+    Skip,
+    /// Changes nothing until the [blockers](Plan::blockers) are resolved.
+    Blocked,
+}
+
+impl Action {
+    /// Returns the variant's name in lowercase.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Keep => "keep",
+            Self::Advance => "advance",
+            Self::Restore => "restore",
+            Self::Revive => "revive",
+            Self::Skip => "skip",
+            Self::Blocked => "blocked",
+        }
+    }
+
+    /// Returns whether the action writes the sequence's row.
+    pub fn is_change(self) -> bool {
+        matches!(self, Self::Advance | Self::Restore | Self::Revive)
+    }
+}
+
+/// The state of a sequence after its recovery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Target {
+    /// The row's value.
+    pub value: i64,
+    /// The number of IDs skipped beyond the evidence.
+    pub margin: u64,
+    /// The start, increment and bounds.
+    pub definition: Definition,
+}
+
+impl Target {
+    /// Returns the next ID, or `None` if the sequence is exhausted.
+    pub fn next_id(&self) -> Option<i64> {
+        self.definition.ids_after(self.value, 1).map(|ids| ids.first())
+    }
+}
+
+/// A proposed recovery, which [`Catalog::recover`](crate::Catalog::recover) carries out.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+#[must_use]
+pub struct Plan {
+    /// The evidence behind the proposal.
+    pub evidence: Evidence,
+    /// The proposed change.
+    pub action: Action,
+    /// The resulting state, or `None` if the sequence is skipped or no value can be proposed.
+    pub target: Option<Target>,
+    /// Conditions that prevent the recovery.
+    pub blockers: Vec<Concern>,
+    /// Conditions to review before the recovery.
+    pub warnings: Vec<Concern>,
+}
+
+impl Plan {
+    pub(super) fn new(evidence: Evidence, options: &RecoveryOptions) -> Self {
+        let unreadable =
+            evidence.unreadable.iter().cloned().map(Box::new).map(Concern::Unreadable).collect();
+        let (blockers, warnings) = if options.ignore_unreadable {
+            (Vec::new(), unreadable)
+        } else {
+            (unreadable, Vec::new())
+        };
+        let mut plan = Self { evidence, action: Action::Blocked, target: None, blockers, warnings };
+        match plan.decide(options) {
+            Ok(action) if plan.blockers.is_empty() => plan.action = action,
+            Ok(_) => {}
+            Err(blocker) => plan.blockers.push(blocker),
+        }
+        plan
+    }
+
+    fn decide(&mut self, options: &RecoveryOptions) -> Result<Action, Concern> {
+        let Evidence { row, creation, definition, .. } = self.evidence;
+        let is_unknown = row.is_none() && self.evidence.observations.is_empty();
+        if let Some(value) = self.foreign_watermark() {
+            self.warnings.push(Concern::ForeignWatermark(value));
+            if is_unknown && creation.is_none() {
+                return Ok(Action::Skip);
+            }
+        }
+        let definition = definition.ok_or(Concern::NoDefinition)?;
+        if is_unknown {
+            return Err(Concern::NoEvidence);
+        }
+        self.compare_definitions(definition, options)?;
+        if !options.revive && self.stays_dropped(definition, options)? {
+            return Ok(Action::Skip);
+        }
+        let target = self.propose(definition, options)?;
+        self.target = Some(target);
+        if target.next_id().is_none() {
+            self.warnings.push(Concern::Exhausted);
+        }
+        Ok(match row {
+            None => Action::Restore,
+            Some(row) if row.retired => Action::Revive,
+            Some(row) if row.created.is_some() && row.created != creation => Action::Restore,
+            Some(row) if (row.timestamp.value, row.definition()) == (target.value, definition) => {
+                Action::Keep
+            }
+            Some(_) => Action::Advance,
+        })
+    }
+
+    /// Returns the value of the furthest unused watermark that would contradict the row.
+    fn foreign_watermark(&self) -> Option<i64> {
+        let Evidence { row, watermarks, applicable, .. } = &self.evidence;
+        let unused = watermarks.found.iter().filter(|found| !applicable.contains(found));
+        unused
+            .filter(|found| found.watermark.contradicts(row.as_ref()))
+            .max_by_key(|found| found.watermark.position())
+            .map(|found| found.watermark.row.timestamp.value)
+    }
+
+    /// Warns of sources with another definition. Fails if one runs in the opposite direction,
+    /// because its value cannot be compared.
+    fn compare_definitions(
+        &mut self,
+        definition: Definition,
+        options: &RecoveryOptions,
+    ) -> Result<(), Concern> {
+        let watermarks = self.evidence.applicable.iter().map(|found| found.watermark.row);
+        let different: Vec<_> = watermarks
+            .filter_map(|row| row.definition)
+            .chain(options.saved.iter().map(|saved| saved.definition))
+            .chain(options.definition)
+            .filter(|other| !other.widens_to(&definition))
+            .collect();
+        if let Some(opposite) = different.iter().find(|other| !same_direction(other, &definition)) {
+            return Err(Concern::OtherDefinition(*opposite));
+        }
+        self.warnings.extend(different.first().copied().map(Concern::OtherDefinition));
+        Ok(())
+    }
+
+    /// Returns whether to skip the sequence as dropped. Fails if the store has lost the drop and
+    /// could still issue IDs.
+    fn stays_dropped(
+        &mut self,
+        definition: Definition,
+        options: &RecoveryOptions,
+    ) -> Result<bool, Concern> {
+        let drops = options.saved.iter().filter(|saved| saved.is_dropped).map(|saved| saved.value);
+        let dropped_at = drops.reduce(|a, b| definition.furthest(a, b));
+        let (warning, is_dropped) = match (self.evidence.row, dropped_at) {
+            (Some(row), _) if row.retired => (Concern::Dropped, true),
+            (Some(_), None) => return Ok(false),
+            // The sequence was probably revived after the list was saved.
+            (Some(row), Some(value)) if definition.is_beyond(row.timestamp.value, value) => {
+                (Concern::DroppedInList, false)
+            }
+            (Some(_), Some(_)) => return Err(Concern::DroppedInList),
+            (None, Some(_)) => (Concern::DroppedInList, true),
+            (None, None) => (Concern::MayBeDropped, false),
+        };
+        self.warnings.push(warning);
+        Ok(is_dropped)
+    }
+
+    fn propose(
+        &mut self,
+        definition: Definition,
+        options: &RecoveryOptions,
+    ) -> Result<Target, Concern> {
+        let evidence = &self.evidence;
+        let current = evidence.row.map_or(definition.initial_value(), |row| row.timestamp.value);
+        // Adding the margin only after a contradiction makes recovery idempotent.
+        if evidence.contradictions().next().is_none() {
+            return Ok(Target { value: current, margin: 0, definition });
+        }
+        let (mut furthest, mut trusted) = (current, current);
+        for observation in &evidence.observations {
+            furthest = definition.furthest(furthest, observation.value);
+            match observation.source {
+                // The operator may have picked the wrong column, number or list.
+                Source::Data(_) | Source::Operator => {}
+                Source::Saved(_) if evidence.row.is_some() => {}
+                _ => trusted = definition.furthest(trusted, observation.value),
+            }
+        }
+        if definition.is_beyond(furthest, definition.end()) {
+            return Err(Concern::OutOfBounds(furthest));
+        }
+        let remaining = definition.remaining(furthest);
+        // S17: clients refuse a row that has a watermark's value but another node.
+        let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
+        let margin = options.margin.unwrap_or_else(|| self.default_margin(definition, remaining));
+        let margin = margin.max(minimum).min(remaining);
+        // S12: only the part of the jump that rests on the operator's input needs confirmation.
+        let jump = definition.remaining(trusted) - remaining + options.margin.map_or(0, |_| margin);
+        if jump > definition.max_unconfirmed_jump(trusted).max(options.max_jump) {
+            self.blockers.push(Concern::LargeJump(jump));
+        }
+        let last = definition.ids_after(furthest, margin).map_or(furthest, |ids| ids.last());
+        let value = definition.furthest(current, definition.align(last).unwrap_or(current));
+        Ok(Target { value, margin, definition })
+    }
+
+    fn default_margin(&self, definition: Definition, remaining: u64) -> u64 {
+        let step = definition.increment_by().unsigned_abs();
+        let record = self.evidence.record.as_ref();
+        let block = record
+            .filter(|record| record.kind != RecordKind::Advanced)
+            .map_or(0, |record| (record.last.abs_diff(record.first) / step).saturating_add(1));
+        block.saturating_mul(MARGIN_BLOCKS).max(MARGIN_IDS).min(remaining / 100)
+    }
+}

@@ -1,0 +1,61 @@
+//! Finds the furthest confirmed reservation record.
+
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use tokio::time::Instant;
+
+use crate::runtime::{Clock as _, OsClock};
+use crate::store::{RECORD_RETENTION, Record, RecordKind, RecordPage, Records, StoreError, day};
+use crate::values::{Definition, SequenceName};
+
+const CONCURRENT_DAYS: usize = 32;
+const FIRST_PAGE_SIZE: u32 = 8;
+
+/// A search of one sequence's records.
+pub(super) struct RecordSearch<'a> {
+    pub(super) records: &'a dyn Records,
+    pub(super) name: &'a SequenceName,
+    pub(super) definition: Definition,
+    pub(super) has_row: bool,
+    pub(super) deadline: Instant,
+}
+
+impl RecordSearch<'_> {
+    /// Searches every day, because the latest record is not the furthest after a rollback.
+    pub(super) async fn furthest(&self) -> Result<Option<Record>, StoreError> {
+        let now = OsClock.time_of_day();
+        let mut first = self.records.first_day(self.name, self.deadline).await?;
+        if !self.has_row {
+            // An interrupted recovery resets the creation time, which `first_day` may rely on.
+            first = first.min(day(now.saturating_sub(RECORD_RETENTION)));
+        }
+        // A client's clock may be ahead.
+        let days = stream::iter(first..=day(now).saturating_add(1));
+        let found: Vec<_> =
+            days.map(|day| self.furthest_on(day)).buffered(CONCURRENT_DAYS).try_collect().await?;
+        let further =
+            |a: Record, b: Record| if self.definition.is_beyond(a.last, b.last) { a } else { b };
+        Ok(found.into_iter().flatten().reduce(further))
+    }
+
+    async fn furthest_on(&self, day: u32) -> Result<Option<Record>, StoreError> {
+        // Read against the sequence's direction.
+        let is_rising = self.definition.increment_by() < 0;
+        let from = if is_rising { i64::MIN } else { i64::MAX };
+        let mut page = RecordPage { day, from, is_rising, limit: FIRST_PAGE_SIZE };
+        loop {
+            let mut records = self.records.read_records(self.name, page, self.deadline).await?;
+            let is_complete = records.len() < page.limit as usize;
+            // S3: a write with an unknown outcome may never have been applied.
+            records
+                .retain(|record| !matches!(record.kind, RecordKind::Doubt | RecordKind::Unknown));
+            let last = records.first().map(|record| record.last);
+            if last.is_some() || is_complete {
+                // Prefer the reservation to a report of its unused part.
+                let furthest = records.into_iter().filter(|record| Some(record.last) == last);
+                return Ok(furthest.min_by_key(|record| record.kind));
+            }
+            // Any number of attempts can end at the same ID, so an ID cannot serve as a cursor.
+            page.limit = page.limit.saturating_mul(8);
+        }
+    }
+}
