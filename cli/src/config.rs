@@ -5,6 +5,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use lamport_seq::__private::text::line_at;
+use lamport_seq::SequenceName;
+use lamport_seq::store::cql::scan::Column;
 use toml::Spanned;
 use toml::de::{DeTable, DeValue};
 
@@ -19,8 +21,7 @@ const KEYS: [&str; 7] = [
     "watermark_store",
     "watermark_scope",
 ];
-/// Tables that hold options for the subcommand of the same name.
-const TABLES: [&str; 2] = ["serve", "doctor"];
+const TABLES: [&str; 3] = ["serve", "doctor", "columns"];
 
 /// One entry of a table such as `[serve]`. The subcommand validates it.
 pub(crate) struct Setting {
@@ -46,6 +47,8 @@ pub(crate) struct Config {
     #[allow(dead_code, reason = "unused without the `serve` feature")]
     pub(crate) serve: Vec<Setting>,
     pub(crate) doctor: Vec<Setting>,
+    /// The application columns that store the IDs of each sequence.
+    pub(crate) columns: Vec<(SequenceName, Column)>,
 }
 
 impl Config {
@@ -63,10 +66,10 @@ impl Config {
                 let DeValue::Table(table) = value.get_ref() else {
                     return Err((at, format!("`{name}` must be a table: [{name}]")));
                 };
-                let settings = settings(text, table)?;
                 match name {
-                    "serve" => config.serve = settings,
-                    _ => config.doctor = settings,
+                    "serve" => config.serve = settings(text, table)?,
+                    "doctor" => config.doctor = settings(text, table)?,
+                    _ => config.columns.extend(columns(table)?),
                 }
                 continue;
             }
@@ -118,6 +121,27 @@ fn settings(text: &str, table: &DeTable<'_>) -> Result<Vec<Setting>, (usize, Str
         Ok(Setting { line: line_at(text, at), name: name.to_ascii_lowercase(), values })
     };
     table.iter().map(setting).collect()
+}
+
+/// Parses `[columns]`. Its keys are sequence names, so they are case-sensitive.
+fn columns(table: &DeTable<'_>) -> Result<Vec<(SequenceName, Column)>, (usize, String)> {
+    let mut columns = Vec::new();
+    for (key, value) in table {
+        let at = key.span().start;
+        let name =
+            SequenceName::new(key.get_ref().as_ref()).map_err(|error| (at, error.to_string()))?;
+        let invalid = |problem: &str| (at, format!("`{name}` in [columns]: {problem}"));
+        let values = match value.get_ref() {
+            DeValue::Table(_) => return Err(invalid("a name that contains a dot must be quoted")),
+            DeValue::Array(list) if !list.is_empty() => &list[..],
+            _ => std::slice::from_ref(value),
+        };
+        for value in values {
+            let column = value.get_ref().as_str().unwrap_or_default().parse::<Column>();
+            columns.push((name.clone(), column.map_err(|error| invalid(&error.to_string()))?));
+        }
+    }
+    Ok(columns)
 }
 
 /// Converts a string, decimal integer or boolean to command-line syntax.

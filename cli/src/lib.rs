@@ -19,6 +19,7 @@ mod logging;
 mod printer;
 mod progress;
 mod report;
+mod scan;
 mod secret;
 mod settings;
 #[cfg(unix)]

@@ -15,6 +15,7 @@ mod lease;
 mod naive_client;
 mod outages;
 mod proxy;
+mod scan;
 mod stops;
 mod support;
 mod watermarks;

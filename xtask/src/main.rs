@@ -16,6 +16,7 @@ mod partition;
 mod paths;
 mod process;
 mod regions;
+mod scan_bench;
 mod server;
 mod soak;
 mod step;
@@ -47,6 +48,8 @@ enum Command {
     Test(test::Options),
     /// Check that clients keep working while two datacenters are partitioned
     Regions(regions::Options),
+    /// Compare the data scan of `lseq doctor` with `SELECT max(id)`; requires GNU time
+    ScanBench(scan_bench::Options),
     /// Apply each mutation in turn and check that the tests catch it
     #[command(alias = "planted-bugs")]
     Mutations(mutations::Options),
@@ -71,6 +74,7 @@ fn main() -> ExitCode {
         Command::Clients(options) => clients::run(&options),
         Command::Test(options) => test::run(&options),
         Command::Regions(options) => regions::run(&options),
+        Command::ScanBench(options) => scan_bench::run(&options),
         Command::Mutations(options) => mutations::run(&options),
         Command::Soak(options) => soak::run(&options),
         Command::SoakWork(work) => return soak::work::exit_code(&work),

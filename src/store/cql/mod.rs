@@ -15,6 +15,7 @@ pub mod node_settings;
 mod records;
 mod routing;
 mod rows;
+pub mod scan;
 mod schema;
 mod statements;
 mod tables;

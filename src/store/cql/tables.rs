@@ -47,7 +47,8 @@ impl Tables {
 
 /// Quotes `name` if it is a reserved word or CQL would not preserve it, as with uppercase letters.
 pub(super) fn quoted(name: &str) -> String {
-    let plain = name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
+    let plain = name.starts_with(|c: char| c.is_ascii_lowercase())
+        && name.chars().all(|c| c.is_ascii_lowercase() || c.is_ascii_digit() || c == '_');
     if plain && !RESERVED.split(' ').any(|word| word == name) {
         return name.to_owned();
     }
@@ -55,12 +56,12 @@ pub(super) fn quoted(name: &str) -> String {
 }
 
 /// The reserved words of all CQL versions. Extra entries are harmless.
-const RESERVED: &str = "add allow alter and any apply asc authorize batch begin by columnfamily \
-    create default delete desc describe drop each_quorum entries execute from full grant if in \
-    index infinity inet insert into is keyspace keyspaces limit local_one local_quorum \
-    materialized mbean mbeans modify nan norecursive not null of on one or order password primary \
-    quorum rename replace revoke schema select set table three to token truncate two unlogged \
-    unset update use using view where with";
+const RESERVED: &str = "add allow alter and any apply asc authorize batch begin by cast \
+    columnfamily create default delete desc describe distinct drop each_quorum entries execute \
+    false from full grant if in index inet infinity insert into is json keyspace keyspaces limit \
+    local_one local_quorum materialized mbean mbeans modify nan norecursive not null of on one or \
+    order password primary quorum rename replace revoke schema select set table three to token \
+    true truncate two unlogged unset update use using view where with";
 
 #[cfg(test)]
 mod tests {
@@ -72,6 +73,7 @@ mod tests {
         assert_eq!(odd.cql("counters"), "\"Order\".x_counters");
         assert_eq!(quoted("order"), "\"order\"");
         assert_eq!(quoted("o\"rder"), "\"o\"\"rder\"");
+        assert_eq!(quoted("_id"), "\"_id\"");
         assert_eq!(quoted("orders"), "orders");
     }
 }

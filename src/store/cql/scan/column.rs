@@ -1,0 +1,112 @@
+//! Fully qualified column names.
+
+use std::fmt;
+use std::str::FromStr;
+
+use crate::store::cql::tables::quoted;
+
+/// A column of an application table, written as `KEYSPACE.TABLE.COLUMN`.
+///
+/// As in CQL, a name is converted to lowercase unless it is in double quotes.
+///
+/// ```
+/// use lamport_seq::store::cql::scan::Column;
+///
+/// assert_eq!(r#"Shop."Orders".id"#.parse(), Ok(Column::new("shop", "Orders", "id")));
+/// ```
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
+pub struct Column {
+    pub(super) keyspace: String,
+    pub(super) table: String,
+    pub(super) name: String,
+}
+
+/// The error returned when parsing a [`Column`] fails.
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("expected KEYSPACE.TABLE.COLUMN, such as shop.orders.id or shop.\"Orders\".\"Order ID\"")]
+#[non_exhaustive]
+pub struct InvalidColumn;
+
+impl Column {
+    /// Creates a column from unquoted, case-sensitive names.
+    pub fn new(
+        keyspace: impl Into<String>,
+        table: impl Into<String>,
+        name: impl Into<String>,
+    ) -> Self {
+        Self { keyspace: keyspace.into(), table: table.into(), name: name.into() }
+    }
+
+    /// Returns the keyspace-qualified table name for use in CQL.
+    pub fn table(&self) -> String {
+        format!("{}.{}", quoted(&self.keyspace), quoted(&self.table))
+    }
+}
+
+impl fmt::Display for Column {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}.{}", self.table(), quoted(&self.name))
+    }
+}
+
+impl FromStr for Column {
+    type Err = InvalidColumn;
+
+    fn from_str(text: &str) -> Result<Self, InvalidColumn> {
+        let mut is_quoted = false;
+        let parts = text.trim().split(|c| {
+            is_quoted ^= c == '"';
+            c == '.' && !is_quoted
+        });
+        let names: Option<Vec<_>> = parts.map(identifier).collect();
+        match names.as_deref() {
+            Some([keyspace, table, name]) => Ok(Self::new(keyspace, table, name)),
+            _ => Err(InvalidColumn),
+        }
+    }
+}
+
+/// Parses one identifier. Within quotes, `""` stands for a quote character.
+fn identifier(text: &str) -> Option<String> {
+    let name = match text.strip_prefix('"').and_then(|rest| rest.strip_suffix('"')) {
+        Some(inner) if !inner.replace("\"\"", "").contains('"') => inner.replace("\"\"", "\""),
+        None if text.chars().all(|c| c.is_ascii_alphanumeric() || c == '_') => {
+            text.to_ascii_lowercase()
+        }
+        _ => return None,
+    };
+    (!name.is_empty() && !name.contains(char::is_control)).then_some(name)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn quotes_preserve_case_dots_and_quotes() {
+        assert_eq!(r#"SHOP."Orders"."a.""b""#.parse(), Ok(Column::new("shop", "Orders", "a.\"b")));
+    }
+
+    #[test]
+    fn malformed_names_are_rejected() {
+        let unquoted = ["", "a.b", "a.b.c.d", "a..c", "a.b.", "a.b.c d", "a.b.c;"];
+        let quoted = ["a.b.\"", "a.b.\"\"", "a.b.\"c", "a.b.\"c\"d\"", "a.b.\"\n\""];
+        for text in unquoted.into_iter().chain(quoted) {
+            assert_eq!(text.parse::<Column>(), Err(InvalidColumn), "{text}");
+        }
+    }
+
+    proptest::proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..Default::default()
+        })]
+
+        #[test]
+        fn names_round_trip(names in proptest::array::uniform3("[aB1_é .\"=;']{1,5}")) {
+            let [keyspace, table, name] = names;
+            let column = Column::new(keyspace, table, name);
+            proptest::prop_assert_eq!(column.to_string().parse(), Ok(column));
+        }
+    }
+}

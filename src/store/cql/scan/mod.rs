@@ -1,0 +1,158 @@
+//! Finds the smallest and largest ID in a column of an application table.
+//!
+//! `SELECT max(id)` reads a whole table in one request, which cannot be throttled or retried in
+//! parts. [`scan()`] instead pages through several token ranges at a time, and holds at most one
+//! page per request in memory.
+//!
+//! ```no_run
+//! use lamport_seq::store::cql::CqlStore;
+//! use lamport_seq::store::cql::scan::{ScanOptions, scan};
+//!
+//! # async fn example(store: CqlStore) -> Result<(), Box<dyn std::error::Error>> {
+//! let column = "shop.orders.id".parse()?;
+//! let summary = scan(store.session(), &column, ScanOptions::default(), &mut |_| ()).await?;
+//! println!("the largest ID is {:?}", summary.max);
+//! # Ok(())
+//! # }
+//! ```
+
+mod column;
+mod options;
+mod reader;
+mod summary;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use scylla::client::session::Session;
+use scylla::response::PagingState;
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep_until};
+
+pub use self::column::{Column, InvalidColumn};
+pub use self::options::ScanOptions;
+use self::reader::{Cursor, Reader};
+pub use self::summary::ScanSummary;
+use crate::store::{StoreError, StoreErrorKind};
+
+/// Enough for the highest concurrency and for smooth progress, yet quick on a small table.
+const TOKEN_RANGES: u64 = 256;
+
+/// The progress of a scan, reported after each page.
+#[derive(Clone, Copy, Debug)]
+#[non_exhaustive]
+pub struct ScanProgress<'a> {
+    /// The column being scanned.
+    pub column: &'a Column,
+    /// The number of completed token ranges.
+    pub done: u64,
+    /// The total number of token ranges.
+    pub total: u64,
+    /// The number of rows read so far.
+    pub rows: u64,
+}
+
+/// Reads every value of an integer column. Dropping the future cancels the scan.
+///
+/// A scan is not a snapshot: it may miss rows written while it runs. To compare the result with a
+/// sequence, read the sequence afterward.
+///
+/// # Errors
+///
+/// Fails if the column does not exist or is not an integer, if the cluster does not use
+/// `Murmur3Partitioner`, or if any page cannot be read. A partial result is never returned.
+pub fn scan<'a>(
+    session: &'a Arc<Session>,
+    column: &'a Column,
+    options: ScanOptions,
+    on_progress: &'a mut (dyn FnMut(ScanProgress<'_>) + Send),
+) -> impl Future<Output = Result<ScanSummary, StoreError>> + Send + 'a {
+    Box::pin(async move {
+        let reader = Arc::new(Reader::new(session.clone(), column, options).await?);
+        let read = |cursor| {
+            let reader = reader.clone();
+            async move { reader.read(cursor).await }
+        };
+        let mut ranges = (0..TOKEN_RANGES).map(token_range);
+        let mut pages: JoinSet<_> =
+            ranges.by_ref().take(options.concurrency.into()).map(read).collect();
+        let mut throttle = Throttle::new(options.rate);
+        let (mut summary, mut done) = (ScanSummary::default(), 0);
+        while let Some(page) = pages.join_next().await {
+            let (rows, next) = page.map_err(|error| {
+                StoreError::new(StoreErrorKind::NotApplied, "the scan was interrupted")
+                    .with_source(error)
+            })??;
+            for row in &rows {
+                summary.add_row(row.columns.first().and_then(Option::as_ref), options.definition);
+            }
+            done += u64::from(next.is_none());
+            on_progress(ScanProgress { column, done, total: TOKEN_RANGES, rows: summary.rows });
+            if let Some(cursor) = next.or_else(|| ranges.next()) {
+                throttle.wait(rows.len()).await;
+                pages.spawn(read(cursor));
+            }
+        }
+        Ok(summary)
+    })
+}
+
+/// Returns a cursor at the start of a token range. Murmur3 never yields `i64::MIN`, so excluding
+/// the start of the first range skips nothing.
+fn token_range(index: u64) -> Cursor {
+    let width = u64::MAX / TOKEN_RANGES + 1;
+    let start = i64::MIN.saturating_add_unsigned(width * index);
+    Cursor { start, end: start.saturating_add_unsigned(width), state: PagingState::start() }
+}
+
+/// Limits the rows read per second. Unused time is not saved up, so no burst follows a stall.
+struct Throttle {
+    rate: u32,
+    last_request: Instant,
+}
+
+impl Throttle {
+    fn new(rate: u32) -> Self {
+        Self { rate, last_request: Instant::now() }
+    }
+
+    /// Waits until the rate allows another request after a page of `rows`.
+    async fn wait(&mut self, rows: usize) {
+        if let Some(interval) = Duration::from_secs(rows as u64).checked_div(self.rate) {
+            self.last_request = Instant::now().max(self.last_request + interval);
+            sleep_until(self.last_request).await;
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn token_ranges_cover_the_ring() {
+        let mut covered = i64::MIN;
+        for Cursor { start, end, .. } in (0..TOKEN_RANGES).map(token_range) {
+            assert!(start == covered && start < end, "({start}, {end}] after {covered}");
+            covered = end;
+        }
+        assert_eq!(covered, i64::MAX);
+    }
+
+    async fn time_ten_pages(throttle: &mut Throttle) -> Duration {
+        let started = Instant::now();
+        for _ in 0..10 {
+            throttle.wait(1000).await;
+        }
+        started.elapsed()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn throttle_holds_the_rate_even_after_a_stall() {
+        let mut throttle = Throttle::new(500);
+        assert_eq!(time_ten_pages(&mut throttle).await, Duration::from_secs(20));
+        tokio::time::advance(Duration::from_secs(60)).await;
+        assert_eq!(time_ten_pages(&mut throttle).await, Duration::from_secs(18));
+        assert_eq!(time_ten_pages(&mut Throttle::new(0)).await, Duration::ZERO);
+    }
+}

@@ -1,0 +1,176 @@
+//! Builds the queries of a scan and reads their pages.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use scylla::client::session::Session;
+use scylla::deserialize::row::DeserializeRow;
+use scylla::response::PagingState;
+use scylla::statement::{Consistency, Statement};
+use scylla::value::Row;
+use tokio::time::{Instant, sleep};
+
+use super::column::Column;
+use super::options::ScanOptions;
+use super::summary::INTEGER_TYPES;
+use crate::store::cql::client::{Values, decoded};
+use crate::store::cql::failure;
+use crate::store::cql::statements::apply_safe_defaults;
+use crate::store::cql::tables::quoted;
+use crate::store::{StoreError, StoreErrorKind};
+
+const LABEL: &str = "scanning the table";
+/// Smaller than the driver's default, because a server may load whole rows to return one column.
+const PAGE_SIZE: i32 = 1000;
+const RETRY_DELAY: Duration = Duration::from_millis(200);
+
+/// A position in the token range `(start, end]`.
+pub(super) struct Cursor {
+    pub(super) start: i64,
+    pub(super) end: i64,
+    pub(super) state: PagingState,
+}
+
+/// Reads one column by token range.
+pub(super) struct Reader {
+    session: Arc<Session>,
+    options: ScanOptions,
+    /// The query without its `WHERE` clause. The scanned column is selected first.
+    select: String,
+    /// The comma-separated partition key columns.
+    key: String,
+}
+
+impl Reader {
+    /// Checks that `column` can be scanned, and looks up the partition key of its table.
+    pub(super) async fn new(
+        session: Arc<Session>,
+        column: &Column,
+        options: ScanOptions,
+    ) -> Result<Self, StoreError> {
+        check_partitioner(&session, options.timeout).await?;
+        let cql = "SELECT position, column_name, kind, type FROM system_schema.columns \
+                   WHERE keyspace_name = ? AND table_name = ?";
+        let mut columns: Vec<(i32, String, String, String)> =
+            system_rows(&session, cql, &(&column.keyspace, &column.table), options.timeout).await?;
+        let Some((.., cql_type)) = columns.iter().find(|(_, name, ..)| *name == column.name) else {
+            return Err(refused(format!("column {column} does not exist"))
+                .with_hint("check the spelling; names with uppercase letters need double quotes"));
+        };
+        if !INTEGER_TYPES.contains(&cql_type.as_str()) {
+            return Err(refused(format!(
+                "column {column} is not an integer: its type is {cql_type}"
+            ))
+            .with_hint(format!("supported types: {}", INTEGER_TYPES.join(", "))));
+        }
+
+        columns.retain(|(_, _, kind, _)| kind == "partition_key");
+        columns.sort();
+        let mut key_columns: Vec<_> = columns.iter().map(|(_, name, ..)| quoted(name)).collect();
+        let key = key_columns.join(", ");
+        let name = quoted(&column.name);
+        let selection = match key_columns.iter().position(|part| *part == name) {
+            // DISTINCT reads one row per partition, but must select the whole partition key.
+            Some(index) => {
+                key_columns.swap(0, index);
+                format!("DISTINCT {}", key_columns.join(", "))
+            }
+            None => name,
+        };
+        let select = format!("SELECT {selection} FROM {}", column.table());
+        Ok(Self { session, options, select, key })
+    }
+
+    /// Returns the page at `cursor`, and the next cursor unless the range is complete.
+    pub(super) async fn read(
+        &self,
+        cursor: Cursor,
+    ) -> Result<(Vec<Row>, Option<Cursor>), StoreError> {
+        let Self { session, options, select, key } = self;
+        let Cursor { start, end, state } = cursor;
+        // Unprepared, because preparing waits for every node, including a stalled one (S13).
+        let mut statement = Statement::new(format!(
+            "{select} WHERE token({key}) > {start} AND token({key}) <= {end}"
+        ));
+        statement.set_consistency(options.consistency);
+        statement.set_page_size(PAGE_SIZE);
+        let (rows, next) = fetch_page(session, statement, &(), state, options.timeout).await?;
+        Ok((rows, next.map(|state| Cursor { start, end, state })))
+    }
+}
+
+/// Rejects partitioners whose tokens are not 64-bit integers, since the scan would miss rows.
+async fn check_partitioner(session: &Session, timeout: Duration) -> Result<(), StoreError> {
+    let rows: Vec<(String,)> =
+        system_rows(session, "SELECT partitioner FROM system.local", &(), timeout).await?;
+    match rows.first() {
+        Some((name,)) if name.ends_with("Murmur3Partitioner") => Ok(()),
+        _ => Err(refused("scanning requires a cluster that uses Murmur3Partitioner")),
+    }
+}
+
+/// Reads all rows of a query on a node-local table.
+async fn system_rows<T>(
+    session: &Session,
+    cql: &str,
+    values: Values<'_>,
+    timeout: Duration,
+) -> Result<Vec<T>, StoreError>
+where
+    T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
+{
+    let mut statement = Statement::new(cql);
+    statement.set_consistency(Consistency::One);
+    let (mut rows, mut next) = (Vec::new(), Some(PagingState::start()));
+    while let Some(state) = next {
+        let (page, rest) =
+            fetch_page::<T>(session, statement.clone(), values, state, timeout).await?;
+        rows.extend(page);
+        next = rest;
+    }
+    Ok(rows)
+}
+
+/// Reads one page, retrying transient errors until `timeout`.
+async fn fetch_page<T>(
+    session: &Session,
+    mut statement: Statement,
+    values: Values<'_>,
+    state: PagingState,
+    timeout: Duration,
+) -> Result<(Vec<T>, Option<PagingState>), StoreError>
+where
+    T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
+{
+    apply_safe_defaults(&mut statement);
+    let deadline = Instant::now() + timeout;
+    let (result, paging) = loop {
+        // Leave time for a second attempt.
+        let limit = deadline.saturating_duration_since(Instant::now()).min(timeout / 2);
+        statement.set_request_timeout(Some(limit));
+        let error = match session.query_single_page(statement.clone(), values, state.clone()).await
+        {
+            Ok(response) => break response,
+            Err(error) => failure::failed(LABEL, &error, limit),
+        };
+        if !error.is_transient() {
+            // The default hints are about the store's own tables.
+            return Err(error.with_hint(
+                "check that the table exists and that this role has the SELECT privilege on it",
+            ));
+        }
+        if Instant::now() + 2 * RETRY_DELAY >= deadline {
+            return Err(error.with_hint(
+                "check that all nodes are up, or retry with a longer timeout or a lower rate",
+            ));
+        }
+        sleep(RETRY_DELAY).await;
+    };
+    let rows = decoded(result)
+        .map_err(|error| failure::unreadable(LABEL, StoreErrorKind::Refused, error))?;
+    Ok((rows, paging.into_paging_control_flow().continue_value()))
+}
+
+fn refused(message: impl Into<String>) -> StoreError {
+    StoreError::new(StoreErrorKind::Refused, message)
+}
