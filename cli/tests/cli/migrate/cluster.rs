@@ -1,6 +1,6 @@
 //! Migration to a real Cassandra cluster, where creating a sequence takes two writes.
 
-use super::{CUTOVER, FENCE, SEED, VERIFY, change};
+use super::{CUTOVER, FENCE, SEED, VERIFY, change, objects};
 use crate::env::{TestEnv, assert_distinct, finish, ids, wait_until};
 use crate::live::{Live, plain};
 
@@ -58,11 +58,15 @@ fn live_killed_seed_can_be_resumed() {
     let env = planned(&live, 300);
     let seed = [&SEED[..], &["--timeout", "60s"]].concat();
     let mut killed = env.spawn(&seed);
-    wait_until("a sequence exists", || !env.done(&["list"]).is_empty());
+    // `list` exits with 1 while any sequence has a creation record but no row.
+    let created = || {
+        let listed = String::from_utf8(env.output(&["list", "--json"]).stdout).unwrap();
+        objects(&listed, "sequence").values().filter(|row| row["value"].is_i64()).count()
+    };
+    wait_until("a sequence exists", || created() > 0);
     killed.kill().unwrap();
     killed.wait().unwrap();
-    let created = env.done(&["list", "--json"]).lines().count();
-    assert!(created < 300, "seed finished before it was killed");
+    assert!(created() < 300, "seed finished before it was killed");
     env.done(&[&seed[..], &["--recreate"]].concat());
     assert_eq!(env.done(&["list", "--json"]).lines().count(), 300);
 }
