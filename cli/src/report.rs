@@ -9,6 +9,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::OutputError;
+use crate::watermarks::WatermarkFlags;
 
 /// Prints `error` with its causes and hint, and returns the exit code.
 pub(crate) fn report(error: &anyhow::Error, context: &Context) -> Exit {
@@ -65,15 +66,17 @@ impl From<Diagnostic> for Failure {
     }
 }
 
-/// Adds this invocation's `--store` and `--config` to the commands suggested in `hint`, so that
-/// they target the same store when pasted.
+/// Adds this invocation's `--store`, `--config` and watermark flags to the commands suggested in
+/// `hint`, so that they target the same store when pasted.
 pub(crate) fn on_the_same_store(hint: &str, context: &Context) -> String {
     let store = context.store.as_ref().map(|url| format!("--store {} ", shell_word(url)));
     let config = context.config.as_ref().map(|file| {
         let file = file.to_string_lossy();
         format!("--config {} ", shell_word(&file))
     });
-    let options: String = [store, config].into_iter().flatten().collect();
+    let watermarks = context.watermarks.iter().flat_map(WatermarkFlags::arguments);
+    let watermarks = watermarks.map(|flag| format!("{} ", shell_word(&flag)));
+    let options: String = [store, config].into_iter().flatten().chain(watermarks).collect();
     hint.replace("`lseq ", &format!("`lseq {options}"))
 }
 

@@ -61,8 +61,7 @@ impl WatermarkFlags {
         Ok(settings)
     }
 
-    /// Returns the flags as arguments for a worker process.
-    #[cfg(feature = "bench")]
+    /// Returns the flags as arguments for another invocation of `lseq`.
     pub(crate) fn arguments(&self) -> impl Iterator<Item = String> {
         [
             ("dir", &self.watermark_dir),

@@ -188,7 +188,6 @@ pub enum Error {
         source: Option<Arc<Error>>,
     },
     /// The outcome of a write is unknown (S3). Any IDs it reserved are burned.
-    /// never handed out.
     #[error("{location}: the outcome of the last write is unknown; any IDs it reserved are burned")]
     Unknown {
         /// The store's location.

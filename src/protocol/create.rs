@@ -70,7 +70,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<Option<Row>, Error> {
         // S17: a watermark means that the sequence was either lost or created concurrently.
-        let evidence = self.read_evidence(Pace::Immediate, deadline).await?;
+        let evidence = self.read_evidence(Pace::Immediate, &mut Retry::until(deadline)).await?;
         if evidence.contradiction(None).is_some() && self.find_checked(deadline).await?.is_some() {
             return Ok(None);
         }

@@ -75,8 +75,8 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<Reservation, Error> {
         let plan = |row: &Row| request(row).plan(&self.watermark, row);
-        let evidence = self.read_evidence(Pace::Reservation, deadline).await?;
-        let moved = self.move_row(plan, &evidence, Pace::Reservation, deadline).await;
+        self.record_outstanding(deadline).await?;
+        let moved = self.move_row(plan, Pace::Reservation, deadline).await;
         let (range, timestamp) = self.publishing(moved, deadline).await?;
         self.counts.reservations.fetch_add(1, Ordering::Relaxed);
         Ok(Reservation { range, node: timestamp.node })
@@ -91,32 +91,38 @@ impl Protocol {
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
-        let moved =
-            self.move_row(plan, &WatermarkReport::default(), Pace::Immediate, deadline).await;
+        let moved = self.move_row(plan, Pace::Immediate, deadline).await;
         self.publishing(moved, deadline).await
     }
 
     async fn move_row<T>(
         &self,
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
-        evidence: &WatermarkReport,
         pace: Pace,
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
         let mut row = match self.watermark.row() {
-            Some(known_row) => self.catch_up(known_row, evidence),
+            Some(known_row) => known_row,
             None => self.read_row(&mut retry).await?,
         };
         let mut is_fresh = false;
+        let mut evidence = WatermarkReport::default();
         self.await_turn(&mut row, &mut retry).await?;
         loop {
+            if pace == Pace::Reservation {
+                // S17: read before every attempt, because the retries can span a crash.
+                self.refresh_evidence(&mut evidence, &row, &mut retry).await?;
+            }
             self.watermark.check()?;
             row = self.watermark.latest(row);
+            if !is_fresh {
+                row = self.catch_up(row, &evidence);
+            }
             // S17: never write from a row that is behind a durable watermark.
             if evidence.contradiction(Some(&row)).is_some() {
                 row = self.read_row(&mut retry).await?;
-                self.check_evidence(evidence, Some(&row))?;
+                self.check_evidence(&evidence, Some(&row))?;
                 is_fresh = true;
             }
             let (value, output, note) = match plan(&row) {

@@ -16,7 +16,7 @@ impl Protocol {
     /// Like [`find`](Self::find), but fails if the result contradicts a durable watermark.
     pub(crate) async fn find_checked(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         // S17: read the watermarks first, or a concurrent reservation would look like a rollback.
-        let evidence = self.read_evidence(Pace::Immediate, deadline).await?;
+        let evidence = self.read_evidence(Pace::Immediate, &mut Retry::until(deadline)).await?;
         let found = self.find(deadline).await;
         let checked =
             found.and_then(|row| self.check_evidence(&evidence, row.as_ref()).map(|()| row));
@@ -27,10 +27,25 @@ impl Protocol {
     pub(super) async fn read_evidence(
         &self,
         pace: Pace,
-        deadline: Instant,
+        retry: &mut Retry,
     ) -> Result<WatermarkReport, Error> {
+        let deadline = retry.deadline;
         let read = || Box::pin(self.locations.read(&self.watermark, pace, deadline)) as _;
-        self.retry_locations(deadline, read).await
+        self.retry_locations(retry, read).await
+    }
+
+    /// Reads the watermarks again. An earlier one that contradicts `row` is kept, because its
+    /// location may have been rolled back too.
+    pub(super) async fn refresh_evidence(
+        &self,
+        evidence: &mut WatermarkReport,
+        row: &Row,
+        retry: &mut Retry,
+    ) -> Result<(), Error> {
+        let unresolved = evidence.contradiction(Some(row)).cloned();
+        *evidence = self.read_evidence(Pace::Reservation, retry).await?;
+        evidence.found.extend(unresolved);
+        Ok(())
     }
 
     /// Moves `row` up to a watermark that another client has raised, which saves a conflict or a
@@ -85,7 +100,11 @@ impl Protocol {
             let pace = std::mem::replace(&mut pace, Pace::Immediate);
             Box::pin(self.locations.raise(&self.watermark, row, pace, deadline)) as _
         };
-        self.retry_locations(deadline, raise).await.map_err(|error| match error {
+        let raised = self.retry_locations(&mut Retry::until(deadline), raise).await;
+        if raised.is_err() {
+            lock(&self.watermark.backlog).unrecorded = Some(Box::new(*row));
+        }
+        raised.map_err(|error| match error {
             // These errors promise that nothing was changed, but the row has moved.
             Error::Refused { location, source }
             | Error::Unavailable { location, source: Some(source), .. } => {
@@ -93,6 +112,18 @@ impl Protocol {
             }
             error => error,
         })
+    }
+
+    /// Repeats the last failed watermark write. Reserving before it succeeds would burn one range
+    /// after another.
+    pub(super) async fn record_outstanding(&self, deadline: Instant) -> Result<(), Error> {
+        let Some(row) = lock(&self.watermark.backlog).unrecorded.clone() else { return Ok(()) };
+        let raise = || {
+            Box::pin(self.locations.raise(&self.watermark, &row, Pace::Immediate, deadline)) as _
+        };
+        self.retry_locations(&mut Retry::until(deadline), raise).await?;
+        lock(&self.watermark.backlog).unrecorded = None;
+        Ok(())
     }
 
     /// Returns `result`. If it reports a rollback, first publishes what this client knows (S19).
@@ -104,7 +135,7 @@ impl Protocol {
         if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_rollback()) {
             let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
             let publish = || Box::pin(self.locations.publish(&self.watermark, deadline)) as _;
-            if let Err(error) = self.retry_locations(deadline, publish).await {
+            if let Err(error) = self.retry_locations(&mut Retry::until(deadline), publish).await {
                 let sequence = self.name();
                 tracing::warn!(%sequence, "cannot report the rollback to other clients: {error}");
             }
@@ -116,10 +147,9 @@ impl Protocol {
     /// success does not end an outage, because the store may not have been contacted.
     async fn retry_locations<'a, T>(
         &self,
-        deadline: Instant,
+        retry: &mut Retry,
         mut request: impl FnMut() -> StoreFuture<'a, T>,
     ) -> Result<T, Error> {
-        let mut retry = Retry::until(deadline);
         loop {
             let error = match request().await {
                 Ok(response) => return Ok(response),

@@ -105,10 +105,7 @@ fn configuration_errors_name_the_line() {
         let shown = env.run(&["list", "--config", "lseq.toml"]);
         assert!(shown.starts_with("--- exit 2\nerror: "), "{shown}");
         assert!(shown.contains(expected), "{text}: {shown}");
-        assert!(
-            shown.contains("lists the valid entries"),
-            "{shown}"
-        );
+        assert!(shown.contains("lists the valid entries"), "{shown}");
         assert_eq!(shown.lines().count(), 4, "{shown}");
     }
     assert_snapshot!(env.run(&["list", "--config", "absent.toml"]), @"

@@ -25,6 +25,8 @@ fn s17_host_watermark_detects_a_restored_file() {
     env.refuses(1, "the host watermark in [FOLDER]/marks records 2@", ALLOC);
     // S19: the refusal has copied the evidence into the store.
     env.refuses(1, "the store watermark", &["alloc", "orders", "--watermark-dir", "off"]);
+    // The suggested command must see the same evidence.
+    env.refuses(1, "--watermark-dir=marks", &["alloc", "orders", "--watermark-dir", "marks"]);
     env.done(&["advance", "orders", "--above", "10"]);
     assert_eq!(env.run(ALLOC), "11\n");
 }

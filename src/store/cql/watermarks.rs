@@ -23,8 +23,8 @@ fn add_hint(error: StoreError) -> StoreError {
         return error;
     }
     error.with_hint(
-        "run `lseq init` on that store to create the `watermarks` table, and grant the privileges \
-         in cql/grants.cql",
+        "create the `watermarks` table by running the `init` command on that store, and grant the \
+         privileges in cql/grants.cql",
     )
 }
 

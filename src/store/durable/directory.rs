@@ -117,7 +117,7 @@ fn blocking<T: Send + 'static>(
             }
             _ => (
                 StoreErrorKind::Refused,
-                "make the directory writable, or choose another (`lseq --watermark-dir DIR`)",
+                "make the directory writable, or choose another with `--watermark-dir`",
             ),
         };
         Err(StoreError::new(kind, format!("{shown}: {error}")).with_hint(hint))

@@ -37,6 +37,8 @@ pub(crate) struct Backlog {
     last_write: Option<Instant>,
     /// Watermarks that the coalesced location has not acknowledged yet.
     deferred: Vec<DurableWatermark>,
+    /// A confirmed row whose watermark could not be written (S18).
+    pub(crate) unrecorded: Option<Box<Row>>,
     /// Watermarks that revealed a rollback (S19).
     pub(crate) evidence: Vec<DurableWatermark>,
 }

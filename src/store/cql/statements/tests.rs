@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 27] = [
+const ALL: [Action; 31] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -26,6 +26,10 @@ const ALL: [Action; 27] = [
     Action::ListCreationsAfter,
     Action::ReadFormat,
     Action::WriteFormat,
+    Action::ReadWatermark,
+    Action::RaiseWatermark,
+    Action::ListFirstWatermarks,
+    Action::ListWatermarksAfter,
     Action::WriteRecord,
     Action::RecordsAscending,
     Action::RecordsDescending,
@@ -61,8 +65,9 @@ fn s8_every_statement_sets_consistency_and_disables_retries() {
 }
 
 #[test]
-fn s9_every_write_except_records_is_conditional() {
-    let is_authoritative = |action: &Action| *action != Action::WriteRecord;
+fn s9_every_write_except_records_and_watermarks_is_conditional() {
+    let is_authoritative =
+        |action: &Action| !matches!(action, Action::WriteRecord | Action::RaiseWatermark);
     for action in ALL.into_iter().filter(is_authoritative) {
         let text = action.text(&Tables::new("shop", ""));
         let writes = text.starts_with("UPDATE") || text.starts_with("INSERT");
