@@ -121,7 +121,7 @@ impl Protocol {
         let raise = || {
             Box::pin(self.locations.raise(&self.watermark, &row, Pace::Immediate, deadline)) as _
         };
-        self.retry_locations(&mut Retry::until(deadline), raise).await?;
+        self.retry_locations::<()>(&mut Retry::until(deadline), raise).await?;
         lock(&self.watermark.backlog).unrecorded = None;
         Ok(())
     }
