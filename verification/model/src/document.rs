@@ -2,12 +2,14 @@
 
 use crate::checker::explore::Counterexample;
 use crate::checker::suite::{Case, Outcome, Scenario, Section};
-use crate::{lease, sequence};
+use crate::{lease, rollback, sequence};
 
 /// Renders the page. Fails with the name of a case whose expected violation was not found.
 pub fn render() -> Result<String, &'static str> {
     let mut parts = vec![include_str!("sequence/preface.md").to_owned()];
     sections(sequence::SUITE.sections, &mut parts)?;
+    parts.push(include_str!("rollback/preface.md").to_owned());
+    sections(rollback::SUITE.sections, &mut parts)?;
     parts.push(include_str!("lease/preface.md").to_owned());
     sections(lease::SUITE.sections, &mut parts)?;
     sections(lease::quorum::SUITE.sections, &mut parts)?;

@@ -1,11 +1,11 @@
 //! Model checking for the `lamport-seq` protocols.
 //!
-//! The [`sequence`] and [`lease`] models are small enough to explore exhaustively. The [`checker`]
-//! verifies their invariants under the rules of `docs/design.md`, then breaks each rule in turn and
-//! finds the shortest counterexample. The [`document`] module renders the counterexamples as
-//! `docs/counterexamples.md`, which also states the limits of the models.
+//! The [`sequence`], [`rollback`] and [`lease`] models are small enough to explore exhaustively.
+//! The [`checker`] verifies their invariants under the rules of `docs/design.md`, then breaks each
+//! rule in turn and finds the shortest counterexample. The [`document`] module renders the
+//! counterexamples as `docs/counterexamples.md`, which also states the limits of the models.
 //!
-//! Both models have the same structure:
+//! The models share a structure, although the rollback model is small enough to need no reduction:
 //!
 //! | Module | Contents |
 //! |---|---|
@@ -20,4 +20,5 @@
 pub mod checker;
 pub mod document;
 pub mod lease;
+pub mod rollback;
 pub mod sequence;

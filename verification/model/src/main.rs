@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Scenario, Suite};
-use lamport_seq_model::{document, lease, sequence};
+use lamport_seq_model::{document, lease, rollback, sequence};
 
 /// Model-check the protocol under its rules, then with each rule broken in turn
 #[derive(Parser)]
@@ -41,7 +41,7 @@ fn main() -> ExitCode {
     } else if args.leases {
         [run(&lease::SUITE, &args), run(&lease::quorum::SUITE, &args)].concat()
     } else {
-        run(&sequence::SUITE, &args)
+        [run(&sequence::SUITE, &args), run(&rollback::SUITE, &args)].concat()
     };
     if let Some(name) = args.rule.filter(|_| results.is_empty()) {
         eprintln!("error: unknown case `{name}`; use --list to see all cases");

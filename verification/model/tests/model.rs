@@ -7,7 +7,7 @@ use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
 use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
-use lamport_seq_model::{document, sequence};
+use lamport_seq_model::{document, rollback, sequence};
 
 /// Relative to the package root, where Cargo runs tests.
 const DOCS: &str = "../../docs";
@@ -50,6 +50,19 @@ fn quorum_lease_properties_hold() {
 }
 
 #[test]
+fn rollback_properties_hold() {
+    assert_holds(&rollback::SUITE);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn rollback_counterexamples_disappear_under_the_unmodified_rules() {
+    for case in rollback::SUITE.cases().filter(|case| case.rules.is_some()) {
+        assert!(case.setup.exhaust(None).violations.is_empty(), "{}", case.name);
+    }
+}
+
+#[test]
 fn a_vacuous_setup_fails() {
     let (report, passed) = check_setup(&Setup::processes(1, 1));
     assert!(!passed, "{report}");
@@ -89,18 +102,36 @@ fn names<S: Scenario>(suite: &Suite<S>) -> (Vec<&'static str>, Vec<&'static str>
 
 #[test]
 fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
-    let (names, unbroken): (Vec<_>, Vec<_>) =
-        [names(&sequence::SUITE), names(&lease::SUITE), names(&quorum::SUITE)].into_iter().unzip();
+    let (names, unbroken): (Vec<_>, Vec<_>) = [
+        names(&sequence::SUITE),
+        names(&lease::SUITE),
+        names(&quorum::SUITE),
+        names(&rollback::SUITE),
+    ]
+    .into_iter()
+    .unzip();
     let names = names.concat();
     assert_eq!(names.iter().collect::<BTreeSet<_>>().len(), names.len());
-    assert_eq!(unbroken.concat(), ["further-on", "late-insertion", "renewals-shadowed"]);
+    assert_eq!(
+        unbroken.concat(),
+        [
+            "further-on",
+            "late-insertion",
+            "renewals-shadowed",
+            "evidence-elsewhere",
+            "rollback-after-check",
+            "rollback-before-recording",
+            "coalesced-write",
+            "legacy-client",
+            "buffered-ids"
+        ]
+    );
 }
 
 #[test]
 fn the_design_links_to_every_case() {
     let design = std::fs::read_to_string(format!("{DOCS}/design.md")).unwrap();
-    for case in sequence::SUITE.cases() {
-        let name = case.name;
+    for name in [names(&sequence::SUITE).0, names(&rollback::SUITE).0].concat() {
         let target = format!("\n[{name}]: counterexamples.md#{name}\n");
         let mentioned = design.matches(&format!("[{name}]")).count() > 1;
         assert!(mentioned && design.contains(&target), "docs/design.md does not mention {name}");
