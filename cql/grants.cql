@@ -13,6 +13,9 @@ GRANT SELECT ON lseq.lseq_meta TO lseq_client;
 -- Durable watermarks. Without these grants IDs are issued, but a rollback may go undetected.
 GRANT SELECT ON lseq.watermarks TO lseq_client;
 GRANT MODIFY ON lseq.watermarks TO lseq_client;
+-- Notices. Without these grants, servers need a restart after `advance`, `drop` or `recover`.
+GRANT SELECT ON lseq.notices TO lseq_client;
+GRANT MODIFY ON lseq.notices TO lseq_client;
 -- Reservation records. Without this grant IDs are issued, but `lseq explain` cannot trace them.
 GRANT MODIFY ON lseq.reservations TO lseq_client;
 -- Only for a role that runs `lseq explain`:

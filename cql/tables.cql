@@ -62,6 +62,16 @@ CREATE TABLE IF NOT EXISTS lseq.watermarks (
     AND default_time_to_live = 0
     AND gc_grace_seconds = 86400;
 
+-- Notices, which tell running servers that a sequence was advanced, dropped or rolled back.
+CREATE TABLE IF NOT EXISTS lseq.notices (
+    kind text,
+    name text,
+    id uuid,
+    PRIMARY KEY (kind, name)
+) WITH comment = 'Notices for running clients of lamport-seq'
+    AND default_time_to_live = 0
+    AND gc_grace_seconds = 864000;
+
 -- Reservation records for `lseq explain`, written in the background. To keep them for ten years:
 -- WITH default_time_to_live = 315360000 AND compaction = {..., 'compaction_window_size': 90}
 CREATE TABLE IF NOT EXISTS lseq.reservations (

@@ -17,6 +17,7 @@
 //!   [`SequenceBuilder`] lists its options.
 //! - [`Definition`] sets a sequence's start, increment and bounds.
 //! - [`Catalog`] creates, inspects, advances, widens and drops sequences.
+//! - [`Follower`] applies advances, drops and recoveries to running generators.
 //! - [`Lease`] provides mutual exclusion with fencing tokens, which a [`Fence`] can check.
 //! - [`Error`] reports what failed and whether the store may have changed. A [`Stop`] needs an
 //!   operator.
@@ -77,7 +78,7 @@ pub use self::lease::{
     CorruptLease, Fence, FenceGuard, Fenced, Lease, LeaseBuilder, LeaseInfo, WorkerId,
     WorkerIdBuilder,
 };
-pub use self::protocol::Verify;
+pub use self::protocol::{Follower, Verify};
 // Paths from earlier releases. Workspace crates use `__private` instead.
 #[doc(hidden)]
 pub use self::runtime::clock::{monotonic, since_boot};

@@ -110,7 +110,6 @@ impl Printer {
     }
 
     /// Prints a warning even if `--quiet` is set.
-    #[cfg(unix)]
     pub(crate) fn important_warning(self, text: &str) {
         Self { quiet: false, ..self }.warning(text);
     }

@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use lamport_seq::__private::BoxFuture;
-use lamport_seq::StoreHandle;
+use lamport_seq::{Follower, StoreHandle};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
 
@@ -28,6 +28,7 @@ pub struct Server {
     http: Option<TcpListener>,
     threads: Arc<Threads>,
     reloader: Reloader,
+    follower: Follower,
 }
 
 impl Server {
@@ -53,9 +54,10 @@ impl Server {
         let postgres = bind(options.postgres).await?;
         let http = bind(options.http).await?;
         let threads = Threads::start(options.threads).map(Arc::new).map_err(Error::Threads)?;
+        let follower = Follower::new(ids.store()).await;
         let credentials = reloader.credentials.clone();
         let shared = Shared { ids, credentials, config: Arc::new(config) };
-        Ok(Self { shared, redis, postgres, http, threads, reloader })
+        Ok(Self { shared, redis, postgres, http, threads, reloader, follower })
     }
 
     /// Returns a handle that reloads the password and certificate, for example on SIGHUP.
@@ -88,7 +90,7 @@ impl Server {
     }
 
     async fn serve(self, stop: BoxFuture<'_, ()>) {
-        let Self { shared, redis, postgres, http, threads, reloader } = self;
+        let Self { shared, redis, postgres, http, threads, reloader, follower } = self;
         let config = &shared.config;
         if config.install_recorder && http.is_some() {
             install_recorder();
@@ -108,9 +110,10 @@ impl Server {
         if let Some(socket) = http {
             listeners.spawn(listener.clone().run(socket, Http::new(shared.clone())));
         }
-        // The set aborts the reloader when the server stops or is dropped.
+        // The set aborts these tasks if the server is dropped.
         let mut background = JoinSet::new();
         background.spawn(reloader.run());
+        background.spawn(shared.ids.clone().follow(follower));
         let ids = shared.ids.clone();
         let warm_up = tokio::spawn(async move { ids.warm_up().await });
         let is_up = async {
@@ -127,6 +130,7 @@ impl Server {
         tokio::time::sleep(config.options.linger).await;
         stage.send_replace(Stage::Closing);
         while listeners.join_next().await.is_some() {}
+        background.shutdown().await;
         shared.ids.close().await;
     }
 }

@@ -8,7 +8,7 @@ mod operation;
 pub mod recovery;
 
 use std::fmt;
-use std::sync::Arc;
+use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
 use tokio::time::Instant;
@@ -16,11 +16,11 @@ use tokio::time::Instant;
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
 use self::operation::Operation;
-use crate::error::Error;
+use crate::error::{Error, StopCause};
 use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
 use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, deadline};
-use crate::store::{Listed, Row, StoreHandle};
+use crate::store::{Listed, Notice, NoticeKind, Row, StoreHandle};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// Administers the sequences and leases of a store.
@@ -52,13 +52,20 @@ pub struct Catalog {
     timeout: Duration,
     recorder: MaybeRecorder,
     entropy: Arc<dyn Entropy>,
+    notice_error: Arc<OnceLock<Error>>,
 }
 
 impl Catalog {
     /// Creates a catalog for `store`, with a timeout of 10 seconds per call.
     pub fn new(store: &StoreHandle) -> Self {
         let entropy = Arc::new(OsEntropy);
-        Self { store: store.clone(), timeout: TIMEOUT, recorder: MaybeRecorder::default(), entropy }
+        Self {
+            store: store.clone(),
+            timeout: TIMEOUT,
+            recorder: MaybeRecorder::default(),
+            entropy,
+            notice_error: Arc::default(),
+        }
     }
 
     /// Sets the timeout of each call, from 1 ms to 1 hour.
@@ -165,8 +172,9 @@ impl Catalog {
 
     /// Advances a sequence so that later reservations lie beyond a given ID. Never moves it back.
     ///
-    /// Generators on the same store handle discard buffered IDs up to that ID. Other generators
-    /// still issue the IDs they have buffered.
+    /// Generators on the same store handle discard buffered IDs up to that ID. Those with a
+    /// [`Follower`](crate::Follower) are [notified](Self::notice_error), even if the row does not
+    /// move. All others still issue the IDs they have buffered.
     ///
     /// # Errors
     ///
@@ -178,15 +186,21 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
+        let catalog = self.clone();
         self.run(name, |mut operation| async move {
-            if let Some(definition) = advance.recreate
+            let advanced = if let Some(definition) = advance.recreate
                 && let Some(recreated) = operation.recreate(advance, definition).await?
             {
-                return Ok(recreated);
+                recreated
+            } else {
+                let row = operation.existing().await?;
+                operation.record(&row);
+                operation.advance(advance).await?
+            };
+            if !advance.dry_run {
+                catalog.notify(&operation).await;
             }
-            let row = operation.existing().await?;
-            operation.record(&row);
-            operation.advance(advance).await
+            Ok(advanced)
         })
         .await
     }
@@ -215,6 +229,9 @@ impl Catalog {
     /// Drops a sequence, so that further reservations fail. Its row is kept to prevent its IDs from
     /// being reissued (S6).
     ///
+    /// Generators with a [`Follower`](crate::Follower) are [notified](Self::notice_error) and stop.
+    /// All others still issue the IDs they have buffered.
+    ///
     /// # Errors
     ///
     /// - [`Error::NotFound`], or [`Error::Stopped`] (also if already dropped): nothing was changed.
@@ -223,7 +240,36 @@ impl Catalog {
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.run(name, |operation| async move { operation.retire().await }).await
+        let catalog = self.clone();
+        self.run(name, |operation| async move {
+            let result = operation.retire().await;
+            // An earlier drop may have been interrupted before its notice.
+            let is_repeat =
+                matches!(&result, Err(Error::Stopped(stop)) if stop.cause == StopCause::Retired);
+            if result.is_ok() || is_repeat {
+                catalog.notify(&operation).await;
+            }
+            result
+        })
+        .await
+    }
+
+    /// Returns the first failure of this catalog or its clones to notify
+    /// [followers](crate::Follower) of an advance, a drop or a recovery.
+    ///
+    /// Those calls succeed regardless, because the row has changed. Repeat them to notify again.
+    pub fn notice_error(&self) -> Option<&Error> {
+        self.notice_error.get()
+    }
+
+    /// Tells followers that an operation has changed its sequence (S20).
+    async fn notify(&self, operation: &Operation) {
+        let Operation { protocol, deadline, .. } = operation;
+        let (store, name) = (&*protocol.store, protocol.name());
+        let post = || Box::pin(Notice::post(store, NoticeKind::Change, name, *deadline)) as _;
+        if let Err(error) = self.store.retry_read(&protocol.rng, *deadline, post).await {
+            self.notice_error.get_or_init(|| error);
+        }
     }
 
     /// Runs an operation on one sequence to completion, even if the caller is canceled.

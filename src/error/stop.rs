@@ -9,7 +9,8 @@ use crate::values::{Definition, LamportTimestamp, SequenceName};
 /// A safety stop: the store contradicts what this client has seen, so it issues no more IDs.
 ///
 /// A stop is permanent for this sequence on this store handle. Every generator opened through the
-/// handle burns its buffered IDs and returns the same error from every call.
+/// handle burns its buffered IDs and returns the same error from every call. Only a
+/// [`Follower`](crate::Follower) lets the handle open the sequence again, once it is recovered.
 ///
 /// Fix the cause *before* restarting the process or reconnecting: a new handle knows only what the
 /// durable watermarks record, and may issue duplicates. See `docs/recovery.md` for the recovery
@@ -173,7 +174,7 @@ impl Stop {
                 "leave it dropped if it moved to another store or `lseq migrate rollback` \
                  dropped it, because another database issues its IDs until you migrate again. \
                  Otherwise recreate it: `lseq advance --above N --recreate {name}` with N \
-                 beyond every ID ever issued"
+                 beyond every ID ever issued, and restart any client that does not resume"
             ),
             StopCause::Missing => {
                 let manually = self.recreate_instructions();
@@ -197,9 +198,10 @@ impl Stop {
                 )
             }
             StopCause::Recreated { .. } => {
-                "restart the clients if the sequence was deliberately recreated beyond every \
-                 ID ever issued"
-                    .to_owned()
+                format!(
+                    "restart the clients if the sequence was deliberately recreated beyond every \
+                     ID ever issued. If not, {recover}"
+                )
             }
             StopCause::Corrupt(_) => {
                 "stop its clients, find out what wrote the row, and fix it manually with a \

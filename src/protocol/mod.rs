@@ -39,10 +39,12 @@
 //! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `rollback.rs`, `store/durable/` |
 //! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `rollback.rs`, `store/durable/` |
 //! | S19 | A client that detects a rollback raises every durable watermark | `rollback.rs`, `store/durable/` |
+//! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `follow/`, `store/notice.rs` |
 
 mod await_turn;
 mod confirm;
 mod create;
+mod follow;
 mod outage;
 mod pending;
 mod request;
@@ -56,6 +58,7 @@ use std::sync::atomic::Ordering;
 use tokio::time::Instant;
 
 pub(crate) use self::create::creation_grace;
+pub use self::follow::Follower;
 use self::pending::Pending;
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;

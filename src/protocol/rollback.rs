@@ -15,12 +15,16 @@ const PUBLISH_TIMEOUT: Duration = Duration::from_secs(2);
 impl Protocol {
     /// Like [`find`](Self::find), but fails if the result contradicts a durable watermark.
     pub(crate) async fn find_checked(&self, deadline: Instant) -> Result<Option<Row>, Error> {
+        let checked = self.find_unpublished(deadline).await;
+        self.publishing(checked, deadline).await
+    }
+
+    /// Like [`find_checked`](Self::find_checked), but the caller must publish a rollback (S19).
+    pub(super) async fn find_unpublished(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         // S17: read the watermarks first, or a concurrent reservation would look like a rollback.
         let evidence = self.read_evidence(Pace::Immediate, &mut Retry::until(deadline)).await?;
-        let found = self.find(deadline).await;
-        let checked =
-            found.and_then(|row| self.check_evidence(&evidence, row.as_ref()).map(|()| row));
-        self.publishing(checked, deadline).await
+        let row = self.find(deadline).await?;
+        self.check_evidence(&evidence, row.as_ref()).map(|()| row)
     }
 
     /// Reads the sequence's durable watermarks (S17).

@@ -313,6 +313,14 @@ impl Sequence {
         if self.generator.in_flight.is_busy() { State::Refilling } else { State::Ready }
     }
 
+    /// Returns whether this generator has stopped and a [`Follower`](crate::Follower) has since found the sequence recovered. Performs no I/O.
+    ///
+    /// This generator stays stopped (S5). [Open](Self::open) another on the same store handle.
+    #[inline]
+    pub fn can_reopen(&self) -> bool {
+        self.generator.protocol.watermark.is_superseded()
+    }
+
     /// Reserves a block so that the next call need not wait. Does nothing if an ID is already
     /// buffered or the sequence is strict.
     ///

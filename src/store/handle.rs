@@ -263,6 +263,28 @@ impl StoreHandle {
         (watermark, record_writer)
     }
 
+    /// Returns the shared watermark for `name` if this handle has seen its row or stopped it.
+    pub(crate) fn tracked(&self, name: &SequenceName) -> Option<Arc<Watermark>> {
+        lock(&self.0.watermarks).get_mut(name).filter(|state| state.has_state()).cloned()
+    }
+
+    /// Returns the names of all [tracked](Self::tracked) sequences.
+    pub(crate) fn tracked_names(&self) -> Vec<SequenceName> {
+        let watermarks = lock(&self.0.watermarks);
+        let tracked = watermarks.values().filter(|state| state.has_state());
+        tracked.map(|state| state.sequence.clone()).collect()
+    }
+
+    /// Lets new generators continue from a recovered `row` (S20). Existing generators keep the
+    /// `stopped` watermark, so they never issue another ID (S5).
+    pub(crate) fn resume(&self, stopped: &Arc<Watermark>, row: Row) {
+        if let Some(current) = lock(&self.0.watermarks).get_mut(&stopped.sequence)
+            && Arc::ptr_eq(current, stopped)
+        {
+            *current = Arc::new(stopped.supersede(row));
+        }
+    }
+
     /// Returns this handle's observations of the lease `name`.
     pub(crate) fn watch(&self, name: &SequenceName) -> Arc<Watch> {
         let mut watches = lock(&self.0.watches);

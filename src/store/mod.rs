@@ -12,6 +12,7 @@ mod handle;
 mod lease;
 mod lease_watch;
 mod name_map;
+mod notice;
 mod record;
 mod record_queue;
 mod record_writer;
@@ -41,6 +42,8 @@ pub(crate) use self::durable::{Locations, Pace};
 pub use self::handle::StoreHandle;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 pub(crate) use self::lease_watch::LeaseObservation;
+pub(crate) use self::notice::notices_of;
+pub use self::notice::{Notice, NoticeKind, Notices};
 pub(crate) use self::record::{RECORD_RETENTION, day};
 pub use self::record::{Record, RecordKind, RecordPage, Records};
 pub(crate) use self::record_writer::{RecordFields, RecordWriter};
@@ -205,6 +208,11 @@ pub trait Store: Any + Send + Sync {
     fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
         let _ = deadline;
         Box::pin(std::future::ready(Ok(StoreIdentity::new(self.location(), Uuid::nil()))))
+    }
+
+    /// Returns the storage for notices, or `None` if this store cannot notify running clients.
+    fn notices(&self) -> Option<&dyn Notices> {
+        None
     }
 
     /// Returns the storage for reservation records, or `None` if this store keeps none.

@@ -25,6 +25,10 @@ impl<T> NameMap<T> {
         self.entries.values()
     }
 
+    pub(super) fn get_mut(&mut self, name: &SequenceName) -> Option<&mut Arc<T>> {
+        self.entries.get_mut(name)
+    }
+
     /// Returns the entry for `name`, creating it with `new` if necessary.
     ///
     /// Whenever the map has doubled in size, evicts unused entries unless `must_keep` returns

@@ -3,6 +3,7 @@
 //!
 //! `protocol/mod.rs` lists the rules.
 
+use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
 use super::durable::Backlog;
@@ -20,6 +21,7 @@ pub(crate) struct Watermark {
     pub(crate) location: Arc<str>,
     state: Mutex<State>,
     stop: OnceLock<Arc<Stop>>,
+    is_superseded: AtomicBool,
     /// Incremented by a stop, a new floor or anything else that invalidates published IDs. The
     /// lock-free path checks it before issuing an ID.
     generation: CachePadded<AtomicU64>,
@@ -31,7 +33,7 @@ pub(crate) struct Watermark {
 struct State {
     /// The most advanced row seen by a single-row SERIAL read or an applied write (S4).
     mark: Option<Row>,
-    /// IDs up to this one are no longer issued, because of an advance through this handle.
+    /// IDs up to this one are no longer issued, because of an advance or a notice.
     floor: Option<i64>,
 }
 
@@ -48,6 +50,7 @@ impl Watermark {
             location,
             state: Mutex::default(),
             stop: OnceLock::new(),
+            is_superseded: AtomicBool::new(false),
             generation: CachePadded(AtomicU64::new(1)),
             recording: SharedRecording::default(),
             backlog: Mutex::default(),
@@ -82,7 +85,7 @@ impl Watermark {
         mark.is_some() || floor.is_some() || self.stop.get().is_some()
     }
 
-    /// Returns the floor set by an advance through this handle.
+    /// Returns the floor set by an advance through this handle, or by its follower.
     pub(crate) fn floor(&self) -> Option<i64> {
         self.lock().floor
     }
@@ -103,6 +106,19 @@ impl Watermark {
         // so that no ID is issued after any caller has seen the stop.
         self.begin_generation();
         Err(stop.clone())
+    }
+
+    /// Returns the watermark that replaces this stopped one, starting from `row` (S20).
+    pub(super) fn supersede(&self, row: Row) -> Self {
+        let successor = Self::new(self.sequence.clone(), self.location.clone());
+        successor.raise(row);
+        self.is_superseded.store(true, Ordering::Release);
+        successor
+    }
+
+    #[inline]
+    pub(crate) fn is_superseded(&self) -> bool {
+        self.is_superseded.load(Ordering::Acquire)
     }
 
     /// Fails if consuming `ids` IDs after `value` exceeds both the default jump limit and

@@ -10,8 +10,8 @@ use uuid::Uuid;
 
 use crate::runtime::lock;
 use crate::store::{
-    Change, DurableWatermark, LeaseChange, LeaseRow, Listed, ListedLease, Record, RecordPage,
-    Records, Row, Store, StoreFuture, Swapped, WatermarkStore, day,
+    Change, DurableWatermark, LeaseChange, LeaseRow, Listed, ListedLease, Notice, Notices, Record,
+    RecordPage, Records, Row, Store, StoreFuture, Swapped, WatermarkStore, day,
 };
 use crate::values::SequenceName;
 
@@ -27,6 +27,8 @@ struct Tables {
     counters: BTreeMap<SequenceName, Row>,
     watermarks: BTreeMap<(String, SequenceName), Vec<DurableWatermark>>,
     leases: BTreeMap<SequenceName, LeaseRow>,
+    /// In the order they were posted.
+    notices: Vec<Notice>,
     records: Vec<(SequenceName, Record)>,
 }
 
@@ -182,6 +184,10 @@ impl Store for MemoryStore {
         Some(Arc::new(self.clone()))
     }
 
+    fn notices(&self) -> Option<&dyn Notices> {
+        Some(self)
+    }
+
     fn records(&self) -> Option<&dyn Records> {
         Some(self)
     }
@@ -220,6 +226,23 @@ impl Store for MemoryStore {
                 .map(|(name, row)| ListedLease { name: name.clone(), row: Ok(row.clone()) })
                 .collect()
         })
+    }
+}
+
+impl Notices for MemoryStore {
+    fn post_notice<'a>(&'a self, notice: &'a Notice, _: Instant) -> StoreFuture<'a, ()> {
+        self.with_tables(move |tables| {
+            tables.notices.retain(|old| old.kind != notice.kind || old.sequence != notice.sequence);
+            tables.notices.push(notice.clone());
+        })
+    }
+
+    fn latest_notice(&self, _: Instant) -> StoreFuture<'_, Option<Uuid>> {
+        self.with_tables(|tables| tables.notices.last().map(|notice| notice.id))
+    }
+
+    fn list_notices(&self, _: Instant) -> StoreFuture<'_, Vec<Notice>> {
+        self.with_tables(|tables| tables.notices.clone())
     }
 }
 

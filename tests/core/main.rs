@@ -8,6 +8,7 @@ mod creation;
 mod deadlines;
 mod examples;
 mod fairness;
+mod follow;
 mod in_flight;
 mod known_issues;
 mod lease;

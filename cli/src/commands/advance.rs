@@ -11,7 +11,8 @@ use crate::failure::Failure;
 /// Advance a sequence past a given ID
 ///
 /// Moves the sequence forward only, aligned to its increment, and prints the old and new values.
-/// Running clients may still issue earlier IDs from their buffers; restart them to prevent that.
+/// Running servers discard their buffered IDs within 5 seconds, even if the sequence does not move.
+/// Other clients may still issue earlier IDs from their buffers; restart them to prevent that.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"sequence":..,"before":..,"after":..,"next":..,"changed":..,"recreated":..,
@@ -45,7 +46,8 @@ impl Args {
         let advance = self.advance()?;
         let is_creating = self.recreate && !self.dry_run;
         let client = if is_creating { context.connect_or_create() } else { context.connect() }?;
-        let advanced = client.wait(client.catalog().advance(&name, advance))?;
+        let catalog = client.catalog();
+        let advanced = client.wait(catalog.advance(&name, advance))?;
         let changed = advanced.recreated || advanced.before != Some(advanced.after);
         let before = advanced.before.map_or("no row".to_owned(), |value| value.to_string());
         let next = advanced.next.map_or("no IDs remain".to_owned(), |id| format!("next ID {id}"));
@@ -64,18 +66,19 @@ impl Args {
         let object = definition::merge([object, definition::object(&definition)]);
         let text = format!("{name}: {before} -> {}, {next}{recreated}", advanced.after);
         super::check_output(context.printer.answer(text, &object), !self.dry_run)?;
-        context.printer.note(match (changed, self.dry_run) {
+        let note = match (changed, self.dry_run) {
             (false, _) => "the sequence is already past that ID; nothing was changed",
             (true, true) => "nothing was changed: this was a dry run",
             (true, false) if advanced.recreated => {
-                "restart all running clients: they may still \
-                issue IDs buffered from the old sequence"
+                "running servers resume within 5 s; restart other clients, \
+                 which may still issue IDs of the old sequence"
             }
             (true, false) => {
-                "running clients may still issue earlier IDs from their buffers; restart them to \
-                 prevent that"
+                "running servers discard their buffered IDs within 5 s; restart other clients, \
+                 which may still issue earlier IDs"
             }
-        });
+        };
+        super::report_notice(context, &catalog, note);
         Ok(Exit::Done)
     }
 

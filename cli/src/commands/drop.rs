@@ -9,9 +9,9 @@ use crate::failure::Failure;
 
 /// Drop a sequence
 ///
-/// All further reservations fail. Running clients can issue buffered IDs until their next
-/// reservation. The row is kept to prevent duplicates: `lseq advance --recreate` can reuse the
-/// name, but only beyond the old value.
+/// All further reservations fail, and running servers refuse the sequence within 5 seconds. Other
+/// clients can issue buffered IDs until their next reservation. The row is kept to prevent
+/// duplicates: `lseq advance --recreate` can reuse the name, but only beyond the old value.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "With --json: the `lseq status` object, with \"retired\":true.")]
 pub(crate) struct Args {
@@ -32,6 +32,9 @@ impl Args {
             let object: Value = status::object(&info);
             let text = format!("dropped {name} at {}", info.timestamp.value);
             super::check_output(context.printer.answer(text, &object), true)?;
+            let note = "running servers refuse the sequence within 5 s; stop other clients, \
+                 which may still issue buffered IDs";
+            super::report_notice(context, &catalog, note);
             return Ok(Exit::Done);
         }
         let info = client.wait(catalog.get(&name))?;

@@ -113,6 +113,17 @@ pub(crate) fn run(
     }
 }
 
+/// Prints `note` if `catalog` has notified running servers of its changes, and a warning if not.
+fn report_notice(context: &Context, catalog: &lamport_seq::Catalog, note: &str) {
+    let Some(error) = catalog.notice_error() else { return context.printer.note(note) };
+    let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
+    context.printer.important_warning(&format!(
+        "running servers were not notified; restart them, or fix the cause and repeat this \
+         command: {:#}{hint}",
+        anyhow::Error::from(error.clone())
+    ));
+}
+
 /// Propagates an output error. If the command has `changed` something, the error says so.
 fn check_output(answer: Result<(), OutputError>, changed: bool) -> anyhow::Result<()> {
     match answer {

@@ -187,6 +187,14 @@ fn live_init_is_idempotent() {
     ) WITH comment = 'Leases of lamport-seq: written by lightweight transactions only'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 864000;
+    CREATE TABLE IF NOT EXISTS "[KEYSPACE]".notices (
+        kind text,
+        name text,
+        id uuid,
+        PRIMARY KEY (kind, name)
+    ) WITH comment = 'Notices for running clients of lamport-seq'
+        AND default_time_to_live = 0
+        AND gc_grace_seconds = 864000;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".reservations (
         name text,
         day date,

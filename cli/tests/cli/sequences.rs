@@ -94,7 +94,7 @@ fn corrupt_and_missing_rows_are_reported() {
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900"]), @"
     c: no row -> 500, next ID 501, recreated: start 1 increment 1 min 1 max 900
     --- exit 0
-    note: restart all running clients: they may still issue IDs buffered from the old sequence
+    note: running servers resume within 5 s; restart other clients, which may still issue IDs of the old sequence
     ");
     assert_eq!(env.done(&["alloc", "c"]), "501\n");
 }
@@ -310,7 +310,7 @@ fn advance_only_goes_forward() {
     assert_snapshot!(env.run(&["advance", "orders", "--above", "55"]), @"
     orders: -9 -> 51, next ID 61
     --- exit 0
-    note: running clients may still issue earlier IDs from their buffers; restart them to prevent that
+    note: running servers discard their buffered IDs within 5 s; restart other clients, which may still issue earlier IDs
     ");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "7", "--json"]), @r#"
     {"sequence":"orders","before":51,"after":51,"next":61,"changed":false,"recreated":false,"dry_run":false,"start_value":1,"increment_by":10,"min_value":1,"max_value":9223372036854775807,"strict":false}
@@ -335,7 +335,7 @@ fn advance_only_goes_forward() {
     assert_snapshot!(env.run(&["advance", "down", "--above", "-5", "--json"]), @r#"
     {"sequence":"down","before":0,"after":-5,"next":-6,"changed":true,"recreated":false,"dry_run":false,"start_value":-1,"increment_by":-1,"min_value":-9223372036854775808,"max_value":-1,"strict":false}
     --- exit 0
-    {"note":"running clients may still issue earlier IDs from their buffers; restart them to prevent that"}
+    {"note":"running servers discard their buffered IDs within 5 s; restart other clients, which may still issue earlier IDs"}
     "#);
 }
 
@@ -398,7 +398,7 @@ fn dropped_sequence_is_recreated_beyond_its_old_value() {
     assert_snapshot!(env.run(&["advance", "o'brien", "--above", "50", "--recreate"]), @"
     o'brien: 100 -> 100, next ID 101, recreated: start 1 increment 1 min 1 max 9223372036854775807
     --- exit 0
-    note: restart all running clients: they may still issue IDs buffered from the old sequence
+    note: running servers resume within 5 s; restart other clients, which may still issue IDs of the old sequence
     ");
     assert_eq!(env.done(&["alloc", "o'brien"]), "101\n");
     env.refuses(1, "sequence `nobody` does not exist", &["drop", "nobody", "--yes"]);
@@ -414,7 +414,7 @@ fn recreate_recovers_from_a_lost_store() {
     assert_snapshot!(env.run(&recreate), @"
     orders: no row -> 491, next ID 501, recreated: start 1 increment 10 min 1 max 9223372036854775807
     --- exit 0
-    note: restart all running clients: they may still issue IDs buffered from the old sequence
+    note: running servers resume within 5 s; restart other clients, which may still issue IDs of the old sequence
     ");
     assert_eq!(env.done(&["alloc", "orders"]), "501\n");
     env.refuses(1, "`x` does not exist", &["advance", "--above", "500", "x"]);

@@ -1,5 +1,7 @@
 //! The Prometheus `/metrics` endpoint.
 
+use std::collections::BTreeMap;
+
 use lamport_seq::{Sequence, State};
 use lamport_seq_doctor::prometheus::gauge;
 
@@ -39,8 +41,11 @@ pub(super) fn render(ids: &Ids, budget: &Budget, is_ready: bool) -> String {
     per_sequence("lamport_seq_degraded", "Whether reservations are failing.", |sequence| {
         matches!(sequence.state(), State::Degraded { .. }).into()
     });
-    per_sequence("lamport_seq_stopped", "Whether the sequence has stopped.", |sequence| {
-        matches!(sequence.state(), State::Stopped { .. }).into()
-    });
+    let has_stopped = |open: &Sequence| matches!(open.state(), State::Stopped { .. });
+    let mut stopped: BTreeMap<_, _> = ids.refused().into_keys().map(|name| (name, true)).collect();
+    stopped.extend(opened.iter().map(|open| (open.name().clone(), has_stopped(open))));
+    let samples =
+        stopped.iter().map(|(name, flag)| ([("sequence", name.as_str())], u8::from(*flag)));
+    gauge(&mut text, "lamport_seq_stopped", "Whether the sequence has stopped.", samples);
     text
 }

@@ -1,7 +1,7 @@
 //! Liveness and readiness probes.
 
 use hyper::StatusCode;
-use lamport_seq::State;
+use lamport_seq::{Sequence, State, StopCause};
 
 use super::response::{HttpError, Response, TEXT, response};
 use crate::ids::Ids;
@@ -23,10 +23,12 @@ pub(super) fn ready(ids: &Ids, stage: Stage) -> Result<Response, HttpError> {
             return Err(HttpError::unavailable("the server is stopping"));
         }
     }
-    let opened = ids.opened();
-    let has_stopped =
-        |sequence: &lamport_seq::Sequence| matches!(sequence.state(), State::Stopped { .. });
-    if !opened.is_empty() && opened.iter().all(has_stopped) {
+    let mut states: Vec<_> = ids.opened().iter().map(Sequence::state).collect();
+    // A drop reaches all servers at once, and must not take them out of the load balancer.
+    states.retain(
+        |state| !matches!(state, State::Stopped { cause } if cause.cause == StopCause::Retired),
+    );
+    if !states.is_empty() && states.iter().all(|state| matches!(state, State::Stopped { .. })) {
         return Err(HttpError::unavailable("all sequences have stopped")
             .hint("see the status page at `/` for the cause and the fix"));
     }

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use lamport_seq::{Error, Sequence, SequenceInfo, SequenceName, State};
+use lamport_seq::{Error, Sequence, SequenceInfo, SequenceName, State, Stop};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
@@ -53,6 +53,10 @@ impl Status {
         for sequence in &opened {
             sequences.entry(sequence.name()).or_default().1 = Some(sequence);
         }
+        let refused = ids.refused();
+        for name in refused.keys() {
+            sequences.entry(name).or_default();
+        }
         // Serialize one at a time: 10,000 JSON trees would double the server's memory use.
         let sequences: Vec<_> = sequences
             .into_iter()
@@ -61,7 +65,7 @@ impl Status {
                     "name": name.as_str(),
                     "store": stored.map(describe),
                     "server": open.map(|sequence| self.local_statistics(sequence)),
-                    "problem": problem(stored, open),
+                    "problem": problem(stored, open, refused.get(name)),
                 });
                 sequence.to_string()
             })
@@ -120,12 +124,14 @@ fn state(state: &State) -> &'static str {
 }
 
 /// Describes a stopped, degraded or exhausted sequence and the suggested fix.
-fn problem(stored: Option<&SequenceInfo>, open: Option<&Sequence>) -> Option<Value> {
-    let (kind, detail, hint, since) = match open.map(Sequence::state) {
-        Some(State::Stopped { cause }) => {
-            let hint = format!("{}. Restart this server afterward", cause.hint());
-            ("stopped", cause.to_string(), Some(hint), None)
-        }
+fn problem(
+    stored: Option<&SequenceInfo>,
+    open: Option<&Sequence>,
+    refused: Option<&Arc<Stop>>,
+) -> Option<Value> {
+    let refused = refused.map(|stop| State::Stopped { cause: stop.clone() });
+    let (kind, detail, hint, since) = match open.map(Sequence::state).or(refused) {
+        Some(State::Stopped { cause }) => ("stopped", cause.to_string(), Some(cause.hint()), None),
         Some(State::Degraded { since, cause }) => {
             let hint = cause.hint().map(str::to_owned);
             ("degraded", cause.to_string(), hint, Some(since.elapsed().as_secs()))

@@ -1,15 +1,16 @@
 //! ID allocation. All protocols share one generator per sequence, so a server issues IDs in order.
 
 mod error;
+mod follow;
 
-use std::collections::HashMap;
+use std::collections::{BTreeMap, HashMap};
 use std::ops::RangeInclusive;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use lamport_seq::history::Recorder;
 use lamport_seq::{
-    Catalog, Error, IdRange, Sequence, SequenceInfo, SequenceName, State, StoreHandle,
+    Catalog, Error, IdRange, Sequence, SequenceInfo, SequenceName, State, Stop, StoreHandle,
 };
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::task::JoinSet;
@@ -48,6 +49,7 @@ pub(crate) struct Ids {
     scans: Semaphore,
     /// Generators by name. Names that fail to open are removed, so typos do not accumulate.
     open: RwLock<HashMap<Box<str>, Opened>>,
+    refused: Mutex<BTreeMap<SequenceName, Arc<Stop>>>,
 }
 
 impl Ids {
@@ -64,12 +66,13 @@ impl Ids {
             block_sizes: config.block_sizes.clone(),
             scans: Semaphore::new(MAX_SCANS),
             open: RwLock::default(),
+            refused: Mutex::default(),
         }
     }
 
     /// Returns the generator of a sequence, opening it once even under concurrent calls.
     ///
-    /// Generators are never replaced, so a connection may cache the result.
+    /// A connection may cache the result until [`Sequence::can_reopen`] returns `true`.
     pub(crate) async fn sequence(&self, name: &str) -> Result<Sequence, AllocError> {
         if let Some(sequence) = self.get_open(name) {
             return Ok(sequence);
@@ -77,12 +80,16 @@ impl Ids {
         let sequence = self.allowed(name)?;
         let opened = {
             let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
-            open.entry(name.into()).or_default().clone()
+            let opened = open.entry(name.into()).or_default();
+            if opened.get().is_some_and(Sequence::can_reopen) {
+                *opened = Opened::default();
+            }
+            opened.clone()
         };
         let sizes = self.block_sizes.get(&Some(sequence.clone())).or(self.block_sizes.get(&None));
         let opening = || async {
             // S6: never create a sequence here; an unknown name is an error.
-            let mut open = Sequence::open(&self.store, sequence)
+            let mut open = Sequence::open(&self.store, &sequence)
                 .timeout(self.wait)
                 .ahead(self.ahead)
                 .label_metrics();
@@ -92,7 +99,9 @@ impl Ids {
             if let Some(history) = &self.history {
                 open = open.record(history);
             }
-            open.await
+            let result = open.await;
+            self.record_open(&sequence, &result);
+            result
         };
         let outcome = opened.get_or_try_init(opening).await.cloned();
         if outcome.is_err() {
@@ -101,8 +110,12 @@ impl Ids {
         Ok(outcome?)
     }
 
-    /// Returns the generator of a sequence if it is already open.
+    /// Returns the generator of a sequence if it is open and does not need reopening.
     pub(crate) fn get_open(&self, name: &str) -> Option<Sequence> {
+        self.get_any(name).filter(|sequence| !sequence.can_reopen())
+    }
+
+    fn get_any(&self, name: &str) -> Option<Sequence> {
         let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
         open.get(name).and_then(|opened| opened.get().cloned())
     }

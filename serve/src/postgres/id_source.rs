@@ -20,6 +20,11 @@ impl IdSource {
         Ok(Self { sequence: ids.sequence(name).await?, view })
     }
 
+    /// Returns whether the sequence was recovered after this source stopped.
+    pub(crate) fn can_reopen(&self) -> bool {
+        self.sequence.can_reopen()
+    }
+
     /// Returns the last issued ID, or the high-water mark if this server has issued none.
     pub(crate) fn position(&self) -> i64 {
         self.sequence.timestamp().value

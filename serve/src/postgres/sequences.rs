@@ -29,9 +29,14 @@ impl SessionSequences {
 
     /// Opens a sequence if necessary, without allocating an ID.
     pub(crate) async fn open(&mut self, shared: &Shared, name: &str) -> Result<(), PgError> {
-        if !self.by_name.contains_key(name) {
-            let opened = IdSource::open(&shared.ids, name).await;
-            let source = opened.map_err(|error| PgError::from_allocation(name, &error))?;
+        if self.by_name.get(name).is_some_and(|open| !open.source.can_reopen()) {
+            return Ok(());
+        }
+        let opened = IdSource::open(&shared.ids, name).await;
+        let source = opened.map_err(|error| PgError::from_allocation(name, &error))?;
+        if let Some(open) = self.by_name.get_mut(name) {
+            open.source = source;
+        } else {
             let memory = self.memory + name.len() + size_of::<(Box<str>, OpenSequence)>();
             self.charge.resize(memory)?;
             self.memory = memory;

@@ -190,7 +190,8 @@ impl Session {
     /// Returns a buffered ID if the command requests a single ID and one is available.
     fn buffered(&mut self, command: &AsyncCommand<'_>) -> Option<i64> {
         let AsyncCommand::Allocate { name, count: 1 } = *command else { return None };
-        let is_last = |last: &Sequence| last.name().as_str().as_bytes() == name;
+        let is_last =
+            |last: &Sequence| last.name().as_str().as_bytes() == name && !last.can_reopen();
         if !self.sequence.as_ref().is_some_and(is_last) {
             self.sequence = self.shared.ids.get_open(str::from_utf8(name).ok()?);
         }

@@ -12,6 +12,7 @@ mod introspection;
 mod list;
 #[doc(hidden)]
 pub mod node_settings;
+mod notices;
 mod records;
 mod routing;
 mod rows;
@@ -41,7 +42,7 @@ pub use self::schema::{Replication, Schema, SchemaPlan};
 use self::statements::Action;
 use self::tables::Tables;
 use super::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Records, Row, Store, StoreError,
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Records, Row, Store, StoreError,
     StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use crate::error::Error;
@@ -322,6 +323,10 @@ impl Store for CqlStore {
 
     fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
         Box::pin(self.read_identity(deadline))
+    }
+
+    fn notices(&self) -> Option<&dyn Notices> {
+        Some(self)
     }
 
     fn records(&self) -> Option<&dyn Records> {

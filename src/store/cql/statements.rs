@@ -57,6 +57,9 @@ pub(super) enum Action {
     RaiseWatermark,
     ListFirstWatermarks,
     ListWatermarksAfter,
+    ReadNotice,
+    WriteNotice,
+    ListNotices,
     WriteRecord,
     RecordsAscending,
     RecordsDescending,
@@ -94,6 +97,8 @@ impl Action {
             Self::ReadWatermark => "reading the watermark",
             Self::RaiseWatermark => "raising the watermark",
             Self::ListFirstWatermarks | Self::ListWatermarksAfter => "listing the watermarks",
+            Self::ReadNotice | Self::ListNotices => "reading the notices",
+            Self::WriteNotice => "writing a notice",
             Self::WriteRecord => "writing a record",
             Self::RecordsAscending | Self::RecordsDescending => "reading the records",
         }
@@ -120,6 +125,7 @@ impl Action {
             | Self::RaiseWatermark
             | Self::ListFirstWatermarks
             | Self::ListWatermarksAfter => Tables::WATERMARKS,
+            Self::ReadNotice | Self::WriteNotice | Self::ListNotices => Tables::NOTICES,
             Self::WriteRecord | Self::RecordsAscending | Self::RecordsDescending => {
                 Tables::RESERVATIONS
             }
@@ -236,6 +242,15 @@ impl Action {
                 "SELECT DISTINCT scope, name FROM {table} \
                  WHERE token(scope, name) > token(?, ?) LIMIT ?"
             ),
+            Self::ReadNotice => {
+                format!("SELECT id, WRITETIME(id) FROM {table} WHERE kind = ? AND name = ?")
+            }
+            Self::WriteNotice => {
+                format!("UPDATE {table} USING TIMESTAMP ? SET id = ? WHERE kind = ? AND name = ?")
+            }
+            Self::ListNotices => {
+                format!("SELECT name, id FROM {table} WHERE kind = ? AND name > ? LIMIT ?")
+            }
             // Records are informational, so S9 does not require a condition.
             Self::WriteRecord => format!(
                 "INSERT INTO {table} (name, day, {RECORD}) VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?, ?)"

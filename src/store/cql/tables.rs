@@ -20,6 +20,7 @@ impl Tables {
     pub(super) const LEASES: &str = "leases";
     pub(super) const RESERVATIONS: &str = "reservations";
     pub(super) const WATERMARKS: &str = "watermarks";
+    pub(super) const NOTICES: &str = "notices";
 
     pub(super) fn new(keyspace: impl Into<String>, prefix: impl Into<String>) -> Self {
         let (keyspace, prefix) = (keyspace.into(), prefix.into());

@@ -1,7 +1,7 @@
 //! Reads and raises all watermark locations of a store handle concurrently.
 
 use std::collections::BTreeSet;
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -13,7 +13,7 @@ use super::options::WatermarkOptions;
 use super::report::{WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::{StoreIdentity, Upkeep};
 use crate::runtime::{self, TIMEOUT, lock};
-use crate::store::{Row, Store, StoreError, Watermark};
+use crate::store::{Notice, NoticeKind, Row, Store, StoreError, Watermark};
 use crate::values::SequenceName;
 
 /// The shortest interval between requests for one sequence under [`Upkeep::Coalesced`].
@@ -41,6 +41,8 @@ pub(crate) struct Backlog {
     pub(crate) unrecorded: Option<Box<Row>>,
     /// Watermarks that revealed a rollback (S19).
     pub(crate) evidence: Vec<DurableWatermark>,
+    /// The watermarks behind the latest rollback notice, and whether all locations had them.
+    announced: Option<(Vec<DurableWatermark>, bool)>,
 }
 
 /// The watermark locations of a store handle.
@@ -50,13 +52,20 @@ pub(crate) struct Locations {
     all: Vec<Arc<Location>>,
     scope: Option<String>,
     identity: OnceLock<StoreIdentity>,
+    last_raised: Mutex<Option<SequenceName>>,
 }
 
 impl Locations {
     pub(crate) fn new(store: Arc<dyn Store>, options: WatermarkOptions) -> Self {
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
         let all = own.map(Arc::new).into_iter().chain(options.locations).collect();
-        Self { store, all, scope: options.scope, identity: OnceLock::new() }
+        Self {
+            store,
+            all,
+            scope: options.scope,
+            identity: OnceLock::new(),
+            last_raised: Mutex::default(),
+        }
     }
 
     pub(crate) fn options(&self) -> WatermarkOptions {
@@ -66,6 +75,11 @@ impl Locations {
 
     pub(crate) fn origins(&self) -> Vec<WatermarkOrigin> {
         self.all.iter().map(|location| location.origin.clone()).collect()
+    }
+
+    /// Returns the sequence whose watermarks this handle raised most recently.
+    pub(crate) fn last_raised(&self) -> Option<SequenceName> {
+        lock(&self.last_raised).clone()
     }
 
     async fn identity(&self, deadline: Instant) -> Result<&StoreIdentity, StoreError> {
@@ -116,6 +130,7 @@ impl Locations {
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let identity = self.identity(deadline).await?;
+        *lock(&self.last_raised) = Some(state.sequence.clone());
         let watermark = DurableWatermark::new(*row, identity.instance);
         let writes = self.all.iter().map(|location| async move {
             match (pace, location.upkeep()) {
@@ -158,7 +173,8 @@ impl Locations {
         Ok(())
     }
 
-    /// Raises every location to the furthest rows that this handle knows of (S19).
+    /// Raises every location to the furthest rows that this handle knows of (S19), and notifies
+    /// followers.
     pub(crate) async fn publish(
         self: &Arc<Self>,
         state: &Arc<Watermark>,
@@ -171,7 +187,18 @@ impl Locations {
         }
         let writes =
             known.iter().map(|known| self.raise(state, &known.row, Pace::Immediate, deadline));
-        join_all(writes).await.into_iter().collect()
+        let raised: Result<(), _> = join_all(writes).await.into_iter().collect();
+        // S20: announce only news, or followers would answer each other's notices forever.
+        let news = Some((known, raised.is_ok()));
+        if lock(&state.backlog).announced != news {
+            match Notice::post(&*self.store, NoticeKind::Rollback, &state.sequence, deadline).await
+            {
+                Err(error) if error.is_transient() => return Err(error),
+                // Notices are optional, so a missing table or privilege is not a failure.
+                _ => lock(&state.backlog).announced = news,
+            }
+        }
+        raised
     }
 
     /// Completes the background writes for a sequence.

@@ -6,6 +6,7 @@ mod failure;
 mod introspection;
 mod leases;
 mod mounts;
+mod notices;
 mod path;
 mod records;
 mod tables;
@@ -27,7 +28,7 @@ use self::failure::{Failure, refused_with_hint};
 use self::path::DatabasePath;
 use self::tables::Content;
 use super::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Records, Row, Store, StoreError,
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Records, Row, Store, StoreError,
     StoreErrorKind, StoreFuture, Swapped, WatermarkStore,
 };
 use crate::values::SequenceName;
@@ -376,6 +377,10 @@ impl Store for SqliteStore {
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
         Some(Arc::new(self.clone()))
+    }
+
+    fn notices(&self) -> Option<&dyn Notices> {
+        Some(self)
     }
 
     fn records(&self) -> Option<&dyn Records> {

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use lamport_seq::store::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Records, Row, Store, StoreError,
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Records, Row, Store, StoreError,
     StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use lamport_seq::{LamportTimestamp, SequenceName};
@@ -68,6 +68,11 @@ macro_rules! operations {
                 self.inner().identity(deadline)
             }
 
+            /// Intercepts [`Store::notices`].
+            fn notices(&self) -> Option<&dyn Notices> {
+                None
+            }
+
             /// Intercepts [`Store::records`].
             fn records(&self) -> Option<&dyn Records> {
                 None
@@ -117,6 +122,10 @@ macro_rules! operations {
 
             fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
                 self.0.identity(deadline)
+            }
+
+            fn notices(&self) -> Option<&dyn Notices> {
+                self.0.notices()
             }
 
             fn records(&self) -> Option<&dyn Records> {

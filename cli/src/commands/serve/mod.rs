@@ -7,7 +7,7 @@ mod values;
 
 use std::io;
 
-use lamport_seq::SequenceName;
+use lamport_seq::{Definition, Error, SequenceName, StopCause};
 use lamport_seq_serve::{Options, Server, View};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
 use tokio::sync::oneshot;
@@ -51,10 +51,30 @@ impl Args {
         let config = self.server_config(&file, options.clone())?;
         let bound = client.wait(Server::bind_with(client.store.clone(), config));
         let server = bound.map_err(to_failure)?;
-        created.iter().try_for_each(|name| client.create_if_missing(name))?;
+        created.iter().try_for_each(|name| create(&client, name))?;
         let signals = listen_for(&[SIGINT, SIGTERM])?;
         announce(context.printer, &server, &options, created)?;
         Ok(client.wait(until_stopped(server, signals, hangups)))
+    }
+}
+
+/// Creates a sequence unless it exists. One that was lost does not prevent startup: the server
+/// refuses it until it is recovered, and serves the others (S20).
+fn create(client: &Client, name: &SequenceName) -> Result<(), Error> {
+    // Confirming that a row is missing takes half of the timeout, so each name gets its own.
+    let catalog = client.catalog().timeout(client.timeout());
+    match client.wait(catalog.create(name, Definition::default())) {
+        Ok(_) | Err(Error::AlreadyExists { .. }) => Ok(()),
+        Err(Error::Stopped(stop))
+            if matches!(
+                stop.cause,
+                StopCause::Missing | StopCause::RolledBack { .. } | StopCause::Recreated { .. }
+            ) =>
+        {
+            tracing::warn!(sequence = %name, error = %stop, hint = stop.hint(), "not ready yet");
+            Ok(())
+        }
+        Err(error) => Err(error),
     }
 }
 

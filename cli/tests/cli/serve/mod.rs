@@ -2,6 +2,7 @@
 
 mod deployment;
 mod docs;
+mod follow;
 mod hints;
 mod lifecycle;
 mod limits;

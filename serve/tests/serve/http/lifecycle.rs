@@ -73,7 +73,7 @@ async fn readiness_fails_when_all_sequences_have_stopped() {
     assert_eq!(fetch(running.http, post, "").await.status, 200);
     let orders: SequenceName = "orders".parse().unwrap();
     memory.tamper(&orders, None);
-    // The missing row is only noticed at the next reservation.
+    // Buffered IDs are issued until the missing row is noticed.
     let stopped = loop {
         let response = fetch(running.http, &format!("{post}?count=1000"), "").await;
         if response.status != 200 {

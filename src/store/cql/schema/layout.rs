@@ -106,6 +106,13 @@ static WATERMARKS: ExpectedTable = ExpectedTable {
     required: 0,
 };
 
+/// The optional table of notices for running clients.
+static NOTICES: ExpectedTable = ExpectedTable {
+    table: Tables::NOTICES,
+    columns: &[("kind", "text"), ("name", "text"), ("id", "uuid")],
+    required: 0,
+};
+
 /// The optional table of reservation records.
 static RESERVATIONS: ExpectedTable = ExpectedTable {
     table: Tables::RESERVATIONS,
@@ -127,7 +134,7 @@ static RESERVATIONS: ExpectedTable = ExpectedTable {
 
 /// Returns all tables in creation order.
 pub(super) fn all() -> impl Iterator<Item = &'static ExpectedTable> {
-    SEQUENCE_TABLES.iter().chain([&LEASES, &WATERMARKS, &RESERVATIONS])
+    SEQUENCE_TABLES.iter().chain([&LEASES, &WATERMARKS, &NOTICES, &RESERVATIONS])
 }
 
 const FOREIGN_TABLE_HINT: &str =

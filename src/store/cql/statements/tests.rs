@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 31] = [
+const ALL: [Action; 34] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -33,6 +33,9 @@ const ALL: [Action; 31] = [
     Action::WriteRecord,
     Action::RecordsAscending,
     Action::RecordsDescending,
+    Action::ReadNotice,
+    Action::WriteNotice,
+    Action::ListNotices,
 ];
 
 #[test]
@@ -65,9 +68,10 @@ fn s8_every_statement_sets_consistency_and_disables_retries() {
 }
 
 #[test]
-fn s9_every_write_except_records_and_watermarks_is_conditional() {
-    let is_authoritative =
-        |action: &Action| !matches!(action, Action::WriteRecord | Action::RaiseWatermark);
+fn s9_every_authoritative_write_is_conditional() {
+    let is_authoritative = |action: &Action| {
+        !matches!(action, Action::WriteRecord | Action::RaiseWatermark | Action::WriteNotice)
+    };
     for action in ALL.into_iter().filter(is_authoritative) {
         let text = action.text(&Tables::new("shop", ""));
         let writes = text.starts_with("UPDATE") || text.starts_with("INSERT");

@@ -1,0 +1,167 @@
+//! A running server follows operator commands without a restart (S20).
+
+use rustix::process::Signal;
+use sqlx::{Connection as _, PgConnection};
+use tokio::runtime::Runtime;
+
+use super::{Client, Served};
+use crate::env::{TestEnv, wait_until};
+use crate::live::{Live, plain};
+
+const DISCARDED: &str = "discarded buffered IDs";
+const RESUMED: &str = "the sequence has resumed";
+
+/// One long-lived connection for each protocol.
+struct Connections {
+    redis: Client,
+    http: Client,
+    postgres: PgConnection,
+    runtime: Runtime,
+}
+
+impl Connections {
+    fn open(server: &Served) -> Self {
+        let runtime = Runtime::new().unwrap();
+        let url = format!("postgres://test@{}/ids", server.postgres);
+        let postgres = runtime.block_on(PgConnection::connect(&url)).unwrap();
+        Self { redis: server.client(), http: Client::connect(server.http), postgres, runtime }
+    }
+
+    /// Requests an ID on each connection, and returns the IDs or error messages.
+    fn request(&mut self) -> [String; 3] {
+        let query = sqlx::query_scalar::<_, i64>("SELECT nextval('orders')");
+        let postgres = self.runtime.block_on(query.fetch_one(&mut self.postgres));
+        [
+            postgres.map_or_else(|error| format!("{error:?}"), |id| id.to_string()),
+            self.redis.request("INCR orders"),
+            self.http.http("POST /v1/sequences/orders/ids", "").1,
+        ]
+    }
+
+    /// Asserts that the connections receive consecutive IDs, and returns the first.
+    fn allocate(&mut self) -> i64 {
+        let [postgres, redis, http] = self.request();
+        let first: i64 = postgres.parse().expect(&postgres);
+        assert_eq!(redis, format!(":{}", first + 1));
+        assert!(http.contains(&format!("\"{}\"", first + 2)), "{http}");
+        first
+    }
+
+    fn assert_refused(&mut self, message: &str) {
+        for reply in self.request() {
+            assert!(reply.contains(message), "{reply}");
+        }
+    }
+
+    /// Waits for the `stopped` metric, without requesting an ID.
+    fn wait_for_stopped(&mut self, value: u8) {
+        let sample = format!("lamport_seq_stopped{{sequence=\"orders\"}} {value}");
+        wait_until(&sample, || self.http.http("GET /metrics", "").1.contains(&sample));
+    }
+}
+
+fn execute(env: &TestEnv, sql: &str) {
+    rusqlite::Connection::open(env.path("ids.db")).unwrap().execute_batch(sql).unwrap();
+}
+
+fn assert_follows_advance_drop_and_recreate(env: &TestEnv, server: &Served) {
+    let mut connections = Connections::open(server);
+    connections.allocate();
+    env.done(&["advance", "orders", "--above", "5000"]);
+    server.wait_for_log(DISCARDED, 1);
+    assert_eq!(connections.allocate(), 5001);
+
+    assert!(env.run(&["drop", "orders", "--yes"]).contains("servers refuse the sequence"));
+    connections.wait_for_stopped(1);
+    connections.assert_refused("it was dropped");
+    assert!(server.get("/readyz").contains("200"));
+
+    env.done(&["advance", "orders", "--above", "9000", "--recreate"]);
+    connections.wait_for_stopped(0);
+    assert_eq!(connections.allocate(), 9001);
+}
+
+#[test]
+fn s20_existing_connections_follow_advance_drop_and_recreate() {
+    let env = TestEnv::embedded();
+    let server = Served::start(&env, &["--history", "server.jsonl", "--linger=1ms"]);
+    assert_follows_advance_drop_and_recreate(&env, &server);
+    server.signal(Signal::TERM);
+    assert_eq!(server.wait().0, Some(0));
+    env.done(&["check", "server.jsonl"]);
+}
+
+#[test]
+fn s20_idle_server_notices_a_restore_and_resumes_after_recovery() {
+    let env = TestEnv::embedded();
+    let server = Served::start(&env, &[]);
+    let mut connections = Connections::open(&server);
+    assert_eq!(connections.allocate(), 1);
+    execute(&env, "DELETE FROM watermarks; UPDATE counters SET value = 0");
+    connections.wait_for_stopped(1);
+    connections.assert_refused("lseq recover orders");
+    assert!(server.get("/readyz").contains("503"));
+
+    env.done(&["recover", "--execute"]);
+    server.wait_for_log(RESUMED, 1);
+    connections.wait_for_stopped(0);
+    assert!(server.get("/readyz").contains("200"));
+    assert!(connections.allocate() > 100);
+}
+
+#[test]
+fn s20_server_starts_on_a_rolled_back_sequence_and_resumes_after_recovery() {
+    for (damage, options) in [
+        ("UPDATE counters SET value = 0", &[][..]),
+        ("UPDATE counters SET value = 0", &["--only=orders"]),
+        ("DELETE FROM counters", &["--timeout=2s", "--wait=2s"]),
+        ("DELETE FROM counters; DELETE FROM sequences", &["--only=orders"]),
+    ] {
+        let env = TestEnv::embedded();
+        env.done(&["alloc", "orders", "--create", "--count", "50"]);
+        execute(&env, damage);
+        let server = Served::start(&env, options);
+        let mut connections = Connections::open(&server);
+        connections.assert_refused("lseq recover orders");
+        connections.wait_for_stopped(1);
+        assert!(connections.http.http("GET /v1/sequences", "").1.contains("lseq recover orders"));
+
+        env.done(&["recover", "--execute"]);
+        connections.wait_for_stopped(0);
+        assert!(connections.allocate() > 50, "{damage}");
+    }
+}
+
+#[test]
+fn s20_commands_say_when_servers_were_not_notified() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "orders"]);
+    execute(&env, "CREATE TABLE notices (unrelated TEXT)");
+    for command in ["advance orders --above 9 -q", "recover --execute", "drop orders --yes"] {
+        let output = env.output(&command.split(' ').collect::<Vec<_>>());
+        let errors = String::from_utf8_lossy(&output.stderr);
+        assert!(output.status.success(), "{command}: {errors}");
+        assert_eq!(errors.matches("servers were not notified").count(), 1, "{command}: {errors}");
+    }
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_s20_server_follows_once_the_table_exists_despite_clock_skew() {
+    let live = Live::ready();
+    let table = format!("\"{}\".notices", live.keyspace());
+    let schema = crate::env::lock_schema();
+    plain(&[format!("DROP TABLE {table}")]).unwrap();
+    drop(schema);
+    let server = Served::start(&live.env, &[]);
+    server.wait_for_log("cannot read notices", 1);
+    let output = live.env.run(&["advance", "orders", "--above", "9"]);
+    assert!(output.contains("not notified") && output.contains("`lseq init`"), "{output}");
+
+    live.env.done(&["init", "-q"]);
+    server.wait_for_log("notices can be read again", 1);
+    // The last writer's clock was in the year 2096.
+    let skewed = "USING TIMESTAMP 4000000000000000 SET id = uuid()";
+    plain(&[format!("UPDATE {table} {skewed} WHERE kind = 'latest' AND name = ''")]).unwrap();
+    assert_follows_advance_drop_and_recreate(&live.env, &server);
+}

@@ -1,0 +1,95 @@
+//! Notices, which tell running clients to check a sequence again (S20).
+
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::{Store, StoreError, StoreErrorKind, StoreFuture};
+use crate::runtime::{Entropy as _, OsEntropy};
+use crate::values::SequenceName;
+
+/// Storage for the notices that a [`Follower`](crate::Follower) polls.
+///
+/// A store keeps one notice per sequence and kind, and one store-wide *token* that changes with
+/// every notice. Reads must reflect all completed posts, and every call must complete by its
+/// deadline or shortly after (S13).
+pub trait Notices: Send + Sync {
+    /// Replaces the sequence's notice of the same kind, and *then* sets the token to the notice's
+    /// ID. Either write may lose only to a concurrent one, regardless of the clients' clocks.
+    fn post_notice<'a>(&'a self, notice: &'a Notice, deadline: Instant) -> StoreFuture<'a, ()>;
+
+    /// Reads the token, which is `None` before the first notice.
+    fn latest_notice(&self, deadline: Instant) -> StoreFuture<'_, Option<Uuid>>;
+
+    /// Lists all notices in any order.
+    fn list_notices(&self, deadline: Instant) -> StoreFuture<'_, Vec<Notice>>;
+}
+
+/// A request to check a sequence again. It carries no state, so nothing is lost when a later notice
+/// replaces it.
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub struct Notice {
+    /// The reason for the notice.
+    pub kind: NoticeKind,
+    /// The sequence to check.
+    pub sequence: SequenceName,
+    /// A random ID that distinguishes this notice from the one it replaces.
+    pub id: Uuid,
+}
+
+/// The reason for a [`Notice`].
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+#[non_exhaustive]
+pub enum NoticeKind {
+    /// An operator advanced, dropped or recovered the sequence.
+    Change,
+    /// A client detected a rollback (S19).
+    Rollback,
+}
+
+impl NoticeKind {
+    pub(crate) const ALL: [Self; 2] = [Self::Change, Self::Rollback];
+
+    /// The value of the `kind` column in the row that holds the token.
+    #[cfg(any(feature = "cassandra", feature = "sqlite"))]
+    pub(crate) const TOKEN: &str = "latest";
+
+    /// Returns `change` or `rollback`.
+    pub fn as_str(self) -> &'static str {
+        match self {
+            Self::Change => "change",
+            Self::Rollback => "rollback",
+        }
+    }
+}
+
+impl Notice {
+    /// Builds a notice from its stored columns. Returns `None` for an unknown kind or an invalid
+    /// name, which a store should skip.
+    pub fn from_columns(kind: &str, sequence: &str, id: Uuid) -> Option<Self> {
+        let kind = NoticeKind::ALL.into_iter().find(|known| known.as_str() == kind)?;
+        Some(Self { kind, sequence: sequence.parse().ok()?, id })
+    }
+
+    /// Posts a new notice. Repeating the call is safe.
+    pub(crate) async fn post(
+        store: &dyn Store,
+        kind: NoticeKind,
+        sequence: &SequenceName,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let mut id = [0; 16];
+        OsEntropy.fill(&mut id).map_err(|error| StoreError::new(StoreErrorKind::Refused, error))?;
+        let id = uuid::Builder::from_random_bytes(id).into_uuid();
+        let notice = Self { kind, sequence: sequence.clone(), id };
+        notices_of(store)?.post_notice(&notice, deadline).await
+    }
+}
+
+/// Returns a store's notices, or an error if it does not support them.
+pub(crate) fn notices_of(store: &dyn Store) -> Result<&dyn Notices, StoreError> {
+    store.notices().ok_or_else(|| {
+        StoreError::new(StoreErrorKind::Refused, "this store does not support notices")
+            .with_hint("implement `notices` for the store")
+    })
+}
