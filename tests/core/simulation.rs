@@ -1,6 +1,6 @@
 //! Checks that simulations are deterministic and exercise every kind of fault.
 
-use lamport_seq::testing::simulation::run;
+use lamport_seq::testing::simulation::{rollbacks, run};
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
@@ -9,6 +9,27 @@ fn the_same_seed_produces_an_identical_history() {
         let (one, again) = (run(seed), run(seed));
         assert_eq!(one.histories, again.histories, "seed {seed}");
         assert_eq!(one.stuck, again.stuck, "seed {seed}");
+    }
+}
+
+#[test]
+fn s17_s18_s19_rollback_simulations_are_deterministic_and_find_no_violations() {
+    let mut happened = std::collections::BTreeSet::new();
+    for seed in 1_000_000..1_000_030 {
+        let run = rollbacks::run(seed);
+        assert!(run.is_clean(), "{run}");
+        assert_eq!(run.happened, rollbacks::run(seed).happened, "seed {seed}");
+        happened.extend(run.happened.into_keys());
+    }
+    for event in [
+        "keyspace rolled back",
+        "row rolled back",
+        "start on a fresh host",
+        "start without watermarks",
+        "refusal on open",
+        "stop",
+    ] {
+        assert!(happened.contains(event), "{event} is missing from {happened:?}");
     }
 }
 

@@ -15,7 +15,7 @@ use super::context::Simulation;
 use crate::error::Error;
 use crate::history::Recorder;
 use crate::sequence::Sequence;
-use crate::store::StoreHandle;
+use crate::store::{StoreHandle, Upkeep};
 
 /// How soon after faults end every running generator must issue an ID. Covers the longest generator
 /// timeout, the longest write delay and twice the largest backoff window.
@@ -29,13 +29,21 @@ struct Generator {
 }
 
 /// Restarts a client repeatedly until faults end, then checks that it makes progress.
-pub(super) async fn run_client(sim: Arc<Simulation>, name: String, buffer: SharedBuffer) {
+pub(super) async fn run_client(
+    sim: Arc<Simulation>,
+    name: String,
+    buffer: SharedBuffer,
+    keeps_watermarks: bool,
+) {
     loop {
         let recorder = match buffer.recorder(&name, sim.rng.uuid(), &sim.clock) {
             Ok(recorder) => recorder,
             Err(error) => return sim.report_stuck(format!("{name} cannot record: {error}")),
         };
         let connection = sim.store.connect();
+        if keeps_watermarks {
+            connection.enable_watermarks(Upkeep::Coalesced);
+        }
         let handle = StoreHandle::new(connection.clone());
         let generators = open(&sim, &handle, &recorder).await;
         if sim.rng.happens(150) {

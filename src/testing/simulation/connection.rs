@@ -9,11 +9,13 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::store::{Delivery, REQUEST_TIMEOUT, Servers};
+use super::watermarks::SimulatedWatermarks;
 use crate::runtime::{self, BoxFuture, lock};
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Row, Store, StoreError, StoreErrorKind,
-    StoreFuture, Swapped, WriteTimes,
+    StoreFuture, Swapped, Upkeep, WatermarkStore, WriteTimes,
 };
+use crate::testing::MemoryStore;
 use crate::values::{LamportTimestamp, SequenceName};
 
 /// One client's connection to a [`SimulatedStore`](super::SimulatedStore). Clones share it.
@@ -33,6 +35,8 @@ struct State {
     partitioned_until: Option<Instant>,
     /// The probability that a swap panics, in thousandths.
     panics: u32,
+    /// How the client maintains the store's durable watermarks, if it uses them.
+    upkeep: Option<Upkeep>,
 }
 
 impl SimulatedConnection {
@@ -67,8 +71,22 @@ impl SimulatedConnection {
         self.0.servers.count("cut off");
     }
 
+    /// Exposes the store's durable watermarks to handles that are created afterward.
+    pub(super) fn enable_watermarks(&self, upkeep: Upkeep) {
+        self.state().upkeep = Some(upkeep);
+    }
+
+    /// Returns a watermark location that is reached through this connection.
+    pub(super) fn watermarks_in(
+        &self,
+        storage: &MemoryStore,
+        upkeep: Upkeep,
+    ) -> Arc<dyn WatermarkStore> {
+        Arc::new(SimulatedWatermarks { connection: self.clone(), storage: storage.clone(), upkeep })
+    }
+
     /// Sends a request at most once and waits for the response.
-    fn call<T, F>(
+    pub(super) fn call<T, F>(
         &self,
         deadline: Instant,
         execute: impl FnOnce(Arc<Servers>) -> F,
@@ -137,6 +155,11 @@ impl Store for SimulatedConnection {
 
     fn check(&self, _: Instant) -> StoreFuture<'_, ()> {
         Box::pin(async { Ok(()) })
+    }
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        let upkeep = self.state().upkeep?;
+        Some(self.watermarks_in(&self.0.servers.memory, upkeep))
     }
 
     fn read<'a>(

@@ -33,7 +33,9 @@ mod context;
 pub mod leases;
 mod operator;
 mod rng;
+pub mod rollbacks;
 mod store;
+mod watermarks;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -155,10 +157,13 @@ async fn simulate(
     let mut tasks = JoinSet::new();
     tasks.spawn(operator::inject_network_faults(sim.clone()));
     tasks.spawn(operator.work());
+    // Most runs keep no durable watermarks, which would hide violations of S4 to S7.
+    let has_watermarks = rng.happens(300);
     for number in 1..=rng.number(1..=4) {
         let (name, buffer) = (format!("client{number}"), SharedBuffer::default());
         buffers.push((name.clone(), buffer.clone()));
-        tasks.spawn(client::run_client(sim.clone(), name, buffer));
+        let keeps_watermarks = has_watermarks && rng.happens(700);
+        tasks.spawn(client::run_client(sim.clone(), name, buffer, keeps_watermarks));
     }
     // This limit exceeds every timeout in the simulation, so only a hang reaches it.
     finish(tasks, sim.heals_at + Duration::from_secs(600), |message| sim.report_stuck(message))

@@ -71,6 +71,10 @@ impl SimulatedStore {
         SimulatedConnection::to(self.0.clone())
     }
 
+    pub(super) fn servers(&self) -> &Servers {
+        &self.0
+    }
+
     /// Sets the fault rates for subsequent calls.
     pub fn set_faults(&self, faults: Faults) {
         self.0.state().faults = faults;

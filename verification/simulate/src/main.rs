@@ -1,4 +1,4 @@
-//! Runs one deterministic simulation per seed and stops at the first failure.
+//! Runs the deterministic simulations for each seed and stops at the first failure.
 //!
 //!     cargo run --release -p lamport-seq-simulate -- --seeds 20000
 //!     cargo run --release -p lamport-seq-simulate -- --seed 42 --print
@@ -13,7 +13,7 @@ use std::thread;
 use std::time::Instant;
 
 use clap::Parser;
-use lamport_seq::testing::simulation::{self, leases};
+use lamport_seq::testing::simulation::{self, leases, rollbacks};
 
 /// Run the library under seeded fault injection in virtual time
 #[derive(Parser)]
@@ -25,6 +25,9 @@ struct Args {
     /// Simulate leases instead of sequences
     #[arg(long)]
     leases: bool,
+    /// Run only the rollback scenario, which otherwise follows each sequence simulation
+    #[arg(long, conflicts_with = "leases")]
+    rollbacks: bool,
     /// Number of seeds to run
     #[arg(long, value_name = "N", default_value_t = 1000)]
     seeds: u64,
@@ -60,8 +63,8 @@ impl Totals {
 /// Runs one seed and returns its failure report, if any.
 fn run_seed(seed: u64, args: &Args, totals: &mut Totals) -> Option<String> {
     totals.runs += 1;
-    if args.leases {
-        let run = leases::run(seed);
+    if args.leases || args.rollbacks {
+        let run = if args.leases { leases::run(seed) } else { rollbacks::run(seed) };
         totals.add(run.happened.clone());
         return (!run.is_clean()).then(|| run.to_string());
     }
@@ -84,7 +87,14 @@ fn run_seed(seed: u64, args: &Args, totals: &mut Totals) -> Option<String> {
             println!("# {client}\n{}", String::from_utf8_lossy(history));
         }
     }
-    (!run.is_clean()).then(|| run.to_string())
+    let rollback = rollbacks::run(seed);
+    totals.add(
+        rollback
+            .happened
+            .iter()
+            .map(|(event, count)| (format!("rollback scenario: {event}"), *count)),
+    );
+    (!run.is_clean() || !rollback.is_clean()).then(|| format!("{run}{rollback}"))
 }
 
 fn main() -> ExitCode {
