@@ -16,54 +16,66 @@ use crate::{interrupt, out};
 enum CaughtBy {
     /// The sequence simulation.
     Simulation,
+    /// The rollback simulation.
+    RollbackSimulation,
     /// The lease simulation.
     LeaseSimulation,
     /// The safety rule tests on an in-memory store.
     RuleTests,
     /// The CQL store's unit tests, because the simulation does not use CQL.
     StatementTests,
+    /// The unit tests of the trigger and routine analysis.
+    AnalysisTests,
     /// Randomized migrations from SQLite, PostgreSQL, MariaDB and MySQL.
     Migrations,
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 36] = [
-    ("advance-goes-back", CaughtBy::Simulation),
-    ("behind-accepted", CaughtBy::Simulation),
-    ("birth-unchecked", CaughtBy::RuleTests),
-    ("cancelled-block-reused", CaughtBy::Simulation),
-    ("clean-false-claimed", CaughtBy::Simulation),
+const MUTATIONS: [(&str, CaughtBy); 44] = [
+    ("advance-moves-backward", CaughtBy::Simulation),
+    ("canceled-block-reused", CaughtBy::Simulation),
+    ("conflict-claimed", CaughtBy::Simulation),
+    ("creation-record-unchecked", CaughtBy::RuleTests),
     ("driver-retry-policy", CaughtBy::StatementTests),
     ("driver-serial-consistency", CaughtBy::StatementTests),
-    ("hint-raises-mark", CaughtBy::Simulation),
+    ("durable-checked-only-on-open", CaughtBy::RollbackSimulation),
+    ("durable-moves-backward", CaughtBy::RollbackSimulation),
+    ("durable-read-after-row", CaughtBy::RollbackSimulation),
+    ("durable-write-failure-ignored", CaughtBy::RollbackSimulation),
+    ("follower-keeps-buffer", CaughtBy::RuleTests),
+    ("follower-resumes-unchecked", CaughtBy::RuleTests),
+    ("hint-raises-watermark", CaughtBy::Simulation),
     ("last-range-unclipped", CaughtBy::Simulation),
     ("lease-any-renewal", CaughtBy::LeaseSimulation),
-    ("lease-held-from-answer", CaughtBy::LeaseSimulation),
-    ("lease-no-allowance", CaughtBy::LeaseSimulation),
+    ("lease-held-from-response", CaughtBy::LeaseSimulation),
+    ("lease-no-drift-margin", CaughtBy::LeaseSimulation),
     ("lease-renewal-presumed", CaughtBy::LeaseSimulation),
     ("lease-renewal-raises-token", CaughtBy::RuleTests),
     ("lease-renewal-repeated", CaughtBy::LeaseSimulation),
     ("lease-token-counted", CaughtBy::LeaseSimulation),
     ("lease-token-kept", CaughtBy::LeaseSimulation),
     ("lease-unfenced", CaughtBy::LeaseSimulation),
-    ("lease-watched-from-question", CaughtBy::LeaseSimulation),
-    ("mark-on-arrival", CaughtBy::Simulation),
-    ("migration-column-alone", CaughtBy::Migrations),
-    ("migration-counter-alone", CaughtBy::Migrations),
+    ("lease-watched-from-request", CaughtBy::LeaseSimulation),
+    ("migration-boundary-unchecked", CaughtBy::Migrations),
+    ("migration-column-ignored", CaughtBy::Migrations),
+    ("migration-counter-bypass-ignored", CaughtBy::Migrations),
+    ("migration-counter-ignored", CaughtBy::Migrations),
     ("migration-fence-unchecked", CaughtBy::Migrations),
-    ("migration-line-passed", CaughtBy::Migrations),
-    ("migration-origin-unseen", CaughtBy::Migrations),
-    ("migration-unclear-passed", CaughtBy::Migrations),
+    ("migration-unknown-statement-accepted", CaughtBy::AnalysisTests),
+    ("migration-unresolved-accepted", CaughtBy::Migrations),
     ("missing-recreated", CaughtBy::Simulation),
     ("no-cross-check", CaughtBy::Simulation),
-    ("node-alone", CaughtBy::Simulation),
+    ("node-change-accepted", CaughtBy::RuleTests),
     ("observe-keeps-buffer", CaughtBy::Simulation),
-    ("other-hands-accepted", CaughtBy::RuleTests),
+    ("ownership-by-node-only", CaughtBy::Simulation),
     ("range-from-old-value", CaughtBy::Simulation),
-    ("stop-spares-buffer", CaughtBy::Simulation),
+    ("regression-accepted", CaughtBy::Simulation),
+    ("rollback-unpublished", CaughtBy::RollbackSimulation),
+    ("stop-keeps-buffer", CaughtBy::Simulation),
     ("strict-buffered", CaughtBy::Simulation),
     ("unknown-claimed", CaughtBy::Simulation),
     ("uuid-shared", CaughtBy::Simulation),
+    ("watermark-on-arrival", CaughtBy::Simulation),
 ];
 
 #[derive(clap::Args)]
@@ -95,6 +107,9 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         let began = Instant::now();
         let caught = sources.with(name, |sources| match by {
             CaughtBy::Simulation => simulate(sources, name, &[], options.seeds),
+            CaughtBy::RollbackSimulation => {
+                simulate(sources, name, &["--rollbacks"], options.seeds)
+            }
             CaughtBy::LeaseSimulation => simulate(sources, name, &["--leases"], options.seeds),
             CaughtBy::RuleTests => {
                 // The examples are not built here, so their tests would fail without any mutation.
@@ -104,13 +119,16 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
             CaughtBy::StatementTests => {
                 test(sources, name, &["lamport-seq", "--lib", "store::cql"])
             }
+            CaughtBy::AnalysisTests => {
+                test(sources, name, &["lamport-seq-migrate", "--lib", "source::analysis"])
+            }
             CaughtBy::Migrations => migrate(sources, name),
         })?;
         let took = began.elapsed().as_secs();
         match caught {
-            Some(how) => out::result(format_args!("{name:26} caught in {took:>3} s: {how}")),
+            Some(how) => out::result(format_args!("{name:36} caught in {took:>3} s: {how}")),
             None => {
-                out::result(format_args!("{name:26} SURVIVED after {took} s"));
+                out::result(format_args!("{name:36} SURVIVED after {took} s"));
                 survivors.push(*name);
             }
         }
