@@ -136,19 +136,19 @@ fn is_stopped(sequence: &Sequence) -> bool {
 async fn s20_advance_discards_only_that_sequences_buffer() {
     let (cluster, follower, store) = Cluster::start().await;
     tokio::spawn(follower.run());
-    let (followed, unrelated) = (open(&store, "orders").await, open(&store, "invoices").await);
+    let (advanced, unrelated) = (open(&store, "orders").await, open(&store, "invoices").await);
     let unfollowed = open(&cluster.handle(), "orders").await;
     cluster.advance(900).await;
     cluster.advance(5).await;
     sleep(2 * Follower::INTERVAL).await;
-    assert_eq!(take(&followed, 1).await, [901]);
+    assert_eq!(take(&advanced, 1).await, [901]);
     assert_eq!(take(&unrelated, 1).await, [1]);
     assert_eq!(take(&unfollowed, 1).await, [11]);
 
     cluster.operator().advance("orders", Advance::above(2000).dry_run()).await.unwrap();
     cluster.operator().drop("invoices").await.unwrap();
     sleep(2 * Follower::INTERVAL).await;
-    assert_eq!(take(&followed, 1).await, [902], "a notice applies only once");
+    assert_eq!(take(&advanced, 1).await, [902], "a notice applies only once");
 }
 
 #[tokio::test(start_paused = true)]
