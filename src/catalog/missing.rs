@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use super::Catalog;
 use crate::error::Error;
+use crate::protocol::creation_grace;
 use crate::values::SequenceName;
 
 pub(super) const PAGE_SIZE: u32 = 1000;
@@ -33,6 +34,11 @@ impl Catalog {
                 candidates.remove(&name);
                 after = Some(name);
             }
+        }
+        if !candidates.is_empty() {
+            // Give a concurrent creator time to insert its row.
+            let (_, deadline) = self.begin().await?;
+            tokio::time::sleep_until(creation_grace(deadline)).await;
         }
         // A listing is not linearizable, so confirm each candidate.
         let mut missing = Vec::new();
