@@ -63,11 +63,6 @@ impl CqlStore {
         self.client.is_scylladb()
     }
 
-    /// Returns the unquoted keyspace name.
-    pub fn keyspace(&self) -> &str {
-        &self.client.tables.keyspace
-    }
-
     /// Returns the unquoted table name, including the prefix.
     pub fn table_name(&self, table: &str) -> String {
         self.client.tables.name(table)

@@ -153,6 +153,11 @@ impl CqlStore {
         &self.client.session
     }
 
+    /// Returns the unquoted keyspace name.
+    pub fn keyspace(&self) -> &str {
+        &self.client.tables.keyspace
+    }
+
     async fn row<T>(
         &self,
         action: Action,
