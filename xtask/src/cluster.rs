@@ -64,6 +64,7 @@ pub(crate) enum Command {
 
 #[derive(Args)]
 #[command(after_help = AFTER_HELP)]
+#[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(crate) struct Up {
     /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
@@ -71,6 +72,9 @@ pub(crate) struct Up {
     /// Number of datacenters, named dc1, dc2, ...
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u8).range(1..=9))]
     datacenters: u8,
+    /// Use Cassandra's default durability settings instead of the recommended ones
+    #[arg(long)]
+    stock: bool,
     /// Enable authentication and authorization
     #[arg(long)]
     auth: bool,
@@ -160,6 +164,7 @@ impl Up {
             kind,
             nodes: self.nodes,
             datacenters: self.datacenters,
+            stock: self.stock,
             auth: self.auth,
             tls: self.tls || self.client_certs,
             client_certs: self.client_certs,

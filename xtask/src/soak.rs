@@ -74,6 +74,9 @@ pub(crate) struct Options {
     /// Use the test build instead of a release build
     #[arg(long)]
     as_tested: bool,
+    /// Run half of the ID clients with this binary, such as an earlier release
+    #[arg(long, value_name = "FILE")]
+    other_binary: Option<PathBuf>,
     /// Keep the histories in this new or empty directory [default: target/soak, on failure]
     #[arg(long, value_name = "DIR")]
     keep: Option<PathBuf>,
@@ -95,6 +98,8 @@ pub(crate) struct Soak {
     pub(crate) seed: u64,
     /// Whether to use a release build instead of the test build.
     pub(crate) release: bool,
+    /// The binary for half of the ID clients, if it differs.
+    other_binary: Option<PathBuf>,
     /// The directory for histories.
     pub(crate) dir: PathBuf,
 }
@@ -110,6 +115,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         nemesis: options.nemesis.clone(),
         seed: options.seed.unwrap_or_else(seed_from_clock),
         release: !options.as_tested,
+        other_binary: options.other_binary.clone(),
         dir: history_dir(options.keep.as_deref())?,
     };
     if (1..soak.sequences).contains(&soak.reserving()) {
@@ -179,6 +185,7 @@ impl Soak {
             nemesis: vec![FaultKind::Kill, FaultKind::Pause, FaultKind::RestartClient],
             seed: seed_from_clock(),
             release: false,
+            other_binary: None,
             dir: history_dir(None)?,
         })
     }
@@ -201,25 +208,28 @@ impl Soak {
     /// Returns the command that repeats this run.
     pub(crate) fn command_line(&self) -> String {
         let kinds: Vec<&str> = self.nemesis.iter().map(|kind| kind.as_str()).collect();
+        let other =
+            self.other_binary.as_ref().map(|it| format!(" --other-binary {}", it.display()));
         let leases = match self.leases {
             0 => String::new(),
             some => format!(" --leases {some}"),
         };
         format!(
             "cargo xtask soak --duration {}s --clients {}{leases} --sequences {} --nemesis {} \
-             --seed {}{}",
+             --seed {}{}{}",
             self.duration.as_secs(),
             self.clients,
             self.sequences,
             kinds.join(","),
             self.seed,
-            if self.release { "" } else { " --as-tested" }
+            if self.release { "" } else { " --as-tested" },
+            other.unwrap_or_default()
         )
     }
 
     fn execute(&self, spec: &ClusterSpec) -> anyhow::Result<Outcome> {
         out::result(format_args!("\n==> soak\n    {}", self.command_line()));
-        let lseq = Lseq::build(spec, self.release)?;
+        let lseq = Lseq::build(spec, self.release, self.dir.join("state"))?;
         let (reserves, holds) = (self.reserving() > 0, self.leases > 0);
         let sequences = if reserves { self.sequences } else { 0 };
         lseq.prepare(sequences)?;
@@ -251,6 +261,7 @@ impl Soak {
         let faults = self.dir.join("nemesis.jsonl");
         let recorder = Recorder::to_file(&faults)?;
         let work = Work {
+            other_binary: self.other_binary.clone(),
             lseq,
             reserving: self.reserving(),
             sequences: self.sequences,

@@ -55,6 +55,8 @@ enum Suite {
     Sources,
     /// Tests on a cluster with authentication and TLS
     Secured,
+    /// Crashes and restores of nodes with default durability settings
+    Stock,
     /// Tests that kill and pause nodes
     Nodes,
     /// Slow tests that rebuild nodes or check documented timings (ten minutes)
@@ -74,7 +76,7 @@ impl Suite {
             _ if options.no_cluster && self >= Self::Sources => Some("--no-cluster"),
             Self::Long if options.suites.is_empty() && !options.long => Some("needs --long"),
             Self::Privileged if !rustix::process::geteuid().is_root() => Some("needs root"),
-            Self::Secured | Self::Nodes | Self::Long | Self::Soak | Self::Clients => {
+            Self::Secured | Self::Stock | Self::Nodes | Self::Long | Self::Soak | Self::Clients => {
                 cluster::external().map(|_| "external cluster")
             }
             _ => None,
@@ -137,6 +139,7 @@ fn run_suite(
             step::run_tests(cargo::ignored_tests("::sources_", 4).envs(databases.variables.clone()))
         }
         Suite::Secured => live::secured(cluster),
+        Suite::Stock => live::stock(cluster, skipped),
         Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
         Suite::Long => live::with_node_faults(cluster, "live_long", skipped),
         Suite::Soak => live::soak(cluster).map(|()| 1),

@@ -187,3 +187,13 @@ impl io::Write for SharedBuffer {
         Ok(())
     }
 }
+
+/// Runs `nodetool` on a node of the test cluster.
+///
+/// # Panics
+///
+/// Panics if the command fails.
+pub fn nodetool<'a>(node: &str, arguments: impl IntoIterator<Item = &'a str>) {
+    let output = cluster().args(["nodetool", node]).args(arguments).output().unwrap();
+    assert!(output.status.success(), "nodetool: {}", String::from_utf8_lossy(&output.stderr));
+}

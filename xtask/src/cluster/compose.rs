@@ -204,7 +204,7 @@ mod tests {
     fn both_backends_run_the_same_cassandra() {
         let text = compose_file();
         assert!(text.contains(&format!("image: cassandra:{CASSANDRA_VERSION}\n")));
-        for (name, value) in settings::REQUIRED_SETTINGS {
+        for (name, value) in settings::required(false) {
             assert!(text.contains(&format!("-Dcassandra.settings.{name}={value}\n")));
         }
     }

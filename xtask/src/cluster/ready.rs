@@ -8,7 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 
 use super::backend::Backend;
 use super::cql::{Connection, Consistency};
-use super::settings::REQUIRED_SETTINGS;
+use super::settings;
 use super::spec::ClusterSpec;
 use crate::interrupt;
 
@@ -65,8 +65,9 @@ fn check(spec: &ClusterSpec, nodes: &[u8]) -> Result<(), (u8, anyhow::Error)> {
 /// Verifies the required settings on every node and returns a description for each node.
 pub(crate) fn verified_settings(spec: &ClusterSpec) -> anyhow::Result<Vec<String>> {
     let describe = |node: u8| -> anyhow::Result<String> {
-        check_settings(&Connection::open(spec, node)?, node)?;
-        let settings = REQUIRED_SETTINGS.map(|(name, value)| format!("{name} = {value}"));
+        check_settings(&Connection::open(spec, node)?, spec, node)?;
+        let settings =
+            settings::required(spec.stock).map(|(name, value)| format!("{name} = {value}"));
         Ok(format!("node {node}: {}", settings.join(", ")))
     };
     spec.numbers().map(describe).collect()
@@ -112,12 +113,12 @@ fn check_node(spec: &ClusterSpec, node: u8, running: usize) -> anyhow::Result<St
         _ => Consistency::Three,
     };
     connection.run(PROBE_QUERY, level).with_context(|| format!("cannot reach {running} nodes"))?;
-    check_settings(&connection, node)?;
+    check_settings(&connection, spec, node)?;
     connection.value("SELECT CAST(schema_version AS text) FROM system.local", Consistency::One)
 }
 
-fn check_settings(connection: &Connection, node: u8) -> anyhow::Result<()> {
-    for (name, wanted) in REQUIRED_SETTINGS {
+fn check_settings(connection: &Connection, spec: &ClusterSpec, node: u8) -> anyhow::Result<()> {
+    for (name, wanted) in settings::required(spec.stock) {
         let query = format!("SELECT value FROM system_views.settings WHERE name = '{name}'");
         let value: String = connection.value(&query, Consistency::One)?;
         if value != wanted {

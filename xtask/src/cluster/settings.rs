@@ -7,19 +7,21 @@ use super::spec::ClusterSpec;
 /// The Cassandra version under test. Must match `docker-compose.yml`.
 pub(crate) const CASSANDRA_VERSION: &str = "5.0.9";
 
-/// Settings that every node must report. Paxos v2 is safe across topology changes, and a batch
-/// commit log keeps acknowledged writes when a node is killed.
-pub(crate) const REQUIRED_SETTINGS: [(&str, &str); 2] =
-    [("paxos_variant", "v2"), ("commitlog_sync", "batch")];
+/// Returns the durability settings that every node must report.
+pub(crate) fn required(stock: bool) -> [(&'static str, &'static str); 3] {
+    // Paxos v2 is safe across topology changes, and a batch commit log survives a crash.
+    let (paxos, sync, period) =
+        if stock { ("v1", "periodic", "10000ms") } else { ("v2", "batch", "0ms") };
+    [("paxos_variant", paxos), ("commitlog_sync", sync), ("commitlog_sync_period", period)]
+}
 
 /// Returns a node's Java options. `tls_dir` is the certificate directory as the node sees it.
 pub(crate) fn java_options(spec: &ClusterSpec, node: u8, tls_dir: &str) -> Vec<String> {
     let token = initial_token(node, spec.nodes).to_string();
     let (own, authority) = (format!("{tls_dir}/node-{node}.pem"), format!("{tls_dir}/ca.pem"));
     let client_certs = spec.client_certs.to_string();
-    let mut settings = REQUIRED_SETTINGS.to_vec();
+    let mut settings = required(spec.stock).to_vec();
     settings.extend([
-        ("commitlog_sync_period", "0ms"),
         // Fixed tokens let all nodes join at once, without streaming.
         ("num_tokens", "1"),
         ("initial_token", &token),

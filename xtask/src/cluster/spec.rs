@@ -25,6 +25,8 @@ pub(crate) struct ClusterSpec {
     pub(crate) nodes: u8,
     /// Nodes are assigned to this many datacenters, in order.
     pub(crate) datacenters: u8,
+    /// Use Cassandra's default Paxos variant and commit log, which can lose writes in a crash.
+    pub(crate) stock: bool,
     pub(crate) auth: bool,
     pub(crate) tls: bool,
     pub(crate) client_certs: bool,
@@ -69,6 +71,7 @@ impl ClusterSpec {
             kind,
             nodes,
             datacenters: 1,
+            stock: false,
             auth: false,
             tls: false,
             client_certs: false,
@@ -148,6 +151,7 @@ impl fmt::Display for ClusterSpec {
             write!(f, " in {} datacenters", self.datacenters)?;
         }
         for (is_on, word) in [
+            (self.stock, "default durability"),
             (self.auth, "auth"),
             (self.tls, "TLS"),
             (self.client_certs, "client certificates"),

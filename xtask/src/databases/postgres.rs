@@ -41,6 +41,8 @@ impl Server for Postgres {
         let mut initdb = unprivileged(&programs()?.join("initdb"));
         initdb.args(["--username", USER, "--encoding=UTF8", "--locale=C", "--no-sync"]);
         initdb.arg("--auth=scram-sha-256").arg("--pwfile").arg(password);
+        // The default of 4096 iterations makes every login of an unoptimized client slow.
+        initdb.arg("--set=scram_iterations=16");
         initdb.arg("--pgdata").arg(instance.data());
         exec::capture(&mut initdb, CREATE_TIMEOUT)?;
         copy(&instance.data(), &initial(instance))

@@ -68,6 +68,7 @@ pub(super) struct Clients {
 /// The clients' workload.
 pub(super) struct Work {
     pub(super) lseq: Lseq,
+    pub(super) other_binary: Option<PathBuf>,
     /// Clients up to this number allocate IDs. The rest hold leases.
     pub(super) reserving: u16,
     pub(super) sequences: u16,
@@ -243,7 +244,12 @@ impl Slot {
         let sequence = format!("s{}", (self.number - 1) % work.sequences + 1);
         let block = random.u32(1..=20);
         let count = if random.u8(1..=8) == 1 { block } else { block * random.u32(10..=60) };
-        let mut command = work.lseq.command(&["--timeout", "10s", "alloc", &sequence]);
+        let mut lseq = work.lseq.clone();
+        if let Some(other) = work.other_binary.as_ref().filter(|_| self.number > work.reserving / 2)
+        {
+            lseq.program.clone_from(other);
+        }
+        let mut command = lseq.command(&["--timeout", "10s", "alloc", &sequence]);
         command.arg("--count").arg(count.to_string());
         if count == block {
             command.arg("--range");

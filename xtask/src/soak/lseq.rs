@@ -22,13 +22,15 @@ pub(super) const VALUES: (&str, &str) = ("soak.counters", "value");
 /// The `lseq` binary and its store URL.
 #[derive(Clone)]
 pub(super) struct Lseq {
-    program: PathBuf,
+    pub(super) program: PathBuf,
+    /// The state directory, which holds the host watermarks.
+    state: PathBuf,
     store: String,
 }
 
 impl Lseq {
     /// Builds the release binary, or locates the test build.
-    pub(super) fn build(spec: &ClusterSpec, release: bool) -> anyhow::Result<Self> {
+    pub(super) fn build(spec: &ClusterSpec, release: bool, state: PathBuf) -> anyhow::Result<Self> {
         if release {
             let mut build =
                 cargo::command(&["build", "--release", "--package", "lamport-seq-cli", "--locked"]);
@@ -39,13 +41,16 @@ impl Lseq {
             bail!("the build did not produce {}", program.display());
         }
         let store = format!("cassandra://{}/{KEYSPACE}", spec.contact_points());
-        Ok(Self { program, store })
+        Ok(Self { program, state, store })
     }
 
     /// Returns a command for the soak's store, ignoring the user's configuration variables.
     pub(super) fn command(&self, arguments: &[&str]) -> Command {
         let mut command = Command::new(&self.program);
-        command.env_remove("LSEQ_STORE").env_remove("LSEQ_CONFIG");
+        command
+            .env_remove("LSEQ_STORE")
+            .env_remove("LSEQ_CONFIG")
+            .env("XDG_STATE_HOME", &self.state);
         command.args(["--store", &self.store]).args(arguments);
         command
     }

@@ -43,6 +43,19 @@ pub(super) fn with_node_faults(
     Ok(passed)
 }
 
+/// Runs the rollback tests on one node with default settings, and the crash test also on three.
+pub(super) fn stock(cluster: &mut Guard, skipped: &mut Vec<String>) -> anyhow::Result<usize> {
+    let mut passed = 0;
+    for (nodes, filter) in [(1, "::stock_"), (3, "::stock_crash")] {
+        let spec = ClusterSpec { nodes, stock: true, ..cluster.plain };
+        cluster.up(&spec)?;
+        let mut command = tests(cluster, filter, 1, skipped)?;
+        command.arg("--show-output").env(CONTACT_POINTS, spec.contact_points());
+        passed += step::run_tests(&mut command)?;
+    }
+    Ok(passed)
+}
+
 pub(super) fn soak(cluster: &mut Guard) -> anyhow::Result<()> {
     let spec = cluster.plain.clone();
     cluster.up(&spec)?;

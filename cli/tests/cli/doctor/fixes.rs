@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use serde_json::Value;
-use test_support::cluster;
+use test_support::nodetool;
 
 use crate::env::TestEnv;
 use crate::live::{Live, plain};
@@ -48,20 +48,13 @@ pub(super) fn apply_fixes(live: &Live, findings: &[Value]) {
 }
 
 #[track_caller]
-pub(super) fn nodetool(node: &str, arguments: &str) {
-    let mut tool = cluster();
-    tool.args(["nodetool", node]).args(arguments.split(' '));
-    let output = tool.output().unwrap();
-    assert!(output.status.success(), "{tool:?}: {}", String::from_utf8_lossy(&output.stderr));
-}
-
 fn run_step(live: &Live, finding: &Value, step: &str) {
     if let Some(arguments) = step.strip_prefix("nodetool ") {
         let named = texts(&finding["nodes"]);
         let all = crate::live::contact_points().split(',').map(str::to_owned).collect();
         // A finding without nodes applies to all of them.
         for node in if named.is_empty() { all } else { named } {
-            nodetool(number(&node), arguments);
+            nodetool(number(&node), arguments.split(' '));
         }
     } else if step.starts_with("lseq ") {
         let mut shell = Command::new("/bin/sh");

@@ -3,8 +3,9 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 
 use serde_json::Value;
+use test_support::nodetool;
 
-use super::fixes::{findings, nodetool, texts, with_id};
+use super::fixes::{findings, texts, with_id};
 use super::node::Node;
 use crate::env::{TestEnv, wait_until};
 use crate::live::{administer, secured_url};
@@ -111,7 +112,7 @@ fn secured_doctor_fixes_under_replicated_system_auth() {
             continue;
         };
         for node in ["1", "2", "3"] {
-            nodetool(node, arguments);
+            nodetool(node, arguments.split(' '));
         }
     }
     assert_eq!(with_id(&findings(&superuser), "login-replicas"), Vec::<Value>::new());

@@ -9,6 +9,7 @@ mod limits;
 mod metrics;
 mod options;
 mod reload;
+mod rollback;
 mod rotation;
 
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};

@@ -1,0 +1,181 @@
+//! Crashes and restores of real nodes that run with Cassandra's default durability settings.
+
+use std::collections::BTreeSet;
+use std::fs::{self, File};
+use std::path::Path;
+use std::thread;
+use std::time::Duration;
+
+use test_support::{Fault, assert_distinct, contact_points, nodetool};
+
+use super::Served;
+use crate::env::{TestEnv, ids, wait_until};
+use crate::live::{Live, plain};
+
+fn node_count() -> usize {
+    contact_points().split(',').count()
+}
+
+/// Creates a keyspace with a replica on every node, and the sequence `orders`.
+fn keyspace() -> Live {
+    let live = Live::new();
+    live.env.done(&["init", "--rf", &node_count().to_string(), "-q"]);
+    live.env.done(&["create", "orders"]);
+    live
+}
+
+fn alloc(env: &TestEnv) -> Vec<i64> {
+    ids(env.done(&["alloc", "orders", "--count", "100"]).as_bytes())
+}
+
+fn assert_refuses(env: &TestEnv) {
+    env.refuses(1, "lseq recover", &["alloc", "orders"]);
+}
+
+/// Requests an ID, and returns the error reply if there is none.
+fn incr(server: &Served) -> Result<i64, String> {
+    let reply = server.client().request("INCR orders");
+    reply.strip_prefix(':').map(|id| id.parse().unwrap()).ok_or(reply)
+}
+
+fn wait_for_refusal(server: &Served, issued: &mut Vec<i64>) {
+    wait_until("the server refuses", || {
+        incr(server).map(|id| issued.push(id)).is_err_and(|reply| reply.contains("lseq recover"))
+    });
+}
+
+fn wait_for_recovery(server: &Served, issued: &mut Vec<i64>) {
+    wait_until("the server recovers", || incr(server).map(|id| issued.push(id)).is_ok());
+    issued.extend((0..200).map(|_| incr(server).unwrap()));
+}
+
+/// Kills all nodes under a busy client, restarts them, and returns the IDs that it printed.
+fn crash_under_load(env: &TestEnv) -> Vec<i64> {
+    let mut command = env.command(&["alloc", "orders", "--count", "900000", "--block", "10"]);
+    let mut client = command.stdout(File::create(env.path("ids")).unwrap()).spawn().unwrap();
+    let printed = || ids(&fs::read(env.path("ids")).unwrap());
+    wait_until("the client is busy", || printed().len() > 2000);
+    thread::scope(|scope| {
+        let kills: Vec<_> =
+            (1..=node_count()).map(|n| scope.spawn(move || Fault::kill(n))).collect();
+        let faults: Vec<_> = kills.into_iter().map(|kill| kill.join().unwrap()).collect();
+        // The client dies too, so only its host's state directory remembers the lost writes.
+        client.kill().unwrap();
+        for fault in faults {
+            scope.spawn(move || drop(fault));
+        }
+    });
+    client.wait().unwrap();
+    printed()
+}
+
+/// `LSEQ_TEST_TRIALS` sets the number of crashes that must lose acknowledged writes.
+#[test]
+#[ignore = "stock: needs a Cassandra cluster with default settings"]
+fn stock_crash_reissues_no_id() {
+    let wanted: usize = std::env::var("LSEQ_TEST_TRIALS").map_or(1, |text| text.parse().unwrap());
+    let live = keyspace();
+    let env = &live.env;
+    let (mut issued, mut rollbacks) = (BTreeSet::new(), 0);
+    // A crash that happens to lose nothing does not exercise the protection.
+    for crashes in 1..=3 * wanted + 10 {
+        let mut new = crash_under_load(env);
+        let output = env.output(&["alloc", "orders", "--count", "100"]);
+        new.extend(ids(&output.stdout));
+        if !output.status.success() {
+            assert_refuses(env);
+            assert_refuses(&live.new_env());
+            env.done(&["recover", "--execute"]);
+            rollbacks += 1;
+        }
+        new.extend(alloc(env));
+        for id in new {
+            assert!(issued.insert(id), "ID {id} was reissued after crash {crashes}");
+        }
+        if rollbacks == wanted {
+            println!("{crashes} crashes, {rollbacks} rollbacks, {} unique IDs", issued.len());
+            return;
+        }
+    }
+    panic!("only {rollbacks} crashes lost writes; is the commit log periodic?");
+}
+
+#[test]
+#[ignore = "stock: needs a Cassandra cluster with default settings"]
+fn stock_row_set_back_is_refused_after_a_restart_and_on_a_fresh_host() {
+    let live = keyspace();
+    let mut issued = alloc(&live.env);
+    let server = Served::start(&live.env, &[]);
+    issued.push(incr(&server).unwrap());
+    let set_back = "SET value = 50, node = uuid() WHERE name = 'orders' IF EXISTS";
+    plain(&[format!("UPDATE \"{}\".counters {set_back}", live.keyspace())]).unwrap();
+
+    assert_refuses(&live.new_env());
+    wait_for_refusal(&server, &mut issued);
+    drop(server);
+    let fresh_host = live.new_env();
+    let servers = [&live.env, &fresh_host].map(|env| Served::start(env, &[]));
+    for server in &servers {
+        assert!(incr(server).unwrap_err().contains("lseq recover"));
+    }
+
+    live.new_env().done(&["recover", "--execute"]);
+    for server in &servers {
+        wait_for_recovery(server, &mut issued);
+    }
+    assert_distinct(issued);
+}
+
+#[test]
+#[ignore = "stock: needs a Cassandra cluster with default settings"]
+fn stock_server_follows_advance_and_drop() {
+    const DOCUMENTED_DELAY: Duration = Duration::from_secs(5);
+    let live = keyspace();
+    let server = Served::start(&live.env, &[]);
+    assert_eq!(incr(&server), Ok(1));
+    live.new_env().done(&["advance", "orders", "--above", "900000"]);
+    thread::sleep(DOCUMENTED_DELAY);
+    assert!(incr(&server).unwrap() > 900_000);
+    live.new_env().done(&["drop", "orders", "--yes"]);
+    thread::sleep(DOCUMENTED_DELAY);
+    assert!(incr(&server).unwrap_err().contains("dropped"));
+}
+
+/// Restores every table of a single-node keyspace from the snapshot with the keyspace's name.
+fn restore_snapshot(keyspace: &str) {
+    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/cassandra/n1/data/data");
+    for entry in fs::read_dir(data.join(keyspace)).unwrap().map(Result::unwrap) {
+        let name = entry.file_name().into_string().unwrap();
+        let (table, _id) = name.split_once('-').unwrap();
+        let snapshot = entry.path().join("snapshots").join(keyspace);
+        plain(&[format!("TRUNCATE \"{keyspace}\".{table}")]).unwrap();
+        nodetool("1", ["import", keyspace, table, snapshot.to_str().unwrap()]);
+    }
+}
+
+#[test]
+#[ignore = "stock: needs one Cassandra node with default settings"]
+fn stock_files_snapshot_restore_is_refused_until_recovered() {
+    let live = keyspace();
+    let independent = format!("sqlite:{}", live.env.path("watermarks.db").display());
+    live.env.done(&["--store", &independent, "init"]);
+    let hosts = [(); 4].map(|()| live.new_env().with("LSEQ_WATERMARK_STORE", &independent));
+    let [first_host, lost_host, fresh_host, operator] = &hosts;
+    let mut issued = alloc(first_host);
+    nodetool("1", ["snapshot", "--tag", live.keyspace(), live.keyspace()]);
+
+    let [first, lost] = [first_host, lost_host].map(|env| Served::start(env, &[]));
+    for server in [&first, &lost] {
+        issued.extend((0..300).map(|_| incr(server).unwrap()));
+    }
+    drop(lost);
+    restore_snapshot(live.keyspace());
+
+    let replacement = Served::start(fresh_host, &[]);
+    assert!(incr(&replacement).unwrap_err().contains("lseq recover"));
+    wait_for_refusal(&first, &mut issued);
+    operator.done(&["recover", "--execute"]);
+    wait_for_recovery(&first, &mut issued);
+    wait_for_recovery(&replacement, &mut issued);
+    assert_distinct(issued);
+}
