@@ -1,20 +1,23 @@
 //! Decodes the text encodings that editors, spreadsheets and shells produce.
 
-use std::fmt;
 use std::io;
 
 /// The error for bytes that cannot be decoded as text.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
+#[error("line {line} {problem}: save the file as UTF-8")]
 pub struct NotText {
     /// The 1-based line of the first invalid byte.
     pub line: usize,
     problem: Problem,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 enum Problem {
+    #[error("is not UTF-8")]
     NotUtf8,
+    #[error("is invalid UTF-16")]
     BrokenUtf16,
+    #[error("contains a NUL byte (UTF-16 without a byte-order mark?)")]
     Zero,
 }
 
@@ -69,25 +72,6 @@ impl NotText {
         Self { line: ends + 1, problem }
     }
 }
-
-impl fmt::Display for NotText {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let line = self.line;
-        match self.problem {
-            Problem::NotUtf8 => write!(f, "line {line} is not UTF-8: save the file as UTF-8"),
-            Problem::BrokenUtf16 => {
-                write!(f, "line {line} is invalid UTF-16: save the file as UTF-8")
-            }
-            Problem::Zero => write!(
-                f,
-                "line {line} contains a NUL byte (UTF-16 without a byte-order mark?): save \
-                 the file as UTF-8"
-            ),
-        }
-    }
-}
-
-impl std::error::Error for NotText {}
 
 impl From<NotText> for io::Error {
     fn from(error: NotText) -> Self {

@@ -1,22 +1,28 @@
 //! Parses single-line values from options, environment variables and configuration files.
 
-use std::fmt;
-
 use super::visible::is_hidden;
 
 /// The reason a value is invalid. The value may contain a password, so messages quote only the
 /// offending invisible character.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum NotAValue {
     /// The value is empty, apart from whitespace and quotes.
+    #[error("is empty")]
     Empty,
     /// The value has more than one line.
+    #[error("has more than one line")]
     SeveralLines,
     /// The value has this invisible character at this 1-based position.
+    #[error(
+        "contains the invisible character `{c}` at position {1}; remove it",
+        c = .0.escape_default()
+    )]
     Hidden(char, usize),
     /// The value has an unmatched quote at one end.
+    #[error("has an unmatched quotation mark; remove it")]
     HalfQuoted,
     /// The value has an unexpanded shell or template variable.
+    #[error("contains an unexpanded variable; replace it with its value")]
     Unfilled,
 }
 
@@ -69,28 +75,6 @@ fn unquote(mut text: &str) -> &str {
 fn has_unexpanded_variable(text: &str) -> bool {
     ["${", "$(", "{{"].iter().any(|begin| text.contains(begin))
 }
-
-impl fmt::Display for NotAValue {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        match self {
-            Self::Empty => f.write_str("is empty"),
-            Self::SeveralLines => f.write_str("has more than one line"),
-            Self::Hidden(hidden, place) => {
-                let shown = hidden.escape_default();
-                write!(
-                    f,
-                    "contains the invisible character `{shown}` at position {place}; remove it"
-                )
-            }
-            Self::HalfQuoted => f.write_str("has an unmatched quotation mark; remove it"),
-            Self::Unfilled => {
-                f.write_str("contains an unexpanded variable; replace it with its value")
-            }
-        }
-    }
-}
-
-impl std::error::Error for NotAValue {}
 
 #[cfg(test)]
 mod tests {

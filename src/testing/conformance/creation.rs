@@ -20,7 +20,7 @@ pub async fn a_birth_denies_absence(store: &dyn Store) {
 
 /// Checks that a name with only a row, such as one inserted manually, is not absent (S6).
 pub async fn a_register_denies_absence(store: &dyn Store) {
-    let name = inserted(store, "row", fresh_row()).await;
+    let (name, _) = inserted(store, "row", fresh_row()).await;
     assert!(!confirm_absent(store, &name).await, "reported absent despite a row");
 }
 
@@ -61,6 +61,6 @@ pub async fn births_and_registers_are_written_apart(store: &dyn Store) {
     let name = fresh_name("creation record alone");
     write_birth(store, &name, fresh_uuid(), None).await;
     assert_eq!(read(store, &name).await, None, "writing a creation record created a row");
-    let name = inserted(store, "row alone", fresh_row()).await;
+    let (name, _) = inserted(store, "row alone", fresh_row()).await;
     assert_eq!(read_birth(store, &name).await, None, "inserting a row wrote a creation record");
 }

@@ -56,7 +56,7 @@ pub async fn a_passed_deadline_changes_nothing_unsaid(store: &dyn Store) {
     let expected = applied("write_birth", result).then_some(created);
     assert_eq!(read_birth(store, &name).await, expected, "creation record contradicts the result");
 
-    let name = inserted(store, "late swaps", row).await;
+    let (name, _) = inserted(store, "late swaps", row).await;
     let mut stored = row;
     for change in
         [Change::Move { to: at(10) }, Change::Retire, Change::Revive { to: at(20), created }]
@@ -81,7 +81,7 @@ pub async fn a_read_ends_by_its_deadline(store: &dyn Store) {
             assert!(error.is_transient(), "{call} after its deadline is {kind:?}: {error}");
         }
     }
-    let name = inserted(store, "late reads", fresh_row()).await;
+    let (name, _) = inserted(store, "late reads", fresh_row()).await;
     allowed("read", within_grace("read", store.read(&name, expired())).await);
     allowed("read_birth", within_grace("read_birth", store.read_birth(&name, expired())).await);
     allowed("list", within_grace("list", store.list(None, 10, expired())).await);
@@ -94,8 +94,7 @@ pub async fn a_read_ends_by_its_deadline(store: &dyn Store) {
 
 /// Checks that a canceled swap is atomic and leaves the store usable (S11).
 pub async fn a_dropped_swap_happens_or_does_not(store: &dyn Store) {
-    let mut row = fresh_row();
-    let name = inserted(store, "dropped", row).await;
+    let (name, mut row) = inserted(store, "dropped", fresh_row()).await;
     for round in 1..=10 {
         let to = at(round * 10);
         let mut swapping = store.swap(&name, &row, Change::Move { to }, deadline());

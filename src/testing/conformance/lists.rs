@@ -13,7 +13,7 @@ async fn insert_rows(store: &dyn Store, label: &str) -> BTreeMap<SequenceName, R
     let mut rows = BTreeMap::new();
     for value in 1..=i64::from(NAMES) {
         let row = fresh_row();
-        let name = inserted(store, label, row).await;
+        let (name, _) = inserted(store, label, row).await;
         let row = apply(store, &name, &row, move_to(value)).await;
         rows.insert(name, row);
     }

@@ -58,8 +58,7 @@ impl<T: PartialEq + std::fmt::Debug + Copy> Outcome<T> {
 
 /// Checks that only one of several concurrent swaps from the same row is applied.
 pub async fn of_racing_swaps_one_is_applied(store: &dyn Store) {
-    let mut row = fresh_row();
-    let name = &inserted(store, "racing swaps", row).await;
+    let (ref name, mut row) = inserted(store, "racing swaps", fresh_row()).await;
     let mut certain = 0;
     for round in 1..=ROUNDS {
         let expected = row;
@@ -102,7 +101,7 @@ pub async fn of_racing_insertions_one_is_applied(store: &dyn Store) {
 /// Checks that concurrent increments that report `Applied` are neither lost nor duplicated.
 pub async fn no_applied_swap_is_lost(store: &dyn Store) {
     const SWAPS_PER_CALLER: usize = 8;
-    let name = &inserted(store, "counting", fresh_row()).await;
+    let (name, _) = &inserted(store, "counting", fresh_row()).await;
     let taken = concurrently(4, async |_| {
         let (mut mine, mut unknown, give_up_at) = (Vec::new(), 0, deadline());
         while mine.len() < SWAPS_PER_CALLER {
@@ -133,8 +132,7 @@ pub async fn no_applied_swap_is_lost(store: &dyn Store) {
 
 /// Checks that a read that starts after an applied swap returns that swap or a later one.
 pub async fn an_applied_swap_is_seen_at_once(store: &dyn Store) {
-    let first = fresh_row();
-    let name = &inserted(store, "seen at once", first).await;
+    let (ref name, first) = inserted(store, "seen at once", fresh_row()).await;
     let (acknowledged, writing) = (AtomicI64::new(first.timestamp.value), AtomicBool::new(true));
     let read_fresh = async |known: Row| {
         let before = acknowledged.load(Ordering::SeqCst).max(known.timestamp.value);

@@ -33,12 +33,12 @@ pub async fn an_inserted_register_is_read_back(store: &dyn Store) {
     ];
     for definition in definitions.map(defined) {
         let row = Row::unused(definition, fresh_uuid());
-        let name = inserted(store, "definition", row).await;
+        let (name, _) = inserted(store, "definition", row).await;
         assert_eq!(read(store, &name).await, Some(row), "the row of {definition}");
     }
     for value in [i64::MIN, i64::MIN + 1, -1, 0, i64::MAX - 1, i64::MAX] {
         let row = Row { timestamp: at(value), ..fresh_row() };
-        let name = inserted(store, "value", row).await;
+        let (name, _) = inserted(store, "value", row).await;
         assert_eq!(read(store, &name).await, Some(row), "the row that holds {value}");
     }
 }
@@ -46,7 +46,7 @@ pub async fn an_inserted_register_is_read_back(store: &dyn Store) {
 /// Checks that an insert does not overwrite an existing row (S6).
 pub async fn the_first_register_stays(store: &dyn Store) {
     let first = Row { timestamp: at(7), ..fresh_row() };
-    let name = inserted(store, "first row", first).await;
+    let (name, _) = inserted(store, "first row", first).await;
     let second = Row { timestamp: at(8), ..fresh_row() };
     assert_not_applied(insert(store, &name, &second).await, Some(first.timestamp));
     assert_eq!(read(store, &name).await, Some(first), "the row was overwritten");

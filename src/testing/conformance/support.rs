@@ -52,11 +52,11 @@ pub(super) fn defined(builder: DefinitionBuilder) -> Definition {
     builder.build().expect("test definition should be valid")
 }
 
-/// Inserts `row` under an unused name and returns the name.
-pub(super) async fn inserted(store: &dyn Store, label: &str, row: Row) -> SequenceName {
+/// Inserts `row` under an unused name and returns both.
+pub(super) async fn inserted(store: &dyn Store, label: &str, row: Row) -> (SequenceName, Row) {
     let name = fresh_name(label);
     assert_eq!(insert(store, &name, &row).await, Swapped::Applied, "insert under an unused name");
-    name
+    (name, row)
 }
 
 /// Reads a row and discards its write times, which not every store provides.

@@ -27,8 +27,7 @@ fn revival() -> Change {
 
 /// Checks that consecutive moves are applied when the expected row matches.
 pub async fn a_move_is_applied(store: &dyn Store) {
-    let mut row = fresh_row();
-    let name = inserted(store, "move", row).await;
+    let (name, mut row) = inserted(store, "move", fresh_row()).await;
     for value in [1, 101, 102, 5_000_000_000] {
         row = apply(store, &name, &row, move_to(value)).await;
     }
@@ -36,8 +35,7 @@ pub async fn a_move_is_applied(store: &dyn Store) {
 
 /// Checks that a row can hold any `i64`, since a sequence may end at either extreme (S12).
 pub async fn a_move_reaches_both_ends(store: &dyn Store) {
-    let mut row = fresh_row();
-    let name = inserted(store, "ends", row).await;
+    let (name, mut row) = inserted(store, "ends", fresh_row()).await;
     for value in [i64::MAX, i64::MIN, -1, i64::MIN + 1, 0] {
         row = apply(store, &name, &row, move_to(value)).await;
     }
@@ -45,8 +43,7 @@ pub async fn a_move_reaches_both_ends(store: &dyn Store) {
 
 /// Checks that a move is rejected if the expected value differs (S1).
 pub async fn a_move_from_another_value_is_not_applied(store: &dyn Store) {
-    let row = fresh_row();
-    let name = inserted(store, "other value", row).await;
+    let (name, row) = inserted(store, "other value", fresh_row()).await;
     let moved = apply(store, &name, &row, move_to(100)).await;
     reject(store, &name, &row, move_to(50), &moved).await;
     let ahead = Row { timestamp: at(101), ..moved };
@@ -55,8 +52,7 @@ pub async fn a_move_from_another_value_is_not_applied(store: &dyn Store) {
 
 /// Checks that a move is rejected if `created` differs, as it does after recreation (S4).
 pub async fn a_move_under_another_identity_is_not_applied(store: &dyn Store) {
-    let row = fresh_row();
-    let name = inserted(store, "other identity", row).await;
+    let (name, row) = inserted(store, "other identity", fresh_row()).await;
     let other = Row { created: Some(fresh_uuid()), ..row };
     reject(store, &name, &other, move_to(100), &row).await;
     let without_identity = Row { created: None, ..row };
@@ -65,8 +61,7 @@ pub async fn a_move_under_another_identity_is_not_applied(store: &dyn Store) {
 
 /// Checks that a move is rejected if the value matches but the node differs (S4).
 pub async fn a_move_from_another_node_is_not_applied(store: &dyn Store) {
-    let row = fresh_row();
-    let name = inserted(store, "other node", row).await;
+    let (name, row) = inserted(store, "other node", fresh_row()).await;
     let moved = apply(store, &name, &row, move_to(100)).await;
     let by_another = Row { timestamp: at(100), ..moved };
     reject(store, &name, &by_another, move_to(200), &moved).await;
@@ -75,8 +70,7 @@ pub async fn a_move_from_another_node_is_not_applied(store: &dyn Store) {
 /// Checks that a move neither compares nor overwrites the definition, so that widening the bounds
 /// does not disturb running clients (S10).
 pub async fn a_move_does_not_compare_the_definition(store: &dyn Store) {
-    let row = narrow_row();
-    let name = inserted(store, "stale knowledge", row).await;
+    let (name, row) = inserted(store, "stale knowledge", narrow_row()).await;
     let widened = apply(store, &name, &row, widening()).await;
     let change = move_to(10);
     swap(store, &name, &row, change).await;
@@ -99,8 +93,7 @@ pub async fn a_swap_of_a_missing_register_creates_nothing(store: &dyn Store) {
 
 /// Checks that the optional hint of a rejected write is the row's current timestamp.
 pub async fn a_hint_is_the_current_timestamp(store: &dyn Store) {
-    let row = fresh_row();
-    let name = inserted(store, "hint", row).await;
+    let (name, row) = inserted(store, "hint", fresh_row()).await;
     let mut stored = row;
     for value in [3, 500, i64::MAX] {
         stored = apply(store, &name, &stored, move_to(value)).await;
@@ -112,8 +105,7 @@ pub async fn a_hint_is_the_current_timestamp(store: &dyn Store) {
 
 /// Checks that a peek returns the current or an earlier timestamp of the row (S4).
 pub async fn a_peek_shows_what_was_there(store: &dyn Store) {
-    let mut stored = fresh_row();
-    let name = inserted(store, "peek", stored).await;
+    let (name, mut stored) = inserted(store, "peek", fresh_row()).await;
     let mut held = vec![stored.timestamp];
     for value in [3, 500, i64::MAX] {
         stored = apply(store, &name, &stored, move_to(value)).await;
@@ -127,8 +119,7 @@ pub async fn a_peek_shows_what_was_there(store: &dyn Store) {
 
 /// Checks that widening the bounds neither compares nor changes the value and node (S4).
 pub async fn a_widening_changes_the_definition_only(store: &dyn Store) {
-    let row = narrow_row();
-    let name = inserted(store, "widening", row).await;
+    let (name, row) = inserted(store, "widening", narrow_row()).await;
     let moved = apply(store, &name, &row, move_to(77)).await;
     let change = widening();
     swap(store, &name, &row, change).await;
@@ -141,8 +132,7 @@ pub async fn a_widening_changes_the_definition_only(store: &dyn Store) {
 
 /// Checks that widening is rejected if the expected definition is stale (S10).
 pub async fn a_widening_of_another_definition_is_not_applied(store: &dyn Store) {
-    let row = narrow_row();
-    let name = inserted(store, "other definition", row).await;
+    let (name, row) = inserted(store, "other definition", narrow_row()).await;
     let widened = apply(store, &name, &row, widening()).await;
     let definition = defined(Definition::builder().max_value(2000));
     reject(store, &name, &row, Change::Widen { definition }, &widened).await;
@@ -150,16 +140,14 @@ pub async fn a_widening_of_another_definition_is_not_applied(store: &dyn Store) 
 
 /// Checks that widening is rejected if `created` differs (S4).
 pub async fn a_widening_under_another_identity_is_not_applied(store: &dyn Store) {
-    let row = narrow_row();
-    let name = inserted(store, "widening another", row).await;
+    let (name, row) = inserted(store, "widening another", narrow_row()).await;
     let other = Row { created: Some(fresh_uuid()), ..row };
     reject(store, &name, &other, widening(), &row).await;
 }
 
 /// Checks that dropping a sequence keeps its value and node (S4, S6).
 pub async fn a_retirement_leaves_the_timestamp(store: &dyn Store) {
-    let row = narrow_row();
-    let name = inserted(store, "retirement", row).await;
+    let (name, row) = inserted(store, "retirement", narrow_row()).await;
     let moved = apply(store, &name, &row, move_to(42)).await;
     let retired = apply(store, &name, &moved, Change::Retire).await;
     assert!(retired.retired && retired.timestamp == moved.timestamp);
@@ -167,8 +155,7 @@ pub async fn a_retirement_leaves_the_timestamp(store: &dyn Store) {
 
 /// Checks that a drop is rejected if the expected value or identity differs.
 pub async fn a_retirement_from_another_value_is_not_applied(store: &dyn Store) {
-    let row = fresh_row();
-    let name = inserted(store, "no retirement", row).await;
+    let (name, row) = inserted(store, "no retirement", fresh_row()).await;
     let moved = apply(store, &name, &row, move_to(42)).await;
     reject(store, &name, &row, Change::Retire, &moved).await;
     let other = Row { created: Some(fresh_uuid()), ..moved };
@@ -177,8 +164,7 @@ pub async fn a_retirement_from_another_value_is_not_applied(store: &dyn Store) {
 
 /// Checks that recreating a dropped sequence changes its identity and keeps its definition (S6).
 pub async fn a_revival_changes_the_identity(store: &dyn Store) {
-    let row = narrow_row();
-    let name = inserted(store, "revival", row).await;
+    let (name, row) = inserted(store, "revival", narrow_row()).await;
     let retired = apply(store, &name, &row, Change::Retire).await;
     let revived = apply(store, &name, &retired, revival()).await;
     // A client with the old identity is rejected even if its value matches.
@@ -189,8 +175,7 @@ pub async fn a_revival_changes_the_identity(store: &dyn Store) {
 
 /// Checks that recreation is rejected if the expected identity or value differs.
 pub async fn a_revival_under_another_identity_is_not_applied(store: &dyn Store) {
-    let row = fresh_row();
-    let name = inserted(store, "no revival", row).await;
+    let (name, row) = inserted(store, "no revival", fresh_row()).await;
     let retired = apply(store, &name, &row, Change::Retire).await;
     let other = Row { created: Some(fresh_uuid()), ..retired };
     reject(store, &name, &other, revival(), &retired).await;

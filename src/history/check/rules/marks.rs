@@ -40,11 +40,7 @@ impl Checker for Marks {
         match *step {
             Step::Open { generator } => {
                 let position = ledger.generators[generator as usize].value;
-                self.raise(
-                    ledger,
-                    generator,
-                    Watermark { position, evidence: Evidence::Open(generator) },
-                );
+                self.raise(ledger, generator, position, Evidence::Open(generator));
             }
             Step::Sent { reservation, .. } => {
                 let sent = &ledger.reservations[reservation as usize];
@@ -56,21 +52,16 @@ impl Checker for Marks {
             Step::Ended { reservation } => {
                 let ended = &ledger.reservations[reservation as usize];
                 if ended.outcome == Outcome::Ok {
-                    let (position, evidence) = (ended.last, Evidence::Done(reservation));
-                    self.raise(ledger, ended.generator, Watermark { position, evidence });
+                    self.raise(ledger, ended.generator, ended.last, Evidence::Done(reservation));
                 } else if ended.outcome == Outcome::Fail {
                     self.suspects.remove(&reservation);
                 }
             }
             Step::Give(issued) => {
                 let Some(reservation) = issued.reservation else { return };
-                let its_last = ledger.reservations[reservation as usize].last;
-                let position = if issued.unambiguous { its_last } else { issued.last };
-                self.raise(
-                    ledger,
-                    issued.generator,
-                    Watermark { position, evidence: Evidence::Give(issued) },
-                );
+                let reserved = ledger.reservations[reservation as usize].last;
+                let position = if issued.unambiguous { reserved } else { issued.last };
+                self.raise(ledger, issued.generator, position, Evidence::Give(issued));
             }
             _ => {}
         }
@@ -95,10 +86,10 @@ impl Checker for Marks {
 }
 
 impl Marks {
-    fn raise(&mut self, ledger: &Ledger, generator: u32, seen: Watermark) {
+    fn raise(&mut self, ledger: &Ledger, generator: u32, position: i64, evidence: Evidence) {
         let mark = self.marks.at(ledger.generators[generator as usize].register);
-        if mark.is_none_or(|mark| seen.position > mark.position) {
-            *mark = Some(seen);
+        if mark.is_none_or(|mark| position > mark.position) {
+            *mark = Some(Watermark { position, evidence });
         }
     }
 }
