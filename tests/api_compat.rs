@@ -269,6 +269,15 @@ async fn conversions(
 /// A store written for the first release, which implements `bear` instead of `create_at_once`.
 struct Old(MemoryStore, Arc<AtomicU32>);
 
+/// Forwards required methods, with their released signatures, to the inner store.
+macro_rules! forward {
+    ($($method:ident($($argument:ident: $type:ty),*) -> $output:ty;)*) => {$(
+        fn $method<'a>(&'a self, $($argument: $type,)* by: Instant) -> StoreFuture<'a, $output> {
+            self.0.$method($($argument,)* by)
+        }
+    )*};
+}
+
 impl Store for Old {
     fn location(&self) -> String {
         self.0.location()
@@ -276,35 +285,14 @@ impl Store for Old {
     fn check(&self, by: Instant) -> StoreFuture<'_, ()> {
         self.0.check(by)
     }
-    fn read<'a>(&'a self, name: &'a SequenceName, by: Instant) -> StoreFuture<'a, Option<Row>> {
-        self.0.read(name, by)
-    }
-    fn read_birth<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        by: Instant,
-    ) -> StoreFuture<'a, Option<Uuid>> {
-        self.0.read_birth(name, by)
-    }
-    fn confirm_absent<'a>(&'a self, name: &'a SequenceName, by: Instant) -> StoreFuture<'a, bool> {
-        self.0.confirm_absent(name, by)
-    }
-    fn write_birth<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        created: Uuid,
-        replaces: Option<Uuid>,
-        by: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        self.0.write_birth(name, created, replaces, by)
-    }
-    fn insert<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        row: &'a Row,
-        by: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        self.0.insert(name, row, by)
+    forward! {
+        read(name: &'a SequenceName) -> Option<Row>;
+        read_birth(name: &'a SequenceName) -> Option<Uuid>;
+        confirm_absent(name: &'a SequenceName) -> bool;
+        write_birth(name: &'a SequenceName, created: Uuid, replaces: Option<Uuid>) -> Swapped;
+        insert(name: &'a SequenceName, row: &'a Row) -> Swapped;
+        swap(name: &'a SequenceName, expected: &'a Row, change: Change) -> Swapped;
+        list(after: Option<&'a SequenceName>, limit: u32) -> Vec<Listed>;
     }
     fn bear<'a>(
         &'a self,
@@ -325,23 +313,6 @@ impl Store for Old {
         by: Instant,
     ) -> Option<StoreFuture<'a, Option<LamportTimestamp>>> {
         self.0.peek(name, by)
-    }
-    fn swap<'a>(
-        &'a self,
-        name: &'a SequenceName,
-        expected: &'a Row,
-        change: Change,
-        by: Instant,
-    ) -> StoreFuture<'a, Swapped> {
-        self.0.swap(name, expected, change, by)
-    }
-    fn list<'a>(
-        &'a self,
-        after: Option<&'a SequenceName>,
-        limit: u32,
-        by: Instant,
-    ) -> StoreFuture<'a, Vec<Listed>> {
-        self.0.list(after, limit, by)
     }
 }
 

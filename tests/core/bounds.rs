@@ -9,7 +9,7 @@ use lamport_seq::{
     Advance, Catalog, Definition, DefinitionBuilder, Error, IdRange, InvalidDefinition, Sequence,
     StoreHandle, TryNextError,
 };
-use test_support::SharedBuffer;
+use test_support::{SharedBuffer, assert_matches};
 
 async fn open(definition: DefinitionBuilder, block_size: u64) -> Sequence {
     let store = StoreHandle::new(MemoryStore::new());
@@ -70,19 +70,19 @@ async fn s12_a_large_jump_needs_confirmation() {
     let definition = Definition::builder().int().build().unwrap();
     let store = StoreHandle::new(MemoryStore::new());
     let open = || Sequence::open(&store, "s").create_if_missing(definition);
-    let careful = open().await.unwrap();
+    let unconfirmed = open().await.unwrap();
     for error in [
-        careful.reserve(50_000_000).await.unwrap_err(),
-        careful.next_ids(50_000_000).await.unwrap_err(),
-        careful.observe(50_000_000).unwrap_err(),
+        unconfirmed.reserve(50_000_000).await.unwrap_err(),
+        unconfirmed.next_ids(50_000_000).await.unwrap_err(),
+        unconfirmed.observe(50_000_000).unwrap_err(),
     ] {
-        assert!(matches!(error, Error::JumpTooFar { .. }), "{error:?}");
+        assert_matches!(error, Error::JumpTooFar { .. });
     }
-    assert_eq!(careful.next_id().await.unwrap(), 1, "nothing was changed");
-    let bold = open().max_jump(50_000_000).await.unwrap();
-    assert_eq!(bold.reserve(50_000_000).await.unwrap().len(), 50_000_000);
+    assert_eq!(unconfirmed.next_id().await.unwrap(), 1, "nothing was changed");
+    let confirmed = open().max_jump(50_000_000).await.unwrap();
+    assert_eq!(confirmed.reserve(50_000_000).await.unwrap().len(), 50_000_000);
     assert_eq!(
-        careful.reserve(1_000_000).await.unwrap().len(),
+        unconfirmed.reserve(1_000_000).await.unwrap().len(),
         1_000_000,
         "a small jump needs no confirmation"
     );
@@ -98,10 +98,8 @@ async fn s12_near_the_end_a_block_shrinks_instead_of_being_refused() {
 #[tokio::test]
 async fn reserving_more_than_is_left_changes_nothing() {
     let sequence = open(Definition::builder().max_value(5), 2).await;
-    let error = sequence.reserve(6).await.unwrap_err();
-    assert!(matches!(error, Error::Exhausted { left: 5, wanted: 6, .. }), "{error:?}");
-    let error = sequence.next_ids(6).await.unwrap_err();
-    assert!(matches!(error, Error::Exhausted { left: 5, wanted: 6, .. }), "{error:?}");
+    assert_matches!(sequence.reserve(6).await, Err(Error::Exhausted { left: 5, wanted: 6, .. }));
+    assert_matches!(sequence.next_ids(6).await, Err(Error::Exhausted { left: 5, wanted: 6, .. }));
     assert_eq!(sequence.next_ids(5).await.unwrap().iter().map(IdRange::len).sum::<u64>(), 5);
 }
 
@@ -150,7 +148,7 @@ async fn s12_a_range_larger_than_any_block_does_not_exhaust_the_sequence() {
     let far = Advance::above(1_000_000_000).max_jump(u64::MAX);
     Catalog::new(&other).advance("int", far).await.unwrap();
     let error = sequence.next_range(20_000_000).await.unwrap_err();
-    assert!(matches!(error, Error::JumpTooFar { ids: 20_000_000, .. }), "{error:?}");
+    assert_matches!(error, Error::JumpTooFar { ids: 20_000_000, .. });
     assert_eq!(Catalog::new(&other).get("int").await.unwrap().timestamp.value, 1_000_000_000);
     assert_eq!(sequence.next_range(10_000_000).await.unwrap().len(), 10_000_000);
 }
@@ -160,7 +158,7 @@ async fn an_oversized_range_reports_the_longest_available_one() {
     let sequence = open(Definition::builder().max_value(111), 32).await;
     assert_eq!(sequence.next_id().await.unwrap(), 1);
     let error = sequence.next_range(111).await.unwrap_err();
-    assert!(matches!(error, Error::Exhausted { left: 110, wanted: 111, .. }), "{error:?}");
+    assert_matches!(error, Error::Exhausted { left: 110, wanted: 111, .. });
     // The range includes the 31 buffered IDs.
     let range = sequence.next_range(110).await.unwrap();
     assert_eq!((range.first(), range.last()), (2, 111));
@@ -176,7 +174,7 @@ async fn a_range_cannot_span_another_clients_reservation() {
     assert_eq!(sequence.next_id().await.unwrap(), 1);
     assert_eq!(Sequence::open(&other, "s").await.unwrap().reserve(9).await.unwrap().last(), 41);
     let error = sequence.next_range(71).await.unwrap_err();
-    assert!(matches!(error, Error::Exhausted { left: 70, wanted: 71, .. }), "{error:?}");
+    assert_matches!(error, Error::Exhausted { left: 70, wanted: 71, .. });
     assert_eq!(sequence.next_range(70).await.unwrap().first(), 42);
 }
 

@@ -2,6 +2,7 @@
 
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, SequenceName, StoreHandle};
+use test_support::assert_matches;
 
 fn catalog() -> (Catalog, StoreHandle) {
     let store = StoreHandle::new(MemoryStore::new());
@@ -17,7 +18,7 @@ async fn create_rejects_an_existing_sequence_but_create_if_missing_accepts_it() 
     assert!(matches!(catalog.create("s", definition).await, Err(Error::AlreadyExists { .. })));
     assert!(!catalog.create_if_missing("s", definition).await.unwrap());
     let other = catalog.create_if_missing("s", Definition::default()).await;
-    assert!(matches!(other, Err(Error::DefinitionMismatch { .. })), "{other:?}");
+    assert_matches!(other, Err(Error::DefinitionMismatch { .. }));
 }
 
 #[tokio::test]
@@ -30,7 +31,7 @@ async fn operations_on_a_missing_sequence_return_not_found() {
         catalog.drop("s").await.unwrap_err(),
         Sequence::open(&store, "s").await.unwrap_err(),
     ] {
-        assert!(matches!(error, Error::NotFound { .. }), "{error:?}");
+        assert_matches!(error, Error::NotFound { .. });
     }
 }
 
@@ -71,11 +72,10 @@ async fn s12_a_large_advance_needs_confirmation() {
     let int = Definition::builder().int().build().unwrap();
     catalog.create("s", int).await.unwrap();
     let far = Advance::above(100_000_000);
-    let refused = catalog.advance("s", far).await;
-    assert!(matches!(refused, Err(Error::JumpTooFar { .. })), "{refused:?}");
+    assert_matches!(catalog.advance("s", far).await, Err(Error::JumpTooFar { .. }));
     catalog.advance("s", far.max_jump(100_000_000)).await.unwrap();
     let beyond = catalog.advance("s", Advance::above(i64::MAX)).await;
-    assert!(matches!(beyond, Err(Error::InvalidOption(_))), "{beyond:?}");
+    assert_matches!(beyond, Err(Error::InvalidOption(_)));
 }
 
 #[tokio::test]
@@ -86,8 +86,7 @@ async fn s10_bounds_only_widen() {
     let sequence = Sequence::open(&store, "s").await.unwrap();
     sequence.next_ids(10).await.unwrap();
     let before = catalog.get("s").await.unwrap().timestamp;
-    let narrower = catalog.alter("s", None, Some(9)).await;
-    assert!(matches!(narrower, Err(Error::NotWider { .. })), "{narrower:?}");
+    assert_matches!(catalog.alter("s", None, Some(9)).await, Err(Error::NotWider { .. }));
     assert_eq!(catalog.alter("s", None, Some(12)).await.unwrap().max_value(), 12);
     assert_eq!(catalog.get("s").await.unwrap().timestamp, before, "S4: the timestamp is kept");
     assert_eq!(sequence.next_id().await.unwrap(), 11, "an open generator continues");

@@ -8,10 +8,10 @@ use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
     Advance, Catalog, Definition, Error, InvalidName, Sequence, StopCause, StoreHandle,
 };
+use test_support::faulty::{FaultyStore, orders, tens};
+use test_support::{assert_matches, stop_cause};
 use tokio::time::Instant;
 use uuid::Uuid;
-
-use test_support::faulty::{FaultyStore, orders, tens};
 
 #[tokio::test(start_paused = true)]
 async fn s6_a_sequence_that_lost_its_row_is_not_recreated() {
@@ -19,8 +19,7 @@ async fn s6_a_sequence_that_lost_its_row_is_not_recreated() {
     tens(&store.handle()).await.unwrap().next_ids(10).await.unwrap();
     store.memory.tamper(&orders(), None);
     // A new handle, as after a restart of the process.
-    let error = tens(&store.handle()).await.unwrap_err();
-    assert_eq!(error.stop().unwrap().cause, StopCause::Missing);
+    assert_eq!(stop_cause(tens(&store.handle()).await), StopCause::Missing);
     let created = Catalog::new(&store.handle()).create("orders", Definition::default()).await;
     assert_eq!(created.unwrap_err().stop().unwrap().cause, StopCause::Missing);
 }
@@ -39,9 +38,7 @@ async fn s6_only_recreate_restores_a_missing_row_and_old_clients_stop() {
     let recreated = catalog.advance("orders", recreate).await.unwrap();
     assert_eq!((recreated.before, recreated.after, recreated.next), (None, 500, Some(501)));
     assert_eq!(tens(&store.handle()).await.unwrap().next_id().await.unwrap(), 501);
-    let error = old.next_id().await.unwrap_err();
-    let cause = &error.stop().unwrap().cause;
-    assert!(matches!(cause, StopCause::Recreated { .. }), "{cause:?}");
+    assert_matches!(stop_cause(old.next_id().await), StopCause::Recreated { .. });
 }
 
 #[tokio::test(start_paused = true)]
@@ -52,8 +49,7 @@ async fn s6_a_dropped_sequence_is_unusable_until_recreated_beyond_its_value() {
     let info = Catalog::new(&store.handle()).drop("orders").await.unwrap();
     assert!(info.retired);
     assert_eq!(live.next_id().await.unwrap_err().stop().unwrap().cause, StopCause::Retired);
-    let reopened = tens(&store.handle()).await.unwrap_err();
-    assert_eq!(reopened.stop().unwrap().cause, StopCause::Retired);
+    assert_eq!(stop_cause(tens(&store.handle()).await), StopCause::Retired);
     let catalog = Catalog::new(&store.handle());
     assert!(catalog.get("orders").await.unwrap().retired, "an operator still sees it");
     assert!(catalog.create("orders", Definition::default()).await.is_err());
@@ -77,9 +73,8 @@ async fn s6_a_late_insert_with_a_stale_identity_is_a_stop() {
     memory.tamper(&name, None);
     let late = lamport_seq::store::Row::unused(Definition::default(), old);
     memory.insert(&name, &late, deadline).await.unwrap();
-    let error = Sequence::open(&StoreHandle::new(memory), "orders").await.unwrap_err();
-    let cause = &error.stop().unwrap().cause;
-    assert!(matches!(cause, StopCause::Recreated { .. }), "{cause:?}");
+    let cause = stop_cause(Sequence::open(&StoreHandle::new(memory), "orders").await);
+    assert_matches!(cause, StopCause::Recreated { .. });
 }
 
 #[tokio::test(start_paused = true)]
@@ -97,7 +92,7 @@ async fn a_row_without_a_creation_record_is_not_adopted_silently() {
     let row = lamport_seq::store::Row::unused(Definition::default(), Uuid::from_u128(1));
     memory.tamper(&orders(), Some(row));
     let opened = Sequence::open(&StoreHandle::new(memory), "orders").await;
-    assert!(matches!(opened, Err(Error::NotAdopted { .. })), "{opened:?}");
+    assert_matches!(opened, Err(Error::NotAdopted { .. }));
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -159,7 +154,7 @@ async fn look_alike_names_are_rejected_at_creation() {
         let opened = Sequence::open(&store, name).create_if_missing(definition).await.err();
         for error in [opened, catalog.create(name, definition).await.err()] {
             let error = error.unwrap();
-            assert!(matches!(error, Error::InvalidName(InvalidName::Deceptive(_))), "{error}");
+            assert_matches!(error, Error::InvalidName(InvalidName::Deceptive(_)));
             assert!(!error.to_string().contains(name), "{error}");
         }
         let error = Sequence::open(&store, name).await.err().unwrap();
@@ -178,8 +173,7 @@ async fn recreate_reports_why_the_insert_failed() {
         let recreate = Advance::above(500).recreate(Definition::default());
         Catalog::new(&store.handle()).advance("orders", recreate).await.unwrap_err()
     };
-    let refused = recreated(StoreErrorKind::Refused).await;
-    assert!(matches!(refused, Error::Refused { .. }), "{refused:?}");
+    assert_matches!(recreated(StoreErrorKind::Refused).await, Error::Refused { .. });
     let unknown = recreated(StoreErrorKind::Unknown).await;
     assert!(unknown.is_unknown(), "{unknown:?}");
 }

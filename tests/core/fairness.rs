@@ -5,10 +5,9 @@ use std::time::Duration;
 use futures::future::join_all;
 use futures::poll;
 use lamport_seq::{Definition, Sequence};
+use test_support::faulty::{Fault, FaultyStore, opened, tens};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
-
-use test_support::faulty::{Fault, FaultyStore, opened, tens};
 
 /// Spawns `callers` tasks that call `next_id` in a tight loop.
 fn spawn_callers(sequence: &Sequence, callers: usize) {

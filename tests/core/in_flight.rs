@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use lamport_seq::{Catalog, Definition, Error, Sequence, State, TryNextError};
-use test_support::SharedBuffer;
-use tokio::time::Instant;
-
 use test_support::faulty::{Fault, FaultyStore, call_at_once, opened, tens};
+use test_support::{SharedBuffer, assert_matches, take};
+use tokio::time::Instant;
 
 #[tokio::test(start_paused = true)]
 async fn s11_a_thousand_callers_share_one_reservation() {
@@ -31,10 +30,13 @@ pub(crate) fn paused() -> tokio::runtime::Runtime {
     tokio::runtime::Builder::new_current_thread().enable_all().start_paused(true).build().unwrap()
 }
 
+fn runtime() -> tokio::runtime::Runtime {
+    tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap()
+}
+
 #[test]
 fn s11_runtime_shutdown_during_a_refill_does_not_block_the_next() {
     let store = FaultyStore::new();
-    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let first = runtime();
     let sequence = first.block_on(async { tens(&store.handle()).await.unwrap() });
     store.next_swaps([Fault::Hang]);
@@ -53,7 +55,6 @@ fn s11_runtime_shutdown_during_a_refill_does_not_block_the_next() {
 #[test]
 fn s11_a_refill_on_a_stalled_runtime_is_abandoned_when_overdue() {
     let store = FaultyStore::new();
-    let runtime = || tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
     let stalled = runtime();
     let handle = store.handle();
     let sequence = stalled
@@ -151,8 +152,7 @@ async fn s13_opening_during_an_outage_retries_until_the_deadline() {
     let store = FaultyStore::new();
     store.set_unavailable(true);
     let began = Instant::now();
-    let error = tens(&store.handle()).await.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
+    assert_matches!(tens(&store.handle()).await, Err(Error::Unavailable { .. }));
     assert_eq!(began.elapsed(), Duration::from_secs(2));
     let back = async || {
         tokio::time::sleep(Duration::from_secs(1)).await;
@@ -232,16 +232,7 @@ async fn many_tasks_and_runtimes_share_one_generator() {
     let threads: Vec<_> = (0..4)
         .map(|_| {
             let sequence = sequence.clone();
-            std::thread::spawn(move || {
-                let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build();
-                runtime.unwrap().block_on(async {
-                    let mut ids = Vec::new();
-                    for _ in 0..500 {
-                        ids.push(sequence.next_id().await.unwrap());
-                    }
-                    ids
-                })
-            })
+            std::thread::spawn(move || runtime().block_on(take(&sequence, 500)))
         })
         .collect();
     let mut ids: Vec<_> = threads.into_iter().flat_map(|thread| thread.join().unwrap()).collect();

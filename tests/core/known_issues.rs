@@ -25,9 +25,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, SequenceBuilder, StoreHandle};
-use test_support::take;
-
 use test_support::faulty::{FaultyStore, call_at_once, orders, stored};
+use test_support::{assert_distinct, assert_matches, take};
 
 fn open(handle: &StoreHandle, block: u64) -> SequenceBuilder {
     Sequence::open(handle, orders()).block_size(block).create_if_missing(Definition::default())
@@ -47,8 +46,7 @@ async fn a_block_yields_exactly_its_reserved_ids() {
     let ten = open(&store.handle(), 10).await.unwrap();
     assert_eq!(take(&ten, 10).await, (1..=10).collect::<Vec<_>>());
     assert_eq!(store.swaps(), 1);
-    let none = open(&store.handle(), 0).await.unwrap_err();
-    assert!(matches!(none, Error::InvalidOption(_)), "{none:?}");
+    assert_matches!(open(&store.handle(), 0).await, Err(Error::InvalidOption(_)));
 }
 
 /// tidb#46444: a client writes its stale position back on shutdown.
@@ -122,14 +120,14 @@ async fn callers_behind_a_slow_refill_time_out_at_their_own_deadlines_and_send_n
             tokio::spawn(async move { sequence.next_id().await })
         })
         .collect();
-    let mut given = 0;
+    let mut issued = 0;
     for call in calls {
         match call.await.unwrap() {
-            Ok(_) => given += 1,
+            Ok(_) => issued += 1,
             Err(error) => assert!(matches!(error, Error::TimedOut { .. }), "{error:?}"),
         }
     }
-    assert_eq!((given, store.swaps() - before), (92, 1));
+    assert_eq!((issued, store.swaps() - before), (92, 1));
     assert!(began.elapsed() < 2 * timeout, "{:?}", began.elapsed());
     tokio::time::sleep(Duration::from_secs(5)).await;
     store.delay_swaps(0);
@@ -146,6 +144,5 @@ async fn clients_with_different_block_sizes_share_a_sequence() {
     for _ in 0..120 {
         ids.extend([fifty.next_id().await.unwrap(), one.next_id().await.unwrap()]);
     }
-    let distinct: BTreeSet<_> = ids.iter().collect();
-    assert_eq!(distinct.len(), ids.len());
+    assert_distinct(ids);
 }

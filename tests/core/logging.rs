@@ -5,7 +5,6 @@ use std::thread;
 use std::time::Duration;
 
 use lamport_seq::TryNextError;
-
 use test_support::faulty::{Fault, FaultyStore, orders, tens};
 
 /// Calls `on_event` whenever something is logged on this thread.

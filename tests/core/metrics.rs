@@ -4,7 +4,6 @@ use std::collections::BTreeMap;
 
 use lamport_seq::{Definition, Sequence};
 use metrics_util::debugging::{DebugValue, DebuggingRecorder};
-
 use test_support::faulty::{Fault, FaultyStore, tens};
 
 /// Runs `work` on a runtime of its own, and returns the metrics with their labels.

@@ -1,7 +1,6 @@
 //! Lamport's rule for a received timestamp: S14.
 
 use lamport_seq::{Definition, Sequence};
-
 use test_support::faulty::{FaultyStore, opened, stored, tens};
 
 #[tokio::test(start_paused = true)]

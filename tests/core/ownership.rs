@@ -6,10 +6,9 @@ use std::time::Duration;
 use lamport_seq::store::{Row, WriteTimes};
 use lamport_seq::testing::Entropy;
 use lamport_seq::{Catalog, Error, LamportTimestamp, StopCause, Verify};
-use test_support::{assert_distinct, take};
-use uuid::Uuid;
-
 use test_support::faulty::{Fault, FaultyStore, opened, orders, stored, tens};
+use test_support::{assert_distinct, assert_matches, stop_cause, take};
+use uuid::Uuid;
 
 #[tokio::test(start_paused = true)]
 async fn s1_an_applied_write_with_a_lost_response_is_used_once() {
@@ -37,9 +36,7 @@ async fn s2_every_attempt_has_a_unique_uuid_with_its_generators_tag() {
     let store = FaultyStore::new();
     let sequence = tens(&store.handle()).tag(*b"tagged").await.unwrap();
     store.next_swaps([Fault::RequestLost, Fault::Refused, Fault::ResponseLost, Fault::Overtaken]);
-    for _ in 0..30 {
-        sequence.next_id().await.unwrap();
-    }
+    take(&sequence, 30).await;
     let attempts = store.attempts();
     assert!(attempts.iter().all(|attempt| attempt.as_bytes().starts_with(b"tagged")));
     assert_eq!(attempts.len(), store.swaps() as usize);
@@ -134,7 +131,7 @@ async fn s3_a_timeout_after_an_unknown_outcome_is_both_retryable_and_unknown() {
     let (store, sequence) = opened().await;
     store.next_swaps([Fault::RequestLost, Fault::Forbidden, Fault::Hang]);
     let error = sequence.next_id().await.unwrap_err();
-    assert!(matches!(error, Error::TimedOut { .. }), "{error:?}");
+    assert_matches!(error, Error::TimedOut { .. });
     assert!(error.is_retryable() && error.is_unknown(), "{error:?}");
     assert_eq!(sequence.next_id().await.unwrap(), 1);
 }
@@ -152,9 +149,7 @@ async fn s3_an_unknown_outcome_is_still_reported_at_the_deadline() {
 async fn s7_applied_but_not_in_the_row_is_a_stop() {
     let (store, sequence) = opened().await;
     store.next_swaps([Fault::Shadowed]);
-    let error = sequence.next_id().await.unwrap_err();
-    let cause = &error.stop().unwrap().cause;
-    assert!(matches!(cause, StopCause::Shadowed { .. }), "{cause:?}");
+    assert_matches!(stop_cause(sequence.next_id().await), StopCause::Shadowed { .. });
 }
 
 #[tokio::test(start_paused = true)]
@@ -171,8 +166,7 @@ async fn s7_an_applied_write_that_cannot_be_confirmed_is_burned() {
     let (store, sequence) = opened().await;
     sequence.next_id().await.unwrap();
     store.fail_reads(true);
-    let error = sequence.reserve(5).await.unwrap_err();
-    assert!(matches!(error, Error::Unknown { .. }), "{error:?}");
+    assert_matches!(sequence.reserve(5).await, Err(Error::Unknown { .. }));
     store.fail_reads(false);
     assert_eq!(sequence.reserve(5).await.unwrap().first(), 16, "11..=15 is burned");
 }
@@ -198,9 +192,8 @@ async fn read_back(written: WriteTimes) -> Result<i64, Error> {
 #[tokio::test(start_paused = true)]
 async fn s7_mismatched_write_times_reveal_an_unconditional_write() {
     for (value_us, node_us) in [(Some(5), Some(6)), (None, Some(6)), (Some(6), None)] {
-        let error = read_back(WriteTimes { value_us, node_us }).await.unwrap_err();
-        let cause = &error.stop().unwrap().cause;
-        assert!(matches!(cause, StopCause::PlainWrite(_)), "{cause:?}");
+        let cause = stop_cause(read_back(WriteTimes { value_us, node_us }).await);
+        assert_matches!(cause, StopCause::PlainWrite(_));
     }
 }
 
@@ -230,6 +223,5 @@ async fn s3_a_refusal_does_not_hide_an_earlier_unknown_outcome() {
     let error = Catalog::new(&store.handle()).drop("orders").await.unwrap_err();
     assert!(error.is_unknown(), "{error:?}");
     store.next_swaps([Fault::Forbidden]);
-    let error = sequence.reserve(5).await.unwrap_err();
-    assert!(matches!(error, Error::Refused { .. }), "{error:?}");
+    assert_matches!(sequence.reserve(5).await, Err(Error::Refused { .. }));
 }

@@ -10,14 +10,15 @@ use lamport_seq::{
     StoreHandle,
 };
 use test_support::SharedBuffer;
-use tokio::time::Instant;
-
 use test_support::faulty::{Fault, FaultyStore, Recorded, orders, tens};
+use tokio::time::Instant;
 
 const FLUSH_TIMEOUT: Duration = Duration::from_secs(10);
 
-fn recording() -> FaultyStore {
-    FaultyStore::new().recording(Recorded::Kept)
+fn recording() -> (FaultyStore, StoreHandle) {
+    let store = FaultyStore::new().recording(Recorded::Kept);
+    let handle = store.handle();
+    (store, handle)
 }
 
 /// Flushes the handle's pending records and returns all stored ones.
@@ -47,42 +48,39 @@ fn statuses(explained: &[Explained]) -> Vec<(i64, i64, String)> {
     explained.iter().map(|part| (part.ids.first(), part.ids.last(), word(&part.fate))).collect()
 }
 
-fn expected_statuses<const N: usize>(parts: [(i64, i64, &str); N]) -> Vec<(i64, i64, String)> {
-    parts.map(|(first, last, word)| (first, last, word.to_owned())).into()
+#[track_caller]
+fn assert_statuses(explained: &[Explained], expected: &[(i64, i64, &str)]) {
+    let expected = expected.iter().map(|&(first, last, word)| (first, last, word.to_owned()));
+    assert_eq!(statuses(explained), expected.collect::<Vec<_>>());
 }
 
 #[tokio::test(start_paused = true)]
 async fn closing_records_the_unused_ids() {
-    let store = recording();
-    let handle = store.handle();
+    let (store, handle) = recording();
     let sequence = tens(&handle).await.unwrap();
     sequence.next_ids(3).await.unwrap();
     sequence.observe(5).unwrap();
     sequence.next_id().await.unwrap();
     sequence.close();
     written(&store, &handle).await;
-    assert_eq!(
-        statuses(&explain(&store, [1, 10]).await),
-        expected_statuses([(1, 3, "Given"), (4, 5, "Skipped"), (6, 6, "Given"), (7, 10, "Closed")])
-    );
+    let expected = [(1, 3, "Given"), (4, 5, "Skipped"), (6, 6, "Given"), (7, 10, "Closed")];
+    assert_statuses(&explain(&store, [1, 10]).await, &expected);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_fully_issued_block_is_explained_as_issued() {
-    let store = recording();
-    let handle = store.handle();
+    let (store, handle) = recording();
     let sequence = tens(&handle).await.unwrap();
     sequence.next_ids(10).await.unwrap();
     drop(sequence);
     written(&store, &handle).await;
-    assert_eq!(statuses(&explain(&store, [1, 10]).await), expected_statuses([(1, 10, "Given")]));
+    assert_statuses(&explain(&store, [1, 10]).await, &[(1, 10, "Given")]);
 }
 
 /// odoo/odoo#13242: gaps in a sequence cannot be explained.
 #[tokio::test(start_paused = true)]
 async fn advances_and_unknown_outcomes_are_explained() {
-    let store = recording();
-    let handle = store.handle();
+    let (store, handle) = recording();
     Catalog::new(&handle).create("orders", Definition::default()).await.unwrap();
     Catalog::new(&handle).advance("orders", Advance::above(100)).await.unwrap();
     store.next_swaps([Fault::ResponseLost]);
@@ -102,17 +100,14 @@ async fn advances_and_unknown_outcomes_are_explained() {
     store.fail_reads(false);
     sequence.reserve(5).await.unwrap();
     written(&store, &handle).await;
-    assert_eq!(
-        statuses(&explain(&store, [1, 110]).await),
-        expected_statuses([(1, 100, "Passed"), (101, 105, "Doubt"), (106, 110, "Given")])
-    );
+    let expected = [(1, 100, "Passed"), (101, 105, "Doubt"), (106, 110, "Given")];
+    assert_statuses(&explain(&store, [1, 110]).await, &expected);
 }
 
 /// After data loss, a second client reserves the same IDs.
 #[tokio::test(start_paused = true)]
 async fn duplicates_are_reported_with_both_clients() {
-    let store = recording();
-    let handle = store.handle();
+    let (store, handle) = recording();
     let first = tens(&handle).await.unwrap();
     first.reserve(20).await.unwrap();
     let row = test_support::faulty::stored(&store).await;
@@ -123,15 +118,9 @@ async fn duplicates_are_reported_with_both_clients() {
     written(&store, &handle).await;
     written(&store, &other).await;
     let explained = explain(&store, [1, 121]).await;
-    assert_eq!(
-        statuses(&explained),
-        expected_statuses([
-            (1, 20, "Given"),
-            (21, 60, "Twice"),
-            (61, 120, "Given"),
-            (121, 121, "NotReserved")
-        ])
-    );
+    let expected =
+        [(1, 20, "Given"), (21, 60, "Twice"), (61, 120, "Given"), (121, 121, "NotReserved")];
+    assert_statuses(&explained, &expected);
     let IdStatus::Twice(by) = &explained[1].fate else { unreachable!() };
     assert_eq!(by.len(), 2);
     assert!(by[0].client.contains(&format!("process {}", std::process::id())), "{by:?}");
@@ -140,8 +129,7 @@ async fn duplicates_are_reported_with_both_clients() {
 /// A strict sequence reserves too often to write a record each time.
 #[tokio::test(start_paused = true)]
 async fn a_strict_sequence_has_one_record_a_second() {
-    let store = recording();
-    let handle = store.handle();
+    let (store, handle) = recording();
     let definition = Definition::builder().strict(true).build().unwrap();
     let open = async || Sequence::open(&handle, "orders").create_if_missing(definition).await;
     let (one, two) = (open().await.unwrap(), open().await.unwrap());
@@ -162,8 +150,7 @@ async fn a_strict_sequence_has_one_record_a_second() {
 /// Adjacent reservations of one client merge into one record per second without losing information.
 #[tokio::test(start_paused = true)]
 async fn consecutive_reservations_are_coalesced() {
-    let store = recording();
-    let handle = store.handle();
+    let (store, handle) = recording();
     let sequence = tens(&handle).await.unwrap();
     for _ in 0..1000 {
         sequence.reserve(3).await.unwrap();
@@ -283,7 +270,7 @@ async fn no_id_is_attributed_to_the_wrong_client() {
     let (mut known, mut unknown) = (0, 0);
     for seed in 0..100 {
         let rng = Chance::new(seed);
-        let store = recording();
+        let (store, _) = recording();
         let issued = run_workload(&store, &rng).await;
         let loses = seed % 2 == 1;
         tamper(&store, &rng, if loses { 150 } else { 0 });
@@ -291,24 +278,16 @@ async fn no_id_is_attributed_to_the_wrong_client() {
         for Explained { ids, fate, .. } in explain(&store, [1, last]).await {
             for id in ids {
                 let by = issued.get(&id).map(u8::to_string);
-                match &fate {
-                    IdStatus::Given { by: author, .. } | IdStatus::Silent(author) => {
-                        assert!(
-                            by.is_none_or(|by| by == author.client),
-                            "seed {seed}, {id}: {fate:?}"
-                        );
+                let is_consistent = match &fate {
+                    IdStatus::Given { by: author, .. } => {
+                        by.map_or(loses, |by| by == author.client)
                     }
-                    IdStatus::Unrecorded(_) => assert!(loses, "seed {seed}, {id}: {fate:?}"),
-                    IdStatus::Twice(_) | IdStatus::GivenAmong(_) | IdStatus::NotReserved => {
-                        panic!("seed {seed}, {id}: {fate:?}");
-                    }
-                    _ => assert_eq!(by, None, "seed {seed}, {id}: {fate:?}"),
-                }
-                let is_given = matches!(fate, IdStatus::Given { .. });
-                assert!(
-                    loses || !is_given || issued.contains_key(&id),
-                    "seed {seed}, {id}: {fate:?}"
-                );
+                    IdStatus::Silent(author) => by.is_none_or(|by| by == author.client),
+                    IdStatus::Unrecorded(_) => loses,
+                    IdStatus::Twice(_) | IdStatus::GivenAmong(_) | IdStatus::NotReserved => false,
+                    _ => by.is_none(),
+                };
+                assert!(is_consistent, "seed {seed}, {id}: {fate:?}");
                 *(if fate.is_known() { &mut known } else { &mut unknown }) += 1;
             }
         }

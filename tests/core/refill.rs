@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use lamport_seq::{Definition, Sequence, SequenceBuilder, TryNextError};
-use tokio::time::{Instant, sleep};
-
 use test_support::faulty::{FaultyStore, call_at_once};
+use tokio::time::{Instant, sleep};
 
 const SECOND: Duration = Duration::from_secs(1);
 
@@ -197,17 +196,14 @@ async fn without_prefetch_nothing_is_reserved_until_a_caller_waits() {
 }
 
 /// A refill spawned on the caller's blocked runtime would deadlock.
-#[test]
-fn a_blocking_call_inside_a_runtime_gets_its_ids() {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().unwrap();
-    runtime.block_on(async {
-        let sequence = open(&FaultyStore::new()).await.unwrap();
-        let began = std::time::Instant::now();
-        for expected in 1..=1000 {
-            assert_eq!(sequence.blocking_next_id().unwrap(), expected);
-        }
-        assert!(began.elapsed() < 5 * SECOND);
-    });
+#[tokio::test]
+async fn a_blocking_call_inside_a_runtime_gets_its_ids() {
+    let sequence = open(&FaultyStore::new()).await.unwrap();
+    let began = std::time::Instant::now();
+    for expected in 1..=1000 {
+        assert_eq!(sequence.blocking_next_id().unwrap(), expected);
+    }
+    assert!(began.elapsed() < 5 * SECOND);
 }
 
 #[tokio::test(start_paused = true)]
@@ -248,11 +244,7 @@ async fn concurrent_refills_do_not_cause_a_range_to_be_reserved_twice() {
     let store = FaultyStore::new();
     let sequence = open(&store).block_size(10).await.unwrap();
     store.delay_swaps(5);
-    let busy = async {
-        for _ in 0..200 {
-            sequence.next_id().await.unwrap();
-        }
-    };
+    let busy = test_support::take(&sequence, 200);
     let ranges = async {
         for _ in 0..20 {
             assert_eq!(sequence.reserve(1000).await.unwrap().len(), 1000);

@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use lamport_seq::store::{Row, Store as _};
 use lamport_seq::{Definition, Error, Sequence, SequenceBuilder, StoreHandle, TryNextError};
+use test_support::assert_matches;
+use test_support::faulty::{FaultyStore, call_at_once, orders, stored};
 use tokio::time::Instant;
 use uuid::Uuid;
-
-use test_support::faulty::{FaultyStore, call_at_once, orders, stored};
 
 fn strict(handle: &StoreHandle) -> SequenceBuilder {
     let definition = Definition::builder().strict(true).build().unwrap();
@@ -64,8 +64,7 @@ async fn s15_a_strict_sequence_is_not_opened_with_blocks() {
     let handle = store.handle();
     strict(&handle).await.unwrap();
     for buffered in [strict(&handle).block_size(10), strict(&handle).block_sizes(1..=10)] {
-        let error = buffered.await.unwrap_err();
-        assert!(matches!(error, Error::Strict { .. }), "{error:?}");
+        assert_matches!(buffered.await, Err(Error::Strict { .. }));
     }
 }
 
@@ -76,8 +75,7 @@ async fn s15_an_adopted_sequence_cannot_be_opened_as_strict() {
     let unused = Row::unused(Definition::default(), identity);
     store.memory.tamper(&orders(), Some(Row { created: None, definition: None, ..unused }));
     store.memory.write_birth(&orders(), identity, None, Instant::now()).await.unwrap();
-    let error = strict(&store.handle()).await.unwrap_err();
-    assert!(matches!(error, Error::DefinitionMismatch { .. }), "{error:?}");
+    assert_matches!(strict(&store.handle()).await, Err(Error::DefinitionMismatch { .. }));
 }
 
 #[tokio::test(start_paused = true)]

@@ -6,17 +6,16 @@ use lamport_seq::store::Row;
 use lamport_seq::{
     Catalog, Definition, Error, LamportTimestamp, Sequence, State, StopCause, TryNextError,
 };
-use uuid::Uuid;
-
 use test_support::faulty::{FaultyStore, opened, orders, stored, tens};
+use test_support::{assert_matches, stop_cause};
+use uuid::Uuid;
 
 /// Uses up the first block, changes the row, and returns why the next call stopped.
 async fn stopped_by(tamper: impl FnOnce(Row) -> Option<Row>) -> StopCause {
     let (store, sequence) = opened().await;
     sequence.next_ids(10).await.unwrap();
     store.memory.tamper(&orders(), tamper(stored(&store).await));
-    let error = sequence.next_id().await.unwrap_err();
-    error.stop().unwrap().cause.clone()
+    stop_cause(sequence.next_id().await)
 }
 
 fn at(row: Row, value: i64) -> Row {
@@ -25,15 +24,14 @@ fn at(row: Row, value: i64) -> Row {
 
 #[tokio::test(start_paused = true)]
 async fn s4_a_row_set_back_is_a_stop() {
-    let cause = stopped_by(|row| Some(at(row, 3))).await;
-    assert!(matches!(cause, StopCause::Regressed { .. }), "{cause:?}");
+    assert_matches!(stopped_by(|row| Some(at(row, 3))).await, StopCause::Regressed { .. });
 }
 
 /// If the row is rolled back and another client advances it to the same value, only `node` differs.
 #[tokio::test(start_paused = true)]
 async fn s4_the_same_value_from_another_attempt_is_a_stop() {
     let cause = stopped_by(|row| Some(at(row, row.timestamp.value))).await;
-    assert!(matches!(cause, StopCause::Regressed { .. }), "{cause:?}");
+    assert_matches!(cause, StopCause::Regressed { .. });
 }
 
 #[tokio::test(start_paused = true)]
@@ -44,7 +42,7 @@ async fn s4_a_missing_row_is_a_stop() {
 #[tokio::test(start_paused = true)]
 async fn s4_a_row_with_another_identity_is_a_stop() {
     let cause = stopped_by(|row| Some(Row { created: Some(Uuid::max()), ..row })).await;
-    assert!(matches!(cause, StopCause::Recreated { .. }), "{cause:?}");
+    assert_matches!(cause, StopCause::Recreated { .. });
 }
 
 #[tokio::test(start_paused = true)]
@@ -64,9 +62,7 @@ async fn s10_another_definition_is_a_stop_and_a_wider_one_is_not() {
     sequence.next_ids(9).await.unwrap();
     let row = Row { definition: Some(other), ..at(stored(&store).await, 40) };
     store.memory.tamper(&orders(), Some(row));
-    let error = sequence.next_id().await.unwrap_err();
-    let cause = &error.stop().unwrap().cause;
-    assert!(matches!(cause, StopCause::Redefined { .. }), "{cause:?}");
+    assert_matches!(stop_cause(sequence.next_id().await), StopCause::Redefined { .. });
 }
 
 #[tokio::test(start_paused = true)]
@@ -99,7 +95,7 @@ async fn s5_not_below_refuses_a_row_that_is_behind() {
     let store = FaultyStore::new();
     tens(&store.handle()).await.unwrap().next_ids(10).await.unwrap();
     let opened = tens(&store.handle()).not_below(11).await;
-    assert!(matches!(opened, Err(Error::Behind { value: 10, not_below: 11, .. })), "{opened:?}");
+    assert_matches!(opened, Err(Error::Behind { value: 10, not_below: 11, .. }));
     tens(&store.handle()).not_below(10).await.unwrap();
 }
 
@@ -109,7 +105,7 @@ async fn s10_opening_with_another_definition_is_refused() {
     tens(&store.handle()).await.unwrap();
     let other = Definition::builder().start_value(2).build().unwrap();
     let opened = tens(&store.handle()).create_if_missing(other).await;
-    assert!(matches!(opened, Err(Error::DefinitionMismatch { .. })), "{opened:?}");
+    assert_matches!(opened, Err(Error::DefinitionMismatch { .. }));
 }
 
 #[tokio::test(start_paused = true)]
@@ -120,7 +116,7 @@ async fn s10_a_row_without_a_definition_requires_increment_one() {
     store.memory.tamper(&orders(), Some(row));
     let twos = Definition::builder().increment_by(2).build().unwrap();
     let opened = tens(&store.handle()).expect(twos).await;
-    assert!(matches!(opened, Err(Error::DefinitionMismatch { .. })), "{opened:?}");
+    assert_matches!(opened, Err(Error::DefinitionMismatch { .. }));
     let plain = tens(&store.handle()).expect(Definition::default()).await.unwrap();
     assert_eq!(plain.next_id().await.unwrap(), -6);
 }
@@ -133,9 +129,8 @@ async fn s9_a_value_before_the_start_is_corrupt() {
         let store = FaultyStore::new();
         tens(&store.handle()).create_if_missing(definition).await.unwrap();
         store.memory.tamper(&orders(), Some(at(stored(&store).await, value)));
-        let error = tens(&store.handle()).create_if_missing(definition).await.unwrap_err();
-        let cause = &error.stop().unwrap().cause;
-        assert!(matches!(cause, StopCause::Corrupt(_)), "{cause:?}");
+        let cause = stop_cause(tens(&store.handle()).create_if_missing(definition).await);
+        assert_matches!(cause, StopCause::Corrupt(_));
         assert_eq!(stored(&store).await.timestamp.value, value, "nothing was changed");
     }
 }
@@ -157,8 +152,8 @@ async fn s4_a_write_applied_to_a_restored_row_does_not_reissue_the_handles_ids()
     });
     tokio::time::sleep(Duration::from_millis(10)).await;
     store.delay_swaps(0);
-    let given = quick.reserve(20).await.unwrap();
-    assert_eq!((given.first(), given.last()), (11, 30));
+    let issued = quick.reserve(20).await.unwrap();
+    assert_eq!((issued.first(), issued.last()), (11, 30));
     store.memory.tamper(&orders(), Some(backup));
     store.fail_reads(true);
     tokio::time::sleep(Duration::from_millis(150)).await;
@@ -178,7 +173,7 @@ async fn s4_s5_lookups_of_unknown_names_do_not_evict_watermarks_or_stops() {
     let wrong_names = async || {
         for number in 0..3000 {
             let error = Catalog::new(&handle).get(format!("session:{number}")).await.unwrap_err();
-            assert!(matches!(error, Error::NotFound { .. }), "{error:?}");
+            assert_matches!(error, Error::NotFound { .. });
         }
     };
     tens(&handle).await.unwrap().next_ids(100).await.unwrap();

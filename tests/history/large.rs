@@ -9,6 +9,7 @@ use std::io::{BufWriter, Write};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use lamport_seq::Definition;
 use lamport_seq::history::event::{End, Event, Give, How, Open, Process, Reserve, Shape};
 use lamport_seq::history::{Options, Property, Report, Source, check};
 use uuid::Uuid;
@@ -95,13 +96,7 @@ fn write(path: &Path, plan: Plan) -> u32 {
 }
 
 fn open(generator: u32, strict: bool, time: u64) -> Event<'static> {
-    let definition = Shape {
-        start_value: 1,
-        increment_by: 1.try_into().unwrap(),
-        min_value: 1,
-        max_value: i64::MAX,
-        strict,
-    };
+    let definition = Shape { strict, ..Shape::from(&Definition::default()) };
     let sequence = "orders".into();
     Event::Open(Open { generator, handle: 1, sequence, definition, value: 0, duration: 0, time })
 }

@@ -7,10 +7,9 @@ use lamport_seq::history::event::Process;
 use lamport_seq::history::{Fault, Options, Property, Recorder, Report, Source, check};
 use lamport_seq::store::{Row, Store};
 use lamport_seq::testing::{Entropy, MemoryStore};
-use lamport_seq::{
-    Advance, Catalog, Definition, Error, IdRange, Sequence, SequenceName, StoreHandle,
-};
-use test_support::SharedBuffer;
+use lamport_seq::{Advance, Catalog, Definition, Error, IdRange, Sequence, StoreHandle};
+use test_support::faulty::orders;
+use test_support::{SharedBuffer, take};
 use uuid::Uuid;
 
 /// Returns a recorder whose clock advances by one on each read.
@@ -25,10 +24,6 @@ fn checked(history: String) -> Report {
     check(&[Source::bytes("h", history.into_bytes())], Options::default()).unwrap()
 }
 
-fn name() -> SequenceName {
-    "orders".try_into().unwrap()
-}
-
 async fn open(handle: &StoreHandle, recorder: &Recorder) -> Result<Sequence, Error> {
     Sequence::open(handle, "orders")
         .block_size(10)
@@ -38,7 +33,7 @@ async fn open(handle: &StoreHandle, recorder: &Recorder) -> Result<Sequence, Err
 }
 
 async fn stored(store: &MemoryStore) -> Row {
-    store.read(&name(), tokio::time::Instant::now()).await.unwrap().unwrap()
+    store.read(&orders(), tokio::time::Instant::now()).await.unwrap().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
@@ -100,7 +95,7 @@ async fn a_restore_is_an_epoch_and_explains_the_stop() {
     let backup = stored(&store).await;
     other.next_id().await.unwrap();
     let restore = recorder.nemesis(&Fault::Restore, Some("orders"), None);
-    store.tamper(&name(), Some(backup));
+    store.tamper(&orders(), Some(backup));
     restore.ok();
     assert!(matches!(one.reserve(1).await, Err(Error::Stopped(_))));
     assert!(matches!(other.next_id().await, Err(Error::Stopped(_))), "buffered IDs must stop too");
@@ -127,7 +122,7 @@ async fn a_row_that_is_deleted_stops_and_is_explained() {
     let handle = StoreHandle::new(store.clone());
     let sequence = open(&handle, &recorder).await.unwrap();
     let fault = recorder.nemesis(&Fault::RowDeleted, None, None);
-    store.tamper(&name(), None);
+    store.tamper(&orders(), None);
     fault.ok();
     sequence.next_id().await.unwrap_err();
     sequence.close();
@@ -178,9 +173,7 @@ async fn recording_is_deterministic() {
             .record(&recorder)
             .await
             .unwrap();
-        for _ in 0..10 {
-            sequence.next_id().await.unwrap();
-        }
+        take(&sequence, 10).await;
         buffer.text()
     };
     assert_eq!(run().await, run().await);

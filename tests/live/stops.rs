@@ -1,7 +1,7 @@
 //! Lost or modified rows stop a sequence on a real cluster (S4 to S7).
 
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, StopCause, TryNextError};
-use test_support::Fault;
+use test_support::{Fault, assert_matches};
 
 use crate::support::{Keyspace, blocks_of_ten, first_replica};
 
@@ -83,7 +83,7 @@ async fn live_s4_regressed_row_stops_the_sequence() {
         keyspace.execute(&set_back).await;
     })
     .await;
-    assert!(matches!(cause, StopCause::Regressed { .. }), "{cause:?}");
+    assert_matches!(cause, StopCause::Regressed { .. });
 }
 
 /// Only the node reveals the regression.
@@ -101,7 +101,7 @@ async fn live_s4_row_regressed_and_advanced_to_the_same_value_stops_the_sequence
         assert_eq!(row(keyspace, name).await.0, value);
     })
     .await;
-    assert!(matches!(cause, StopCause::Regressed { .. }), "{cause:?}");
+    assert_matches!(cause, StopCause::Regressed { .. });
 }
 
 /// See kafka-journal#532: an unconditional write with a future timestamp shadows applied writes.
@@ -120,7 +120,7 @@ async fn live_s7_write_with_a_future_timestamp_stops_the_sequence() {
         keyspace.execute(&shadow).await;
     })
     .await;
-    assert!(matches!(cause, StopCause::Shadowed { .. }), "{cause:?}");
+    assert_matches!(cause, StopCause::Shadowed { .. });
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -130,8 +130,7 @@ async fn live_s6_drop_stops_a_running_generator() {
     let cause = stop_after(&keyspace, "dropped", async |keyspace, name| {
         let catalog = Catalog::new(&keyspace.connect().await);
         catalog.drop(name).await.unwrap();
-        let created = catalog.create(name, Definition::default()).await.unwrap_err();
-        assert!(matches!(created, Error::Stopped(_)), "{created:?}");
+        assert_matches!(catalog.create(name, Definition::default()).await, Err(Error::Stopped(_)));
     })
     .await;
     assert_eq!(cause, StopCause::Retired);
@@ -158,7 +157,7 @@ async fn live_s6_recreation_stops_a_running_generator() {
         Catalog::new(&keyspace.connect().await).advance(name, recreate).await.unwrap();
     })
     .await;
-    assert!(matches!(cause, StopCause::Recreated { .. }), "{cause:?}");
+    assert_matches!(cause, StopCause::Recreated { .. });
 }
 
 /// Raising the replication factor from 1 to 3 without a repair leaves two empty replicas.
@@ -218,5 +217,5 @@ fn datacenter(keyspace: &Keyspace) -> String {
 async fn live_an_unknown_sequence_is_not_found() {
     let keyspace = Keyspace::shared().await;
     let error = Sequence::open(&keyspace.connect().await, "nobody").await.unwrap_err();
-    assert!(matches!(error, Error::NotFound { .. }), "{error:?}");
+    assert_matches!(error, Error::NotFound { .. });
 }

@@ -14,8 +14,9 @@ use test_support::{Intercepted, Interceptor, StoreResult};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Bug {
+    #[default]
     None,
     AlwaysSaysApplied,
     AppliesLateAndDeniesIt,
@@ -100,25 +101,34 @@ const CAUGHT: &[(Bug, &str)] = &[
     (Bug::WritesInHalves, "a_dropped_swap_happens_or_does_not"),
 ];
 
-fn run(bug: Bug, case: conformance::Clause) {
-    let make = async || ((), Intercepted(Broken::new(bug)));
-    conformance::run(make, async move |store: &dyn Store| case.check(store).await);
-}
-
-#[test]
-fn each_conformance_case_detects_a_bug() {
-    let all: BTreeSet<_> = conformance::CLAUSES.iter().map(|case| case.name).collect();
-    assert_eq!(CAUGHT.iter().map(|(_, name)| *name).collect::<BTreeSet<_>>(), all);
-    for case in conformance::CLAUSES {
-        run(Bug::None, *case);
-        for (bug, _) in CAUGHT.iter().filter(|(_, name)| *name == case.name) {
-            let caught = catch_unwind(AssertUnwindSafe(|| run(*bug, *case))).is_err();
-            assert!(caught, "{bug:?} was not detected by {}", case.name);
+/// Asserts that every case passes with the default (no bug) and fails with its bugs in `caught`.
+pub(crate) fn assert_detected<B: Copy + std::fmt::Debug + Default, I: Interceptor>(
+    cases: &[conformance::Clause],
+    caught: &[(B, &str)],
+    broken: fn(B) -> I,
+) {
+    let all: BTreeSet<_> = cases.iter().map(|case| case.name).collect();
+    assert_eq!(caught.iter().map(|(_, name)| *name).collect::<BTreeSet<_>>(), all);
+    for &case in cases {
+        let run = |bug| {
+            let make = async || ((), Intercepted(broken(bug)));
+            conformance::run(make, async move |store: &dyn Store| case.check(store).await);
+        };
+        run(B::default());
+        for (bug, name) in caught.iter().filter(|(_, name)| *name == case.name) {
+            let result = catch_unwind(AssertUnwindSafe(|| run(*bug)));
+            assert!(result.is_err(), "{bug:?} was not detected by {name}");
         }
     }
 }
 
+#[test]
+fn each_conformance_case_detects_a_bug() {
+    assert_detected(conformance::CLAUSES, CAUGHT, |bug| Broken { bug, ..Broken::default() });
+}
+
 /// A memory store with one injected bug.
+#[derive(Default)]
 struct Broken {
     bug: Bug,
     store: MemoryStore,
@@ -128,15 +138,6 @@ struct Broken {
 }
 
 impl Broken {
-    fn new(bug: Bug) -> Self {
-        Self {
-            bug,
-            store: MemoryStore::new(),
-            before: Mutex::default(),
-            write_lock: tokio::sync::Mutex::default(),
-        }
-    }
-
     fn has(&self, bug: Bug) -> bool {
         self.bug == bug
     }
@@ -149,8 +150,7 @@ impl Broken {
         }
     }
 
-    fn stored(&self, row: Row) -> Row {
-        let mut row = row;
+    fn stored(&self, mut row: Row) -> Row {
         if self.has(Bug::KeepsFloats) {
             #[expect(
                 clippy::cast_precision_loss,
@@ -185,24 +185,17 @@ impl Broken {
     }
 
     fn admits(&self, row: &Row, expected: &Row, change: Change) -> bool {
-        let blind = match change {
-            Change::Retire => self.has(Bug::BlindlyRetires),
-            Change::Widen { .. } => self.has(Bug::BlindlyWidens),
-            _ => false,
-        };
-        let expected = if self.has(Bug::ForgetsCreated) {
-            Row { created: row.created, ..*expected }
-        } else {
-            *expected
-        };
-        let expected = if self.has(Bug::ForgetsNode) {
-            let value = expected.timestamp.value;
-            Row { timestamp: LamportTimestamp::new(value, row.timestamp.node), ..expected }
-        } else {
-            expected
-        };
-        let differs = self.has(Bug::ComparesDefinitions) && row.definition != expected.definition;
-        blind || !differs && row.admits(change, &expected)
+        let mut expected = *expected;
+        match (self.bug, change) {
+            (Bug::BlindlyRetires, Change::Retire) | (Bug::BlindlyWidens, Change::Widen { .. }) => {
+                return true;
+            }
+            (Bug::ComparesDefinitions, _) if row.definition != expected.definition => return false,
+            (Bug::ForgetsCreated, _) => expected.created = row.created,
+            (Bug::ForgetsNode, _) => expected.timestamp.node = row.timestamp.node,
+            _ => {}
+        }
+        row.admits(change, &expected)
     }
 
     /// Serializes writers, except with [`Bug::NonAtomic`].
@@ -216,15 +209,15 @@ impl Broken {
         }
     }
 
-    /// Returns an error result if the deadline has passed.
-    async fn late<T>(&self, deadline: Instant) -> Option<Result<T, StoreError>> {
+    /// Fails if the deadline has passed.
+    async fn check_deadline(&self, deadline: Instant) -> StoreResult<()> {
         if Instant::now() < deadline {
-            return None;
+            return Ok(());
         }
         if self.has(Bug::HangsWhenLate) {
             std::future::pending::<()>().await;
         }
-        Some(Err(StoreError::new(StoreErrorKind::NotApplied, "too late")))
+        Err(StoreError::new(StoreErrorKind::NotApplied, "too late"))
     }
 
     async fn write(
@@ -232,13 +225,13 @@ impl Broken {
         write: impl Future<Output = StoreResult<Swapped>>,
         deadline: Instant,
     ) -> StoreResult<Swapped> {
-        let late = self.late(deadline).await;
-        if late.is_none() || self.has(Bug::AppliesLateAndDeniesIt) {
-            let _guard = self.write_lock().await;
-            let written = write.await;
-            return late.unwrap_or(written);
+        match self.check_deadline(deadline).await {
+            Err(late) if !self.has(Bug::AppliesLateAndDeniesIt) => Err(late),
+            checked => {
+                let _guard = self.write_lock().await;
+                checked.and(write.await)
+            }
         }
-        late.unwrap()
     }
 
     async fn swap_now(
@@ -331,9 +324,7 @@ impl Interceptor for Broken {
     }
 
     async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
-        if let Some(late) = self.late(deadline).await {
-            return late;
-        }
+        self.check_deadline(deadline).await?;
         let row = self.store.read(&self.key(name), deadline).await?;
         let before = self.before.lock().unwrap().get(name).copied();
         Ok(match self.bug {

@@ -1,18 +1,17 @@
 //! Checks that each lease conformance case detects a deliberately broken store.
 
-use std::collections::BTreeSet;
-use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
 use lamport_seq::store::{LeaseChange, LeaseRow, ListedLease, Store, Swapped};
 use lamport_seq::testing::{MemoryStore, conformance};
-use test_support::{Intercepted, Interceptor, StoreResult};
+use test_support::{Interceptor, StoreResult};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 enum Bug {
+    #[default]
     None,
     GrantsOverAnyRow,
     ForgetsTheRenewal,
@@ -36,21 +35,10 @@ const CAUGHT: [(Bug, &str); 8] = [
     (Bug::ListsNoLastLease, "a_listing_shows_every_lease"),
 ];
 
-fn run(bug: Bug, case: conformance::Clause) {
-    let make = async || ((), Intercepted(Broken { bug, memory: MemoryStore::new() }));
-    conformance::run(make, async move |store: &dyn Store| case.check(store).await);
-}
-
 #[test]
 fn each_lease_conformance_case_detects_a_bug() {
-    let all: BTreeSet<_> = conformance::LEASE_CLAUSES.iter().map(|case| case.name).collect();
-    assert_eq!(CAUGHT.iter().map(|(_, name)| *name).collect::<BTreeSet<_>>(), all);
-    for case in conformance::LEASE_CLAUSES {
-        run(Bug::None, *case);
-        let (bug, _) = CAUGHT.iter().find(|(_, name)| *name == case.name).unwrap();
-        let caught = catch_unwind(AssertUnwindSafe(|| run(*bug, *case))).is_err();
-        assert!(caught, "{bug:?} was not detected by {}", case.name);
-    }
+    let broken = |bug| Broken { bug, memory: MemoryStore::new() };
+    crate::broken::assert_detected(conformance::LEASE_CLAUSES, &CAUGHT, broken);
 }
 
 /// A memory store with one injected bug.

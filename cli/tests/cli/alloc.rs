@@ -23,8 +23,7 @@ fn prints_one_id_per_line() {
 
 #[test]
 fn a_range_is_one_line() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "evens", "--start", "2", "--increment", "2"]);
+    let env = TestEnv::with_sequence(&["evens", "--start", "2", "--increment", "2"]);
     assert_snapshot!(env.run(&["alloc", "evens", "--range", "--count", "10"]), @"2 20 2");
     assert_snapshot!(env.run(&["alloc", "evens", "--range", "--count", "10", "--json"]), @r#"{"sequence":"evens","first":22,"last":40,"increment":2,"count":10}"#);
     env.done(&["create", "plain"]);
@@ -34,8 +33,7 @@ fn a_range_is_one_line() {
 
 #[test]
 fn issues_the_largest_bigint_then_is_exhausted() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "last", "--start", "9223372036854775804"]);
+    let env = TestEnv::with_sequence(&["last", "--start", "9223372036854775804"]);
     assert_snapshot!(env.run(&["alloc", "last", "--count", "10"]), @"
     9223372036854775804
     9223372036854775805
@@ -57,8 +55,8 @@ fn issues_the_largest_bigint_then_is_exhausted() {
 
 #[test]
 fn descending_sequence_ends_at_its_minimum() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "down", "--increment", "-1", "--start", "-1", "--min", "-3"]);
+    let env =
+        TestEnv::with_sequence(&["down", "--increment", "-1", "--start", "-1", "--min", "-3"]);
     assert_snapshot!(env.run(&["alloc", "down", "--count", "9"]), @"
     -1
     -2
@@ -86,8 +84,7 @@ fn descending_sequence_ends_at_its_minimum() {
 
 #[test]
 fn last_block_is_truncated() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "few", "--max", "3"]);
+    let env = TestEnv::with_sequence(&["few", "--max", "3"]);
     assert_snapshot!(env.run(&["alloc", "few", "--count", "9", "--block", "2"]), @"
     1
     2
@@ -102,8 +99,7 @@ fn last_block_is_truncated() {
 
 #[test]
 fn a_range_is_all_or_nothing() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "few", "--max", "3"]);
+    let env = TestEnv::with_sequence(&["few", "--max", "3"]);
     assert_snapshot!(env.run(&["alloc", "few", "--range", "--count", "4"]), @"
     --- exit 1
     error: sequence `few` is exhausted: 3 IDs remain before its limit 3, 4 requested
@@ -119,8 +115,7 @@ fn a_range_is_all_or_nothing() {
 
 #[test]
 fn reserves_exactly_what_it_prints() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     for (count, block) in [("10", "1"), ("10", "3"), ("10", "10"), ("10", "1000")] {
         env.done(&["alloc", "orders", "--count", count, "--block", block]);
     }
@@ -129,20 +124,15 @@ fn reserves_exactly_what_it_prints() {
 
 #[test]
 fn large_allocations_need_confirmation() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "small", "--max", "5000000"]);
-    assert_snapshot!(env.run(&["alloc", "small", "--count", "1000001", "--block", "10"]), @"
+    let env = TestEnv::with_sequence(&["small", "--max", "5000000"]);
+    let blocks = env.run(&["alloc", "small", "--count", "1000001", "--block", "10"]);
+    assert_snapshot!(blocks, @"
     --- exit 1
     error: sequence `small` has 5000000 IDs left, and this would consume 1000001 of them at once
 
     hint: this cannot be undone; pass `--yes` to confirm
     ");
-    assert_snapshot!(env.run(&["alloc", "small", "--count", "1000001", "--range"]), @"
-    --- exit 1
-    error: sequence `small` has 5000000 IDs left, and this would consume 1000001 of them at once
-
-    hint: this cannot be undone; pass `--yes` to confirm
-    ");
+    assert_eq!(env.run(&["alloc", "small", "--count", "1000001", "--range"]), blocks);
     assert_eq!(
         env.done(&["alloc", "small", "--count", "1000001", "--range", "--yes"]),
         "1 1000001\n"
@@ -154,15 +144,13 @@ fn large_allocations_need_confirmation() {
 
 #[test]
 fn create_flag_keeps_an_existing_definition() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders", "--start", "5001"]);
+    let env = TestEnv::with_sequence(&["orders", "--start", "5001"]);
     assert_eq!(env.done(&["alloc", "orders", "--create"]), "5001\n");
 }
 
 #[test]
 fn missing_sequence_hint_is_shell_quoted() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "other"]);
+    let env = TestEnv::with_sequence(&["other"]);
     assert_snapshot!(env.run(&["alloc", "o'brien"]), @r#"
     --- exit 1
     error: sequence `o'brien` does not exist in sqlite:[FOLDER]/ids.db
@@ -179,8 +167,7 @@ fn missing_sequence_hint_is_shell_quoted() {
 
 #[test]
 fn closed_pipe_exits_quietly() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     let mut child = env.spawn(&["alloc", "orders", "--count", "5000000", "--block", "100000"]);
     let mut lines = BufReader::new(child.stdout.take().unwrap()).lines();
     let read: Vec<String> = lines.by_ref().take(3).map(Result::unwrap).collect();
@@ -197,8 +184,7 @@ fn closed_pipe_exits_quietly() {
 #[test]
 #[cfg(target_os = "linux")]
 fn full_disk_reports_burned_ids() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     let full = full_disk().unwrap();
     assert_snapshot!(env.run_into(full, &["alloc", "orders", "--count", "5"]), @"
     --- exit 3

@@ -242,11 +242,8 @@ fn unresponsive_cluster() {
 
 #[test]
 fn file_from_a_newer_version() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
-    let later = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-    later.execute_batch("PRAGMA user_version = 2").unwrap();
-    drop(later);
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.execute("PRAGMA user_version = 2");
     assert_snapshot!(env.run(&["alloc", "orders"]), @"
     --- exit 1
     error: sqlite:ids.db rejected the request

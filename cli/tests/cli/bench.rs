@@ -52,7 +52,7 @@ fn clients_are_processes_or_tasks() {
     let [row] = &rows[..] else { panic!("{rows:?}") };
     let ids = figure(row, "ids_per_second") / figure(row, "reservations_per_second");
     assert!((6.0..8.0).contains(&ids), "expected about 7 IDs per reservation: {row}");
-    let status: Value = serde_json::from_str(&env.done(&["list", "--json"])).unwrap();
+    let status = env.json(&["list"]);
     let used = status["value"].as_f64().unwrap();
     assert!(
         used >= figure(row, "ids_per_second") * 0.3,
@@ -111,7 +111,7 @@ fn html_report_is_self_contained() {
     let env = TestEnv::embedded();
     let arguments = ["--mode", "noop,buffered,reserve", "--clients", "1,2", "--html", "page.html"];
     bench(&env, &arguments);
-    let page = std::fs::read_to_string(env.path("page.html")).unwrap();
+    let page = env.read("page.html");
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"), "{page}");
     assert_eq!(page.matches("<svg").count(), 3, "throughput, latency, block size");
     assert_eq!(page.matches("<tr>").count(), 7, "a heading and six rows");
@@ -146,7 +146,7 @@ fn html_report_is_written_despite_a_closed_pipe() {
     let env = TestEnv::bare();
     let arguments = ["bench", "--mode", "noop", "--html", "page.html"];
     assert_eq!(env.run_into(closed_pipe(), &[&arguments[..], &BRIEF].concat()), "");
-    let page = std::fs::read_to_string(env.path("page.html")).unwrap();
+    let page = env.read("page.html");
     assert!(page.ends_with("</html>\n"), "{page}");
 }
 
@@ -161,18 +161,16 @@ fn temporary_sequence_is_dropped() {
 
 #[test]
 fn partial_setup_is_cleaned_up() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "mine-strict"]);
+    let env = TestEnv::with_sequence(&["mine-strict"]);
     let why = "sequence `mine-strict` already exists";
     env.refuses(1, why, &["bench", "mine", "--mode", "buffered,strict"]);
-    let status: Value = serde_json::from_str(&env.done(&["status", "mine", "--json"])).unwrap();
+    let status = env.json(&["status", "mine"]);
     assert_eq!(status["retired"], true);
 }
 
 #[test]
 fn existing_sequence_requires_a_flag() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders", "--increment", "-5"]);
+    let env = TestEnv::with_sequence(&["orders", "--increment", "-5"]);
     assert_snapshot!(env.run(&["bench", "orders"]), @"
     --- exit 1
     error: sequence `orders` already exists in sqlite:[FOLDER]/ids.db
@@ -212,8 +210,7 @@ fn invalid_plan_is_rejected_before_opening_the_store() {
 
 #[test]
 fn worker_error_is_shown_unchanged() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "few", "--max", "10"]);
+    let env = TestEnv::with_sequence(&["few", "--max", "10"]);
     let arguments = ["bench", "few", "--existing", "--mode", "reserve", "--block", "11"];
     assert_snapshot!(env.run(&[&arguments, &BRIEF[..]].concat()), @"
     --- exit 1

@@ -196,20 +196,12 @@ fn a_line_is_torn_at_the_end_of_a_run_only() {
     --- exit 0
     note: restarted:5 was truncated by a crash; skipped
     ");
+    let hint = "only the last line of a run may be truncated; check whether the file was edited or \
+                written by two processes";
     env.write("middle", &format!("{torn}\n{}", give(2, 5)));
-    assert_snapshot!(env.run(&["check", "middle"]), @"
-    --- exit 2
-    error: middle:5: unexpected end of line
-
-    hint: only the last line of a run may be truncated; check whether the file was edited or written by two processes
-    ");
+    env.assert_usage_error(&["check", "middle"], "middle:5: unexpected end of line", hint);
     env.write("garbage", &format!("{one}garbage"));
-    assert_snapshot!(env.run(&["check", "garbage"]), @"
-    --- exit 2
-    error: garbage:6: expected value at column 1
-
-    hint: only the last line of a run may be truncated; check whether the file was edited or written by two processes
-    ");
+    env.assert_usage_error(&["check", "garbage"], "garbage:6: expected value at column 1", hint);
 }
 
 #[test]
@@ -240,8 +232,7 @@ fn alloc_records_a_clean_history_and_appends_to_it() {
 /// Kills and restarts concurrent processes, each with its own history file.
 #[test]
 fn every_id_that_was_printed_is_in_the_history_of_its_process() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     let mut printed = Vec::new();
     let size = |client: u64| {
         std::fs::metadata(env.path(&format!("{client}.jsonl"))).map_or(0, |file| file.len())
@@ -274,8 +265,7 @@ fn every_id_that_was_printed_is_in_the_history_of_its_process() {
     }
     assert!(printed.len() > 500, "only {} IDs were printed", printed.len());
     assert_distinct(printed.clone());
-    let report = env.done(&["check", "0.jsonl", "1.jsonl", "2.jsonl", "--json"]);
-    let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+    let report = env.json(&["check", "0.jsonl", "1.jsonl", "2.jsonl"]);
     assert_eq!(report["summary"]["processes"], 6);
     let recorded = report["summary"]["ids"].as_u64().unwrap();
     // IDs are printed by block, so each run has at most one recorded but unprinted block.
@@ -285,22 +275,17 @@ fn every_id_that_was_printed_is_in_the_history_of_its_process() {
 
 #[test]
 fn unwritable_history_prevents_allocation() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
-    assert_snapshot!(env.run(&["alloc", "orders", "--history", "nowhere/h.jsonl"]), @"
-    --- exit 2
-    error: cannot record to nowhere/h.jsonl
-    caused by: No such file or directory (os error 2)
-
-    hint: specify a writable regular file in an existing directory
-    ");
-    assert_snapshot!(env.run(&["alloc", "orders", "--history", "."]), @"
-    --- exit 2
-    error: cannot record to .
-    caused by: the path is a directory
-
-    hint: specify a writable regular file in an existing directory
-    ");
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.write("ids.csv", "id,at\n1,2\n");
+    let hint = "specify a writable regular file in an existing directory";
+    for (file, cause) in [
+        ("nowhere/h.jsonl", "No such file or directory (os error 2)"),
+        (".", "the path is a directory"),
+        ("ids.csv", "not a history file: ids.csv:1: expected value at column 1"),
+    ] {
+        let error = format!("cannot record to {file}\ncaused by: {cause}");
+        env.assert_usage_error(&["alloc", "orders", "--history", file], &error, hint);
+    }
     let held = std::fs::File::create(env.path("held")).unwrap();
     held.lock().unwrap();
     assert_snapshot!(env.run(&["alloc", "orders", "--history", "held"]), @"
@@ -310,22 +295,13 @@ fn unwritable_history_prevents_allocation() {
 
     hint: use a separate file for each concurrent process; `lseq check` accepts several
     ");
-    env.write("ids.csv", "id,at\n1,2\n");
-    assert_snapshot!(env.run(&["alloc", "orders", "--history", "ids.csv"]), @"
-    --- exit 2
-    error: cannot record to ids.csv
-    caused by: not a history file: ids.csv:1: expected value at column 1
-
-    hint: specify a writable regular file in an existing directory
-    ");
-    assert_eq!(std::fs::read_to_string(env.path("ids.csv")).unwrap(), "id,at\n1,2\n");
+    assert_eq!(env.read("ids.csv"), "id,at\n1,2\n");
     assert_eq!(env.done(&["alloc", "orders"]), "1\n", "nothing was reserved");
 }
 
 #[test]
 fn unrecorded_id_is_not_printed() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     // Fill the history to a few blocks below the file size limit. The store stays far below it.
     let limit = 512 * 512;
     let run = |run: usize| {
@@ -346,7 +322,6 @@ fn unrecorded_id_is_not_printed() {
 
     hint: free up disk space and retry to get new IDs
     ");
-    let report: serde_json::Value =
-        serde_json::from_str(&env.done(&["check", "h.jsonl", "--json"])).unwrap();
+    let report = env.json(&["check", "h.jsonl"]);
     assert!(report["summary"]["ids"].as_u64().unwrap() >= printed.len() as u64);
 }

@@ -13,15 +13,11 @@ use crate::env::{TestEnv, assert_distinct, exists, finish, ids, wait_until};
 fn concurrent_allocations_from_a_new_file() {
     let env = TestEnv::embedded();
     let arguments = ["alloc", "orders", "--create", "--count", "125000", "--block", "2500"];
-    let children: Vec<Child> = (0..8).map(|_| env.spawn(&arguments)).collect();
-    let threads: Vec<_> =
-        children.into_iter().map(|child| std::thread::spawn(|| finish(child))).collect();
+    let readers: Vec<Reader> = (0..8).map(|_| Reader::of(env.spawn(&arguments))).collect();
     let mut all = Vec::new();
-    for thread in threads {
-        let output = thread.join().unwrap();
-        let errors = String::from_utf8_lossy(&output.stderr);
-        assert_eq!((output.status.code(), &*errors), (Some(0), ""));
-        all.extend(ids(&output.stdout));
+    for (code, ids, errors) in readers.into_iter().map(Reader::finish) {
+        assert_eq!((code, &*errors), (Some(0), ""));
+        all.extend(ids);
     }
     all.sort_unstable();
     assert!(all.into_iter().eq(1..=1_000_000), "expected no duplicates and no gaps");
@@ -41,8 +37,7 @@ fn concurrent_creation_of_a_new_file() {
 
 #[test]
 fn killed_processes_cause_no_duplicates() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     let arguments = ["alloc", "orders", "--count", "40000", "--block", "1000"];
     let mut readers: Vec<Reader> = (0..8).map(|_| Reader::of(env.spawn(&arguments))).collect();
     for (index, reader) in readers.iter_mut().enumerate().filter(|(index, _)| index % 2 == 0) {
@@ -63,8 +58,7 @@ fn killed_processes_cause_no_duplicates() {
 
 #[test]
 fn deleting_the_file_stops_clients() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     let reader = start_long_allocation(&env);
     for file in ["ids.db", "ids.db-wal", "ids.db-shm"] {
         std::fs::remove_file(env.path(file)).unwrap();
@@ -79,15 +73,13 @@ fn deleting_the_file_stops_clients() {
 /// A leftover WAL proves that a store existed. A new file would reissue its IDs.
 #[test]
 fn orphaned_wal_prevents_recreation() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     let mut reader = start_long_allocation(&env);
     reader.kill();
     reader.finish();
     std::fs::rename(env.path("ids.db"), env.path("elsewhere.db")).unwrap();
     for arguments in [&["alloc", "orders", "--create"][..], &["init"]] {
-        let answer = env.run(arguments);
-        assert!(answer.contains("--- exit 1") && answer.contains("put the file back"), "{answer}");
+        env.refuses(1, "put the file back", arguments);
     }
     std::fs::rename(env.path("elsewhere.db"), env.path("ids.db")).unwrap();
     env.done(&["alloc", "orders", "--create"]);
@@ -95,8 +87,7 @@ fn orphaned_wal_prevents_recreation() {
 
 #[test]
 fn clean_exit_leaves_no_wal() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     for _ in 0..20 {
         env.done(&["alloc", "orders"]);
         assert!(!exists(&env.path("ids.db-wal")), "the WAL must be removed on exit");
@@ -119,8 +110,7 @@ fn replacing_the_file_stops_clients() {
 /// Reservations must reach the main database file, not just the WAL.
 #[test]
 fn moving_the_file_without_its_wal_reissues_nothing() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     let mut killed = start_long_allocation(&env);
     killed.kill();
     let (_, issued, _) = killed.finish();

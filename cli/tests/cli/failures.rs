@@ -6,10 +6,8 @@ use crate::env::{TestEnv, ids};
 
 #[test]
 fn busy_store_exits_4_and_changes_nothing() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
-    let other = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-    other.execute_batch("BEGIN IMMEDIATE").unwrap();
+    let env = TestEnv::with_sequence(&["orders"]);
+    let other = env.execute("BEGIN IMMEDIATE");
     assert_snapshot!(env.run(&["alloc", "orders", "--timeout", "300ms"]), @"
     --- exit 4
     error: sqlite:[FOLDER]/ids.db was not available for [TIME]
@@ -25,11 +23,9 @@ fn busy_store_exits_4_and_changes_nothing() {
 /// The disk fails while a transaction is being committed.
 #[test]
 fn unknown_outcome_exits_3() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     // An open reader prevents WAL resets, so the WAL grows until it hits the size limit.
-    let reader = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-    reader.execute_batch("BEGIN; SELECT * FROM counters").unwrap();
+    let _reader = env.execute("BEGIN; SELECT * FROM counters");
     let options = ["--count", "40", "--block", "1", "--timeout", "2s"];
     let (issued, errors) = env.run_limited(64, &[&["alloc", "orders"], &options[..]].concat());
     assert!((1..40).contains(&issued.len()), "{issued:?}");

@@ -44,13 +44,9 @@ fn man() {
     assert!(env.done(&["man", "alloc"]).contains("lseq\\-alloc"));
     std::fs::create_dir(env.path("pages")).unwrap();
     env.done(&["man", "--dir", "pages"]);
-    let page = std::fs::read_to_string(env.path("pages/lseq-advance.1")).unwrap();
+    let page = env.read("pages/lseq-advance.1");
     assert!(page.contains("dry\\-run"), "{page}");
-    assert!(
-        std::fs::read_to_string(env.path("pages/lseq-migrate-seed.1"))
-            .unwrap()
-            .contains("recreate")
-    );
+    assert!(env.read("pages/lseq-migrate-seed.1").contains("recreate"));
     assert!(env.done(&["man", "migrate", "seed"]).contains("lseq\\-migrate\\-seed"));
     insta::assert_snapshot!(env.run(&["man", "alloc", "seed"]), @"
     --- exit 2

@@ -80,8 +80,7 @@ fn existing_files_open_despite_unusual_names() {
 
 #[test]
 fn lookalike_sequence_names_are_rejected() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     for name in ["orders ", " orders", "orders\u{a0}", "orders\u{200b}", "or\u{ad}ders"] {
         for command in [&["create"][..], &["create", "--if-not-exists"], &["alloc", "--create"]] {
             env.refuses(2, "error: name has a", &[command, &[name]].concat());

@@ -11,6 +11,7 @@ mod doctor;
 mod env;
 mod explain;
 mod failures;
+mod fixtures;
 mod help;
 mod input_normalization;
 #[cfg(target_os = "linux")]

@@ -6,8 +6,7 @@ use crate::env::{TestEnv, closed_pipe, full_disk};
 
 #[test]
 fn log_level_follows_flags_and_rust_log() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     for arguments in [&["alloc", "orders"][..], &["alloc", "orders", "-q"]] {
         let output = env.output(arguments);
         assert_eq!(String::from_utf8_lossy(&output.stderr), "", "{arguments:?}");
@@ -68,8 +67,7 @@ fn invisible_characters_are_escaped_except_in_json() {
 #[test]
 #[cfg(target_os = "linux")]
 fn output_errors_report_whether_anything_changed() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     for (arguments, exit, message) in [
         (&["advance", "orders", "--above", "9", "--dry-run"][..], 1, "standard output cannot be"),
         (&["advance", "orders", "--above", "9"], 3, "the operation succeeded, but standard"),
@@ -86,8 +84,7 @@ fn output_errors_report_whether_anything_changed() {
 /// A cron job that pipes the status into a filter must still see the failure.
 #[test]
 fn fail_above_survives_a_closed_pipe() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders", "--max", "10"]);
+    let env = TestEnv::with_sequence(&["orders", "--max", "10"]);
     env.done(&["alloc", "orders", "--count", "6"]);
     let fail_above =
         |share| env.run_into(closed_pipe(), &["status", "orders", "--fail-above", share]);

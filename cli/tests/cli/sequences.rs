@@ -37,11 +37,8 @@ fn s15_strict_sequences_reserve_on_demand() {
 /// Callers rely on strict ordering and would not notice its loss.
 #[test]
 fn lost_sequence_can_be_recreated_as_strict() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders", "--strict"]);
-    let tampered = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-    tampered.execute("DELETE FROM counters", ()).unwrap();
-    drop(tampered);
+    let env = TestEnv::with_sequence(&["orders", "--strict"]);
+    env.execute("DELETE FROM counters");
     env.done(&["advance", "orders", "--above", "500", "--recreate", "--strict"]);
     assert!(env.done(&["status", "orders", "--json"]).contains(r#""strict":true"#));
 }
@@ -52,10 +49,8 @@ fn corrupt_and_missing_rows_are_reported() {
     for name in ["a", "b", "c"] {
         env.done(&["create", name]);
     }
-    let tampered = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-    tampered.execute("UPDATE counters SET max_value = NULL WHERE name = 'b'", ()).unwrap();
-    tampered.execute("DELETE FROM counters WHERE name = 'c'", ()).unwrap();
-    drop(tampered);
+    env.execute("UPDATE counters SET max_value = NULL WHERE name = 'b'");
+    env.execute("DELETE FROM counters WHERE name = 'c'");
     assert_snapshot!(env.run(&["list"]), @"
                    VALUE            REMAINING      USED      FULL  STATE    NAME
                        0  9223372036854775807       0 %       0 %  -        a
@@ -153,8 +148,7 @@ fn invalid_definitions_are_rejected() {
 
 #[test]
 fn status_shows_all_fields() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     assert_snapshot!(env.run(&["status", "orders"]), @"
     sequence     orders
     value        0
@@ -185,8 +179,7 @@ fn status_shows_all_fields() {
 
 #[test]
 fn status_warns_of_exhaustion() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "few", "--max", "10"]);
+    let env = TestEnv::with_sequence(&["few", "--max", "10"]);
     env.done(&["alloc", "few", "--count", "8"]);
     env.done(&["status", "few", "--fail-above", "80"]);
     assert_snapshot!(env.run(&["status", "few", "--fail-above", "79.9%"]), @"
@@ -300,8 +293,7 @@ fn list_honors_prefix_and_limit() {
 
 #[test]
 fn advance_only_goes_forward() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders", "--increment", "10"]);
+    let env = TestEnv::with_sequence(&["orders", "--increment", "10"]);
     assert_snapshot!(env.run(&["advance", "orders", "--above", "55", "--dry-run"]), @"
     orders: -9 -> 51, next ID 61
     --- exit 0
@@ -341,8 +333,7 @@ fn advance_only_goes_forward() {
 
 #[test]
 fn bounds_only_widen() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "few", "--max", "3"]);
+    let env = TestEnv::with_sequence(&["few", "--max", "3"]);
     env.done(&["alloc", "few", "--count", "3"]);
     assert_snapshot!(env.run(&["alter", "few", "--max", "4"]), @"few: start 1 increment 1 min 1 max 3 -> start 1 increment 1 min 1 max 4");
     assert_eq!(env.done(&["alloc", "few"]), "4\n");
@@ -365,8 +356,7 @@ fn bounds_only_widen() {
 
 #[test]
 fn dropped_sequence_is_recreated_beyond_its_old_value() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "o'brien"]);
+    let env = TestEnv::with_sequence(&["o'brien"]);
     env.done(&["alloc", "o'brien", "--count", "100"]);
     assert_snapshot!(env.run(&["drop", "o'brien"]), @r"
     --- exit 1
@@ -425,8 +415,7 @@ fn recreate_recovers_from_a_lost_store() {
 /// A hint must not suggest a command that will also fail.
 #[test]
 fn dropping_twice_suggests_recreate() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    let env = TestEnv::with_sequence(&["orders"]);
     env.done(&["alloc", "orders", "--count", "7"]);
     env.done(&["drop", "orders", "--yes"]);
     assert_snapshot!(env.run(&["drop", "orders"]), @"
@@ -458,8 +447,7 @@ fn list_applies_prefix_and_limit_to_missing_rows() {
     let env = TestEnv::embedded();
     env.done(&["create", "kept"]);
     env.done(&["create", "lost"]);
-    let store = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-    store.execute("DELETE FROM counters WHERE name = 'lost'", ()).unwrap();
+    env.execute("DELETE FROM counters WHERE name = 'lost'");
     env.refuses(1, "corrupt  lost: its row is missing", &["list", "--prefix", "l"]);
     assert!(!env.done(&["list", "--prefix", "k"]).contains("lost"));
     assert!(!env.done(&["list", "--limit", "1"]).contains("lost"));

@@ -1,6 +1,7 @@
 //! Precedence of flags, environment and configuration file, and password handling.
 
 use insta::assert_snapshot;
+use test_support::assert_contains;
 
 use crate::env::{TestEnv, exists};
 
@@ -105,23 +106,17 @@ fn configuration_errors_name_the_line() {
         let shown = env.run(&["list", "--config", "lseq.toml"]);
         assert!(shown.starts_with("--- exit 2\nerror: "), "{shown}");
         assert!(shown.contains(expected), "{text}: {shown}");
-        assert!(shown.contains("lists the valid entries"), "{shown}");
+        assert_contains!(shown, "lists the valid entries");
         assert_eq!(shown.lines().count(), 4, "{shown}");
     }
-    assert_snapshot!(env.run(&["list", "--config", "absent.toml"]), @"
-    --- exit 2
-    error: cannot read the configuration file absent.toml
-    caused by: No such file or directory (os error 2)
-
-    hint: set --config or LSEQ_CONFIG to a TOML file, or omit both
-    ");
-    assert_snapshot!(env.run(&["list", "--config", "."]), @"
-    --- exit 2
-    error: cannot read the configuration file .
-    caused by: Is a directory (os error 21)
-
-    hint: set --config or LSEQ_CONFIG to a TOML file, or omit both
-    ");
+    let hint = "set --config or LSEQ_CONFIG to a TOML file, or omit both";
+    for (file, cause) in [
+        ("absent.toml", "No such file or directory (os error 2)"),
+        (".", "Is a directory (os error 21)"),
+    ] {
+        let error = format!("cannot read the configuration file {file}\ncaused by: {cause}");
+        env.assert_usage_error(&["list", "--config", file], &error, hint);
+    }
 }
 
 #[test]
@@ -132,10 +127,10 @@ fn hints_include_the_store_options() {
     let hint = "`lseq --store sqlite:ids.db create orders`";
     env.refuses(1, hint, &["alloc", "orders", "--store", "sqlite:ids.db"]);
     let shown = env.run(&["alloc", "orders", "--config", "a b.toml"]);
-    assert!(shown.contains("`lseq --config 'a b.toml' create orders`"), "{shown}");
+    assert_contains!(shown, "`lseq --config 'a b.toml' create orders`");
     // A sequence name that looks like `--store` is not treated as the option.
     let shown = env.run(&["--store=sqlite:ids.db", "alloc", "--", "--store=x"]);
-    assert!(shown.contains("`lseq --store sqlite:ids.db create -- --store=x`"), "{shown}");
+    assert_contains!(shown, "`lseq --store sqlite:ids.db create -- --store=x`");
 }
 
 #[cfg(unix)]
@@ -198,27 +193,15 @@ fn password_sources_are_validated() {
     hint: unset one of them
     ");
     let file = both.without("LSEQ_PASSWORD");
-    assert_snapshot!(file.run(&["list"]), @"
-    --- exit 2
-    error: the password file secret cannot be read
-    caused by: No such file or directory (os error 2)
-
-    hint: the file must contain only the password
-    ");
+    let assert_rejected = |problem: &str| {
+        let error = format!("the password file secret {problem}");
+        file.assert_usage_error(&["list"], &error, "the file must contain only the password");
+    };
+    assert_rejected("cannot be read\ncaused by: No such file or directory (os error 2)");
     file.write("secret", "\n");
-    assert_snapshot!(file.run(&["list"]), @"
-    --- exit 2
-    error: the password file secret is empty
-
-    hint: the file must contain only the password
-    ");
+    assert_rejected("is empty");
     file.write("secret", "s3cret\nanother\n");
-    assert_snapshot!(file.run(&["list"]), @"
-    --- exit 2
-    error: the password file secret has more than one line
-
-    hint: the file must contain only the password
-    ");
+    assert_rejected("has more than one line");
     // SQLite ignores the password settings.
     let embedded = file.without("LSEQ_STORE").with("LSEQ_STORE", "sqlite:ids.db");
     embedded.done(&["create", "orders"]);

@@ -11,7 +11,7 @@ mod tls;
 use std::net::SocketAddr;
 
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Catalog, Definition, StoreHandle};
+use lamport_seq::{Catalog, Definition, DefinitionBuilder, StoreHandle};
 use lamport_seq_serve::{Answers, Config, Options, Server, View};
 use tokio::sync::oneshot;
 use tokio::task::JoinHandle;
@@ -71,6 +71,11 @@ impl TestServer {
         }));
         let [redis, postgres, http] = [redis, postgres, http].map(Option::unwrap);
         Self { store, redis, postgres, http, stop: Some(stop), server }
+    }
+
+    /// Creates a sequence directly in the server's store.
+    async fn create(&self, name: &str, definition: DefinitionBuilder) {
+        Catalog::new(&self.store).create(name, definition.build().unwrap()).await.unwrap();
     }
 
     /// Shuts the server down and waits for it to finish.

@@ -8,10 +8,10 @@
 //! | hashicorp/consul#9788, #2022 | The command outlives its lock | `lseq lease run` |
 //! | kubernetes/kubernetes#139504 | The lock is released before the work has ended | `lseq lease run` |
 
-use std::time::Duration;
-
 use lamport_seq::store::LeaseChange;
 use lamport_seq::{Error, LeaseLoss};
+use std::time::Duration;
+use test_support::assert_matches;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::Fault;
@@ -52,8 +52,7 @@ async fn wall_clock_skew_does_not_create_a_second_holder() {
         b.clock.set_time_of_day(seconds(1_800_000_000 + behind));
         let lease = a.hold().await;
         for _ in 0..20 {
-            let error = b.acquire().no_wait().await.unwrap_err();
-            assert!(matches!(error, Error::Held { .. }), "{error:?}");
+            assert_matches!(b.acquire().no_wait().await, Err(Error::Held { .. }));
             sleep(seconds(7)).await;
         }
         assert!(!lease.remaining().is_zero());
@@ -168,8 +167,7 @@ async fn a_lease_is_lost_when_the_machine_wakes_up() {
     a.clock.sleep_machine(seconds(31));
     assert!(lease.remaining().is_zero());
     timeout(seconds(1), lease.lost()).await.unwrap();
-    let error = lease.release().await.unwrap_err();
-    assert!(matches!(error, Error::LeaseLost { cause: LeaseLoss::Expired, .. }), "{error:?}");
+    assert_matches!(lease.release().await, Err(Error::LeaseLost { cause: LeaseLoss::Expired, .. }));
     assert_eq!(a.acquire().await.unwrap().name(), &job(), "the next call works");
 }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 use lamport_seq::store::{LeaseRow, Store};
 use lamport_seq::testing::{MemoryStore, SimulatedClock};
 use lamport_seq::{Error, Lease, LeaseBuilder, StoreHandle};
-use test_support::Intercepted;
+use test_support::{Intercepted, assert_matches};
 use tokio::time::{Instant, sleep, timeout};
 
 use super::connection::Connection;
@@ -68,16 +68,14 @@ async fn a_lease_survives_two_of_five_stores_failing_but_not_three() {
     let began = Instant::now();
     let lease = a.acquire().await.unwrap();
     assert!(began.elapsed() < seconds(1), "{:?}", began.elapsed());
-    let error = b.acquire().no_wait().await.unwrap_err();
-    assert!(matches!(error, Error::Held { .. }), "{error:?}");
+    assert_matches!(b.acquire().no_wait().await, Err(Error::Held { .. }));
     sleep(seconds(300)).await;
     assert!(lease.remaining() > seconds(18), "{lease:?}");
     lease.release().await.unwrap();
     let lease = b.acquire().wait(seconds(5)).await.unwrap();
     b.disconnect(&[0]);
     timeout(TTL, lease.lost()).await.unwrap();
-    let error = b.acquire().no_wait().await.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
+    assert_matches!(b.acquire().no_wait().await, Err(Error::Unavailable { .. }));
 }
 
 #[tokio::test(start_paused = true)]
@@ -88,8 +86,7 @@ async fn renewal_restores_the_lease_in_a_store_that_lost_it() {
         memory.tamper_lease(&job(), None);
         sleep(seconds(11)).await;
         assert_eq!(tokens(&memories).await, [Some(lease.fencing_token()); 5]);
-        let error = b.acquire().no_wait().await.unwrap_err();
-        assert!(matches!(error, Error::Held { .. }), "{error:?}");
+        assert_matches!(b.acquire().no_wait().await, Err(Error::Held { .. }));
     }
 }
 
@@ -113,7 +110,7 @@ async fn data_loss_in_a_bare_majority_is_covered_by_renewal_or_fencing() {
             assert!(new.fencing_token() > old.fencing_token());
             timeout(seconds(11), old.lost()).await.unwrap();
         } else {
-            assert!(matches!(new, Err(Error::Held { .. })), "{new:?}");
+            assert_matches!(new, Err(Error::Held { .. }));
         }
     }
 }
@@ -161,8 +158,7 @@ async fn a_quorum_requires_distinct_stores() {
     let (_, a, _) = two_clients();
     let twice = [a.stores[0].clone(), a.stores[1].clone(), a.stores[0].clone()];
     for stores in [&[][..], &twice] {
-        let error = Lease::acquire_quorum(stores, job()).await.unwrap_err();
-        assert!(matches!(error, Error::Refused { .. }), "{error:?}");
+        assert_matches!(Lease::acquire_quorum(stores, job()).await, Err(Error::Refused { .. }));
     }
 }
 
@@ -188,7 +184,7 @@ async fn a_minority_grant_is_released_while_other_stores_are_unreachable() {
         a.disconnect(&[2, 3, 4]);
     };
     let (refused, ()) = tokio::join!(a.acquire().no_wait(), disconnect);
-    assert!(matches!(refused, Err(Error::Unavailable { .. })), "{refused:?}");
+    assert_matches!(refused, Err(Error::Unavailable { .. }));
     sleep(seconds(1)).await;
     assert_eq!(tokens(&memories).await, [None; 5]);
 }

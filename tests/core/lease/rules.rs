@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use lamport_seq::store::{LeaseChange, LeaseRow};
 use lamport_seq::{Catalog, Error, Fence, LeaseLoss};
-use test_support::assert_distinct;
+use test_support::{assert_distinct, assert_matches};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
@@ -57,8 +57,7 @@ async fn l3_an_unacknowledged_renewal_keeps_the_old_deadline() {
     lease.lost().await;
     assert!(is_about(began.elapsed(), TTL), "{:?}", began.elapsed());
     assert!(a.connection.sent().len() > 20, "renewals are retried until expiry");
-    let error = lease.release().await.unwrap_err();
-    assert!(matches!(error, Error::LeaseLost { cause: LeaseLoss::Expired, .. }), "{error}");
+    assert_matches!(lease.release().await, Err(Error::LeaseLost { cause: LeaseLoss::Expired, .. }));
 }
 
 #[tokio::test(start_paused = true)]
@@ -191,7 +190,7 @@ async fn s7_a_shadowed_grant_is_refused() {
     memory.tamper_lease(&job(), Some(LeaseRow { ttl_ms: 0, ..abandoned(i64::MAX / 2) }));
     a.connection.next([Fault::Shadowed]);
     let error = a.acquire().no_wait().await.unwrap_err();
-    assert!(matches!(error, Error::Refused { .. }), "{error:?}");
+    assert_matches!(error, Error::Refused { .. });
     assert!(std::error::Error::source(&error).unwrap().to_string().contains("does not show"));
 }
 
@@ -207,6 +206,5 @@ async fn a_lease_that_an_operator_breaks_is_lost_at_its_next_renewal() {
     drop(b.hold().await);
     lease.lost().await;
     assert!(is_about(began.elapsed(), seconds(10)), "{:?}", began.elapsed());
-    let error = lease.release().await.unwrap_err();
-    assert!(matches!(error, Error::LeaseLost { cause: LeaseLoss::Taken, .. }), "{error}");
+    assert_matches!(lease.release().await, Err(Error::LeaseLost { cause: LeaseLoss::Taken, .. }));
 }

@@ -1,10 +1,10 @@
 //! Wait policies, and the load that waiting puts on the store.
 
+use lamport_seq::{Error, Lease, LeaseLoss};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
-
-use lamport_seq::{Error, Lease, LeaseLoss};
+use test_support::assert_matches;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::{Machine, TTL, is_about, job, row, seconds};
@@ -43,8 +43,7 @@ async fn a_bounded_wait_acquires_the_lease_or_times_out() {
     let (_, a, b) = Machine::two();
     let lease = a.hold().await;
     let began = Instant::now();
-    let error = b.acquire().wait(seconds(50)).await.unwrap_err();
-    assert!(matches!(error, Error::Held { .. }), "{error:?}");
+    assert_matches!(b.acquire().wait(seconds(50)).await, Err(Error::Held { .. }));
     assert!(is_about(began.elapsed(), seconds(50)), "{:?}", began.elapsed());
     let later = async {
         sleep(seconds(20)).await;
@@ -125,8 +124,7 @@ async fn run_releases_after_the_work_and_cancels_it_on_loss() {
         sleep(seconds(100)).await;
         flag.store(true, Ordering::SeqCst);
     };
-    let error = lease.run(work).await.unwrap_err();
-    assert!(matches!(error, Error::LeaseLost { cause: LeaseLoss::Expired, .. }), "{error:?}");
+    assert_matches!(lease.run(work).await, Err(Error::LeaseLost { cause: LeaseLoss::Expired, .. }));
     assert!(began.elapsed() < seconds(40), "{:?}", began.elapsed());
     sleep(seconds(100)).await;
     assert!(!has_ended.load(Ordering::SeqCst), "the work outlived the lease");
@@ -145,11 +143,9 @@ async fn s13_the_wait_policy_applies_to_an_unresponsive_store() {
     let (_, a, _) = Machine::two();
     a.connection.disconnect();
     let began = Instant::now();
-    let error = a.acquire().no_wait().await.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
+    assert_matches!(a.acquire().no_wait().await, Err(Error::Unavailable { .. }));
     assert_eq!(began.elapsed(), seconds(10));
-    let error = a.acquire().wait(seconds(3)).await.unwrap_err();
-    assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
+    assert_matches!(a.acquire().wait(seconds(3)).await, Err(Error::Unavailable { .. }));
     assert_eq!(began.elapsed(), seconds(13));
     let back = async {
         sleep(seconds(300)).await;

@@ -6,6 +6,7 @@ use std::time::{Duration, Instant};
 use lamport_seq::Error;
 use lamport_seq::store::cql::{CqlOptions, CqlStore, Schema};
 use lamport_seq::store::{Store, StoreError, StoreErrorKind};
+use test_support::assert_contains;
 
 use super::{deadline, empty, store, table};
 use crate::support::{TIMEOUT, contact_points, run};
@@ -21,8 +22,7 @@ async fn refusal(store: &CqlStore) -> StoreError {
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_missing_tables_and_keyspaces_are_reported() {
     let store = empty().await;
-    let error = refusal(&store).await;
-    assert!(error.to_string().contains("there is no table"), "{error}");
+    assert_contains!(refusal(&store).await, "there is no table");
     let options = CqlOptions::new(&contact_points().join(","), "no_such_keyspace").unwrap();
     let nowhere = CqlStore::connect(options).await.unwrap();
     let error = refusal(&nowhere).await;
@@ -36,44 +36,25 @@ async fn live_a_table_whose_rows_expire_is_refused() {
     let store = store().await;
     let counters = table(&store, "counters");
     run(&store, &format!("ALTER TABLE {counters} WITH default_time_to_live = 60")).await;
-    let error = refusal(&store).await;
-    assert!(error.to_string().contains("expire after 60 s"), "{error}");
+    assert_contains!(refusal(&store).await, "expire after 60 s");
     let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
     assert!(matches!(schema.plan(None, false), Err(Error::Refused { .. })));
 }
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_a_column_of_another_type_is_refused() {
+async fn live_wrong_column_types_and_wide_rows_are_refused() {
     let store = store().await;
     let counters = table(&store, "counters");
-    run(&store, &format!("DROP TABLE {counters}")).await;
-    run(&store, &format!("CREATE TABLE {counters} (name text PRIMARY KEY, node uuid, value int)"))
-        .await;
-    let error = refusal(&store).await;
-    assert!(error.to_string().contains("is int (regular), not bigint"), "{error}");
-}
-
-#[tokio::test]
-#[ignore = "live: needs a Cassandra cluster"]
-async fn live_counter_columns_and_wide_rows_are_refused() {
-    let store = store().await;
-    let counters = table(&store, "counters");
-    run(&store, &format!("DROP TABLE {counters}")).await;
-    run(&store, &format!("CREATE TABLE {counters} (name text PRIMARY KEY, value counter)")).await;
-    let error = refusal(&store).await;
-    assert!(error.to_string().contains("counter columns"), "{error}");
-    run(&store, &format!("DROP TABLE {counters}")).await;
-    run(
-        &store,
-        &format!(
-            "CREATE TABLE {counters} (name text, day date, node uuid, value bigint, PRIMARY KEY \
-             (name, day))"
-        ),
-    )
-    .await;
-    let error = refusal(&store).await;
-    assert!(error.to_string().contains("primary key"), "{error}");
+    for (columns, expected) in [
+        ("name text PRIMARY KEY, node uuid, value int", "is int (regular), not bigint"),
+        ("name text PRIMARY KEY, value counter", "counter columns"),
+        ("name text, day date, node uuid, value bigint, PRIMARY KEY (name, day)", "primary key"),
+    ] {
+        run(&store, &format!("DROP TABLE {counters}")).await;
+        run(&store, &format!("CREATE TABLE {counters} ({columns})")).await;
+        assert_contains!(refusal(&store).await, expected);
+    }
 }
 
 #[tokio::test]
@@ -83,8 +64,7 @@ async fn live_another_format_is_refused() {
     let meta = table(&store, "lseq_meta");
     run(&store, &format!("UPDATE {meta} SET value = '7' WHERE key = 'format' IF value = '1'"))
         .await;
-    let error = refusal(&store).await;
-    assert!(error.to_string().contains("format `7`"), "{error}");
+    assert_contains!(refusal(&store).await, "format `7`");
     let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
     assert!(matches!(schema.plan(None, false), Err(Error::Refused { .. })));
     run(&store, &format!("DELETE FROM {meta} WHERE key = 'format' IF EXISTS")).await;
@@ -116,7 +96,7 @@ async fn live_tls_to_a_plaintext_port_fails_in_time() {
     let error = error.map(|_| ()).unwrap_err();
     assert!(started.elapsed() < Duration::from_secs(6));
     let shown = format!("{:#}", anyhow::Error::from(error.clone()));
-    assert!(shown.contains("did not respond with TLS"), "{shown}");
+    assert_contains!(shown, "did not respond with TLS");
     assert!(error.hint().unwrap().contains("tls=true"), "{error}");
 }
 

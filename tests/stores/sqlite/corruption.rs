@@ -10,12 +10,11 @@ use rusqlite::Connection;
 use super::*;
 
 /// Creates and closes a database with one row at value 100.
-async fn closed_database() -> (tempfile::TempDir, std::path::PathBuf) {
+async fn closed_database() -> (TempDir, PathBuf) {
     let (directory, store) = crate::new_file().await;
     let row = insert(&store).await;
     swap(&store, row, 100).await;
-    let path = store.path().to_owned();
-    (directory, path)
+    (directory, close(store))
 }
 
 #[tokio::test]
@@ -25,11 +24,7 @@ async fn truncated_file_is_reported() {
     // Length zero is excluded, since an empty file is indistinguishable from a new one.
     for length in [2, 100, 4096, whole.len() / 2, whole.len() - 4096] {
         fs::write(&path, &whole[..length]).unwrap();
-        let read = match SqliteStore::open(&path).await {
-            Ok(store) => store.read(&name(), deadline()).await,
-            Err(error) => Err(error),
-        };
-        let error = read.expect_err("the row is in the last page");
+        let error = open_and_read(&path).await.expect_err("the row is in the last page");
         assert_eq!(error.kind(), Corrupt, "cut to {length}: {error}");
     }
 }
@@ -56,11 +51,7 @@ async fn junk_in_the_file_is_reported() {
         let mut junk = whole.clone();
         junk[from..].fill(0xa5);
         fs::write(&path, &junk).unwrap();
-        let read = match SqliteStore::open(&path).await {
-            Ok(store) => store.read(&name(), deadline()).await,
-            Err(error) => Err(error),
-        };
-        let error = read.expect_err("the row was overwritten");
+        let error = open_and_read(&path).await.expect_err("the row was overwritten");
         assert_eq!(error.kind(), Corrupt, "junk from {from} on: {error}");
     }
 }
@@ -147,8 +138,7 @@ async fn listing_continues_after_invalid_rows() {
 #[tokio::test]
 async fn lost_tables_are_corrupt() {
     let (_directory, store) = crate::new_file().await;
-    let other = Connection::open(store.path()).unwrap();
-    other.execute_batch("DROP TABLE counters").unwrap();
+    execute(store.path(), "DROP TABLE counters");
     assert_error(read(&store).await, Corrupt, "no longer has the expected tables");
     let response = store.insert(&name(), &fresh(), deadline()).await;
     assert_error(response, Corrupt, "no longer has the expected tables");

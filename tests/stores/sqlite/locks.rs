@@ -1,24 +1,23 @@
 //! Calls wait for other connections' locks until their deadline (S13).
 
-use std::path::Path;
-
 use lamport_seq::store::StoreErrorKind::NotApplied;
 use rusqlite::Connection;
 
 use super::*;
 
-/// Opens a connection with an IMMEDIATE or EXCLUSIVE transaction.
-fn lock(path: &Path, kind: &str) -> Connection {
-    let connection = Connection::open(path).unwrap();
-    connection.execute_batch(&format!("BEGIN {kind}")).unwrap();
-    connection
+/// Closes the connection, and so releases its locks, after 200 ms.
+fn unlock_soon(locked: Connection) -> std::thread::JoinHandle<()> {
+    std::thread::spawn(move || {
+        std::thread::sleep(Duration::from_millis(200));
+        drop(locked);
+    })
 }
 
 #[tokio::test]
 async fn a_lock_that_outlasts_the_deadline_changes_nothing() {
     let (_directory, store) = crate::new_file().await;
     let row = insert(&store).await;
-    let locked = lock(store.path(), "IMMEDIATE");
+    let locked = execute(store.path(), "BEGIN IMMEDIATE");
     let started = Instant::now();
     let response = store.swap(&name(), &row, move_to(5), within(300)).await;
     let waited = started.elapsed();
@@ -33,11 +32,7 @@ async fn a_lock_that_outlasts_the_deadline_changes_nothing() {
 async fn write_waits_for_a_short_lock() {
     let (_directory, store) = crate::new_file().await;
     let row = insert(&store).await;
-    let locked = lock(store.path(), "IMMEDIATE");
-    let unlocking = std::thread::spawn(move || {
-        std::thread::sleep(Duration::from_millis(200));
-        drop(locked);
-    });
+    let unlocking = unlock_soon(execute(store.path(), "BEGIN IMMEDIATE"));
     swap(&store, row, 5).await;
     unlocking.join().unwrap();
 }
@@ -46,7 +41,7 @@ async fn write_waits_for_a_short_lock() {
 async fn call_queued_for_the_connection_meets_its_deadline() {
     let (_directory, store) = crate::new_file().await;
     let row = insert(&store).await;
-    let locked = lock(store.path(), "IMMEDIATE");
+    let locked = execute(store.path(), "BEGIN IMMEDIATE");
     let slow = tokio::spawn({
         let store = store.clone();
         async move { store.swap(&name(), &row, move_to(5), within(5000)).await }
@@ -61,22 +56,14 @@ async fn call_queued_for_the_connection_meets_its_deadline() {
 
 #[tokio::test]
 async fn opening_waits_for_a_concurrent_creator() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("ids.db");
-    let other = lock(&path, "EXCLUSIVE");
-    let unlocking = std::thread::spawn(move || {
-        std::thread::sleep(Duration::from_millis(200));
-        drop(other);
-    });
+    let (_directory, path) = new_path("ids.db");
+    let unlocking = unlock_soon(execute(&path, "BEGIN EXCLUSIVE"));
     insert(&SqliteStore::open(&path).await.unwrap()).await;
     unlocking.join().unwrap();
 
     let (_directory, store) = crate::new_file().await;
-    let path = store.path().to_owned();
-    drop(store);
-    let rollback = Connection::open(&path).unwrap();
-    rollback.pragma_update(None, "journal_mode", "DELETE").unwrap();
-    rollback.execute_batch("BEGIN EXCLUSIVE").unwrap();
+    let path = close(store);
+    let _locked = execute(&path, "PRAGMA journal_mode = DELETE; BEGIN EXCLUSIVE");
     let started = Instant::now();
     let opening = SqliteStore::builder(&path).timeout(Duration::from_millis(300)).open().await;
     assert_error(opening, NotApplied, "is locked by another process");
@@ -86,11 +73,9 @@ async fn opening_waits_for_a_concurrent_creator() {
 /// Every opener sees an empty file before any of them can create the tables.
 #[tokio::test]
 async fn concurrent_openers_create_the_tables_once() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("ids.db");
-    let first = Connection::open(&path).unwrap();
-    first.pragma_update(None, "journal_mode", "WAL").unwrap();
-    let locked = lock(&path, "IMMEDIATE");
+    let (_directory, path) = new_path("ids.db");
+    let _first = execute(&path, "PRAGMA journal_mode = WAL");
+    let locked = execute(&path, "BEGIN IMMEDIATE");
     let open = || tokio::spawn(SqliteStore::open(path.clone()));
     let opening = [open(), open(), open()];
     tokio::time::sleep(Duration::from_millis(200)).await;
@@ -105,7 +90,7 @@ async fn concurrent_openers_create_the_tables_once() {
 async fn a_dropped_call_leaves_no_transaction_open() {
     let (_directory, store) = crate::new_file().await;
     let row = insert(&store).await;
-    let locked = lock(store.path(), "IMMEDIATE");
+    let locked = execute(store.path(), "BEGIN IMMEDIATE");
     for _ in 0..20 {
         let name = name();
         let swapping = store.swap(&name, &row, move_to(5), within(400));
@@ -116,10 +101,6 @@ async fn a_dropped_call_leaves_no_transaction_open() {
     let found = read(&store).await.unwrap().unwrap();
     assert!(found == row || found == row.changed(move_to(5)), "{found:?}");
     swap(&store, found, 6).await;
-    assert!(rusqlite_can_write(store.path()), "a transaction was left open");
-}
-
-fn rusqlite_can_write(path: &Path) -> bool {
-    let other = Connection::open(path).unwrap();
-    other.execute_batch("BEGIN IMMEDIATE; ROLLBACK").is_ok()
+    // This fails if a transaction was left open.
+    execute(store.path(), "BEGIN IMMEDIATE; ROLLBACK");
 }

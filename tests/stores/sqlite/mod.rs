@@ -6,13 +6,39 @@ mod opening;
 mod processes;
 mod replaced_files;
 
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lamport_seq::store::sqlite::SqliteStore;
 use lamport_seq::store::{Change, Row, Store, StoreError, StoreErrorKind, Swapped};
 use lamport_seq::{Definition, LamportTimestamp, SequenceName};
+use tempfile::TempDir;
 use tokio::time::Instant;
 use uuid::Uuid;
+
+/// Returns an unused path in a new temporary directory.
+fn new_path(file: &str) -> (TempDir, PathBuf) {
+    let directory = tempfile::tempdir().unwrap();
+    let path = directory.path().join(file);
+    (directory, path)
+}
+
+/// Closes the store and returns its path.
+#[expect(clippy::needless_pass_by_value, reason = "dropping the store closes it")]
+fn close(store: SqliteStore) -> PathBuf {
+    store.path().to_owned()
+}
+
+/// Runs `sql` on a separate connection, which keeps any open transaction until it is dropped.
+fn execute(path: &Path, sql: &str) -> rusqlite::Connection {
+    let connection = rusqlite::Connection::open(path).unwrap();
+    connection.execute_batch(sql).unwrap();
+    connection
+}
+
+async fn open_and_read(path: &Path) -> Result<Option<Row>, StoreError> {
+    read(&SqliteStore::open(path).await?).await
+}
 
 fn name() -> SequenceName {
     "orders".parse().unwrap()

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::Path;
 
 use lamport_seq::store::StoreErrorKind::{Corrupt, Refused};
 
@@ -10,8 +9,7 @@ use super::*;
 
 #[tokio::test]
 async fn writes_survive_reopening() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("ids.db");
+    let (directory, path) = new_path("ids.db");
     let store = SqliteStore::open(&path).await.unwrap();
     let row = insert(&store).await;
     let row = swap(&store, row, 100).await;
@@ -106,8 +104,7 @@ async fn paths_that_are_not_regular_files_are_rejected() {
 
 #[tokio::test]
 async fn file_is_created_only_on_request() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("ids.db");
+    let (_directory, path) = new_path("ids.db");
     let existing = || SqliteStore::builder(&path).create(false).open();
     assert_error(existing().await, Refused, "does not exist");
     assert!(!path.exists());
@@ -122,8 +119,7 @@ async fn file_is_created_only_on_request() {
 #[tokio::test]
 async fn hard_linked_file_is_rejected() {
     let (directory, store) = crate::new_file().await;
-    let path = store.path().to_owned();
-    drop(store);
+    let path = close(store);
     let second = directory.path().join("second.db");
     fs::hard_link(&path, &second).unwrap();
     assert_rejected(&path, Refused, "2 hard links").await;
@@ -152,11 +148,8 @@ async fn privileged_bind_mounted_file_is_rejected() {
 async fn opening_restores_wal_mode() {
     let (_directory, store) = crate::new_file().await;
     let row = insert(&store).await;
-    let path = store.path().to_owned();
-    drop(store);
-    let other = rusqlite::Connection::open(&path).unwrap();
-    other.pragma_update(None, "journal_mode", "DELETE").unwrap();
-    drop(other);
+    let path = close(store);
+    execute(&path, "PRAGMA journal_mode = DELETE");
     let store = SqliteStore::open(&path).await.unwrap();
     assert_eq!(read(&store).await.unwrap(), Some(row));
     let other = rusqlite::Connection::open(&path).unwrap();
@@ -166,8 +159,7 @@ async fn opening_restores_wal_mode() {
 
 #[tokio::test]
 async fn non_database_file_is_rejected_and_unchanged() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("notes.txt");
+    let (directory, path) = new_path("notes.txt");
     for content in ["xy", "not a database", &"0123456789".repeat(1000)] {
         fs::write(&path, content).unwrap();
         assert_rejected(&path, Corrupt, "is not a SQLite database").await;
@@ -189,11 +181,8 @@ async fn foreign_database_is_rejected_and_unchanged() {
         ("DELETE", "PRAGMA application_id = 1"),
         ("WAL", "PRAGMA user_version = 3"),
     ] {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("other.db");
-        let other = rusqlite::Connection::open(&path).unwrap();
-        other.pragma_update(None, "journal_mode", journal).unwrap();
-        other.execute_batch(setup).unwrap();
+        let (_directory, path) = new_path("other.db");
+        let other = execute(&path, &format!("PRAGMA journal_mode = {journal}; {setup}"));
         let before = fs::read(&path).unwrap();
         assert_rejected(&path, Refused, "is another application's SQLite database").await;
         assert!(fs::read(&path).unwrap() == before, "the file was changed: {setup}");
@@ -206,11 +195,9 @@ async fn foreign_database_is_rejected_and_unchanged() {
 #[tokio::test]
 async fn foreign_wal_is_not_checkpointed() {
     let (origin, directory) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
-    let other = rusqlite::Connection::open(origin.path().join("other.db")).unwrap();
-    other.pragma_update(None, "journal_mode", "WAL").unwrap();
-    other
-        .execute_batch("CREATE TABLE cookies (id INTEGER); INSERT INTO cookies VALUES (1)")
-        .unwrap();
+    let setup = "PRAGMA journal_mode = WAL;
+        CREATE TABLE cookies (id INTEGER); INSERT INTO cookies VALUES (1)";
+    let _other = execute(&origin.path().join("other.db"), setup);
     for file in ["other.db", "other.db-wal"] {
         fs::copy(origin.path().join(file), directory.path().join(file)).unwrap();
     }
@@ -224,11 +211,8 @@ async fn foreign_wal_is_not_checkpointed() {
 #[tokio::test]
 async fn newer_format_is_rejected_with_both_versions() {
     let (_directory, store) = crate::new_file().await;
-    let path = store.path().to_owned();
-    drop(store);
-    let later = rusqlite::Connection::open(&path).unwrap();
-    later.pragma_update(None, "user_version", 2).unwrap();
-    drop(later);
+    let path = close(store);
+    execute(&path, "PRAGMA user_version = 2");
     let before = fs::read(&path).unwrap();
     assert_rejected(
         &path,

@@ -5,11 +5,11 @@ use std::fs::{self, File};
 use std::io::Write;
 use std::os::unix::fs::PermissionsExt;
 use std::os::unix::process::CommandExt;
-use std::path::{Path, PathBuf};
 use std::process::{Child, Command, Stdio};
 use std::{env, thread};
 
 use lamport_seq::store::StoreErrorKind::{NotApplied, Refused, Unknown};
+use test_support::assert_contains;
 
 use super::*;
 
@@ -77,7 +77,7 @@ async fn check_ranges(path: &Path, at_least: usize) {
     let distinct: BTreeSet<_> = logged.iter().copied().collect();
     assert_eq!(distinct.len(), logged.len(), "a range was issued twice");
     assert!(logged.len() >= at_least, "only {} ranges were issued", logged.len());
-    let row = read(&SqliteStore::open(path).await.unwrap()).await.unwrap().unwrap();
+    let row = open_and_read(path).await.unwrap().unwrap();
     let (value, last) = (row.timestamp.value, *distinct.last().unwrap());
     assert!(value >= last, "the row is at {value}, but {last} was issued");
     let other = rusqlite::Connection::open(path).unwrap();
@@ -89,23 +89,21 @@ async fn check_ranges(path: &Path, at_least: usize) {
 #[tokio::test]
 async fn eight_processes_open_one_new_file_and_share_it() {
     for _ in 0..5 {
-        let directory = tempfile::tempdir().unwrap();
-        let path = directory.path().join("ids.db");
+        let (_directory, path) = new_path("ids.db");
         let children: Vec<_> =
             (0..8).map(|_| process("reserve 25", &path).spawn().unwrap()).collect();
         for mut child in children {
             assert!(child.wait().unwrap().success());
         }
         check_ranges(&path, 200).await;
-        let row = read(&SqliteStore::open(&path).await.unwrap()).await.unwrap().unwrap();
+        let row = open_and_read(&path).await.unwrap().unwrap();
         assert_eq!(row.timestamp.value, 2000, "nothing was lost and nothing counted twice");
     }
 }
 
 #[tokio::test]
 async fn killed_clients_leave_the_file_consistent() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("ids.db");
+    let (_directory, path) = new_path("ids.db");
     let start = |count: u32| process(&format!("reserve {count}"), &path).spawn().unwrap();
     let survivors: Vec<Child> = (0..3).map(|_| start(150)).collect();
     for round in 0..8 {
@@ -127,11 +125,10 @@ async fn killed_clients_leave_the_file_consistent() {
 async fn s3_a_failed_commit_is_unknown() {
     let (_directory, store) = crate::new_file().await;
     insert(&store).await;
-    let path = store.path().to_owned();
-    drop(store);
+    let path = close(store);
     // Limit files to 64 KiB (128 blocks). The WAL reaches the limit first.
     run_with_limits(r#"trap "" XFSZ; ulimit -f 128"#, "full", &path);
-    let row = read(&SqliteStore::open(&path).await.unwrap()).await.unwrap().unwrap();
+    let row = open_and_read(&path).await.unwrap().unwrap();
     assert!(row.timestamp.value > 0, "some swaps were applied before the limit");
 }
 
@@ -162,10 +159,7 @@ async fn writes_fail(path: &Path) {
             Err(error) => {
                 failures += 1;
                 assert_eq!(error.kind(), Unknown, "{error}");
-                assert!(
-                    error.to_string().contains("while a transaction was being committed"),
-                    "{error}"
-                );
+                assert_contains!(error, "while a transaction was being committed");
             }
         }
         // The failed transaction does not block the next call.
@@ -177,8 +171,7 @@ async fn writes_fail(path: &Path) {
 /// Root bypasses file permissions, so in that case the child runs as an unprivileged user.
 #[tokio::test]
 async fn read_only_file_or_directory_is_rejected() {
-    let directory = tempfile::tempdir().unwrap();
-    let path = directory.path().join("ids.db");
+    let (directory, path) = new_path("ids.db");
     drop(SqliteStore::open(&path).await.unwrap());
     let allow =
         |path: &Path, mode| fs::set_permissions(path, fs::Permissions::from_mode(mode)).unwrap();
@@ -222,5 +215,5 @@ async fn exhaust_descriptors(path: &Path) {
     assert_error(SqliteStore::open(path).await, NotApplied, "cannot be opened now");
     assert_eq!(read(&open).await.unwrap(), Some(fresh()), "an open store needs no new descriptors");
     drop(taken);
-    assert_eq!(read(&SqliteStore::open(path).await.unwrap()).await.unwrap(), Some(fresh()));
+    assert_eq!(open_and_read(path).await.unwrap(), Some(fresh()));
 }

@@ -2,7 +2,6 @@
 
 use std::fs;
 use std::os::unix::fs::symlink;
-use std::path::{Path, PathBuf};
 
 use lamport_seq::store::StoreErrorKind::Gone;
 use lamport_seq::{Sequence, StoreHandle};
@@ -83,14 +82,10 @@ async fn s16_a_hard_linked_file_is_gone() {
 /// A client that opened the file after its WAL was removed would miss the commits in that WAL.
 #[tokio::test]
 async fn s16_a_removed_log_is_gone() {
-    assert_gone_after("-wal no longer exists", |path| {
-        fs::remove_file(with_suffix(path, "-wal")).unwrap();
-    })
-    .await;
-    assert_gone_after("-shm no longer exists", |path| {
-        fs::remove_file(with_suffix(path, "-shm")).unwrap();
-    })
-    .await;
+    for suffix in ["-wal", "-shm"] {
+        let remove = |path: &Path| fs::remove_file(with_suffix(path, suffix)).unwrap();
+        assert_gone_after(&format!("{suffix} no longer exists"), remove).await;
+    }
 }
 
 #[tokio::test]
@@ -160,10 +155,7 @@ async fn stop_hints_explain_how_to_fix_the_file() {
     assert!(hint.contains("remove the other links"), "{hint}");
     let hint = stop_after(|path| fs::remove_file(path).unwrap()).await;
     assert!(hint.contains("never move") && hint.contains("--recreate orders"), "{hint}");
-    let hint = stop_after(|path| {
-        rusqlite::Connection::open(path).unwrap().execute_batch("DROP TABLE counters").unwrap();
-    })
-    .await;
+    let hint = stop_after(|path| drop(execute(path, "DROP TABLE counters"))).await;
     assert!(
         hint.starts_with("stop all clients") && hint.ends_with("restart the clients"),
         "{hint}"

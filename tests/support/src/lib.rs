@@ -17,12 +17,40 @@ use std::process::Command;
 use std::sync::{Arc, Mutex, OnceLock};
 use std::thread::panicking;
 
-use lamport_seq::Sequence;
+use lamport_seq::{Error, Sequence, StopCause};
 use tracing::Level;
 use tracing::subscriber::DefaultGuard;
 use tracing_subscriber::fmt::format::FmtSpan;
 
 pub use self::interceptor::{Intercepted, Interceptor, StoreResult};
+
+/// Asserts that the `Display` output of a value contains every given substring.
+#[macro_export]
+macro_rules! assert_contains {
+    ($value:expr, $($expected:expr),+ $(,)?) => {{
+        let text = $value.to_string();
+        $(assert!(text.contains($expected), "expected {:?} in:\n{text}", $expected);)+
+    }};
+}
+
+/// Asserts that a value matches a pattern, and prints the value if it does not.
+#[macro_export]
+macro_rules! assert_matches {
+    ($value:expr, $pattern:pat $(,)?) => {
+        match &$value {
+            $pattern => {}
+            other => panic!("{other:?} does not match {}", stringify!($pattern)),
+        }
+    };
+}
+
+/// Asserts that a call failed because its sequence stopped, and returns the cause.
+#[track_caller]
+pub fn stop_cause<T: Debug>(result: Result<T, Error>) -> StopCause {
+    let error = result.unwrap_err();
+    let Some(stop) = error.stop() else { panic!("expected a stop: {error:?}") };
+    stop.cause.clone()
+}
 
 /// Returns the path of a compiled example.
 ///

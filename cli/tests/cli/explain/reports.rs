@@ -29,8 +29,7 @@ fn reports_client_and_time() {
 
 #[test]
 fn descending_sequences_are_reported_in_order() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "down", "--increment", "-5"]);
+    let env = TestEnv::with_sequence(&["down", "--increment", "-5"]);
     env.done(&["alloc", "down", "--count", "4"]);
     let (lines, code) = explained(&env, &["down", "-3", "-30", "--used", "-"], &[-1, -11]);
     assert_eq!(fates(&lines), [(-6, -6, "given"), (-16, -16, "given"), (-21, -26, "not-reserved")]);
@@ -100,11 +99,8 @@ fn older_files_start_recording() {
 
 #[test]
 fn record_failures_do_not_block_allocation() {
-    let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
-    let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-    file.execute_batch("DROP TABLE IF EXISTS reservations; CREATE TABLE reservations (x TEXT);")
-        .unwrap();
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.execute("DROP TABLE IF EXISTS reservations; CREATE TABLE reservations (x TEXT);");
     assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "1\n2\n");
 }
 

@@ -59,8 +59,7 @@ fn shows_held_and_released_leases() {
     STATE  TOKEN  HOLDER  NAME
     free  [N]  -  other/1
     ");
-    holder.signal(Signal::TERM);
-    holder.wait();
+    holder.stop(Signal::TERM);
     assert_snapshot!(shown(&env, &["lease", "status", "job"]), @"
     lease  job
     state  free
@@ -97,8 +96,7 @@ fn break_requires_a_holder_and_confirmation() {
     assert_snapshot!(shown(&env, &["lease", "break", "job", "--yes"]), @"freed job, which [HOST], process [N] held");
     // The next client does not wait for the old holder to notice.
     assert_eq!(env.run(&["lease", "run", "job", "--no-wait", "--", "true"]), "");
-    holder.signal(Signal::TERM);
-    holder.wait();
+    holder.stop(Signal::TERM);
 }
 
 #[test]

@@ -48,8 +48,7 @@ fn ignored_signals_stay_ignored_in_lseq_and_the_command() {
 fn other_signals_are_forwarded_under_nohup() {
     let env = ready();
     let host = start_ignoring(&env, "HUP", &LONG_TTL);
-    host.signal(Signal::TERM);
-    assert_eq!(host.wait().0, Some(143));
+    assert_eq!(host.stop(Signal::TERM).0, Some(143));
 }
 
 #[test]
@@ -91,8 +90,7 @@ fn draining_ends_when_the_lease_expires() {
     let env = ready();
     let (host, child) =
         leave_running(&env, &["--ttl", "3s", "--drain-timeout", "1h"], "exec sleep 600");
-    let store = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-    store.execute_batch("BEGIN IMMEDIATE").unwrap();
+    let store = env.execute("BEGIN IMMEDIATE");
     wait_until("the background process is killed", || !is_running(child));
     drop(store);
     assert_eq!(host.wait().0, Some(124));

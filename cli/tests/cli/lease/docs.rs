@@ -46,7 +46,7 @@ fn crontab_runs_the_job_on_exactly_one_host() {
         codes.sort_unstable();
         assert_eq!(codes, [0, 75, 75, 75]);
         assert!(outputs.iter().all(|it| it.stdout.is_empty() && it.stderr.is_empty()));
-        let reports = std::fs::read_to_string(env.path("reports")).unwrap();
+        let reports = env.read("reports");
         assert_eq!(reports, "--all\n".repeat(night));
     }
 }

@@ -44,8 +44,7 @@ fn live_long_takeover_from_a_paused_host() {
     // Usually under a second; the margin allows for a loaded machine.
     assert_within(Duration::from_secs(5), continued);
     assert!(!is_running(command));
-    second.signal(Signal::TERM);
-    assert_eq!(second.wait().0, Some(143));
+    assert_eq!(second.stop(Signal::TERM).0, Some(143));
 }
 
 #[test]
@@ -99,8 +98,7 @@ fn live_long_no_wait_takes_over_only_from_a_dead_holder() {
     let asked = Instant::now();
     assert_eq!(env.run(&next), "--- exit 75\n");
     assert_within(Duration::from_secs(1), asked);
-    holder.signal(Signal::KILL);
-    holder.wait();
+    holder.stop(Signal::KILL);
     // A holder is presumed alive for half a TTL after its last renewal.
     std::thread::sleep(TTL / 2);
     let asked = Instant::now();

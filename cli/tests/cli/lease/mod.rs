@@ -78,6 +78,12 @@ impl Host {
         signal(self.lseq.id().try_into().unwrap(), number);
     }
 
+    /// Sends a signal to `lseq`, then waits for it like [`Self::wait`].
+    fn stop(self, number: Signal) -> (Option<i32>, String) {
+        self.signal(number);
+        self.wait()
+    }
+
     /// Waits for `lseq` and returns its exit code and standard error.
     fn wait(self) -> (Option<i32>, String) {
         let Output { status, stderr, .. } = finish(self.lseq);
@@ -121,7 +127,7 @@ fn children(id: u32) -> Vec<i32> {
 
 /// Returns the fencing tokens in `log`, with consecutive repeats removed.
 fn logged_tokens(env: &TestEnv) -> Vec<i64> {
-    let text = std::fs::read_to_string(env.path("log")).unwrap();
+    let text = env.read("log");
     let mut tokens: Vec<i64> = text.lines().map(|line| line.parse().unwrap()).collect();
     tokens.dedup();
     tokens

@@ -91,8 +91,7 @@ fn no_wait_fails_while_the_holder_is_alive() {
     let brief = run(&["--wait", "300ms"], &["touch", "ran"]);
     assert_eq!(env.run(&[&["-q"], &brief[..]].concat()), "--- exit 75\n");
     assert!(!env.path("ran").exists());
-    holder.signal(Signal::TERM);
-    assert_eq!(holder.wait(), (Some(143), String::new()));
+    assert_eq!(holder.stop(Signal::TERM), (Some(143), String::new()));
     assert_eq!(env.run(&run(&["--no-wait"], &["touch", "ran"])), "");
     assert!(env.path("ran").exists());
 }
@@ -108,8 +107,7 @@ fn at_least_prevents_a_second_run() {
     assert_eq!(env.run(&[&["-q"], &second[..]].concat()), "--- exit 75\n");
     assert!(!env.path("ran").exists());
     // A termination signal cuts `--at-least` short and releases the lease.
-    first.signal(Signal::TERM);
-    assert_eq!(first.wait(), (Some(0), String::new()));
+    assert_eq!(first.stop(Signal::TERM), (Some(0), String::new()));
     assert_eq!(env.run(&run(&["--no-wait"], &["true"])), "");
 }
 

@@ -17,8 +17,7 @@ use crate::env::{TestEnv, wait_until};
 fn no_wait_takes_over_from_a_dead_holder() {
     let env = ready();
     let dead = Host::started(&env, "a", &SHORT_TTL, "echo $$ > $0; sleep 600");
-    dead.signal(Signal::KILL);
-    dead.wait();
+    dead.stop(Signal::KILL);
     // A holder is presumed alive for half a TTL after its last renewal.
     std::thread::sleep(Duration::from_millis(1600));
     let next = ["-q", "lease", "run", "job", "--no-wait", "--", "true"];
@@ -39,10 +38,8 @@ pub(super) fn check_stopped_lseq(env: &TestEnv, options: &[&str]) {
     second.wait_for_command(env);
     assert!(!is_running(command));
     wait_until("the second job is running", || logged_tokens(env).len() > 1);
-    first.signal(Signal::CONT);
-    assert_eq!(first.wait().0, Some(124));
-    second.signal(Signal::TERM);
-    assert_eq!(second.wait().0, Some(143));
+    assert_eq!(first.stop(Signal::CONT).0, Some(124));
+    assert_eq!(second.stop(Signal::TERM).0, Some(143));
     assert_no_overlap(env, 2);
 }
 
@@ -60,8 +57,7 @@ fn paused_host_kills_its_job_on_resume() {
     signal_all(&all, Signal::CONT);
     assert_eq!(first.wait().0, Some(124));
     assert!(!is_running(command));
-    second.signal(Signal::TERM);
-    assert_eq!(second.wait().0, Some(143));
+    assert_eq!(second.stop(Signal::TERM).0, Some(143));
 }
 
 /// A standby can wait for days, during which its binary may be upgraded.
@@ -79,8 +75,7 @@ fn takeover_works_after_the_binary_is_removed() {
     let second = Host { lseq: waiting, name: "b" };
     wait_until("signal handlers are installed", || catches_signals(second.lseq.id()));
     std::fs::remove_file(env.path("lseq")).unwrap();
-    first.signal(Signal::TERM);
-    first.wait();
+    first.stop(Signal::TERM);
     assert_eq!(second.wait(), (Some(0), String::new()));
     assert!(env.path("b").exists());
 }

@@ -39,8 +39,7 @@ fn forwards_sigusr1_and_sigint() {
     let host = Host::started(&env, "a", &LONG_TTL, script);
     host.signal(Signal::USR1);
     wait_until("the command receives the signal", || env.path("log").exists());
-    host.signal(Signal::INT);
-    assert_eq!(host.wait(), (Some(4), String::new()));
+    assert_eq!(host.stop(Signal::INT), (Some(4), String::new()));
 }
 
 #[test]
@@ -49,10 +48,8 @@ fn sigterm_while_waiting_runs_nothing() {
     let holder = Host::started(&env, "a", &LONG_TTL, "echo $$ > $0; sleep 600");
     let waiting = Host::start(&env, "b", &[], "echo $$ > $0");
     wait_until("signal handlers are installed", || catches_signals(waiting.lseq.id()));
-    waiting.signal(Signal::TERM);
-    assert_eq!(waiting.wait(), (Some(143), String::new()));
-    holder.signal(Signal::TERM);
-    holder.wait();
+    assert_eq!(waiting.stop(Signal::TERM), (Some(143), String::new()));
+    holder.stop(Signal::TERM);
     assert!(!env.path("b").exists());
 }
 
@@ -65,8 +62,7 @@ fn signals_interrupt_connecting() {
     for name in [Signal::INT, Signal::TERM] {
         let host = Host::start(&env, "a", &[], "echo $$ > $0");
         let _connection = silent.accept().unwrap();
-        host.signal(name);
-        assert_eq!(host.wait(), (None, String::new()), "expected death by signal");
+        assert_eq!(host.stop(name), (None, String::new()), "expected death by signal");
     }
     assert!(!env.path("a").exists());
 }
@@ -131,8 +127,7 @@ fn stopped_job_receives_sigint() {
     let env = ready();
     let host = Host::started(&env, "a", &LONG_TTL, WORK);
     signal(host.command(&env), Signal::STOP);
-    host.signal(Signal::INT);
-    assert_eq!(host.wait().0, Some(130));
+    assert_eq!(host.stop(Signal::INT).0, Some(130));
 }
 
 #[test]
@@ -153,15 +148,13 @@ fn job_is_killed_before_takeover() {
     let first = Host::started(&env, "a", &SHORT_TTL, WORK);
     let second = Host::start(&env, "b", &SHORT_TTL, WORK);
     // Lock the store until the first job has been terminated.
-    let other = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-    other.execute_batch("BEGIN IMMEDIATE").unwrap();
+    let other = env.execute("BEGIN IMMEDIATE");
     let (code, errors) = first.wait();
     assert_eq!(code, Some(124), "{errors}");
     other.execute_batch("ROLLBACK").unwrap();
     second.wait_for_command(&env);
     wait_until("the second job is running", || super::logged_tokens(&env).len() > 1);
-    second.signal(Signal::TERM);
-    assert_eq!(second.wait().0, Some(143));
+    assert_eq!(second.stop(Signal::TERM).0, Some(143));
     assert_no_overlap(&env, 2);
 }
 
@@ -181,12 +174,11 @@ fn expiring_lease_sends_sigterm_then_sigkill() {
     ] {
         let host = Host::started(&env, "a", &SHORT_TTL, script);
         let command = host.command(&env);
-        let other = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-        other.execute_batch("BEGIN IMMEDIATE").unwrap();
+        let other = env.execute("BEGIN IMMEDIATE");
         let (code, errors) = host.wait();
         assert_eq!(code, Some(124), "{errors}");
         assert!(!is_running(command));
-        assert_eq!(std::fs::read_to_string(env.path("signaled")).unwrap().trim_end(), message);
+        assert_eq!(env.read("signaled").trim_end(), message);
         other.execute_batch("ROLLBACK").unwrap();
         std::fs::remove_file(env.path("a")).unwrap();
     }

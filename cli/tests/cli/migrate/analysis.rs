@@ -69,12 +69,11 @@ fn sources_ordinary_triggers_that_generate_ids_get_a_table_fence() {
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_a_key_and_the_sequence_in_its_trigger_share_one_entry() {
     for body in ["NEW.id := nextval('s')", "SELECT next_id() INTO NEW.id"] {
-        let database = Database::postgres();
-        let env = &database.env;
-        database.run(
+        let database = Database::postgres_with(
             "CREATE SEQUENCE s; CREATE FUNCTION next_id() RETURNS bigint RETURN nextval('s');
              CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1500)",
         );
+        let env = &database.env;
         // Without the trigger, the plan has the two entries that earlier releases proposed with it.
         env.plan_and_fence("500");
         database.run(&postgres_trigger("BEFORE INSERT ON orders", body));
@@ -158,8 +157,7 @@ fn sources_verify_notices_every_indirect_writer_added_after_fencing() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_common_triggers_and_extensions_need_no_review() {
-    let database = Database::postgres();
-    database.run(include_str!("harmless.sql"));
+    let database = Database::postgres_with(include_str!("harmless.sql"));
     database.env.plan_and_fence("100");
     let plan = database.env.plan();
     assert!(
@@ -174,8 +172,7 @@ fn sources_common_triggers_and_extensions_need_no_review() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_one_opaque_routine_among_500_tables_is_one_decision() {
-    let database = Database::postgres();
-    database.run(include_str!("harmless.sql"));
+    let database = Database::postgres_with(include_str!("harmless.sql"));
     database.run(DYNAMIC);
     let mut session = database.session();
     for table in 0..500 {
@@ -236,7 +233,7 @@ fn an_opaque_trigger_needs_a_current_acceptance_or_table_fences() {
     env.seed_and_fence();
     install("renumber");
     env.refuses(1, "has changed since it was accepted", &VERIFY);
-    env.write("plan.toml", &env.plan().replace("columns =", "fence = \"table\", columns ="));
+    env.edit_plan("columns =", "fence = \"table\", columns =");
     env.seed_and_fence();
 }
 

@@ -1,7 +1,9 @@
 //! SQLite keys that reference another table. If a row omits such a key, SQLite generates an ID that
 //! may belong to an unrelated row.
 
-use super::{CUTOVER, FENCE, ROLLBACK, VERIFY, change, shop};
+use test_support::assert_contains;
+
+use super::{CUTOVER, ROLLBACK, VERIFY, change, shop};
 use crate::env::{TestEnv, ids};
 
 const PEOPLE: &str = "
@@ -13,8 +15,7 @@ CREATE TABLE photos (id INTEGER PRIMARY KEY AUTOINCREMENT REFERENCES profiles (i
 
 /// Inserts a row without an ID. Foreign keys are not enforced, as is SQLite's default.
 fn insert(env: &TestEnv, table: &str) -> Result<i64, String> {
-    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    source.execute_batch("PRAGMA foreign_keys = OFF").unwrap();
+    let source = env.execute_on("shop.db", "PRAGMA foreign_keys = OFF");
     let inserted = source.execute(&format!("INSERT INTO {table} (x) VALUES (1)"), ());
     inserted.map(|_| source.last_insert_rowid()).map_err(|error| error.to_string())
 }
@@ -22,22 +23,18 @@ fn insert(env: &TestEnv, table: &str) -> Result<i64, String> {
 #[test]
 fn a_derived_key_cannot_generate_a_target_id() {
     let env = shop(PEOPLE);
-    env.plan_and_seed("3");
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.plan_and_fence("3");
     assert_eq!(ids(env.done(&["alloc", "people"]).as_bytes()), [6]);
     for id in 3..=5 {
         assert_eq!(insert(&env, "profiles"), Ok(id));
     }
-    let refused = insert(&env, "profiles").unwrap_err();
-    assert!(refused.contains("IDs beyond 5 are fenced off"), "{refused}");
+    assert_contains!(insert(&env, "profiles").unwrap_err(), "IDs beyond 5 are fenced off");
     assert_eq!(insert(&env, "photos"), Ok(1));
     env.done(&VERIFY);
     env.done(&CUTOVER);
     change(&env, "INSERT INTO people VALUES (6, 'c'); INSERT INTO profiles VALUES (6, 1);");
     for table in ["profiles", "photos"] {
-        let refused = insert(&env, table).unwrap_err();
-        assert!(refused.contains("this table no longer generates IDs"), "{refused}");
+        assert_contains!(insert(&env, table).unwrap_err(), "this table no longer generates IDs");
     }
     change(&env, "INSERT INTO photos VALUES (6, 1)");
     env.done(&VERIFY);

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::{FENCE, ROLLBACK, VERIFY, change, objects, shop};
+use super::{FENCE, ROLLBACK, VERIFY, change, csv, objects, shop};
 use crate::env::TestEnv;
 
 #[test]
@@ -194,11 +194,7 @@ fn the_headroom_grows_with_the_id_rate() {
 
 #[test]
 fn a_csv_file_is_a_source() {
-    let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
-    env.write(
-        "columns.csv",
-        "table,column,type,max_id,counter\norders,id,int,41,60\n\"a,b\",id,bigint,7,\nfull,id,int,2147483647,\n",
-    );
+    let env = csv("orders,id,int,41,60\n\"a,b\",id,bigint,7,\nfull,id,int,2147483647,\n");
     assert_snapshot!(env.run(&["migrate", "discover", "--headroom", "10", "--json"]), @r#"
     {"sequence":"orders","source":"orders.id","furthest":60,"start_value":71,"remarks":[]}
     {"sequence":"a,b","source":"a,b.id","furthest":7,"start_value":18,"remarks":[]}
@@ -206,17 +202,14 @@ fn a_csv_file_is_a_source() {
     {"error":"full.id: the source is at 2147483647 of 2147483647, so a headroom of 10 leaves no IDs for the target","causes":[],"hint":null,"exit":1}
     {"error":"the plan is incomplete: 1 problem","causes":[],"hint":"fix the errors above and discover again, or resolve them in the plan","exit":1}
     "#);
-    env.write("columns.csv", "table,column,type,max_id,counter\norders,id,int,,\n");
+    let env = csv("orders,id,int,,\n");
     assert_snapshot!(env.run(&["migrate", "discover", "--headroom", "10"]), @"
     --- exit 1
     error: [FOLDER]/columns.csv: line 2: max_id and counter are both empty: use 0 for a table that never had a row
 
     hint: expected the header table,column,type,max_id,counter, where type is smallint, int or bigint, max_id is the largest stored ID and counter is the last issued ID; at least one of the last two is required
     ");
-    env.write(
-        "columns.csv",
-        "table,column,type,max_id,counter\norders,id,int,9223372036854775808,\n",
-    );
+    let env = csv("orders,id,int,9223372036854775808,\n");
     assert_snapshot!(env.run(&["migrate", "discover", "--headroom", "10"]), @"
     --- exit 1
     error: [FOLDER]/columns.csv: line 2: `9223372036854775808` is not a bigint: write all its digits, without separators

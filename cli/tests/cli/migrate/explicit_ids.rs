@@ -3,7 +3,7 @@
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use super::server::{Database, Session};
-use super::{CUTOVER, FENCE, SEED, VERIFY, shop};
+use super::{CUTOVER, FENCE, SEED, VERIFY, change, shop, try_change};
 use crate::env::{TestEnv, assert_distinct};
 
 /// The error for a row without an ID after cutover.
@@ -11,8 +11,9 @@ const REFUSED: &str = "lseq migrate: this table no longer generates IDs";
 /// The error for a row beyond the boundary before cutover.
 const TOO_EARLY: &str = "are fenced off; see `lseq migrate cutover`";
 
-fn refused(result: Result<(), String>, message: &str, sql: &str) {
-    let error = result.expect_err(sql);
+#[track_caller]
+fn refused(run: impl FnOnce(&str) -> Result<(), String>, sql: &str, message: &str) {
+    let error = run(sql).expect_err(sql);
     assert!(error.contains(message), "{sql}: {error}");
 }
 
@@ -25,12 +26,9 @@ fn sqlite_switches_to_explicit_ids_at_cutover() {
              VALUES (10, 0)"
         ));
         env.plan_and_fence("5");
-        let run = |sql: &str| {
-            let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-            source.execute_batch(sql).map_err(|error| error.to_string())
-        };
+        let run = |sql: &str| try_change(&env, sql);
         assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "16\n17\n");
-        refused(run("INSERT INTO orders VALUES (16, 2)"), TOO_EARLY, "explicit ID before cutover");
+        refused(run, "INSERT INTO orders VALUES (16, 2)", TOO_EARLY);
         run("INSERT INTO orders (x) VALUES (1)").unwrap();
         env.done(&CUTOVER);
         run("INSERT INTO orders VALUES (16, 2)").unwrap();
@@ -43,7 +41,7 @@ fn sqlite_switches_to_explicit_ids_at_cutover() {
             "INSERT INTO orders VALUES (17, 3), (NULL, 4)",
             "INSERT INTO orders SELECT NULL, x + 100 FROM orders",
         ] {
-            refused(run(sql), REFUSED, sql);
+            refused(run, sql, REFUSED);
         }
         run(
             "REPLACE INTO orders VALUES (10, 5); INSERT INTO orders VALUES (16, 6) ON CONFLICT DO \
@@ -57,7 +55,8 @@ fn sqlite_switches_to_explicit_ids_at_cutover() {
         env.refuses(1, "orders: the source has reached 18", &VERIFY);
         run("DELETE FROM orders WHERE id = 18").unwrap();
         run("INSERT INTO orders VALUES (17, 7); DELETE FROM orders WHERE id <> 10").unwrap();
-        refused(run("INSERT INTO orders (x) VALUES (8)"), REFUSED, "its last rows are gone");
+        // Deleting the last rows does not reopen the table.
+        refused(run, "INSERT INTO orders (x) VALUES (8)", REFUSED);
         env.done(&VERIFY);
         env.done(&FENCE);
     }
@@ -68,9 +67,8 @@ fn sqlite_switches_to_explicit_ids_at_cutover() {
 fn a_renamed_sqlite_table_keeps_its_fence() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     env.plan_and_fence("5");
-    super::change(&env, "ALTER TABLE orders RENAME TO sales");
-    let plan = env.plan();
-    env.write("plan.toml", &plan.replace("\"orders\", \"id\"", "\"sales\", \"id\""));
+    change(&env, "ALTER TABLE orders RENAME TO sales");
+    env.edit_plan("\"orders\", \"id\"", "\"sales\", \"id\"");
     env.done(&VERIFY);
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     let issued =
@@ -90,11 +88,7 @@ fn sources_mariadb_and_mysql_switch_to_explicit_ids_at_cutover() {
         env.plan_and_fence("5");
         assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "16\n17\n");
         let mut session = database.session();
-        refused(
-            session.run("INSERT INTO orders VALUES (16, 2)"),
-            TOO_EARLY,
-            "explicit ID before cutover",
-        );
+        refused(|sql| session.run(sql), "INSERT INTO orders VALUES (16, 2)", TOO_EARLY);
         // The rejected row did not advance the counter.
         session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
         env.done(&CUTOVER);
@@ -123,7 +117,7 @@ fn sources_mariadb_and_mysql_switch_to_explicit_ids_at_cutover() {
             &load,
             "SET SESSION sql_mode = 'NO_AUTO_VALUE_ON_ZERO'; INSERT INTO orders (x) VALUES (3)",
         ] {
-            refused(session.run(sql), REFUSED, sql);
+            refused(|sql| session.run(sql), sql, REFUSED);
         }
         session
             .run(
@@ -217,37 +211,19 @@ fn sources_a_mysql_trigger_cannot_generate_a_target_id() {
         for _ in 11..=15 {
             session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
         }
-        refused(
-            session.run("INSERT INTO orders (x) VALUES (1)"),
-            TOO_EARLY,
-            "from a table of counters",
-        );
-        refused(
-            session.run("INSERT INTO orders (x) VALUES (2)"),
-            TOO_EARLY,
-            "from a later trigger",
-        );
-        refused(
-            session.run("INSERT INTO orders (x) VALUES (0)"),
-            TOO_EARLY,
-            "from the table's own counter",
-        );
+        let mut assert_fenced = |x: u8| {
+            let insert = format!("INSERT INTO orders (x) VALUES ({x})");
+            refused(|sql| session.run(sql), &insert, TOO_EARLY);
+        };
+        assert_fenced(1); // An ID from the table of counters.
+        assert_fenced(2); // An ID from the later trigger.
+        assert_fenced(0); // An ID from the table's own counter.
         let first = "CREATE TRIGGER early BEFORE INSERT ON orders FOR EACH ROW PRECEDES counted \
             SET NEW.id = 40";
         database.run(first);
-        refused(
-            session.run("INSERT INTO orders (x) VALUES (0)"),
-            TOO_EARLY,
-            "from a trigger that came first",
-        );
+        assert_fenced(0);
         env.done(&CUTOVER);
-        for x in 0..=2 {
-            refused(
-                session.run(&format!("INSERT INTO orders (x) VALUES ({x})")),
-                TOO_EARLY,
-                "closed",
-            );
-        }
+        (0..=2).for_each(assert_fenced);
         env.done(&VERIFY);
     }
 }
@@ -261,18 +237,13 @@ fn sqlite_rejects_updates_beyond_the_boundary() {
          id = id * 7 WHERE id = NEW.id; END",
     );
     env.plan_and_fence("5");
-    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    source
-        .execute_batch(
-            "INSERT INTO orders (x) VALUES (1); UPDATE orders SET id = 12, x = 2 WHERE id = 11",
-        )
-        .unwrap();
+    let source = change(
+        &env,
+        "INSERT INTO orders (x) VALUES (1); UPDATE orders SET id = 12, x = 2 WHERE id = 11",
+    );
     for sql in ["INSERT INTO orders (x) VALUES (7)", "UPDATE orders SET id = 16 WHERE id = 12"] {
-        let message = source.execute_batch(sql).unwrap_err().to_string();
-        assert!(
-            message.contains("lseq migrate: cannot update an ID to a value beyond 15"),
-            "{sql}: {message}"
-        );
+        let expected = "lseq migrate: cannot update an ID to a value beyond 15";
+        refused(|sql| try_change(&env, sql), sql, expected);
     }
     env.done(&VERIFY);
     // The first release installed no trigger against updates.
@@ -280,7 +251,7 @@ fn sqlite_rejects_updates_beyond_the_boundary() {
     env.refuses(1, "the source is not fenced", &VERIFY);
 }
 
-/// Inserts with a generated ID, descending back to a target ID after cutover.
+/// Inserts with a generated ID, falling back to a target ID after cutover.
 fn insert_with_fallback(session: &mut Session, env: &TestEnv) -> i64 {
     match session.run("INSERT INTO orders (x) VALUES (1)") {
         Ok(()) => session.ids("SELECT CAST(LAST_INSERT_ID() AS SIGNED)")[0],
@@ -362,8 +333,7 @@ fn sources_a_fence_of_the_first_release_is_upgraded() {
              are not given here any more'; END IF",
         );
         env.refuses(1, "the source is not fenced", &VERIFY);
-        env.done(&FENCE);
-        env.done(&VERIFY);
+        env.fence_and_verify();
         assert!(env.done(&FENCE).contains("already fenced"));
         env.done(&CUTOVER);
         assert_eq!(env.done(&["alloc", "orders"]), "16\n");

@@ -1,6 +1,6 @@
 //! CSV sources and plans in the encodings and layouts that editors and spreadsheets produce.
 
-use super::{FENCE, VERIFY, change, shop};
+use super::{change, shop};
 use crate::env::TestEnv;
 
 const CSV: &str = "table,column,type,max_id,counter\norders,id,int,41,60\nitems,id,BIGINT,7,\n";
@@ -56,8 +56,7 @@ fn invisible_characters_are_stripped_from_sequence_names() {
     env.plan_and_seed("10");
     assert_eq!(env.done(&["alloc", "orders"]), "11\n");
     change(&env, "INSERT INTO \"orders\u{200b} \" VALUES (5)");
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.fence_and_verify();
 }
 
 #[test]

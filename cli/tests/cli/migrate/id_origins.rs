@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use test_support::assert_contains;
+
 use super::server::Database;
 use super::{CUTOVER, FENCE, ROLLBACK, SEED, VERIFY, objects};
 use crate::env::{TestEnv, assert_distinct, ids};
@@ -10,8 +12,7 @@ const PLAN: &str = "plan.toml";
 const HEADROOM: &str = "100";
 
 fn discovered(sql: &str) -> Database {
-    let database = Database::postgres();
-    database.run(sql);
+    let database = Database::postgres_with(sql);
     database.env.done(&["migrate", "discover", "--headroom", HEADROOM, "-o", PLAN]);
     database
 }
@@ -168,15 +169,14 @@ fn sources_no_id_origin_causes_duplicates() {
         .iter()
         .map(|(_, create, insert)| format!("{create}; {insert}; {insert}; {insert}"))
         .collect();
-    let database = Database::postgres();
-    database.run(&sql.join("; "));
+    let database = Database::postgres_with(&sql.join("; "));
     let discover = ["migrate", "discover", "--headroom", HEADROOM, "-o", PLAN];
     database.env.refuses(1, "public.s10 may feed public.ruled.id", &discover);
     // These sequences feed columns that already have a counter, so the target does not need them.
-    let plan = database
+    database
         .env
-        .plan()
-        .replace("ignored = []", r#"ignored = ["public.s4", "public.s10", "public.s11"]"#);
+        .edit_plan("ignored = []", r#"ignored = ["public.s4", "public.s10", "public.s11"]"#);
+    let plan = database.env.plan();
     let is_kept = |line: &&str| !matches!(line.split(' ').next(), Some("s4" | "s10" | "s11"));
     database.env.write(PLAN, &plan.lines().filter(is_kept).collect::<Vec<_>>().join("\n"));
     database.env.seed_and_fence();
@@ -196,20 +196,15 @@ fn sources_no_id_origin_causes_duplicates() {
 fn sources_verify_explains_an_insufficient_counter_fence() {
     let database = discovered(ORIGINS[0].1);
     let env = &database.env;
-    let plan = env.plan();
-    let old = plan.replace(", fence = \"table\"", "");
-    assert_ne!(plan, old);
-    env.write(PLAN, &old);
+    env.edit_plan(", fence = \"table\"", "");
     env.done(&SEED);
     env.done(&FENCE);
     let output = env.run(&VERIFY);
-    assert!(
-        output.contains("--- exit 1\n")
-            && output.contains("public.multiplied.id: a counter fence does not limit its IDs")
-            && output.contains(
-                "set `fence = \"table\"` in the plan entry `multiplied`, or set `accepted"
-            ),
-        "{output}"
+    assert_contains!(
+        output,
+        "--- exit 1\n",
+        "public.multiplied.id: a counter fence does not limit its IDs",
+        "set `fence = \"table\"` in the plan entry `multiplied`, or set `accepted"
     );
     let seeded = env.plan();
     let columns = "columns = [[\"public\", \"multiplied\", \"id\"]]";
@@ -274,7 +269,7 @@ fn sources_every_key_is_planned_unless_it_is_derived() {
     assert!(remarks("public.small.id").contains("its counter ends at 50000"));
     let plan = database.env.plan();
     let derived = "need no sequence: public.profiles.user_id\n\n[sequences]\n";
-    assert!(plan.contains(derived), "{plan}");
+    assert_contains!(plan, derived);
 }
 
 /// Hidden rows would lower the high-water mark, so the target would start among existing IDs.
@@ -296,12 +291,7 @@ fn sources_row_level_security_is_reported() {
     let env = TestEnv::embedded().with("PGPASSWORD", "reader").with("LSEQ_SOURCE", &source);
     let output = env.run(&["migrate", "discover", "--headroom", "0", "-o", PLAN]);
     database.run(&format!("DROP OWNED BY {role}; DROP ROLE {role}"));
-    assert!(
-        output.contains("--- exit 1\n")
-            && output.contains("public.orders.id: ")
-            && output.contains("row-level security policy"),
-        "{output}"
-    );
+    assert_contains!(output, "--- exit 1\n", "public.orders.id: ", "row-level security policy");
 }
 
 /// A lock timeout on one table must leave the other unchanged too.

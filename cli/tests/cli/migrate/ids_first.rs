@@ -1,5 +1,7 @@
 //! The application allocates IDs from the target while its tables stay in the source.
 
+use test_support::assert_contains;
+
 use super::server::Database;
 use super::{CUTOVER, FENCE, ROLLBACK, VERIFY};
 use crate::env::ids;
@@ -9,12 +11,11 @@ const PLAN: &str = "plan.toml";
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_postgresql_accepts_target_ids_before_and_after_cutover() {
-    let database = Database::postgres();
-    let env = &database.env;
-    database.run(
+    let database = Database::postgres_with(
         "CREATE TABLE orders (id serial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES (1), \
          (2), (3)",
     );
+    let env = &database.env;
     env.plan_and_seed("10");
     env.done(&FENCE);
     let insert_target_id = || {
@@ -25,7 +26,7 @@ fn sources_postgresql_accepts_target_ids_before_and_after_cutover() {
     assert_eq!(insert_target_id(), 14);
     assert!(env.done(&VERIFY).contains("orders: at 14, the source at 3"));
     let watch = env.done(&["migrate", "watch", PLAN, "--measure", "1ms"]);
-    assert!(watch.contains("the source is at 3, 10 IDs left"), "{watch}");
+    assert_contains!(watch, "the source is at 3, 10 IDs left");
     // An ID that the target never reserved fails verification.
     database.run("INSERT INTO orders VALUES (16)");
     env.refuses(1, "orders: the source has reached 16", &VERIFY);
@@ -34,7 +35,7 @@ fn sources_postgresql_accepts_target_ids_before_and_after_cutover() {
     env.done(&CUTOVER);
     assert_eq!(insert_target_id(), 15);
     let refused = database.session().run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
-    assert!(refused.contains("reached maximum value of sequence \"orders_id_seq\""), "{refused}");
+    assert_contains!(refused, "reached maximum value of sequence \"orders_id_seq\"");
     env.done(&VERIFY);
     env.done(&ROLLBACK);
     let next = database.session().ids("INSERT INTO orders (x) VALUES (1) RETURNING id::bigint");
@@ -44,10 +45,10 @@ fn sources_postgresql_accepts_target_ids_before_and_after_cutover() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_plan_suggests_a_working_fix_for_generated_always() {
-    let database = Database::postgres();
+    let database = Database::postgres_with(
+        "CREATE TABLE \"Orders\" (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, x int)",
+    );
     let env = &database.env;
-    database
-        .run("CREATE TABLE \"Orders\" (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, x int)");
     env.plan_and_fence("10");
     let plan = env.plan();
     let (_, rest) = plan.split_once("public.Orders.id is GENERATED ALWAYS").unwrap();
@@ -66,11 +67,10 @@ fn sources_plan_suggests_a_working_fix_for_generated_always() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_cutover_detects_traffic_below_a_manual_high_id() {
-    let database = Database::postgres();
-    let env = &database.env;
-    database.run(
+    let database = Database::postgres_with(
         "CREATE TABLE orders (id serial PRIMARY KEY, x int); INSERT INTO orders VALUES (5000)",
     );
+    let env = &database.env;
     env.plan_and_seed("100000");
     let cutover = ["migrate", "cutover", PLAN, "--measure", "1s", "--execute"];
     let (mut running, mut session) = (env.spawn(&cutover), database.session());
@@ -81,9 +81,6 @@ fn sources_cutover_detects_traffic_below_a_manual_high_id() {
     let output = crate::env::finish(running);
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1), "{stderr}");
-    assert!(
-        stderr.contains("orders: the source issued ") && stderr.contains("cutover blocked: 1"),
-        "{stderr}"
-    );
+    assert_contains!(stderr, "orders: the source issued ", "cutover blocked: 1");
     session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
 }

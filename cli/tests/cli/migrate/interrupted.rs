@@ -6,7 +6,7 @@ use std::process::Command;
 
 use super::server::Database;
 use super::{CUTOVER, FENCE, VERIFY, objects, shop};
-use crate::env::{TestEnv, exists, ids, wait_until};
+use crate::env::{exists, ids, wait_until};
 
 const TABLES: [&str; 5] = ["t0", "t1", "t2", "t3", "t4"];
 const ROLLBACK: [&str; 5] = ["migrate", "rollback", "plan.toml", "--execute", "--json"];
@@ -118,11 +118,8 @@ fn assert_rollback_resumes(server: &Server, rehearses: bool) {
     assert_eq!(server.open_tables(), ["t0", "t1"]);
     let left = if rehearses { &TABLES[2..] } else { &TABLES[3..] };
     assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), left);
-    env.refuses(
-        1,
-        if rehearses { "error: t1: it was dropped" } else { "error: t2: it was dropped" },
-        &VERIFY,
-    );
+    let dropped = if rehearses { "t1" } else { "t2" };
+    env.refuses(1, &format!("error: {dropped}: it was dropped"), &VERIFY);
 
     let rollback = objects(&env.done(&ROLLBACK), "sequence");
     assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), [""; 0]);
@@ -184,16 +181,12 @@ fn discover(plan: &str) -> [&str; 6] {
     ["migrate", "discover", "--headroom", "1000", "-o", plan]
 }
 
-fn read(env: &TestEnv, plan: &str) -> String {
-    std::fs::read_to_string(env.path(plan)).unwrap()
-}
-
 #[test]
 fn killed_discover_never_leaves_a_partial_plan() {
     let tables = (0..1000).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
     let env = shop(&tables.collect::<String>());
     env.done(&discover("whole.toml"));
-    let (complete, plan) = (read(&env, "whole.toml"), env.path("plan.toml"));
+    let (complete, plan) = (env.read("whole.toml"), env.path("plan.toml"));
     wait_until("discover is killed while writing", || {
         let files = || std::fs::read_dir(env.path(".")).unwrap().count();
         let before = files();
@@ -204,14 +197,14 @@ fn killed_discover_never_leaves_a_partial_plan() {
         killed.kill().unwrap();
         killed.wait().unwrap();
         if exists(&plan) {
-            assert_eq!(read(&env, "plan.toml"), complete);
+            assert_eq!(env.read("plan.toml"), complete);
             std::fs::remove_file(&plan).unwrap();
             return false;
         }
         files() > before
     });
     env.done(&discover("plan.toml"));
-    assert_eq!(read(&env, "plan.toml"), complete);
+    assert_eq!(env.read("plan.toml"), complete);
 }
 
 /// Earlier releases could leave a hard link to the plan, named after a process ID that containers
@@ -220,7 +213,7 @@ fn killed_discover_never_leaves_a_partial_plan() {
 fn stale_temporary_file_is_not_overwritten() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
     env.done(&discover("plan.toml"));
-    let plan = read(&env, "plan.toml");
+    let plan = env.read("plan.toml");
     // `exec` keeps the process ID.
     let script = "ln plan.toml .lseq-plan-$$ && exec \"$0\" \"$@\"";
     let mut command = Command::new("sh");
@@ -228,6 +221,6 @@ fn stale_temporary_file_is_not_overwritten() {
     command.args(["--table", "orders"]);
     let output = env.isolate(command).output().unwrap();
     assert!(output.status.success(), "{output:?}");
-    assert_ne!(read(&env, "second.toml"), plan);
-    assert_eq!(read(&env, "plan.toml"), plan);
+    assert_ne!(env.read("second.toml"), plan);
+    assert_eq!(env.read("plan.toml"), plan);
 }

@@ -4,6 +4,7 @@ use std::io::Write as _;
 use std::process::{Command, Stdio};
 
 use insta::assert_snapshot;
+use test_support::assert_contains;
 
 use super::shop;
 use crate::env::{TestEnv, exists};
@@ -11,30 +12,22 @@ use crate::env::{TestEnv, exists};
 #[test]
 fn invalid_source_is_rejected() {
     let env = TestEnv::embedded();
-    assert_snapshot!(env.run(&["migrate", "discover"]), @"
-    --- exit 2
-    error: no source specified
-
-    hint: pass --source or set LSEQ_SOURCE: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
-    ");
-    assert_snapshot!(env.run(&["migrate", "discover", "--source", "oracle://shop"]), @"
-    --- exit 2
-    error: unsupported source URL scheme
-
-    hint: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
-    ");
+    let urls = "a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB \
+                too), sqlite:FILE or csv:FILE";
+    let hint = format!("pass --source or set LSEQ_SOURCE: {urls}");
+    env.assert_usage_error(&["migrate", "discover"], "no source specified", &hint);
+    for (source, error) in [
+        ("oracle://shop", "unsupported source URL scheme"),
+        ("mysql://root@127.0.0.1:1", "the source URL has no database name"),
+    ] {
+        env.assert_usage_error(&["migrate", "discover", "--source", source], error, urls);
+    }
     assert_snapshot!(env.run(&["migrate", "discover", "--source", "sqlite:no.db"]), @"
     --- exit 1
     error: cannot open the source sqlite:no.db
     caused by: No such file or directory (os error 2)
 
     hint: nothing was changed: sqlite:FILE must name an existing file
-    ");
-    assert_snapshot!(env.run(&["migrate", "discover", "--source", "mysql://root@127.0.0.1:1"]), @"
-    --- exit 2
-    error: the source URL has no database name
-
-    hint: a source is postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (MariaDB too), sqlite:FILE or csv:FILE
     ");
     assert_snapshot!(env.run(&["migrate", "discover", "--source", "postgres://a@127.0.0.1:1/shop"]), @"
     --- exit 4
@@ -63,10 +56,7 @@ fn a_password_in_the_url_is_refused_and_not_shown() {
             env.run(&["migrate", "discover", "--source", &url]),
             TestEnv::embedded().with("LSEQ_SOURCE", &url).run(&["migrate", "discover"]),
         ] {
-            assert!(
-                output.contains("--- exit 2\n") && output.contains("contains a password"),
-                "{output}"
-            );
+            assert_contains!(output, "--- exit 2\n", "contains a password");
             assert!(!output.contains("5150515"), "{output}");
         }
     }

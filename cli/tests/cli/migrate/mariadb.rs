@@ -1,7 +1,9 @@
 //! Discovery and seeding with real MariaDB and MySQL servers.
 
+use test_support::assert_contains;
+
 use super::server::Database;
-use super::{CUTOVER, SEED, objects};
+use super::{CUTOVER, SEED, high_water_marks};
 
 const WIDTHS: [&str; 5] = ["tinyint", "smallint", "mediumint", "int", "bigint"];
 
@@ -69,22 +71,13 @@ fn sources_mysql_discovery_finds_exactly_the_id_columns() {
         database.run(
         "CREATE TABLE plain (id int PRIMARY KEY); CREATE VIEW seen AS SELECT * FROM int_signed_new",
     );
-        let discover = ["migrate", "discover", "--json", "--headroom", "0"];
-        let found = objects(&database.env.done(&discover), "source");
-        let mut found: Vec<(String, i64)> = found
-            .into_iter()
-            .map(|(name, object)| (name, object["furthest"].as_i64().unwrap()))
-            .collect();
         // Application-assigned keys are discovered too.
         let assigned = [("plain.id", 0), ("second.a", 0)];
         let expected = columns.iter().map(|(_, column, furthest)| (&**column, *furthest));
         let expected = expected.chain(assigned);
         let expected =
             expected.map(|(column, furthest)| (format!("{}.{column}", database.name()), furthest));
-        let mut expected: Vec<(String, i64)> = expected.collect();
-        found.sort_unstable();
-        expected.sort_unstable();
-        assert_eq!(found, expected);
+        assert_eq!(high_water_marks(&database.env), expected.collect());
     }
 }
 
@@ -120,14 +113,8 @@ fn sources_unsupported_mariadb_objects_are_reported() {
     let output = database.env.run(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
     let output = output.replace(database.name(), "shop");
     assert!(output.starts_with("good: starts at 1000001"), "{output}");
-    assert!(
-        output.contains("shop.beyond.id: 9223372036854775810 is not a valid bigint"),
-        "{output}"
-    );
-    assert!(
-        output.contains("shop.numbers is a sequence object that no column default uses"),
-        "{output}"
-    );
+    assert_contains!(output, "shop.beyond.id: 9223372036854775810 is not a valid bigint");
+    assert_contains!(output, "shop.numbers is a sequence object that no column default uses");
     database.run("ALTER TABLE good ENGINE = MyISAM");
     database.env.done(&SEED);
     let fence = ["migrate", "fence", "plan.toml", "--measure", "1ms"];

@@ -47,7 +47,14 @@ const ROLLBACK: [&str; 6] =
 
 impl TestEnv {
     fn plan(&self) -> String {
-        std::fs::read_to_string(self.path("plan.toml")).unwrap()
+        self.read("plan.toml")
+    }
+
+    /// Replaces every `from` in the plan with `to`.
+    fn edit_plan(&self, from: &str, to: &str) {
+        let plan = self.plan();
+        test_support::assert_contains!(plan, from);
+        self.write("plan.toml", &plan.replace(from, to));
     }
 
     /// Writes `plan.toml` with the given headroom and seeds it.
@@ -72,9 +79,13 @@ impl TestEnv {
 
     /// Seeds, fences and verifies `plan.toml`.
     fn seed_and_fence(&self) {
-        for step in [&SEED[..], &FENCE, &VERIFY] {
-            self.done(step);
-        }
+        self.done(&SEED);
+        self.fence_and_verify();
+    }
+
+    fn fence_and_verify(&self) {
+        self.done(&FENCE);
+        self.done(&VERIFY);
     }
 }
 
@@ -85,9 +96,28 @@ fn shop(sql: &str) -> TestEnv {
     env
 }
 
-/// Runs `sql` on the SQLite source.
-fn change(env: &TestEnv, sql: &str) {
-    rusqlite::Connection::open(env.path("shop.db")).unwrap().execute_batch(sql).unwrap();
+/// Returns an environment whose source is `columns.csv`, with the standard header and `rows`.
+fn csv(rows: &str) -> TestEnv {
+    let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
+    env.write("columns.csv", &format!("table,column,type,max_id,counter\n{rows}"));
+    env
+}
+
+/// Runs `sql` on the SQLite source, and returns the connection.
+fn change(env: &TestEnv, sql: &str) -> rusqlite::Connection {
+    env.execute_on("shop.db", sql)
+}
+
+/// Runs `sql` on the SQLite source, returning the database's error message on failure.
+fn try_change(env: &TestEnv, sql: &str) -> Result<(), String> {
+    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
+    source.execute_batch(sql).map_err(|error| error.to_string())
+}
+
+/// Returns the high-water mark of each ID source that `discover` finds.
+fn high_water_marks(env: &TestEnv) -> BTreeMap<String, i64> {
+    let found = objects(&env.done(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
+    found.into_iter().map(|(name, object)| (name, object["furthest"].as_i64().unwrap())).collect()
 }
 
 /// Parses JSON Lines output into a map indexed by the field `key`.

@@ -1,6 +1,6 @@
 //! Using the wrong plan or store never makes the source and the target overlap.
 
-use super::{FENCE, ROLLBACK, SEED, VERIFY, change, shop};
+use super::{FENCE, ROLLBACK, SEED, VERIFY, change, csv, shop};
 use crate::env::{TestEnv, assert_distinct, ids};
 
 const ORDERS: &str = "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x);
@@ -99,7 +99,7 @@ fn plan_cannot_claim_another_plans_sequence() {
         env.refuses(1, "rename the plan entry, for example to `other-orders`", &seed);
     }
     env.refuses(1, "orders: ", &step(&["rollback", "other.toml", "--execute"]));
-    let plan = std::fs::read_to_string(env.path("other.toml")).unwrap();
+    let plan = env.read("other.toml");
     env.write("other.toml", &plan.replace("\norders = ", "\nother-orders = "));
     env.done(&seed);
     assert_eq!(env.done(&["alloc", "orders"]), env.done(&["alloc", "other-orders"]));
@@ -111,8 +111,7 @@ fn interrupted_rollback_blocks_a_new_plan() {
     let env = shop(ORDERS);
     env.plan_and_seed("5");
     let mut issued = ids(env.done(&["alloc", "orders", "--count", "3"]).as_bytes());
-    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    source.execute_batch("BEGIN IMMEDIATE").unwrap();
+    let source = change(&env, "BEGIN IMMEDIATE");
     let rollback = ["migrate", "rollback", "plan.toml", "--execute", "--lock-timeout", "100ms"];
     env.refuses(1, "the source is busy", &rollback);
     assert_eq!(env.done(&["alloc", "orders"]), "19\n", "nothing was dropped");
@@ -156,7 +155,7 @@ fn repeated_rollback_keeps_a_later_plans_fence() {
         env.done(&ROLLBACK);
         insert(&env, 1);
         discover(&env, "new.toml");
-        let plan = std::fs::read_to_string(env.path("new.toml")).unwrap();
+        let plan = env.read("new.toml");
         env.write("new.toml", &plan.replace("\norders = ", "\nsales = "));
         for step in [
             &["seed", "new.toml", "--execute"][..],
@@ -199,7 +198,7 @@ fn lost_plan_can_be_rewritten_with_the_same_start() {
     env.done(&["migrate", "discover", "--headroom", "100", "-o", "new.toml"]);
     let seed = ["migrate", "seed", "new.toml", "--execute", "--adopt"];
     env.refuses(1, "if that plan is lost, set `start_value = 16`", &seed);
-    let new = std::fs::read_to_string(env.path("new.toml")).unwrap();
+    let new = env.read("new.toml");
     env.write("new.toml", &new.replace("start_value = 111", "start_value = 16"));
     env.done(&seed);
     env.done(&["migrate", "verify", "new.toml"]);
@@ -231,8 +230,7 @@ fn unseeded_entry_does_not_block_rollback() {
 /// Only the operator can advance a CSV source, so the target stays active until they confirm it.
 #[test]
 fn rollback_drops_nothing_until_the_source_can_resume() {
-    let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
-    env.write("columns.csv", "table,column,type,max_id,counter\norders,id,int,10,12\n");
+    let env = csv("orders,id,int,10,12\n");
     env.plan_and_seed("5");
     env.refuses(1, "ensure manually that the database issues no ID beyond 17", &FENCE);
     assert_eq!(env.done(&["alloc", "orders"]), "18\n");
@@ -291,8 +289,7 @@ fn fence_behind_the_source_is_rejected() {
 
 #[test]
 fn source_without_id_columns_is_rejected() {
-    let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
-    env.write("columns.csv", "table,column,type,max_id,counter\n");
+    let env = csv("");
     let discover = ["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"];
     env.refuses(1, "no ID columns or counters were found", &discover);
     assert!(!crate::env::exists(&env.path("plan.toml")));

@@ -57,9 +57,8 @@ fn sources_steps_leak_no_settings_into_pooled_connections() {
 #[test]
 #[ignore = "sources: needs PostgreSQL and a standby"]
 fn sources_standby_requires_the_replica_flag() {
-    let database = Database::postgres();
+    let database = Database::postgres_with("CREATE TABLE orders (id serial PRIMARY KEY)");
     let env = &database.env;
-    database.run("CREATE TABLE orders (id serial PRIMARY KEY)");
     env.done(&["migrate", "discover", "--headroom", "10", "-o", PLAN]);
     let standby = database.through("LSEQ_TEST_STANDBY");
     let source = without_password(&standby);

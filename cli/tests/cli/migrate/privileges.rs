@@ -2,6 +2,8 @@
 
 use std::process::Output;
 
+use test_support::assert_contains;
+
 use super::server::Database;
 use super::{FENCE, ROLLBACK, SEED, VERIFY};
 
@@ -16,11 +18,16 @@ impl<'d> User<'d> {
     fn new(database: &'d Database, privileges: &[&str]) -> Self {
         let name = format!("u{}", &database.name()[5..]);
         database.run(&format!("CREATE USER {name}@'127.0.0.1' IDENTIFIED BY 'secret'"));
+        let user = Self { database, name };
         for privilege in privileges {
-            let privilege = privilege.replace("{}", database.name());
-            database.run(&format!("GRANT {privilege} TO {name}@'127.0.0.1'"));
+            user.grant(privilege);
         }
-        Self { database, name }
+        user
+    }
+
+    fn grant(&self, privilege: &str) {
+        let privilege = privilege.replace("{}", self.database.name());
+        self.database.run(&format!("GRANT {privilege} TO {}@'127.0.0.1'", self.name));
     }
 
     fn output(&self, arguments: &[&str]) -> Output {
@@ -35,6 +42,14 @@ impl<'d> User<'d> {
     fn run(&self, arguments: &[&str]) -> (i32, String) {
         let output = self.output(arguments);
         (output.status.code().unwrap(), String::from_utf8(output.stderr).unwrap())
+    }
+
+    /// Asserts the exit code and returns standard error.
+    #[track_caller]
+    fn exits(&self, expected: i32, arguments: &[&str]) -> String {
+        let (code, message) = self.run(arguments);
+        assert_eq!(code, expected, "{message}");
+        message
     }
 }
 
@@ -57,11 +72,10 @@ fn sources_hidden_tables_are_reported() {
         let user = User::new(&database, &["SELECT, TRIGGER ON {}.orders"]);
         let discover = ["migrate", "discover", "--headroom", "5", "-o", "plan.toml"];
         let (_, message) = user.run(&discover);
-        assert!(message.contains("the user cannot read all tables"), "{message}");
+        assert_contains!(message, "the user cannot read all tables");
         database.env.done(&SEED);
         database.env.done(&FENCE);
-        let (code, message) = user.run(&VERIFY);
-        assert!(code == 1 && message.contains("the user cannot read all tables"), "{message}");
+        assert_contains!(user.exits(1, &VERIFY), "the user cannot read all tables");
         // Naming the tables excludes hidden ones, but hidden code still needs one decision.
         let seeded = database.env.plan();
         std::fs::remove_file(database.env.path("plan.toml")).unwrap();
@@ -69,13 +83,8 @@ fn sources_hidden_tables_are_reported() {
         assert!(code == 1 && message.contains("hidden code: cannot be ruled out"), "{message}");
         database.env.write("plan.toml", &seeded.replace("tables = []", "tables = [\"orders\"]"));
         super::analysis::accept(&database.env, &message, "reviewed by the administrator");
-        let (code, message) = user.run(&VERIFY);
-        assert_eq!(code, 0, "{message}");
-        database.run(&format!(
-            "GRANT SELECT, TRIGGER, EXECUTE, EVENT ON {}.* TO {}@'127.0.0.1'",
-            database.name(),
-            user.name
-        ));
+        user.exits(0, &VERIFY);
+        user.grant("SELECT, TRIGGER, EXECUTE, EVENT ON {}.*");
         let (code, message) = user.run(&["migrate", "discover", "--headroom", "5"]);
         assert!(code == 0 && !message.contains("the user cannot"), "{message}");
     }
@@ -95,25 +104,21 @@ fn sources_hidden_procedures_and_events_are_reported() {
         );
         database.env.plan_and_seed("5");
         let user = User::new(&database, &["SELECT, TRIGGER ON {}.*"]);
-        let grant = |privilege: &str| {
-            database.run(&format!("GRANT {privilege} TO {}@'127.0.0.1'", user.name));
-        };
         for what in ["events", "procedures and functions"] {
             let hidden = format!("the user cannot read all {what} of ");
-            let (code, message) = user.run(&VERIFY);
-            assert!(code == 1 && message.contains(&hidden), "{message}");
+            assert_contains!(user.exits(1, &VERIFY), &hidden);
             let (_, message) = user.run(&["migrate", "discover", "--headroom", "5"]);
             let (_, message) = message.split_once(&hidden).unwrap();
             let (_, privilege) = message.split_once(": GRANT ").unwrap();
-            grant(privilege.split_once(" to the user").unwrap().0);
-            grant(&format!("EXECUTE ON {}.*", database.name()));
+            user.grant(privilege.split_once(" to the user").unwrap().0);
+            user.grant("EXECUTE ON {}.*");
         }
         let output = user.output(&["migrate", "discover", "--headroom", "5"]);
         let message = String::from_utf8(output.stderr).unwrap();
         assert!(!message.contains("the user cannot"), "{message}");
         let plan = String::from_utf8(output.stdout).unwrap();
         for routine in ["bill", "nightly"] {
-            assert!(plan.contains(&format!("{routine} may set its IDs")), "{plan}");
+            assert_contains!(plan, &format!("{routine} may set its IDs"));
         }
     }
 }
@@ -128,11 +133,7 @@ fn sources_a_user_who_cannot_see_triggers_is_refused() {
         let user = User::new(&database, &["SELECT, INSERT ON {}.*"]);
         let discover = ["migrate", "discover", "--headroom", "5", "-o", "second.toml"];
         for step in [&discover[..], &VERIFY, &SEED, &ROLLBACK] {
-            let (code, message) = user.run(step);
-            assert!(
-                code == 1 && message.contains("the user cannot see the triggers of orders"),
-                "{message}"
-            );
+            assert_contains!(user.exits(1, step), "the user cannot see the triggers of orders");
         }
         assert_eq!(database.env.done(&["alloc", "orders"]), "6\n", "nothing was dropped");
     }
@@ -145,16 +146,9 @@ fn sources_the_binary_log_error_names_the_required_setting() {
     for database in Database::mariadb_and_mysql() {
         database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY)");
         let user = User::new(&database, &["ALL ON {}.*"]);
-        for step in [
-            &["discover", "--headroom", "5", "-o", "plan.toml"][..],
-            &["seed", "plan.toml", "--execute"],
-        ] {
-            let (code, message) = user.run(&[&["migrate"], step].concat());
-            assert_eq!(code, 0, "{message}");
-        }
-        let (code, message) = user.run(&FENCE);
-        assert_eq!(code, 1);
-        assert!(message.contains("SET GLOBAL log_bin_trust_function_creators = 1"), "{message}");
+        user.exits(0, &["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
+        user.exits(0, &SEED);
+        assert_contains!(user.exits(1, &FENCE), "SET GLOBAL log_bin_trust_function_creators = 1");
         database.run("INSERT INTO orders VALUES (NULL)");
     }
 }
@@ -166,10 +160,7 @@ fn refuses_a_replica(database: &Database, follow: &str, end: &str) {
     let discover = ["migrate", "discover", "--headroom", "5"];
     let refused = |is_shown: bool| {
         let message = database.env.run(&discover);
-        assert!(
-            message.contains("--- exit 1\n") && message.contains("the source is a replica"),
-            "{message}"
-        );
+        assert_contains!(message, "--- exit 1\n", "the source is a replica");
         let (_, message) = user.run(&discover);
         assert_eq!(message.contains("the source is a replica"), is_shown, "{message}");
     };

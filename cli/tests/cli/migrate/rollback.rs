@@ -12,14 +12,13 @@ const STATE: &str = "SELECT unnest(ARRAY[seqmax, seqcycle::int, last_value, is_c
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_rollback_of_an_unused_target_restores_the_counter_exactly() {
-    let database = Database::postgres();
-    let env = &database.env;
-    database.run(
+    let database = Database::postgres_with(
         "CREATE TABLE orders (id bigserial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES \
          (1), (2), (3);
          INSERT INTO orders VALUES (70); ALTER SEQUENCE orders_id_seq MAXVALUE 2000000000 CYCLE;
          COMMENT ON SEQUENCE orders_id_seq IS 'it''s ours'",
     );
+    let env = &database.env;
     let mut session = database.session();
     let before = session.ids(STATE);
     assert_eq!(before, [2_000_000_000, 1, 3, 1, 9]);
@@ -56,13 +55,12 @@ fn sources_table_with_zero_dates_can_be_rolled_back() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_descending_sequence_can_be_seeded_again_after_rollback() {
-    let database = Database::postgres();
-    let env = &database.env;
-    database.run(
+    let database = Database::postgres_with(
         "CREATE SEQUENCE s INCREMENT -1 MINVALUE 1 MAXVALUE 2000000000 START 2000000000;
          CREATE TABLE orders (id int PRIMARY KEY DEFAULT nextval('s'), x int); INSERT INTO \
          orders (x) VALUES (1)",
     );
+    let env = &database.env;
     env.plan_and_fence("10");
     assert_eq!(env.done(&["alloc", "orders"]), "1999999989\n");
     env.done(&ROLLBACK);

@@ -9,8 +9,7 @@ const ORDERS: &str = "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT,
     CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT)";
 
 fn postgres_with_one_order() -> Database {
-    let database = Database::postgres();
-    database.run("CREATE TABLE orders (id serial PRIMARY KEY, x int)");
+    let database = Database::postgres_with("CREATE TABLE orders (id serial PRIMARY KEY, x int)");
     database.run("INSERT INTO orders (x) VALUES (1)");
     database
 }
@@ -74,8 +73,7 @@ fn renamed_table_gets_no_second_sequence() {
     let add = ["migrate", "discover", "--headroom", "2", "--add-to", "plan.toml"];
     env.refuses(1, "orders: ", &add);
     edit(&env, "\"orders\", \"id\"", "\"sales\", \"id\"");
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.fence_and_verify();
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY)");
     env.done(&add);
 }
@@ -114,8 +112,7 @@ fn table_can_be_fenced_again_after_a_case_change() {
     env.plan_and_fence("2");
     change(&env, "ALTER TABLE orders RENAME TO other; ALTER TABLE other RENAME TO Orders");
     edit(&env, "\"orders\", \"id\"", "\"Orders\", \"id\"");
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.fence_and_verify();
 }
 
 #[test]
@@ -130,8 +127,7 @@ fn sources_renamed_column_can_be_fenced_again() {
         env.plan_and_fence("5");
         database.run("ALTER TABLE orders CHANGE id number int AUTO_INCREMENT");
         edit(env, "\"orders\", \"id\"", "\"orders\", \"number\"");
-        env.done(&FENCE);
-        env.done(&VERIFY);
+        env.fence_and_verify();
         database.run("INSERT INTO orders (x) VALUES (1)");
         env.done(&CUTOVER);
         let id = env.done(&["alloc", "orders"]);
@@ -141,8 +137,7 @@ fn sources_renamed_column_can_be_fenced_again() {
         ));
         edit(env, "\"orders\", \"number\"", "\"orders\", \"id\"");
         // Repairing the fence must keep the table closed.
-        env.done(&FENCE);
-        env.done(&VERIFY);
+        env.fence_and_verify();
         let error = database.session().run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
         assert!(error.contains("this table no longer generates IDs"), "{error}");
         env.done(&ROLLBACK);
@@ -166,8 +161,7 @@ fn sources_switching_to_myisam_fails_verification() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_rollback_rejects_a_replaced_counter() {
-    let database = Database::postgres();
-    database.run(
+    let database = Database::postgres_with(
         "CREATE TABLE orders (id serial PRIMARY KEY, x int); INSERT INTO orders (x) VALUES (1), \
          (2)",
     );
@@ -243,9 +237,9 @@ fn sources_second_plan_detects_a_fence_at_any_boundary() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_accepted_entry_removes_the_table_fence() {
-    let database = Database::postgres();
-    database
-        .run("CREATE TABLE orders (id int PRIMARY KEY, x int); INSERT INTO orders VALUES (1, 1)");
+    let database = Database::postgres_with(
+        "CREATE TABLE orders (id int PRIMARY KEY, x int); INSERT INTO orders VALUES (1, 1)",
+    );
     let env = &database.env;
     env.plan_and_fence("5");
     let mut session = database.session();
@@ -261,8 +255,7 @@ fn sources_accepted_entry_removes_the_table_fence() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_hibernate_entity_and_sequence_share_one_entry() {
-    let database = Database::postgres();
-    database.run(
+    let database = Database::postgres_with(
         "CREATE SEQUENCE customer_seq INCREMENT 50; CREATE TABLE customer (id int PRIMARY KEY, x \
          int);
          INSERT INTO customer SELECT value, 1 FROM nextval('customer_seq') AS value",
@@ -289,8 +282,7 @@ fn sources_hibernate_entity_and_sequence_share_one_entry() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_small_table_does_not_block_a_shared_sequence() {
-    let database = Database::postgres();
-    database.run(
+    let database = Database::postgres_with(
         "CREATE SEQUENCE hibernate_sequence; SELECT setval('hibernate_sequence', 500000);
          CREATE TABLE small (id bigint PRIMARY KEY, x int); INSERT INTO small VALUES (3, 1)",
     );

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use super::{FENCE, ROLLBACK, SEED, VERIFY, change, shop};
+use super::{FENCE, ROLLBACK, SEED, VERIFY, change, csv, shop};
 use crate::env::TestEnv;
 
 const TABLES: &str = "
@@ -110,18 +110,13 @@ fn unused_sequence_is_only_advanced() {
     env.done(&["advance", "orders", "--above", "9000"]);
     env.done(&SEED);
     assert_eq!(env.done(&["alloc", "orders"]), "9001\n", "seed must not move a sequence backward");
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.fence_and_verify();
 }
 
 /// One sequence exceeds the column's range, and the other has the wrong direction.
 #[test]
 fn incompatible_existing_sequence_is_rejected() {
-    let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
-    env.write(
-        "columns.csv",
-        "table,column,type,max_id,counter\norders,id,int,41,\nitems,id,int,41,\n",
-    );
+    let env = csv("orders,id,int,41,\nitems,id,int,41,\n");
     env.done(&["migrate", "discover", "--headroom", "0", "-o", "plan.toml"]);
     env.done(&["create", "orders"]);
     env.done(&["create", "items", "--increment", "-1"]);
@@ -137,8 +132,7 @@ fn incompatible_existing_sequence_is_rejected() {
 
 #[test]
 fn int_column_is_exhausted_after_its_maximum() {
-    let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
-    env.write("columns.csv", "table,column,type,max_id,counter\norders,id,int,2147483644,\n");
+    let env = csv("orders,id,int,2147483644,\n");
     env.plan_and_seed("1");
     assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "2147483646\n2147483647\n");
     env.refuses(1, "is exhausted", &["alloc", "orders"]);
@@ -186,8 +180,7 @@ fn a_column_keeps_the_sequence_that_it_was_seeded_with() {
         }
     }
     env.write("plan.toml", &plan);
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.fence_and_verify();
 }
 
 #[test]
@@ -195,8 +188,7 @@ fn search_and_replace_cannot_move_a_seeded_boundary() {
     let env = planned(TABLES);
     env.done(&SEED);
     env.done(&["alloc", "orders", "--count", "3"]);
-    let plan = env.plan();
-    env.write("plan.toml", &plan.replace("6001", "6002"));
+    env.edit_plan("6001", "6002");
     env.refuses(
         1,
         "orders: the sequence already exists and may have issued IDs from 6001 to 6",
@@ -216,10 +208,8 @@ fn column_missing_from_the_plan_fails_verification() {
     env.done(&SEED);
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     env.refuses(1, "main.late.id: uses IDs but is not in the plan", &VERIFY);
-    let plan = env.plan();
-    env.write("plan.toml", &plan.replace("ignored = []", "ignored = [\"main.late.id\"]"));
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.edit_plan("ignored = []", "ignored = [\"main.late.id\"]");
+    env.fence_and_verify();
 }
 
 #[test]
@@ -233,8 +223,7 @@ fn concurrent_seed_runs_create_each_sequence_once() {
     let env = planned(&tables.collect::<String>());
     let seed = ["migrate", "seed", "plan.toml", "--execute", "--timeout", "60s"];
     env.run_concurrently(&seed);
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.fence_and_verify();
     assert_eq!(env.done(&["alloc", "t7"]), "1008\n");
 }
 
@@ -251,8 +240,7 @@ fn concurrent_seed_runs_recreate_dropped_sequences() {
         env.done(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
         let seed = [&SEED[..], &["--timeout", "60s"]].concat();
         env.run_concurrently(&seed);
-        env.done(&FENCE);
-        env.done(&VERIFY);
+        env.fence_and_verify();
     }
 }
 
@@ -266,8 +254,7 @@ fn killed_seed_can_be_resumed() {
     killed.kill().unwrap();
     killed.wait().unwrap();
     env.done(&seed);
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.fence_and_verify();
     assert_eq!(env.done(&["list", "--json"]).lines().count(), 200);
 }
 

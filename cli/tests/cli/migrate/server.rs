@@ -37,6 +37,13 @@ impl Database {
         Self::postgres_in(TestEnv::embedded())
     }
 
+    /// Creates a PostgreSQL database and initializes it with `sql`.
+    pub(super) fn postgres_with(sql: &str) -> Self {
+        let database = Self::postgres();
+        database.run(sql);
+        database
+    }
+
     pub(super) fn mariadb() -> Self {
         Self::mariadb_in(TestEnv::embedded())
     }

@@ -81,23 +81,19 @@ fn no_statement_generates_an_id_beyond_the_boundary() {
          NEW.id; END;";
     let many = "INSERT OR IGNORE INTO users (email) VALUES ('a'), ('a'), ('a'), ('a'), ('a'), \
          ('a'), ('b')";
-    for (schema, insert) in [
-        (users.to_owned(), "INSERT OR IGNORE INTO users VALUES (7, 'a'), (NULL, 'c')"),
-        (users.to_owned(), "INSERT INTO users VALUES (7, 'a'), (NULL, 'c') ON CONFLICT DO NOTHING"),
-        (users.to_owned(), "INSERT OR IGNORE INTO users VALUES (6, 'a'), (NULL, 'c')"),
-        (users.to_owned(), many),
+    for (trigger, insert) in [
+        ("", "INSERT OR IGNORE INTO users VALUES (7, 'a'), (NULL, 'c')"),
+        ("", "INSERT INTO users VALUES (7, 'a'), (NULL, 'c') ON CONFLICT DO NOTHING"),
+        ("", "INSERT OR IGNORE INTO users VALUES (6, 'a'), (NULL, 'c')"),
+        ("", many),
         (
-            users.to_owned(),
+            "",
             "DELETE FROM sqlite_sequence; INSERT OR IGNORE INTO users VALUES (7, 'a'), (NULL, 'c')",
         ),
-        (
-            format!("{users}{queue}"),
-            "INSERT INTO users (email) VALUES (1), (2), (3), (4), (5), (6), (7)",
-        ),
+        (queue, "INSERT INTO users (email) VALUES (1), (2), (3), (4), (5), (6), (7)"),
     ] {
-        let env = shop(&schema);
-        env.done(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
-        env.done(&SEED);
+        let env = shop(&format!("{users}{trigger}"));
+        env.plan_and_seed("5");
         env.done(&FENCE);
         let boundary = env.done(&["alloc", "users"]).trim().parse::<i64>().unwrap() - 1;
         let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
@@ -134,9 +130,7 @@ fn self_inserting_table_never_generates_a_target_id() {
 fn each_key_of_a_table_has_its_own_fence() {
     let env =
         shop("CREATE TABLE u (x INT UNIQUE, y INT UNIQUE); INSERT INTO u VALUES (1, 1), (2, 2);");
-    env.plan_and_seed("5");
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.plan_and_fence("5");
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     for row in ["(8, 3)", "(3, 8)"] {
         source.execute_batch(&format!("INSERT INTO u VALUES {row}")).unwrap_err();
@@ -159,13 +153,11 @@ fn recreated_table_can_be_fenced_and_rolled_back() {
         DROP TABLE Orders; ALTER TABLE new RENAME TO Orders;";
     change(&env, recreate);
     env.refuses(1, "the source is not fenced", &VERIFY);
-    env.done(&FENCE);
-    env.done(&VERIFY);
+    env.fence_and_verify();
     assert_eq!(env.done(&["alloc", "Orders", "--count", "2"]), "8\n9\n");
     change(&env, &recreate.replace("TO Orders", "TO orders"));
     env.done(&ROLLBACK);
-    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    source.execute_batch("INSERT INTO orders (x) VALUES (1)").unwrap();
+    let source = change(&env, "INSERT INTO orders (x) VALUES (1)");
     assert!(source.last_insert_rowid() > 9);
     let left = "SELECT count(*) FROM sqlite_schema WHERE name LIKE 'lseq%'";
     assert_eq!(source.query_row(left, (), |row| row.get::<_, i64>(0)), Ok(0));
@@ -206,11 +198,9 @@ fn concurrent_fence_runs_all_succeed() {
 fn fence_errors_name_the_table() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
     env.done(&["migrate", "discover", "--headroom", "3", "-o", "plan.toml"]);
-    let plan = env.plan();
-    env.write("plan.toml", &plan.replace("\norders = {", "\nsales = {"));
+    env.edit_plan("\norders = {", "\nsales = {");
     env.done(&SEED);
-    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    source.execute_batch("BEGIN IMMEDIATE").unwrap();
+    let source = change(&env, "BEGIN IMMEDIATE");
     let fence = [&FENCE[..6], &["--lock-timeout", "100ms"]].concat();
     env.refuses(1, "sales: main.orders.id: the source is busy", &fence);
     source.execute_batch("INSERT INTO orders VALUES (7); COMMIT").unwrap();
@@ -268,8 +258,7 @@ fn cutover_closes_nothing_if_any_check_fails() {
 #[test]
 fn partial_cutover_does_not_claim_that_nothing_changed() {
     let env = seeded("3");
-    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    source.execute_batch("BEGIN IMMEDIATE").unwrap();
+    let _source = change(&env, "BEGIN IMMEDIATE");
     assert_snapshot!(env.run(&[&CUTOVER[..6], &["--lock-timeout", "100ms"]].concat()), @r#"
     --- exit 1
     error: old "items: main.old "items.id: the source is busy: database is locked
@@ -334,8 +323,7 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     "#);
     assert_eq!(env.done(&["alloc", "orders"]), "5005\n", "a dry run drops nothing");
     env.done(&ROLLBACK);
-    let reserved = env.done(&["status", "orders", "--json"]);
-    let reserved: serde_json::Value = serde_json::from_str(&reserved).unwrap();
+    let reserved = env.json(&["status", "orders"]);
     assert_snapshot!(env.run(&ROLLBACK), @r#"
     -- old "items: the source resumes after 70
     -- orders: the source resumes after 5005
@@ -377,8 +365,7 @@ fn long_table_names_with_a_common_prefix_are_both_fenced() {
         "CREATE TABLE {name}1 (id INTEGER PRIMARY KEY); CREATE TABLE {name}2 (id INTEGER PRIMARY \
          KEY);"
     ));
-    env.done(&["migrate", "discover", "--headroom", "3", "-o", "plan.toml"]);
-    env.seed_and_fence();
+    env.plan_and_fence("3");
 }
 
 #[test]

@@ -52,8 +52,7 @@ fn sources_postgresql_counter_fence_honors_the_lock_timeout() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_postgresql_table_fence_honors_the_lock_timeout() {
-    let database = Database::postgres();
-    database.run("CREATE SEQUENCE s");
+    let database = Database::postgres_with("CREATE SEQUENCE s");
     assert_fence_times_out(&database, "bigint DEFAULT nextval('s') * 2");
 }
 
@@ -68,12 +67,11 @@ fn sources_mysql_fence_honors_the_lock_timeout() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_lock_timeout_can_exceed_the_request_timeout() {
-    let database = Database::postgres();
-    let env = &database.env;
-    database.run(
+    let database = Database::postgres_with(
         "CREATE TABLE orders (id serial PRIMARY KEY, what int); ALTER SEQUENCE orders_id_seq \
          MAXVALUE 2000000000",
     );
+    let env = &database.env;
     env.plan_and_seed("5");
     let (mut blocker, mut session) = (database.session(), database.session());
     blocker.run("BEGIN; ALTER SEQUENCE orders_id_seq CACHE 1").unwrap();

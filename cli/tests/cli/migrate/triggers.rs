@@ -1,18 +1,15 @@
 //! Fencing, cutover and rollback of tables that triggers write to.
 
+use test_support::assert_contains;
+
 use super::server::Database;
-use super::{CUTOVER, ROLLBACK, VERIFY, change, shop};
+use super::{CUTOVER, ROLLBACK, VERIFY, change, shop, try_change};
 use crate::env::TestEnv;
 
 /// Plans, seeds and fences the source, and returns the plan.
 fn fenced(env: &TestEnv) -> String {
     env.plan_and_fence("5");
     env.plan()
-}
-
-fn run(env: &TestEnv, sql: &str) -> Result<(), String> {
-    let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    source.execute_batch(sql).map_err(|error| error.to_string())
 }
 
 /// A payment creates an invoice with the ID `max(id) + 1`.
@@ -29,10 +26,10 @@ fn a_trigger_cannot_generate_ids_beyond_the_boundary() {
     assert!(fenced(&env).contains("bill may set its IDs"));
     assert_eq!(env.done(&["alloc", "invoices", "--count", "2"]), "6\n7\n");
     for _ in 1..=5 {
-        run(&env, "UPDATE orders SET paid = 1").unwrap();
+        try_change(&env, "UPDATE orders SET paid = 1").unwrap();
     }
-    let message = run(&env, "UPDATE orders SET paid = 1").unwrap_err();
-    assert!(message.contains("IDs beyond 5 are fenced off"), "{message}");
+    let message = try_change(&env, "UPDATE orders SET paid = 1").unwrap_err();
+    assert_contains!(message, "IDs beyond 5 are fenced off");
     env.done(&VERIFY);
 }
 
@@ -56,20 +53,13 @@ fn ids_written_through_rowid_or_a_query_are_detected() {
              CREATE TRIGGER bill AFTER INSERT ON carts BEGIN INSERT INTO orders {statement}; END"
         ));
         let discovered = env.run(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
-        let plan = env.plan();
-        assert!(plan.contains(expected) && plan.contains("\norders = {"), "{plan}");
+        assert_contains!(env.plan(), expected, "\norders = {");
         if expected.starts_with("receives") {
-            assert!(discovered.contains("--- exit 1"), "{discovered}");
+            assert_contains!(discovered, "--- exit 1");
             env.done(&super::SEED);
             env.done(&super::FENCE);
             env.refuses(1, "main.orders.id: receives IDs from trigger bill", &VERIFY);
-            let plan = env.plan();
-            let fenced = plan.replacen(
-                "\"orders\", \"id\"]] }",
-                "\"orders\", \"id\"]], fence = \"table\" }",
-                1,
-            );
-            env.write("plan.toml", &fenced);
+            env.edit_plan(r#""orders", "id"]] }"#, r#""orders", "id"]], fence = "table" }"#);
         }
         env.seed_and_fence();
     }
@@ -91,7 +81,7 @@ fn an_archive_table_needs_no_sequence() {
     );
     assert_eq!(env.done(&["alloc", "orders"]), "5006\n");
     env.done(&CUTOVER);
-    run(&env, "INSERT INTO orders VALUES (5006, 2); DELETE FROM orders").unwrap();
+    try_change(&env, "INSERT INTO orders VALUES (5006, 2); DELETE FROM orders").unwrap();
     env.done(&VERIFY);
 }
 
@@ -101,8 +91,7 @@ const AUDITED: &str = "CREATE TABLE orders (id {} PRIMARY KEY, x int); CREATE TA
 
 fn stays_open(env: &TestEnv, mut run: impl FnMut(&str) -> Result<(), String>) {
     env.plan_and_fence("5");
-    let closed = env.done(&CUTOVER);
-    assert!(closed.contains("audit: not closed, because trigger trail inserts rows"), "{closed}");
+    assert_contains!(env.done(&CUTOVER), "audit: not closed, because trigger trail inserts rows");
     let id: i64 = env.done(&["alloc", "orders"]).trim().parse().unwrap();
     run(&format!("INSERT INTO orders VALUES ({id}, 1)")).unwrap();
     run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
@@ -127,7 +116,7 @@ fn cutover_leaves_a_table_filled_by_a_trigger_open() {
     let trail = "CREATE TRIGGER trail AFTER UPDATE ON orders BEGIN INSERT INTO audit (x) VALUES \
         (NEW.x); END";
     let env = shop(&(AUDITED.replace("{}", "INTEGER") + trail));
-    stays_open(&env, |sql| run(&env, sql));
+    stays_open(&env, |sql| try_change(&env, sql));
 }
 
 #[test]
@@ -143,8 +132,8 @@ fn sources_cutover_leaves_a_table_filled_by_a_trigger_open() {
     let trail = "CREATE FUNCTION trail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO \
         audit (x) VALUES (NEW.x); RETURN NEW; END';
         CREATE TRIGGER trail AFTER UPDATE ON orders FOR EACH ROW EXECUTE FUNCTION trail()";
-    let database = Database::postgres();
-    database.run(&(AUDITED.replace("{} PRIMARY", "serial PRIMARY") + trail));
+    let database =
+        Database::postgres_with(&(AUDITED.replace("{} PRIMARY", "serial PRIMARY") + trail));
     let mut session = database.session();
     stays_open(&database.env, |sql| session.run(sql));
 }
@@ -179,7 +168,7 @@ fn sources_an_upsert_cannot_move_a_row_beyond_the_boundary() {
         let upsert = "INSERT INTO orders VALUES (DEFAULT, 'a') ON DUPLICATE KEY UPDATE id = \
             VALUES(id)";
         let refused = (0..9).find_map(|_| session.run(upsert).err()).unwrap();
-        assert!(refused.contains("cannot update an ID to a value beyond 6"), "{refused}");
+        assert_contains!(refused, "cannot update an ID to a value beyond 6");
         assert_eq!(session.ids("SELECT id FROM orders"), [6]);
         database.env.done(&VERIFY);
     }
@@ -209,7 +198,7 @@ fn sources_escaped_quotes_hide_no_statement() {
         );
         let plan = fenced(&database.env);
         for trigger in ["number", "bill", "file"] {
-            assert!(plan.contains(&format!("{trigger} may set its IDs")), "{plan}");
+            assert_contains!(plan, &format!("{trigger} may set its IDs"));
         }
     }
 }
@@ -253,13 +242,7 @@ fn sources_a_trigger_that_catches_errors_is_reported() {
         env.plan_and_seed("5");
         env.refuses(1, "note catches errors and may write to log", &super::FENCE);
         env.refuses(1, "note catches errors and may write to log", &VERIFY);
-        let plan = env.plan();
-        let accepted = plan.replace(
-            "\"log\", \"id\"]] }\n",
-            "\"log\", \"id\"]], accepted = \"it is gone by then\" }\n",
-        );
-        assert_ne!(plan, accepted);
-        env.write("plan.toml", &accepted);
+        env.edit_plan("\"log\", \"id\"]] }\n", "\"log\", \"id\"]], accepted = \"unused\" }\n");
         env.seed_and_fence();
     }
 }

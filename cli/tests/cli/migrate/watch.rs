@@ -62,8 +62,7 @@ fn sources_mysql_table_at_its_boundary_alerts_until_cutover() {
 fn accepted_entry_is_reported_as_closed_after_cutover() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     env.plan_and_seed("5");
-    let plan = env.plan();
-    env.write("plan.toml", &plan.replace("columns =", "accepted = 'reviewed', columns ="));
+    env.edit_plan("columns =", "accepted = 'reviewed', columns =");
     env.done(&CUTOVER);
     change(&env, &format!("INSERT INTO t VALUES ({})", env.done(&["alloc", "t"])));
     assert!(env.done(&WATCH).contains("the source is closed"));

@@ -290,6 +290,7 @@ mod tests {
 
     #[test]
     fn ambiguous_input_is_rejected_with_its_line_number() {
+        let empty = "max_id and counter are both empty: use 0 for a table that never had a row";
         for (entry, problem) in [
             ("users,id,int,1.234,", "`1.234` is not a bigint"),
             ("users,id,int,\"1,234\",", "`1,234` is not a bigint"),
@@ -298,14 +299,8 @@ mod tests {
             ("users,id,bigint,9223372036854775808,", "`9223372036854775808` is not a bigint"),
             ("users,id,int,1,2,3", "`3` is in a column without a header"),
             ("users,id,int,1,234,", "`234` may be part of the preceding number"),
-            (
-                "users,id,int,,",
-                "max_id and counter are both empty: use 0 for a table that never had a row",
-            ),
-            (
-                "users,id,int",
-                "max_id and counter are both empty: use 0 for a table that never had a row",
-            ),
+            ("users,id,int,,", empty),
+            ("users,id,int", empty),
             ("users,id,number,1,", "unsupported type `number`"),
             (",id,int,1,", "missing table name"),
             ("users,\"\",int,1,", "missing column name"),

@@ -47,8 +47,7 @@ async fn multiple_ids_are_listed_individually_and_as_ranges() {
 async fn large_ids_are_exact_as_strings() {
     let running = TestServer::start(Options::default()).await;
     let first = 3_509_161_061_361_442_710_i64;
-    let definition = Definition::builder().start_value(first).build().unwrap();
-    Catalog::new(&running.store).create("large", definition).await.unwrap();
+    running.create("large", Definition::builder().start_value(first)).await;
     let response = fetch(running.http, "POST /v1/sequences/large/ids?count=2", "").await.json();
     assert_eq!(response["ids"], json!(["3509161061361442710", "3509161061361442711"]));
     assert_eq!(response["ranges"][0]["first"], "3509161061361442710");

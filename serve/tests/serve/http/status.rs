@@ -88,8 +88,7 @@ async fn status_includes_doctor_findings() {
     let directory = tempfile::tempdir().unwrap();
     let store = SqliteStore::open(&directory.path().join("ids.db")).await.unwrap();
     let running = TestServer::with_store(StoreHandle::new(store), Options::default()).await;
-    let small = Definition::builder().max_value(10).build().unwrap();
-    Catalog::new(&running.store).create("a", small).await.unwrap();
+    running.create("a", Definition::builder().max_value(10)).await;
     Sequence::open(&running.store, "a").await.unwrap().next_ids(10).await.unwrap();
     let doctor = loop {
         let status = fetch(running.http, "GET /v1/sequences", "").await.json();

@@ -14,6 +14,16 @@ fn with_password() -> Options {
     Options { password: Some("lab".to_owned()), ..Options::default() }
 }
 
+/// Negotiates TLS and asserts that the server then starts authentication.
+async fn assert_tls_is_accepted(running: &TestServer) {
+    let mut client = Client::open(running.postgres).await;
+    client.send(&[TLS_REQUEST.to_vec()]).await;
+    assert_eq!(client.stream.read_u8().await.unwrap(), b'S');
+    let mut client = tls::begin(client.stream).await;
+    client.write_all(&startup()).await.unwrap();
+    assert_eq!(client.read_u8().await.unwrap(), b'R');
+}
+
 #[tokio::test]
 async fn every_user_must_authenticate() {
     let running = TestServer::start(with_password()).await;
@@ -41,12 +51,7 @@ async fn tls_request_is_declined_without_a_certificate() {
 async fn tls_request_is_accepted_with_a_certificate() {
     let tls = Some(tls::files());
     let running = TestServer::start(Options { tls, ..Options::default() }).await;
-    let mut client = Client::open(running.postgres).await;
-    client.send(&[TLS_REQUEST.to_vec()]).await;
-    assert_eq!(client.stream.read_u8().await.unwrap(), b'S');
-    let mut client = tls::begin(client.stream).await;
-    client.write_all(&startup()).await.unwrap();
-    assert_eq!(client.read_u8().await.unwrap(), b'R');
+    assert_tls_is_accepted(&running).await;
     running.stop().await;
 }
 
@@ -122,10 +127,5 @@ async fn require_tls_rejects_plaintext_before_asking_for_the_password() {
     assert_eq!(plaintext.next().await.unwrap(), "E 28000");
     assert_eq!(plaintext.next().await, None);
 
-    let mut client = Client::open(running.postgres).await;
-    client.send(&[TLS_REQUEST.to_vec()]).await;
-    assert_eq!(client.stream.read_u8().await.unwrap(), b'S');
-    let mut client = tls::begin(client.stream).await;
-    client.write_all(&startup()).await.unwrap();
-    assert_eq!(client.read_u8().await.unwrap(), b'R');
+    assert_tls_is_accepted(&running).await;
 }

@@ -57,8 +57,7 @@ async fn nextval_accepts_equivalent_spellings() {
 #[tokio::test]
 async fn casts_never_truncate_an_id() {
     let running = TestServer::start(Options::default()).await;
-    let large = Definition::builder().start_value(4_294_967_297).build().unwrap();
-    Catalog::new(&running.store).create("large", large).await.unwrap();
+    running.create("large", Definition::builder().start_value(4_294_967_297)).await;
     let mut client = Client::connect(running.postgres).await;
     assert_responses(
         &mut client,

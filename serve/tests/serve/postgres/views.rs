@@ -123,8 +123,7 @@ async fn view_requires_an_increment_of_one() {
         debts("single", 1, Answers::First),
     ];
     let (running, mut client) = start(Options { views, ..Options::default() }).await;
-    let descending = Definition::builder().increment_by(-1).build().unwrap();
-    Catalog::new(&running.store).create("debts", descending).await.unwrap();
+    running.create("debts", Definition::builder().increment_by(-1)).await;
     for name in ["first", "last", "either"] {
         for blocks in ["", " from generate_series(1, 2)"] {
             let refused = client.query(&format!("select nextval('{name}'){blocks}")).await;

@@ -50,8 +50,7 @@ async fn incrby_returns_the_last_of_consecutive_ids() {
 #[tokio::test]
 async fn incrby_requires_an_increment_of_one() {
     let (running, mut client) = start(Options::default()).await;
-    let evens = Definition::builder().start_value(2).increment_by(2).build().unwrap();
-    Catalog::new(&running.store).create("evens", evens).await.unwrap();
+    running.create("evens", Definition::builder().start_value(2).increment_by(2)).await;
     client.expect_error("INCRBY evens 2", "`evens` increments by 2").await;
     client.exchange("INCR evens", ":2\r\n").await;
     client.exchange("INCRBY evens 1", ":4\r\n").await;

@@ -1,6 +1,6 @@
 //! Scenarios from bug reports against similar servers.
 
-use lamport_seq::{Catalog, Definition};
+use lamport_seq::Definition;
 use lamport_seq_serve::Options;
 use test_support::faulty::FaultyStore;
 
@@ -29,8 +29,7 @@ async fn two_servers_issue_no_duplicates() {
 #[tokio::test]
 async fn strict_sequence_is_ordered_across_servers() {
     let one = TestServer::start(Options::default()).await;
-    let strict = Definition::builder().strict(true).build().unwrap();
-    Catalog::new(&one.store).create("invoices", strict).await.unwrap();
+    one.create("invoices", Definition::builder().strict(true)).await;
     let other = TestServer::with_store(one.store.clone(), Options::default()).await;
     let mut clients = [Client::new(&one).await, Client::new(&other).await];
     for id in 1..=100 {
@@ -57,8 +56,7 @@ async fn invalid_count_is_rejected_without_allocating() {
 #[tokio::test]
 async fn request_beyond_the_remaining_ids_allocates_nothing() {
     let (running, mut client) = start(Options::default()).await;
-    let ten = Definition::builder().max_value(10).build().unwrap();
-    Catalog::new(&running.store).create("few", ten).await.unwrap();
+    running.create("few", Definition::builder().max_value(10)).await;
     client.expect_error("INCRBY few 11", "10 IDs remain").await;
     client.exchange("INCRBY few 10", ":10\r\n").await;
     client.expect_error("INCR few", "exhausted").await;
@@ -68,8 +66,7 @@ async fn request_beyond_the_remaining_ids_allocates_nothing() {
 #[tokio::test]
 async fn incrby_can_consume_a_sequence_completely() {
     let (running, mut client) = start(Options::default()).await;
-    let small = Definition::builder().max_value(120).build().unwrap();
-    Catalog::new(&running.store).create("small", small).await.unwrap();
+    running.create("small", Definition::builder().max_value(120)).await;
     for (line, last) in [
         ("INCRBY small 50", 50),
         ("INCRBY small 50", 100),
@@ -114,12 +111,12 @@ async fn info_reports_a_ready_primary() {
 
 #[tokio::test]
 async fn retried_request_gets_a_new_id() {
-    let (running, mut impatient) = start(Options::default()).await;
-    impatient.send("INCR orders\r\n").await;
+    let (running, mut first) = start(Options::default()).await;
+    first.send("INCR orders\r\n").await;
     let mut again = Client::new(&running).await;
     again.send("INCR orders\r\n").await;
     // Also read the reply that the first client gave up on.
-    let (late, second) = (impatient.line().await, again.line().await);
+    let (late, second) = (first.line().await, again.line().await);
     assert_ne!(late, second);
     running.stop().await;
 }

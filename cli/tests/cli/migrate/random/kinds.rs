@@ -208,20 +208,34 @@ pub(super) const POSTGRES: [Kind; 25] = [
     ),
 ];
 
+// Definitions shared by MariaDB and MySQL.
+const UNSIGNED_KEY: &str =
+    "CREATE TABLE {t} (id bigint unsigned AUTO_INCREMENT PRIMARY KEY, x int)";
+const COMPOSITE_KEY: &str = "CREATE TABLE {t} (x int, id int AUTO_INCREMENT, PRIMARY KEY (id, x))";
+const UNIQUE_COLUMN: &str =
+    "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE);
+     INSERT INTO {t} (u) VALUES (0)";
+const OWN_TRIGGER: &str = "CREATE TABLE {t}_n (id bigint AUTO_INCREMENT PRIMARY KEY);
+     CREATE TABLE {t} (id bigint AUTO_INCREMENT PRIMARY KEY, x int);
+     CREATE TRIGGER {t}_own BEFORE INSERT ON {t} FOR EACH ROW BEGIN
+     INSERT INTO {t}_n VALUES (); SET NEW.id = 7 * LAST_INSERT_ID(); END";
+const OTHER_TRIGGER: &str = "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int);
+     CREATE TABLE {t}_paid (x int);
+     CREATE TRIGGER {t}_bill AFTER INSERT ON {t}_paid FOR EACH ROW
+     INSERT INTO {t} (id, x) SELECT coalesce(max(id), 0) + 1, NEW.x FROM {t}";
+const UPSERT: Kind = kind(
+    "upsert",
+    UNIQUE_COLUMN,
+    "INSERT INTO {t} (u) VALUES (0) ON DUPLICATE KEY UPDATE id = VALUES(id); SELECT CAST(id \
+     AS SIGNED) FROM {t} WHERE u = 0",
+);
+
 const MARIADB_PLAIN: &str = "INSERT INTO {t} (x) VALUES (1) RETURNING CAST(id AS SIGNED)";
 
 pub(super) const MARIADB: [Kind; 11] = [
     kind("int", "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int)", MARIADB_PLAIN),
-    kind(
-        "unsigned",
-        "CREATE TABLE {t} (id bigint unsigned AUTO_INCREMENT PRIMARY KEY, x int)",
-        MARIADB_PLAIN,
-    ),
-    kind(
-        "not the key",
-        "CREATE TABLE {t} (x int, id int AUTO_INCREMENT, PRIMARY KEY (id, x))",
-        MARIADB_PLAIN,
-    ),
+    kind("unsigned", UNSIGNED_KEY, MARIADB_PLAIN),
+    kind("not the key", COMPOSITE_KEY, MARIADB_PLAIN),
     kind(
         "null",
         "CREATE TABLE {t} (id smallint AUTO_INCREMENT PRIMARY KEY, x int)",
@@ -229,8 +243,7 @@ pub(super) const MARIADB: [Kind; 11] = [
     ),
     kind(
         "ignored rows",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO \
-         {t} (u) VALUES (0)",
+        UNIQUE_COLUMN,
         "INSERT IGNORE INTO {t} (u) VALUES (0), (0), (NULL) RETURNING CAST(id AS SIGNED)",
     ),
     kind(
@@ -239,14 +252,7 @@ pub(super) const MARIADB: [Kind; 11] = [
          int)",
         MARIADB_PLAIN,
     ),
-    kind(
-        "trigger",
-        "CREATE TABLE {t}_n (id bigint AUTO_INCREMENT PRIMARY KEY);
-         CREATE TABLE {t} (id bigint AUTO_INCREMENT PRIMARY KEY, x int);
-         CREATE TRIGGER {t}_own BEFORE INSERT ON {t} FOR EACH ROW BEGIN
-         INSERT INTO {t}_n VALUES (); SET NEW.id = 7 * LAST_INSERT_ID(); END",
-        MARIADB_PLAIN,
-    ),
+    kind("trigger", OWN_TRIGGER, MARIADB_PLAIN),
     kind(
         "hi/lo",
         "CREATE SEQUENCE {t}_s; CREATE TABLE {t} (id bigint PRIMARY KEY, x int)",
@@ -258,19 +264,10 @@ pub(super) const MARIADB: [Kind; 11] = [
         "CREATE TABLE {t} (id int PRIMARY KEY, x int)",
         "INSERT INTO {t} SELECT coalesce(max(id), 0) + 1, 1 FROM {t} RETURNING CAST(id AS SIGNED)",
     ),
-    kind(
-        "upsert",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO \
-         {t} (u) VALUES (0)",
-        "INSERT INTO {t} (u) VALUES (0) ON DUPLICATE KEY UPDATE id = VALUES(id); SELECT CAST(id \
-         AS SIGNED) FROM {t} WHERE u = 0",
-    ),
+    UPSERT,
     kind(
         "trigger elsewhere",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int); CREATE TABLE {t}_paid (x \
-         int);
-         CREATE TRIGGER {t}_bill AFTER INSERT ON {t}_paid FOR EACH ROW
-         INSERT INTO {t} (id, x) SELECT coalesce(max(id), 0) + 1, NEW.x FROM {t}",
+        OTHER_TRIGGER,
         "INSERT INTO {t}_paid VALUES (1); SELECT CAST(max(id) AS SIGNED) FROM {t}",
     ),
 ];
@@ -281,31 +278,15 @@ const MYSQL_PLAIN: &str = "INSERT INTO {t} (x) VALUES (2); SELECT CAST(id AS SIG
 
 pub(super) const MYSQL: [Kind; 9] = [
     kind("int", "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int)", MYSQL_PLAIN),
-    kind(
-        "unsigned",
-        "CREATE TABLE {t} (id bigint unsigned AUTO_INCREMENT PRIMARY KEY, x int)",
-        MYSQL_PLAIN,
-    ),
-    kind(
-        "not the key",
-        "CREATE TABLE {t} (x int, id int AUTO_INCREMENT, PRIMARY KEY (id, x))",
-        MYSQL_PLAIN,
-    ),
+    kind("unsigned", UNSIGNED_KEY, MYSQL_PLAIN),
+    kind("not the key", COMPOSITE_KEY, MYSQL_PLAIN),
     kind(
         "ignored rows",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO \
-         {t} (u) VALUES (0)",
+        UNIQUE_COLUMN,
         "INSERT IGNORE INTO {t} (x, u) VALUES (2, 0), (2, 0), (2, NULL); SELECT CAST(id AS \
          SIGNED) FROM {t} WHERE x = 2",
     ),
-    kind(
-        "trigger",
-        "CREATE TABLE {t}_n (id bigint AUTO_INCREMENT PRIMARY KEY);
-         CREATE TABLE {t} (id bigint AUTO_INCREMENT PRIMARY KEY, x int);
-         CREATE TRIGGER {t}_own BEFORE INSERT ON {t} FOR EACH ROW BEGIN
-         INSERT INTO {t}_n VALUES (); SET NEW.id = 7 * LAST_INSERT_ID(); END",
-        MYSQL_PLAIN,
-    ),
+    kind("trigger", OWN_TRIGGER, MYSQL_PLAIN),
     kind(
         "default",
         "CREATE TABLE {t} (id bigint DEFAULT (UUID_SHORT() >> 20) PRIMARY KEY, x int)",
@@ -317,19 +298,10 @@ pub(super) const MYSQL: [Kind; 9] = [
         "INSERT INTO {t} SELECT coalesce(max(id), 0) + 1, 2 FROM {t}; SELECT CAST(id AS SIGNED) \
          FROM {t} WHERE x = 2",
     ),
-    kind(
-        "upsert",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int, u int UNIQUE); INSERT INTO \
-         {t} (u) VALUES (0)",
-        "INSERT INTO {t} (u) VALUES (0) ON DUPLICATE KEY UPDATE id = VALUES(id); SELECT CAST(id \
-         AS SIGNED) FROM {t} WHERE u = 0",
-    ),
+    UPSERT,
     kind(
         "trigger elsewhere",
-        "CREATE TABLE {t} (id int AUTO_INCREMENT PRIMARY KEY, x int); CREATE TABLE {t}_paid (x \
-         int);
-         CREATE TRIGGER {t}_bill AFTER INSERT ON {t}_paid FOR EACH ROW
-         INSERT INTO {t} (id, x) SELECT coalesce(max(id), 0) + 1, NEW.x FROM {t}",
+        OTHER_TRIGGER,
         "INSERT INTO {t}_paid VALUES (2); SELECT CAST(id AS SIGNED) FROM {t} WHERE x = 2",
     ),
 ];
