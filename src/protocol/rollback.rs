@@ -71,11 +71,6 @@ impl Protocol {
         row: Option<&Row>,
     ) -> Result<(), Error> {
         let Some(found) = evidence.contradiction(row) else { return Ok(()) };
-        // A watermark of another instance may come from a clone, which must not stop the other
-        // clients of this store.
-        if found.watermark.instance == evidence.instance {
-            found.watermark.merge_into(&mut lock(&self.watermark.backlog).evidence);
-        }
         let cause = StopCause::RolledBack {
             seen: found.watermark.row.timestamp,
             found: row.map(|row| row.timestamp),

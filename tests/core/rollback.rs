@@ -406,6 +406,16 @@ async fn s19_a_host_watermark_reaches_other_hosts() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn s19_the_furthest_evidence_is_published_whichever_check_stops() {
+    let (cluster, host, backup) = used().await;
+    let running = tens(&cluster.on(&host)).await.unwrap();
+    alloc(&cluster.on(&host)).await.unwrap();
+    cluster.restore(backup).await;
+    running.next_id().await.unwrap_err();
+    assert_eq!(cluster.table.value("").await, 30);
+}
+
+#[tokio::test(start_paused = true)]
 async fn s19_a_flush_completes_a_failed_publication() {
     let (cluster, host, backup) = used().await;
     cluster.restore(backup).await;

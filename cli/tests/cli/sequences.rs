@@ -78,7 +78,7 @@ fn corrupt_and_missing_rows_are_reported() {
     --- exit 1
     error: sequence `c` in sqlite:[FOLDER]/ids.db has stopped: its row is missing (was it deleted, truncated, expired or not restored?); buffered IDs are burned
 
-    hint: stop all clients (some may still issue buffered IDs), find the largest ID in your data (the smallest if descending), then run `lseq advance --above N --recreate c` with N beyond it and the original `lseq create` flags, and restart the clients
+    hint: run `lseq recover c` to review the evidence and the fix. To recover manually, stop all clients (some may still issue buffered IDs), find the largest ID in your data (the smallest if descending), then run `lseq advance --above N --recreate c` with N beyond it and the original `lseq create` flags, and restart the clients
     ");
     assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "1s"]), env.run(&["status", "c"]));
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900", "--dry-run"]), @"

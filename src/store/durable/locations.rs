@@ -39,7 +39,7 @@ pub(crate) struct Backlog {
     deferred: Vec<DurableWatermark>,
     /// A confirmed row whose watermark could not be written (S18).
     pub(crate) unrecorded: Option<Box<Row>>,
-    /// Watermarks that revealed a rollback (S19).
+    /// The furthest watermarks read so far, to publish after a rollback (S19).
     pub(crate) evidence: Vec<DurableWatermark>,
     /// The watermarks behind the latest rollback notice, and whether all locations had them.
     announced: Option<(Vec<DurableWatermark>, bool)>,
@@ -117,6 +117,11 @@ impl Locations {
         let mut report = WatermarkReport { instance: identity.instance, ..Default::default() };
         for (location, read) in self.all.iter().zip(join_all(reads).await) {
             report.found.extend(location.found(read?));
+        }
+        // A watermark of another instance may come from a clone. It is never published, because it
+        // must not stop the other clients of this store.
+        for found in report.applicable(None) {
+            found.watermark.merge_into(&mut lock(&state.backlog).evidence);
         }
         Ok(report)
     }
