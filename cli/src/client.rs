@@ -134,6 +134,7 @@ pub(crate) fn store(
     let mut options = settings.watermarks.options.clone();
     if settings.watermarks.lacks_state_dir {
         tracing::warn!(
+            target: "lamport_seq::watermarks",
             hint = "set LSEQ_WATERMARK_DIR to a directory, or to `off`",
             "neither XDG_STATE_HOME nor HOME is an absolute path, so this host keeps no \
              watermarks and a rollback may go undetected"

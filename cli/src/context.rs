@@ -60,7 +60,9 @@ impl Context {
         timeout: Duration,
         threads: usize,
     ) -> Result<Runner, Failure> {
-        logging::start(logging::directives(self.verbose), self.printer)?;
+        let filter =
+            if self.printer.is_quiet() { "off" } else { logging::directives(self.verbose) };
+        logging::start(filter, self.printer)?;
         Runner::new(timeout, threads)
     }
 

@@ -36,8 +36,8 @@ pub(crate) fn start(directives: &str, printer: Printer) -> Result<(), Failure> {
 /// Returns the log filter for the number of `-v` flags.
 pub(crate) fn directives(verbose: u8) -> &'static str {
     match verbose {
-        // Logs would only repeat the command's own error message.
-        0 => "off",
+        // Other logs would only repeat the command's own error message.
+        0 => "lamport_seq::watermarks=warn",
         1 => "lamport_seq=info,warn",
         2 => "lamport_seq=debug,info",
         _ => "trace",

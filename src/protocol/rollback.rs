@@ -136,7 +136,10 @@ impl Protocol {
             let publish = || Box::pin(self.locations.publish(&self.watermark, deadline)) as _;
             if let Err(error) = self.retry_locations(&mut Retry::until(deadline), publish).await {
                 let sequence = self.name();
-                tracing::warn!(%sequence, "cannot report the rollback to other clients: {error}");
+                tracing::warn!(
+                    target: "lamport_seq::watermarks", %sequence,
+                    "cannot report the rollback to other clients: {error}"
+                );
             }
         }
         result

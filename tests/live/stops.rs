@@ -96,6 +96,11 @@ async fn live_s4_row_regressed_and_advanced_to_the_same_value_stops_the_sequence
         let node = uuid::Uuid::new_v4();
         let set_back = format!("UPDATE {{t}} SET value = 0, node = {node} WHERE name = '{name}'");
         keyspace.execute(&set_back).await;
+        // Without this, the durable watermark would stop the rival (S17).
+        let table = format!("{}.watermarks", keyspace.name);
+        keyspace
+            .execute(&format!("DELETE FROM {table} WHERE scope = '' AND name = '{name}'"))
+            .await;
         let rival = blocks_of_ten(&keyspace.connect().await, name).await.unwrap();
         rival.reserve(value.unsigned_abs()).await.unwrap();
         assert_eq!(row(keyspace, name).await.0, value);

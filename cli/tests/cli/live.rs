@@ -187,6 +187,17 @@ fn live_init_is_idempotent() {
     ) WITH comment = 'Leases of lamport-seq: written by lightweight transactions only'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 864000;
+    CREATE TABLE IF NOT EXISTS "[KEYSPACE]".watermarks (
+        scope text,
+        name text,
+        lineage text,
+        position bigint,
+        watermark text,
+        PRIMARY KEY ((scope, name), lineage, position)
+    ) WITH CLUSTERING ORDER BY (lineage ASC, position DESC)
+        AND comment = 'Durable watermarks of lamport-seq'
+        AND default_time_to_live = 0
+        AND gc_grace_seconds = 86400;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".notices (
         kind text,
         name text,

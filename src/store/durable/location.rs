@@ -119,7 +119,11 @@ impl Location {
         *lock(resume_at) = Some(Instant::now() + PAUSE_AFTER_REJECTION);
         if !self.has_warned.swap(true, Ordering::Relaxed) {
             let hint = error.hint().unwrap_or_default();
-            tracing::warn!(hint, "{context}, so a rollback may go undetected: {error}");
+            // `lseq` shows this target even without `-v`.
+            tracing::warn!(
+                target: "lamport_seq::watermarks", hint,
+                "{context}, so a rollback may go undetected: {error}"
+            );
         }
         Ok(T::default())
     }
