@@ -93,7 +93,10 @@ impl Catalog {
         catalog.advance(name, above(value)).await?;
         // S18: an advance that does not move the row leaves the watermarks alone.
         if let (Some(row), _) = catalog.read_row(name).await? {
-            catalog.store.raise_watermarks(name, &row, self.timeout).await?;
+            let record = catalog.run(name.clone(), |operation| async move {
+                operation.protocol.record_watermark(&row, operation.deadline).await
+            });
+            record.await?;
         }
         catalog.store.flush_records(self.timeout).await;
         Ok(())
