@@ -41,7 +41,7 @@ const MUTATIONS: [(&str, CaughtBy); 44] = [
     ("durable-checked-only-on-open", CaughtBy::RollbackSimulation),
     ("durable-moves-backward", CaughtBy::RollbackSimulation),
     ("durable-read-after-row", CaughtBy::RollbackSimulation),
-    ("durable-write-failure-ignored", CaughtBy::RollbackSimulation),
+    ("durable-write-failure-ignored", CaughtBy::RuleTests),
     ("follower-keeps-buffer", CaughtBy::RuleTests),
     ("follower-resumes-unchecked", CaughtBy::RuleTests),
     ("hint-raises-watermark", CaughtBy::Simulation),
