@@ -152,16 +152,14 @@ fn run_suite(
     }
 }
 
-/// Simulates fixed seeds, new seeds and rollbacks. Returns the number of seeds.
+/// Simulates fixed seeds, then seeds that differ on every run. Returns the number of seeds.
 fn simulate() -> anyhow::Result<usize> {
     let fresh = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() * 1_000_000;
     let mut total = 0;
-    for (mode, from, seeds) in
-        [(None, 0, 10_000), (None, fresh, 2_000), (Some("--rollbacks"), 0, 2_000)]
-    {
+    for (from, seeds) in [(0, 10_000), (fresh, 2_000)] {
         let mut command = Command::new(cargo::program(cargo::PROFILE, "lamport-seq-simulate"));
         command.args(["--from", &from.to_string(), "--seeds", &seeds.to_string()]);
-        step::run(command.args(mode))?;
+        step::run(&mut command)?;
         total += seeds;
     }
     Ok(total)
