@@ -128,6 +128,7 @@ fn live_adopts_an_existing_table() {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
+#[expect(clippy::too_many_lines, reason = "the snapshot contains the whole schema")]
 fn live_init_is_idempotent() {
     let live = Live::new();
     assert_snapshot!(live.run(&["list"]), @r#"
