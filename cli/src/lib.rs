@@ -19,6 +19,7 @@ mod logging;
 mod printer;
 mod progress;
 mod report;
+mod saved_list;
 mod scan;
 mod secret;
 mod settings;
@@ -44,6 +45,12 @@ pub fn fuzz_configuration(text: &str) {
 #[cfg(fuzzing)]
 pub fn fuzz_id_list(text: &str) {
     drop(id_list::parse(text, [i64::MIN, i64::MAX]));
+}
+
+/// Decodes and parses a list for `lseq recover --from`, and discards the result.
+#[cfg(fuzzing)]
+pub fn fuzz_saved_list(bytes: &[u8]) {
+    drop(lamport_seq::__private::text::saved(bytes).map(|text| saved_list::parse(&text)));
 }
 
 /// Runs `lseq` with the arguments of the current process.

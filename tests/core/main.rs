@@ -18,6 +18,7 @@ mod metrics;
 mod observe;
 mod ownership;
 mod records;
+mod recovery;
 mod refill;
 mod rollback;
 mod simulation;

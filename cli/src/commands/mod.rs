@@ -18,6 +18,7 @@ mod list;
 mod man;
 #[cfg(feature = "migrate")]
 mod migrate;
+mod recover;
 #[cfg(feature = "serve")]
 mod serve;
 mod status;
@@ -38,6 +39,7 @@ pub(crate) enum Command {
     Status(status::Args),
     List(list::Args),
     Advance(advance::Args),
+    Recover(recover::Args),
     Alter(alter::Args),
     Drop(drop::Args),
     Check(check::Args),
@@ -95,6 +97,7 @@ pub(crate) fn run(
         Command::Status(args) => args.run(context),
         Command::List(args) => args.run(context),
         Command::Advance(args) => args.run(context),
+        Command::Recover(args) => args.run(context),
         Command::Alter(args) => args.run(context),
         Command::Drop(args) => args.run(context),
         Command::Check(args) => args.run(context),

@@ -21,6 +21,7 @@ mod live;
 mod migrate;
 mod output;
 mod readme;
+mod recover;
 #[cfg(all(unix, feature = "bench", feature = "migrate", feature = "serve", feature = "tls"))]
 mod reference;
 mod released;

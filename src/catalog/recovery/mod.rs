@@ -33,9 +33,28 @@ pub use self::plan::{Action, Plan, Target};
 pub use self::source::{Observation, Source, Unreadable};
 use super::{Advance, Catalog};
 use crate::error::Error;
+use crate::store::{Notice, NoticeKind};
 use crate::values::{InvalidName, SequenceName};
 
 impl Catalog {
+    /// Asks each [`Follower`](crate::Follower) of the store to check a sequence, and to publish
+    /// what it knows if the row is behind (S19). Allow them 5 seconds before planning a recovery.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::Refused`] if the store cannot keep notices, or [`Error::Unavailable`].
+    pub async fn request_evidence<N>(&self, name: N) -> Result<(), Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        let name = name.try_into().map_err(Into::into)?;
+        let (rng, deadline) = self.begin().await?;
+        let store = &**self.store.store();
+        // Unlike a change notice, this kind never lets a stopped follower resume.
+        let post = || Box::pin(Notice::post(store, NoticeKind::Rollback, &name, deadline)) as _;
+        self.store.retry_read(&rng, deadline, post).await
+    }
+
     /// Gathers the evidence for a sequence and proposes a recovery. Changes nothing.
     ///
     /// # Errors
@@ -61,6 +80,7 @@ impl Catalog {
     /// because an earlier recovery may have been interrupted before notifying them. Reopen all
     /// other generators on a [fresh](crate::StoreHandle::fresh) handle, including those of this
     /// handle.
+    /// A failure to notify is reported by [`notice_error`](Self::notice_error).
     ///
     /// # Errors
     ///

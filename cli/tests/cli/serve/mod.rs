@@ -182,7 +182,7 @@ impl Client {
         (status.split(' ').nth(1).unwrap().parse().unwrap(), String::from_utf8(body).unwrap())
     }
 
-    fn request(&mut self, command: &str) -> String {
+    pub(crate) fn request(&mut self, command: &str) -> String {
         self.0.get_mut().write_all(format!("{command}\r\n").as_bytes()).unwrap();
         self.line()
     }

@@ -1,0 +1,92 @@
+//! The arguments of `lseq recover`.
+
+use std::path::PathBuf;
+use std::time::Duration;
+
+use lamport_seq::recovery::{RecoveryOptions, Source};
+
+use crate::definition::DefinitionArgs;
+use crate::duration;
+use crate::failure::Failure;
+use crate::scan::ScanArgs;
+
+/// Recover sequences after a crash or a restore, or move them from another store
+///
+/// Compares each row with its watermarks, its reservation records and any evidence you add. A row
+/// that is behind moves past the evidence plus a margin, and a missing one is restored with its
+/// definition. Changes nothing without --execute. Safe to repeat or interrupt.
+#[derive(Debug, clap::Args)]
+#[command(after_help = r#"With --json, one object per sequence:
+  {"sequence":..,"action":..,"before":..,"after":..,"next":..,"margin":..,"changed":..,
+  "dry_run":..,"definition":..,"may_be_incomplete":..,
+  "evidence":[{"kind":..,"source":..,"value":..,"contradicts":..}],
+  "blockers":[{"id":..,"message":..}],"warnings":[{"id":..,"message":..}]}.
+action is keep, advance, restore, revive, skip or blocked. A blocked sequence causes exit code 1."#)]
+#[expect(clippy::struct_excessive_bools, reason = "independent command-line flags")]
+pub(crate) struct Args {
+    /// Sequence names [default: every sequence that any source knows]
+    #[arg(value_name = "NAME")]
+    pub(super) names: Vec<String>,
+    /// Apply the proposed changes
+    #[arg(long)]
+    pub(super) execute: bool,
+    /// Use the saved output of `lseq --json list` as evidence; can be repeated
+    #[arg(long, value_name = "FILE")]
+    pub(super) from: Vec<PathBuf>,
+    /// Use an ID that you know was issued as evidence
+    #[arg(long, value_name = "ID", allow_negative_numbers = true)]
+    above: Option<i64>,
+    /// IDs to skip beyond the evidence [default: the larger of a million and ten blocks, at most 1%
+    /// of those remaining]
+    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    margin: Option<u64>,
+    /// Bring the named sequences back even if they were dropped
+    #[arg(long, requires = "names")]
+    revive: bool,
+    /// Also use watermarks that appear to belong to another store with the same name
+    #[arg(long)]
+    all_watermarks: bool,
+    /// Proceed without evidence that cannot be read; this can reissue IDs
+    #[arg(long)]
+    pub(super) ignore_unreadable: bool,
+    /// Confirm that your evidence or margin may skip more than a million IDs and 1% of those
+    /// remaining
+    #[arg(long)]
+    yes: bool,
+    /// Time for running servers to publish their evidence [default: 5s on a cluster without
+    /// --watermark-store, otherwise 0s]
+    #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
+    #[arg(requires = "execute")]
+    pub(super) wait: Option<Duration>,
+    #[command(flatten)]
+    pub(super) scan: ScanArgs,
+    #[command(flatten)]
+    definition: DefinitionArgs,
+}
+
+impl Args {
+    /// Returns the options that apply to every selected sequence.
+    pub(super) fn options(&self) -> anyhow::Result<RecoveryOptions> {
+        if (self.above.is_some() || self.definition.is_given()) && self.names.len() != 1 {
+            let message = "--above and definition options require exactly one sequence name";
+            return Err(Failure::usage(message).hint("recover each sequence separately").into());
+        }
+        let mut options = RecoveryOptions::default()
+            .revive(self.revive)
+            .all_watermarks(self.all_watermarks)
+            .ignore_unreadable(self.ignore_unreadable);
+        if self.yes {
+            options = options.max_jump(u64::MAX);
+        }
+        if let Some(margin) = self.margin {
+            options = options.margin(margin);
+        }
+        if let Some(id) = self.above {
+            options = options.observed(Source::Operator, id);
+        }
+        if self.definition.is_given() {
+            options = options.definition(self.definition.build()?);
+        }
+        Ok(options)
+    }
+}

@@ -1,0 +1,77 @@
+//! Formats a recovery plan as text or JSON.
+
+use lamport_seq::__private::text::{one_line, visible_name};
+use lamport_seq::recovery::{Action, Concern, Plan};
+use serde_json::{Value, json};
+
+use crate::definition;
+
+pub(super) fn text(plan: &Plan, is_executed: bool) -> String {
+    let Plan { evidence, action, target, .. } = plan;
+    let verdict = match (action, is_executed) {
+        (Action::Keep, _) if evidence.contradictions().next().is_some() => "cannot advance",
+        (Action::Keep, _) => "no rollback found",
+        (Action::Advance, false) => "would advance",
+        (Action::Advance, true) => "advanced",
+        (Action::Restore, false) => "would restore",
+        (Action::Restore, true) => "restored",
+        (Action::Revive, false) => "would revive",
+        (Action::Revive, true) => "revived",
+        (Action::Skip, _) => "skipped",
+        _ => action.as_str(),
+    };
+    let mut lines = vec![format!("{}: {verdict}", visible_name(evidence.name.as_str()))];
+    let mut add =
+        |label: &str, text: String| lines.push(format!("  {label:<12}{}", one_line(&text)));
+    add("row", evidence.row.map_or("missing".to_owned(), |row| row.timestamp.value.to_string()));
+    for observation in &evidence.observations {
+        let label = if evidence.is_contradiction(observation) { "conflict" } else { "evidence" };
+        add(label, format!("{} from {}", observation.value, observation.source));
+    }
+    if let Some(target) = target.filter(|_| *action != Action::Keep) {
+        if evidence.row.map(|row| row.definition()) != Some(target.definition) {
+            add("definition", target.definition.to_string());
+        }
+        let next =
+            target.next_id().map_or("no IDs remain".to_owned(), |id| format!("next ID {id}"));
+        add("new value", format!("{} (margin {}, {next})", target.value, target.margin));
+    }
+    for (label, concerns) in [("warning", &plan.warnings), ("blocker", &plan.blockers)] {
+        for concern in concerns {
+            add(label, concern.to_string());
+        }
+    }
+    lines.join("\n")
+}
+
+pub(super) fn object(plan: &Plan, is_executed: bool) -> Value {
+    let Plan { evidence, action, target, .. } = plan;
+    let observations = evidence.observations.iter().map(|observation| {
+        json!({
+            "kind": observation.source.kind(),
+            "source": observation.source.to_string(),
+            "value": observation.value,
+            "contradicts": evidence.is_contradiction(observation),
+        })
+    });
+    json!({
+        "sequence": evidence.name.as_str(),
+        "action": action.as_str(),
+        "before": evidence.row.map(|row| row.timestamp.value),
+        "after": target.map(|target| target.value),
+        "next": target.and_then(|target| target.next_id()),
+        "margin": target.map(|target| target.margin),
+        "changed": is_executed && action.is_change(),
+        "dry_run": !is_executed,
+        "definition": evidence.definition.as_ref().map(definition::object),
+        "may_be_incomplete": evidence.may_be_incomplete(),
+        "evidence": observations.collect::<Value>(),
+        "blockers": concerns(&plan.blockers),
+        "warnings": concerns(&plan.warnings),
+    })
+}
+
+fn concerns(concerns: &[Concern]) -> Value {
+    let object = |concern: &Concern| json!({ "id": concern.id(), "message": concern.to_string() });
+    concerns.iter().map(object).collect()
+}

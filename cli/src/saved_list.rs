@@ -1,0 +1,149 @@
+//! Parses the saved output of `lseq --json list` or `lseq --json status`.
+
+use lamport_seq::__private::text::line_at;
+use lamport_seq::recovery::SavedSequence;
+use lamport_seq::{Definition, SequenceName};
+use serde_json::{Deserializer, Value};
+
+/// A name, and either its state or the reason why it was listed as corrupt.
+pub(crate) type Entry = (SequenceName, Result<SavedSequence, String>);
+
+/// Parses a series of JSON objects or arrays of objects. Unknown keys are ignored.
+pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, String> {
+    // Concatenated files keep their byte-order marks.
+    let text = text.replace("\n\u{feff}", "\n");
+    let mut values = Deserializer::from_str(&text).into_iter();
+    let mut entries = Vec::new();
+    while let Some(value) = values.next() {
+        let objects = match value.map_err(|error| format!("invalid JSON: {error}"))? {
+            Value::Array(objects) => objects,
+            object => vec![object],
+        };
+        for object in &objects {
+            let locate = |problem| format!("{}: {problem}", line_at(&text, values.byte_offset()));
+            entries.extend(entry(object).map_err(locate)?);
+        }
+    }
+    if entries.is_empty() { Err("the list contains no sequences".to_owned()) } else { Ok(entries) }
+}
+
+/// Parses one object. Returns `None` for a note or warning captured from standard error.
+fn entry(object: &Value) -> Result<Option<Entry>, String> {
+    if let Some(error) = object["error"].as_str() {
+        return Err(format!("the listing failed, so it may be incomplete: {error}"));
+    }
+    let name = match object["sequence"].as_str() {
+        Some(name) => SequenceName::new(name).map_err(|error| error.to_string())?,
+        None if object["note"].is_string() || object["warning"].is_string() => return Ok(None),
+        None => return Err("expected an object with a `sequence` name".to_owned()),
+    };
+    if let Some(problem) = object["corrupt"].as_str() {
+        return Ok(Some((name, Err(problem.to_owned()))));
+    }
+    let saved = state(object).map_err(|problem| format!("sequence `{name}`: {problem}"))?;
+    Ok(Some((name, Ok(saved))))
+}
+
+fn state(object: &Value) -> Result<SavedSequence, String> {
+    let integer =
+        |key: &str| object[key].as_i64().ok_or_else(|| format!("`{key}` must be a 64-bit integer"));
+    let flag =
+        |key: &str| object[key].as_bool().ok_or_else(|| format!("`{key}` must be true or false"));
+    let definition = Definition::builder()
+        .start_value(integer("start_value")?)
+        .increment_by(integer("increment_by")?)
+        .min_value(integer("min_value")?)
+        .max_value(integer("max_value")?)
+        .strict(flag("strict")?)
+        .build()
+        .map_err(|error| error.to_string())?;
+    // Clients open an adopted sequence with the default definition.
+    let definition = if flag("defined")? { definition } else { Definition::default() };
+    Ok(SavedSequence::new(integer("value")?, definition, flag("retired")?))
+}
+
+#[cfg(test)]
+mod tests {
+    use proptest::prelude::*;
+    use serde_json::json;
+
+    use super::*;
+    use crate::definition;
+
+    fn object(name: &str, saved: SavedSequence) -> Value {
+        let row = json!({
+            "sequence": name, "value": saved.value, "defined": true, "retired": saved.is_dropped,
+        });
+        definition::merge([row, definition::object(&saved.definition)])
+    }
+
+    fn line() -> String {
+        object("orders", SavedSequence::new(42, Definition::default(), false)).to_string()
+    }
+
+    #[test]
+    fn invalid_lists_are_rejected() {
+        for (text, expected) in [
+            (String::new(), "no sequences"),
+            (r#"[] {"note":"hello"}"#.to_owned(), "no sequences"),
+            ("VALUE REMAINING".to_owned(), "invalid JSON"),
+            ("[".repeat(10_000), "invalid JSON"),
+            (line() + "\n7\n", "line 2"),
+            (line() + r#"{"error":"timed out"}"#, "may be incomplete"),
+            (line().replace("42", "4.2e1"), "`value` must be"),
+            (line().replace("775807", "776000"), "`max_value` must be"),
+            (line().replace("retired", "other"), "`retired` must be"),
+            (line().replace("by\":1", "by\":0"), "must not be 0"),
+        ] {
+            let error = parse(&text).unwrap_err();
+            assert!(error.contains(expected), "{text}: {error}");
+        }
+    }
+
+    #[test]
+    fn truncated_entry_is_rejected() {
+        let line = line();
+        for end in 1..line.len() {
+            assert!(parse(&format!("{line}\n{}", &line[..end])).is_err(), "{end}");
+        }
+    }
+
+    fn saved() -> impl Strategy<Value = SavedSequence> {
+        any::<([i64; 3], [bool; 2])>().prop_filter_map("invalid definition", |input| {
+            let ([value, start, step], [strict, is_dropped]) = input;
+            let builder = Definition::builder().min_value(i64::MIN).max_value(i64::MAX);
+            let definition = builder.start_value(start).increment_by(step).strict(strict).build();
+            Some(SavedSequence::new(value, definition.ok()?, is_dropped))
+        })
+    }
+
+    proptest! {
+        #![proptest_config(proptest::test_runner::Config {
+            rng_seed: proptest::test_runner::RngSeed::Fixed(1),
+            ..Default::default()
+        })]
+
+        #[test]
+        fn every_layout_round_trips(
+            list in prop::collection::vec(("[a-z\"\\\\{é注]{1,9}", saved()), 1..5),
+            separator in prop::sample::select(vec!["", "\n", "\r\n\r\n", "\n\u{feff}"]),
+        ) {
+            let objects: Vec<_> = list.iter().map(|(name, saved)| object(name, *saved)).collect();
+            let lines: Vec<_> = objects.iter().map(Value::to_string).collect();
+            let expected: Vec<Entry> =
+                list.iter().map(|(name, saved)| (name.parse().unwrap(), Ok(*saved))).collect();
+            for text in [lines.join(separator), format!("{:#}", json!(objects))] {
+                prop_assert_eq!(&parse(&text).unwrap(), &expected);
+            }
+        }
+
+        #[test]
+        fn damage_never_hides_an_entry(at in 0..line().len(), junk in ".{0,3}") {
+            let mut damaged = line();
+            damaged.replace_range(at..=at, &junk);
+            if let Ok(entries) = parse(&(line() + &damaged)) {
+                prop_assert_eq!(entries.len(), 2);
+            }
+        }
+    }
+}

@@ -1,0 +1,31 @@
+//! Recovery on a Cassandra cluster.
+
+use crate::live::{Live, plain};
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_recovery_uses_records_data_and_watermarks() {
+    let live = Live::ready();
+    let (env, keyspace) = (&live.env, format!("\"{}\"", live.keyspace()));
+    env.done(&["create", "refunds", "--increment=-2"]);
+    for name in ["invoices", "orders", "refunds"] {
+        env.done(&["alloc", name, "--create", "--count=50"]);
+    }
+    let statements = [
+        "CREATE TABLE $.orders (id bigint PRIMARY KEY)",
+        "INSERT INTO $.orders (id) VALUES (700)",
+        "UPDATE $.counters SET value = 10 WHERE name = 'orders' IF EXISTS",
+        "UPDATE $.counters SET value = -1 WHERE name = 'refunds' IF EXISTS",
+        "DELETE FROM $.watermarks WHERE scope = '' AND name = 'refunds'",
+        "DELETE FROM $.counters WHERE name = 'invoices' IF EXISTS",
+        "DELETE FROM $.sequences WHERE name = 'invoices' IF EXISTS",
+    ];
+    plain(&statements.map(|statement| statement.replace('$', &keyspace))).unwrap();
+    let (fresh_host, column) = (live.new_env(), format!("orders={keyspace}.orders.id"));
+    for _ in 0..2 {
+        fresh_host.done(&["recover", "--execute", "--margin=10", "--column", &column]);
+    }
+    for (name, next) in [("invoices", "61\n"), ("orders", "711\n"), ("refunds", "-121\n")] {
+        assert_eq!(env.done(&["alloc", name]), next);
+    }
+}
