@@ -9,7 +9,7 @@ use lamport_seq::store::{
 };
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{Advance, Catalog, Definition, Error, LamportTimestamp, Sequence, StoreHandle};
-use test_support::{Fault, FaultyStore, Recorded, orders, stored, tens};
+use test_support::faulty::{Fault, FaultyStore, Recorded, orders, stored, tens};
 use tokio::time::{Instant, sleep, timeout};
 use uuid::Uuid;
 
@@ -54,7 +54,7 @@ impl Fixture {
     /// Reserves a block as a new client and returns its first ID.
     async fn next_id(&self) -> Result<i64, Error> {
         let handle = self.handle();
-        let id = Sequence::builder(&handle, "orders").open().await?.reserve(10).await?.first();
+        let id = Sequence::open(&handle, "orders").await?.reserve(10).await?.first();
         handle.flush_records(TIMEOUT).await;
         Ok(id)
     }
@@ -111,7 +111,7 @@ async fn recovery_respects_direction_increment_and_bounds() {
 #[tokio::test(start_paused = true)]
 async fn s17_concurrent_reservations_are_not_a_rollback() {
     let fixture = Fixture::new(Definition::default()).await;
-    let sequence = tens(&StoreHandle::new(fixture.store.memory.clone())).open().await.unwrap();
+    let sequence = tens(&StoreHandle::new(fixture.store.memory.clone())).await.unwrap();
     fixture.store.delay_reads(2000);
     let traffic = async {
         for _ in 0..100 {

@@ -69,7 +69,6 @@ impl Target {
 /// A proposed recovery, which [`Catalog::recover`](crate::Catalog::recover) carries out.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
-#[must_use]
 pub struct Plan {
     /// The evidence behind the proposal.
     pub evidence: Evidence,
