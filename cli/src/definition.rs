@@ -21,7 +21,13 @@ pub(crate) struct DefinitionArgs {
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     max: Option<i64>,
     /// Integer type that the IDs must fit [default: bigint]
-    #[arg(long = "type", value_name = "TYPE", ignore_case = true, conflicts_with = "max")]
+    #[arg(
+        id = "type",
+        long = "type",
+        value_name = "TYPE",
+        ignore_case = true,
+        conflicts_with = "max"
+    )]
     column: Option<Column>,
     /// Issue IDs in call order across all clients. Disables buffering: each ID needs a reservation,
     /// which concurrent callers in one process share
