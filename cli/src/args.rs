@@ -40,6 +40,7 @@ Configuration file (no default location; paths are relative to the working direc
   watermark_dir = "/var/lib/lseq"    Also watermark_store and watermark_scope
   [serve]                            Options of `lseq serve`, with _ in place of -
   [doctor]                           accept = ["ID", ...] lists accepted `lseq doctor` findings
+  [columns]                          orders = "shop.orders.id" names a column for --scan
 
 Exit codes:
   0  Success

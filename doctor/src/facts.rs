@@ -1,9 +1,13 @@
 //! The data read from a store, which is the input of the checks.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::error::Error;
 use std::time::Duration;
 
-use lamport_seq::store::Listed;
+use lamport_seq::SequenceName;
+use lamport_seq::recovery::Source;
+use lamport_seq::store::cql::scan::{Column, ScanSummary};
+use lamport_seq::store::{Listed, Row};
 use uuid::Uuid;
 
 pub(crate) type ReadResult<T> = Result<T, Unreadable>;
@@ -20,6 +24,21 @@ impl Unreadable {
     pub(crate) fn new(reason: impl Into<String>) -> Self {
         Self { reason: reason.into(), grant: None }
     }
+
+    /// Describes a failure with the whole chain of its causes.
+    pub(crate) fn because(context: &str, error: &dyn Error) -> Self {
+        let reason = format!("{context}: {error}");
+        match error.source() {
+            Some(source) => Self::because(&reason, source),
+            None => Self::new(reason),
+        }
+    }
+
+    /// Appends a hint to the reason.
+    pub(crate) fn hint(mut self, hint: Option<&str>) -> Self {
+        self.reason.extend(hint.map(|hint| format!("; {hint}")));
+        self
+    }
 }
 
 /// Everything read from one store.
@@ -33,6 +52,63 @@ pub(crate) struct Facts {
     pub(crate) cluster: Option<Cluster>,
     /// SQLite integrity check errors; `None` for other stores.
     pub(crate) damage: Option<ReadResult<Vec<String>>>,
+    /// `None` if the evidence has not been read.
+    pub(crate) rollbacks: Option<ReadResult<Rollbacks>>,
+    pub(crate) scans: Vec<ColumnScan>,
+}
+
+impl Facts {
+    pub(crate) fn new(now_us: i64, rows: ReadResult<Vec<Listed>>) -> Self {
+        Self {
+            now_us,
+            rows,
+            creations: None,
+            cluster: None,
+            damage: None,
+            rollbacks: None,
+            scans: Vec::new(),
+        }
+    }
+
+    /// Returns the sorted names of the sequences outside this run's batch.
+    pub(crate) fn skipped(&self) -> &[String] {
+        let replicas = self.cluster.as_ref().and_then(|cluster| cluster.replicas.as_ref().ok());
+        replicas.map_or(&[], |replicas| &replicas.skipped)
+    }
+}
+
+/// The result of comparing the rows with their watermarks and reservation records.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Rollbacks {
+    pub(crate) found: Vec<Rollback>,
+    /// The failed reads, each with the sequences that it affects.
+    pub(crate) unreadable: BTreeMap<Unreadable, Vec<SequenceName>>,
+    pub(crate) unavailable: Vec<UnavailableLocation>,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct Rollback {
+    pub(crate) name: SequenceName,
+    /// The row's value, or `None` if the row is missing.
+    pub(crate) value: Option<i64>,
+    /// The sources that contradict the row, and their values.
+    pub(crate) sources: Vec<(Source, i64)>,
+}
+
+/// A watermark location that could not be listed.
+#[derive(Clone, Debug)]
+pub(crate) struct UnavailableLocation {
+    /// Whether clients refuse to allocate without the location.
+    pub(crate) is_required: bool,
+    pub(crate) cause: Unreadable,
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct ColumnScan {
+    pub(crate) sequence: SequenceName,
+    pub(crate) column: Column,
+    /// The IDs in the column, and the sequence's row as read afterward.
+    pub(crate) result: ReadResult<(ScanSummary, Option<Row>)>,
 }
 
 /// Creation records by name, read before and after the rows to allow for concurrent creation.
@@ -132,6 +208,8 @@ pub(crate) struct Keyspace {
     pub(crate) counters: String,
     /// The qualified CQL name of the `sequences` table.
     pub(crate) sequences: String,
+    /// The qualified CQL name of the `watermarks` table.
+    pub(crate) watermarks: String,
 }
 
 impl Keyspace {
@@ -150,6 +228,8 @@ pub(crate) struct Role {
     pub(crate) own: ReadResult<Vec<Permission>>,
     /// The permissions of all roles on `counters`.
     pub(crate) on_counters: ReadResult<Vec<Permission>>,
+    /// The permissions of all roles on `watermarks`, if they can be listed.
+    pub(crate) on_watermarks: Option<Vec<Permission>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

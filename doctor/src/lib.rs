@@ -34,5 +34,5 @@ mod report;
 pub use self::checks::ids;
 pub use self::finding::{Finding, Level};
 pub use self::metrics::NO_ANSWER;
-pub use self::read::{Options, before_use, examine};
+pub use self::read::{Options, before_use, examine, examine_with_data};
 pub use self::report::{Report, Usage, Verdict};

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use lamport_seq::__private::text::visible_name;
 use lamport_seq::store::Listed;
 use serde::Serialize;
 
-use crate::checks::CHECKS;
-use crate::facts::{Cluster, Facts, Node};
+use crate::checks::{CHECKS, DATA_AHEAD};
+use crate::facts::{Cluster, ColumnScan, Facts, Node};
 use crate::finding::{Finding, Level};
 use crate::format::{count, join_names};
 
@@ -21,6 +22,8 @@ pub struct Report {
     pub subject: String,
     /// One line per node, such as `10.0.0.1: Cassandra 5.0.9 in dc1, clock +0.4 ms`.
     pub nodes: Vec<String>,
+    /// One line per completed scan, such as `shop.orders.id for orders: 9 rows, IDs from 1 to 9`.
+    pub scans: Vec<String>,
     /// The findings, most severe first, excluding [accepted](Self::accept) ones.
     pub findings: Vec<Finding>,
     /// The findings that the operator has accepted.
@@ -83,6 +86,7 @@ impl Report {
         Self {
             subject: subject(facts),
             nodes: nodes.collect(),
+            scans: facts.scans.iter().filter_map(describe_scan).collect(),
             findings,
             accepted: Vec::new(),
             fullest: fullest(facts, |usage| usage.used_ratio),
@@ -91,15 +95,22 @@ impl Report {
         }
     }
 
-    /// Moves the findings with these IDs to [`Self::accepted`].
+    /// Moves the findings with these IDs to [`Self::accepted`], except for incomplete scans.
     pub fn accept<T: AsRef<str>>(&mut self, ids: &[T]) {
-        let is_known = |finding: &mut Finding| ids.iter().any(|id| id.as_ref() == finding.id);
+        let is_known = |finding: &mut Finding| {
+            ids.iter().any(|id| id.as_ref() == finding.id) && !is_incomplete_scan(finding)
+        };
         self.accepted.extend(self.findings.extract_if(.., is_known));
     }
 
     /// Returns whether any finding that is not accepted is at least as severe as `level`.
     pub fn has(&self, level: Level) -> bool {
         self.findings.iter().any(|finding| finding.level <= level)
+    }
+
+    /// Returns whether a requested column was not fully compared with its sequence.
+    pub fn has_incomplete_scan(&self) -> bool {
+        self.findings.iter().any(is_incomplete_scan)
     }
 
     /// Returns the IDs of the checks that passed.
@@ -140,6 +151,15 @@ impl std::fmt::Display for Verdict {
         }
         if accepted.is_empty() { Ok(()) } else { write!(f, "; accepted: {}", accepted.join(", ")) }
     }
+}
+
+fn is_incomplete_scan(finding: &Finding) -> bool {
+    finding.id == DATA_AHEAD && finding.level == Level::Unseen
+}
+
+fn describe_scan(ColumnScan { sequence, column, result }: &ColumnScan) -> Option<String> {
+    let (summary, _) = result.as_ref().ok()?;
+    Some(format!("{column} for {}: {summary}", visible_name(sequence.as_str())))
 }
 
 fn product(cluster: &Cluster) -> &'static str {

@@ -5,12 +5,14 @@ mod nodes;
 mod privileges;
 mod repairs;
 mod replicas;
+mod rollbacks;
 mod rows;
 mod settings;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use self::replicas::lagging_replicas;
+pub(crate) use self::rollbacks::DATA_AHEAD;
 pub(crate) use self::settings::READ as SETTINGS;
 use crate::facts::{Facts, Unreadable};
 use crate::finding::{Draft, Finding, Level};
@@ -69,8 +71,10 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 36] = [
+pub(crate) const CHECKS: [Check; 39] = [
     danger("two-histories", replicas::two_histories),
+    danger("rolled-back", rollbacks::rolled_back),
+    danger(DATA_AHEAD, rollbacks::data_ahead),
     danger("replica-behind", replicas::replica_behind),
     danger("plain-write", replicas::plain_write),
     danger("local-serial", replicas::local_serial),
@@ -90,6 +94,7 @@ pub(crate) const CHECKS: [Check; 36] = [
     outage("expiring-row", replicas::expiring_row),
     outage("future-write", rows::future_write),
     outage("exhaustion", rows::exhaustion),
+    outage("watermark-unavailable", rollbacks::watermark_unavailable),
     outage("node-away", nodes::node_away),
     outage("clocks", nodes::clocks),
     outage("two-replicas", keyspace::two_replicas),

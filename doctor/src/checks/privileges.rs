@@ -1,6 +1,8 @@
 //! Privilege and authentication checks.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
+
+use lamport_seq::store::cql::CqlStore;
 
 use super::replicas::is_attempt;
 use super::{CheckResult, SkipReason, applicable};
@@ -22,12 +24,17 @@ pub(super) fn superuser(facts: &Facts) -> CheckResult {
     Ok(Draft::new(problem, Fix::manual(LEAST_PRIVILEGE)).when(*role.is_superuser.as_ref()?))
 }
 
+/// Returns whether `resource` includes every table of `keyspace`.
+fn includes_keyspace(resource: &str, keyspace: &str) -> bool {
+    resource == "<all keyspaces>"
+        || resource == format!("<keyspace {keyspace}>")
+        || resource == format!("<all tables in {keyspace}>")
+}
+
 /// Returns whether `permission` grants more on `keyspace` than a client needs.
 fn is_excessive(permission: &Permission, keyspace: &str) -> bool {
     let Permission { resource, name, .. } = permission;
-    let is_inherited = *resource == "<all keyspaces>"
-        || *resource == format!("<keyspace {keyspace}>")
-        || *resource == format!("<all tables in {keyspace}>");
+    let is_inherited = includes_keyspace(resource, keyspace);
     let is_ours = is_inherited || resource.starts_with(&format!("<table {keyspace}."));
     is_ours
         && match name.as_str() {
@@ -51,6 +58,48 @@ pub(super) fn wide_rights(facts: &Facts) -> CheckResult {
         join_names(&excessive)
     );
     Ok(Draft::new(problem, Fix::manual(LEAST_PRIVILEGE)).when(!excessive.is_empty()))
+}
+
+/// Reports roles that can reserve IDs but cannot use the `watermarks` table. Checks only the
+/// logged-in role if the permissions of others cannot be listed.
+pub(super) fn missing_watermark_grants(facts: &Facts) -> Option<Draft> {
+    let (Cluster { keyspace, .. }, role) = role(facts).ok()?;
+    let own = match &role.own {
+        Ok(own) => own,
+        Err(unreadable) => return Some(Draft::unreadable(unreadable)),
+    };
+    let mut by_role = BTreeMap::<_, Vec<_>>::new();
+    if let (Ok(on_counters), Some(on_watermarks)) = (&role.on_counters, &role.on_watermarks) {
+        for permission in on_counters.iter().chain(on_watermarks) {
+            by_role.entry(&permission.role).or_default().push(permission);
+        }
+    }
+    by_role.insert(&role.name, own.iter().collect());
+
+    let (mut roles, mut grants) = (Vec::new(), Vec::new());
+    for (role, permissions) in by_role {
+        let has = |privilege: &str, table: &str| {
+            let table = format!("<table {}>", table.replace('"', ""));
+            permissions.iter().any(|Permission { name, resource, .. }| {
+                name == privilege
+                    && (*resource == table || includes_keyspace(resource, &keyspace.name))
+            })
+        };
+        let table = &keyspace.watermarks;
+        for privilege in ["SELECT", "MODIFY"] {
+            if has("MODIFY", &keyspace.counters) && !has(privilege, table) {
+                roles.push(role);
+                grants.push(format!("GRANT {privilege} ON {table} TO {};", CqlStore::quoted(role)));
+            }
+        }
+    }
+    roles.dedup();
+    let problem = format!(
+        "clients may miss a rollback: {} can reserve IDs but cannot use {}",
+        join_names(&roles),
+        keyspace.watermarks
+    );
+    (!roles.is_empty()).then(|| Draft::new(problem, Fix::run(grants)).advice_if(true))
 }
 
 /// Reports sequences whose last writer did not use an attempt UUID.

@@ -129,7 +129,7 @@ pub(super) fn two_histories(facts: &Facts) -> CheckResult {
         let fix = Fix::manual("stop all clients, and search your data for duplicate IDs")
             .then_on_all_nodes(format!("nodetool repair --full {}", cluster.keyspace.name));
         let advance = format!(
-            "advance past every ID ever issued: `lseq advance --above N {}`",
+            "advance past every ID ever issued: `lseq recover --above N {}`",
             name.unwrap_or_default()
         );
         let found_here = Draft::new(problem, fix.and(&advance));
@@ -186,7 +186,7 @@ pub(super) fn plain_write(facts: &Facts) -> CheckResult {
             join_names(&visible(&names))
         );
         let how = "stop that program and all clients, then advance past every ID ever issued: \
-            `lseq advance --above N NAME`";
+            `lseq recover --above N NAME`";
         found.push(Draft::new(problem, Fix::manual(how)).sequences(&names));
     }
     Ok(found)

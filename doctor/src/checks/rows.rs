@@ -24,10 +24,8 @@ const ADVICE_DAYS: f64 = 365.0;
 /// A column this full is reported at any rate, since a migrated sequence has no history to go by.
 const ADVICE_FULL_PERCENT: f64 = 80.0;
 
-/// A backup is out of date, so a restore must be followed by an advance.
-const RESTORE: &str = "stop all clients, restore from a backup, and advance every sequence past \
-    every ID ever issued: `lseq advance --above N NAME`; for a sequence missing from the backup, \
-    add `--recreate` and its original `lseq create` flags";
+/// A backup is out of date, so a restore must be followed by a recovery.
+const RESTORE: &str = "stop all clients, restore from a backup, and run `lseq recover`";
 
 /// Suggests a repair before any irreversible step, since another replica may have the data.
 fn after_repair(facts: &Facts, otherwise: &str) -> Fix {
@@ -63,7 +61,8 @@ pub(super) fn damaged_file(facts: &Facts) -> CheckResult {
     Ok(vec![Draft::new(format!("the file is damaged: {first}"), Fix::manual(RESTORE))])
 }
 
-pub(super) fn missing_row(facts: &Facts) -> CheckResult {
+/// Returns the sequences that were created but have no row.
+pub(super) fn missing_rows(facts: &Facts) -> Result<Vec<&String>, SkipReason> {
     let (rows, Creations { before, .. }) = rows_and_records(facts)?;
     let existing: BTreeSet<_> = rows.iter().map(|row| row.name.as_str()).collect();
     let missing = before.iter().filter(|(name, creation)| {
@@ -71,19 +70,18 @@ pub(super) fn missing_row(facts: &Facts) -> CheckResult {
             facts.cluster.is_none() || creation.at_us < facts.now_us - CREATION_GRACE_US;
         !existing.contains(name.as_str()) && is_settled
     });
-    let missing: Vec<_> = missing.map(|(name, _)| name).collect();
+    Ok(missing.map(|(name, _)| name).collect())
+}
+
+pub(super) fn missing_row(facts: &Facts) -> CheckResult {
+    let missing = missing_rows(facts)?;
     let names: Vec<_> = missing.iter().map(|name| visible_name(name)).collect();
     let problem = format!(
         "{} {} created, but the row is missing: allocation fails",
         join_names(&names),
         verb(&names, "was", "were")
     );
-    let name = argument(&missing);
-    let otherwise = format!(
-        "stop all clients, find the largest ID in your data (the smallest for a descending \
-         sequence), and run `lseq advance --above N --recreate {name}` with the original `lseq \
-         create` flags"
-    );
+    let otherwise = format!("restore the row with `lseq recover {}`", argument(&missing));
     let found = Draft::new(problem, after_repair(facts, &otherwise));
     Ok(found.sequences(&missing).when(!missing.is_empty()))
 }

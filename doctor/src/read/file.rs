@@ -19,7 +19,7 @@ pub(super) async fn read(file: &SqliteStore, options: Options) -> Facts {
     let after = creations(file, options).await;
     let creations = before.and_then(|before| Ok(Creations { before, after: after? }));
     let (creations, damage) = (Some(creations), Some(damage));
-    Facts { now_us: now_us(), rows, creations, cluster: None, damage }
+    Facts { creations, damage, ..Facts::new(now_us(), rows) }
 }
 
 async fn creations(file: &SqliteStore, options: Options) -> ReadResult<BTreeMap<String, Creation>> {

@@ -86,6 +86,7 @@ fn empty(store: &CqlStore) -> Keyspace {
         gc_grace: None,
         counters: store.table("counters"),
         sequences: store.table("sequences"),
+        watermarks: store.table("watermarks"),
     }
 }
 

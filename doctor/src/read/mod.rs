@@ -1,5 +1,7 @@
 //! Gathers the input of the checks. A failed read does not abort the other reads.
 
+mod data;
+mod evidence;
 mod file;
 mod keyspace;
 mod nodes;
@@ -11,15 +13,16 @@ mod sequences;
 use std::error::Error as _;
 use std::time::{Duration, SystemTime};
 
+use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress};
 use lamport_seq::store::cql::scylla::deserialize::row::DeserializeRow;
 use lamport_seq::store::cql::{CqlStore, Replication};
 use lamport_seq::store::sqlite::SqliteStore;
 use lamport_seq::store::{Store as _, StoreError, StoreErrorKind};
-use lamport_seq::{Error, StoreHandle};
+use lamport_seq::{Error, SequenceName, StoreHandle};
 use tokio::time::Instant;
 
 use crate::checks::{BEFORE_USE, CHECKS};
-use crate::facts::{Cluster, Facts, Keyspace, Node, ReadResult, Unreadable};
+use crate::facts::{Cluster, ColumnScan, Facts, Keyspace, Node, ReadResult, Unreadable};
 use crate::finding::Finding;
 use crate::report::Report;
 
@@ -31,12 +34,13 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 pub struct Options {
     timeout: Duration,
     all: bool,
+    scan: ScanOptions,
 }
 
 impl Default for Options {
     /// Allows 10 seconds per query and compares the replicas of up to 1,000 sequences.
     fn default() -> Self {
-        Self { timeout: Duration::from_secs(10), all: false }
+        Self { timeout: Duration::from_secs(10), all: false, scan: ScanOptions::default() }
     }
 }
 
@@ -47,9 +51,15 @@ impl Options {
         self
     }
 
-    /// Compares the replicas of all sequences instead of a random batch of 1,000.
+    /// Compares the replicas and evidence of all sequences instead of a random batch of 1,000.
     pub fn all(mut self) -> Self {
         self.all = true;
+        self
+    }
+
+    /// Sets the scan options for [`examine_with_data()`].
+    pub fn scan(mut self, options: ScanOptions) -> Self {
+        self.scan = options;
         self
     }
 
@@ -60,9 +70,9 @@ impl Options {
 
 /// Runs all applicable checks on a store, without writing to it.
 ///
-/// For stores other than Cassandra, ScyllaDB and SQLite, only the listed rows are checked. On a
-/// cluster, the call takes half a second plus query time. If a replica appears to lag, it waits
-/// another 10 seconds for hinted handoff.
+/// For stores other than Cassandra, ScyllaDB and SQLite, only the rows and their evidence are
+/// checked. On a cluster, the call takes half a second plus query time. If a replica appears to
+/// lag, it waits another 10 seconds for hinted handoff.
 ///
 /// # Errors
 ///
@@ -73,8 +83,24 @@ pub fn examine(
     store: &StoreHandle,
     options: Options,
 ) -> impl Future<Output = Result<Report, Error>> + Send {
+    examine_with_data(store, options, Vec::new(), |_| ())
+}
+
+/// Runs the checks of [`examine()`], and scans each column for IDs that its sequence has not
+/// reserved. The columns must be in the store's cluster.
+///
+/// # Errors
+///
+/// Fails for the same reasons as [`examine()`]. A failed scan becomes a finding; see
+/// [`Report::has_incomplete_scan`].
+pub fn examine_with_data(
+    store: &StoreHandle,
+    options: Options,
+    columns: Vec<(SequenceName, Column)>,
+    mut on_progress: impl FnMut(ScanProgress<'_>) + Send,
+) -> impl Future<Output = Result<Report, Error>> + Send {
     Box::pin(async move {
-        let facts = if let Some(cluster) = store.downcast::<CqlStore>() {
+        let mut facts = if let Some(cluster) = store.downcast::<CqlStore>() {
             // The future holds many concurrent queries, so it is large.
             Box::pin(read_cluster(cluster, options)).await?
         } else {
@@ -82,10 +108,15 @@ pub fn examine(
                 Some(file) => file::read(file, options).await,
                 None => {
                     let rows = sequences::rows(&**store.store(), options).await;
-                    Facts { now_us: now_us(), rows, creations: None, cluster: None, damage: None }
+                    Facts::new(now_us(), rows)
                 }
             }
         };
+        facts.rollbacks = Some(evidence::read(store, &facts, options).await);
+        for (sequence, column) in columns {
+            let result = data::read(store, &sequence, &column, options, &mut on_progress).await;
+            facts.scans.push(ColumnScan { sequence, column, result });
+        }
         Ok(Report::of(&facts))
     })
 }
@@ -110,11 +141,8 @@ pub fn before_use<'a>(
             None => keyspace::read(store, options).await?.0,
         };
         let facts = Facts {
-            now_us: now_us(),
-            rows: Err(Unreadable::new("no row was read")),
-            creations: None,
             cluster: Some(cluster(store, nodes, keyspace)),
-            damage: None,
+            ..Facts::new(now_us(), Err(Unreadable::new("no row was read")))
         };
         let checks = CHECKS.iter().filter(|check| BEFORE_USE.contains(&check.id));
         Ok(checks.filter_map(|check| check.run(&facts)).flatten().collect())
@@ -157,7 +185,7 @@ async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error
     let cluster =
         Cluster { login_replicas, role, replicas, repairs, ..cluster(store, nodes, keyspace) };
     let (creations, cluster) = (Some(creations), Some(cluster));
-    Ok(Facts { now_us: now_us(), rows, creations, cluster, damage: None })
+    Ok(Facts { creations, cluster, ..Facts::new(now_us(), rows) })
 }
 
 /// Runs a query on any node, retrying transient errors until the timeout.
@@ -168,14 +196,15 @@ where
     let deadline = options.deadline();
     loop {
         let response = ask(deadline).await;
-        let is_transient = response.as_ref().is_err_and(|error| {
-            matches!(error.kind(), StoreErrorKind::NotApplied | StoreErrorKind::Unknown)
-        });
-        if !is_transient || Instant::now() + RETRY_DELAY >= deadline {
+        if !response.as_ref().is_err_and(is_transient) || Instant::now() + RETRY_DELAY >= deadline {
             return response;
         }
         tokio::time::sleep(RETRY_DELAY).await;
     }
+}
+
+fn is_transient(error: &StoreError) -> bool {
+    matches!(error.kind(), StoreErrorKind::NotApplied | StoreErrorKind::Unknown)
 }
 
 /// Returns the reason if no node responded.
@@ -200,7 +229,7 @@ fn unreadable(store: &CqlStore, what: &str, privilege: &str) -> impl Fn(StoreErr
         let cause = error.source().map_or_else(|| error.to_string(), ToString::to_string);
         let is_denied =
             ["permission", "authorized", "privilege"].iter().any(|word| cause.contains(word));
-        if error.kind() != StoreErrorKind::Refused || !is_denied {
+        if error.kind() != StoreErrorKind::Refused || error.source().is_none() || !is_denied {
             return Unreadable::new(format!("cannot read {what}: {cause}"));
         }
         let role =

@@ -28,12 +28,14 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> Option<Role> {
     let own = permissions(store, &format!("LIST ALL PERMISSIONS OF {role}"), options).await;
     let counters = store.table("counters");
     let on = permissions(store, &format!("LIST ALL PERMISSIONS ON {counters}"), options).await;
+    let on_watermarks = format!("LIST ALL PERMISSIONS ON {}", store.table("watermarks"));
     Some(Role {
         name: login.user.clone(),
         is_encrypted: login.encrypted,
         is_superuser: is_superuser.map_err(unreadable(store, "its own roles", DESCRIBE)),
         own: own.map_err(unreadable(store, "its own privileges", DESCRIBE)),
         on_counters: on.map_err(unreadable(store, "the permissions of other roles", DESCRIBE)),
+        on_watermarks: permissions(store, &on_watermarks, options).await.ok(),
     })
 }
 

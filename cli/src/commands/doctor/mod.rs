@@ -8,23 +8,26 @@ use std::path::PathBuf;
 use std::time::SystemTime;
 
 use clap::ValueEnum;
-use lamport_seq_doctor::{Level, NO_ANSWER, Options, Report, examine};
+use lamport_seq_doctor::{Level, NO_ANSWER, Options, Report, examine_with_data};
 use serde_json::json;
 
 use super::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
+use crate::scan::{ScanArgs, progress_bar};
 
 /// Check a store for risks of duplicate IDs or outages, and suggest fixes
 ///
-/// Queries each node and compares the replicas. The command is read-only and safe to run from cron.
-/// -q prints only findings; -v also lists the nodes and the checks that passed. A check that cannot
-/// run is reported as `unseen`, with the privilege it needs. docs/doctor.md explains each finding.
+/// Queries each node, compares the replicas, and checks each row against its watermarks and
+/// reservation records. --scan also checks the application's data. The command is read-only and
+/// safe to run from cron. -q prints only findings; -v also lists the nodes and the checks that
+/// passed. A check that cannot run is reported as `unseen`, with the privilege it needs.
+/// docs/doctor.md explains each finding.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Exits with 0 if no finding reaches the --fail-on level, 1 if one does or the store cannot be
-examined, and 4 if no node responds.
+Exits with 0 if no finding reaches the --fail-on level, 1 if one does, a scan is incomplete or the
+store cannot be examined, and 4 if no node responds.
 
 With --json: {\"level\":..,\"id\":..,\"nodes\":[..],\"sequences\":[..],\"problem\":..,\"how\":..,
 \"mend\":[..],\"remove\":[..]} for each finding, then {\"verdict\":..,\"danger\":..,\"outage\":..,
@@ -41,9 +44,11 @@ pub(crate) struct Args {
     /// Write the findings to this file in the Prometheus text format
     #[arg(long, value_name = "FILE")]
     metrics: Option<PathBuf>,
-    /// Compare the replicas of all sequences instead of a random batch of 1,000
+    /// Compare the replicas and evidence of all sequences instead of a random batch of 1,000
     #[arg(long)]
     all: bool,
+    #[command(flatten)]
+    scan: ScanArgs,
 }
 
 #[derive(Clone, Copy, Debug, ValueEnum)]
@@ -87,17 +92,19 @@ impl Args {
         text::add_store_options(&mut report, context);
         let printed = print(&report, &location, context);
         self.write_metrics(|| report.metrics(SystemTime::now()))?;
-        let has_failed = report.has(self.fail_on.into());
+        let has_failed = report.has(self.fail_on.into()) || report.has_incomplete_scan();
         let found =
             if has_failed { "the store failed the checks" } else { "the store passed the checks" };
         super::verdict(printed, !has_failed, found)
     }
 
     fn examine(&self, context: &Context) -> anyhow::Result<(String, Report)> {
+        let columns = self.scan.columns(context)?.into_iter().collect();
         let client = context.connect_existing()?;
-        let options = Options::default().timeout(client.timeout());
+        let options = Options::default().timeout(client.timeout()).scan(self.scan.options(&client));
         let options = if self.all { options.all() } else { options };
-        let report = client.wait(examine(&client.store, options))?;
+        let progress = progress_bar(context.printer);
+        let report = client.wait(examine_with_data(&client.store, options, columns, progress))?;
         Ok((client.store.location().to_owned(), report))
     }
 

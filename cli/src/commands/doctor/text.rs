@@ -20,6 +20,7 @@ pub(super) fn render(report: &Report, location: &str, quiet: bool, verbose: bool
     let mut lines = Vec::new();
     if !quiet {
         lines.push(format!("{location}: {}", report.subject));
+        lines.extend(report.scans.iter().map(|scan| format!("scanned {scan}")));
     }
     if verbose {
         lines.extend(report.nodes.iter().map(|node| format!("node    {node}")));

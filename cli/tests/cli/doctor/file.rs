@@ -18,12 +18,15 @@ fn a_healthy_file() {
     env.done(&["create", "orders"]);
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence
-    healthy: all 5 checks ran
+    healthy: all 7 checks ran
     ");
-    assert_snapshot!(env.run(&["doctor", "--json"]), @r#"{"verdict":"healthy","danger":0,"outage":0,"unseen":0,"advice":0,"accepted":[],"checks":5}"#);
+    assert_snapshot!(env.run(&["doctor", "--json"]), @r#"{"verdict":"healthy","danger":0,"outage":0,"unseen":0,"advice":0,"accepted":[],"checks":7}"#);
     assert_snapshot!(env.run(&["doctor", "-q"]), @"");
     let verbose = env.done(&["doctor", "-v"]);
-    assert!(verbose.contains("\npassed  damaged-file, missing-row, corrupt-row"), "{verbose}");
+    assert!(
+        verbose.contains("\npassed  rolled-back, damaged-file, missing-row, corrupt-row"),
+        "{verbose}"
+    );
 }
 
 /// npm/cli#1226 and EnterpriseDB/repmgr#481: a check found problems but exited with 0.
@@ -34,7 +37,7 @@ fn finding_exits_with_1() {
     sqlite:[FOLDER]/ids.db: 1 sequence
     outage  exhaustion: orders reaches its limit of 100 in 16 h at its average rate
             if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`
-    1 outage; all 5 checks ran
+    1 outage; all 7 checks ran
     --- exit 1
     ");
     assert_snapshot!(env.run(&["doctor", "-q"]), @"
@@ -44,7 +47,7 @@ fn finding_exits_with_1() {
     ");
     assert_snapshot!(env.run(&["doctor", "--json"]), @r#"
     {"level":"outage","id":"exhaustion","nodes":[],"sequences":["orders"],"problem":"orders reaches its limit of 100 in 16 h at its average rate","how":"if the ID column can hold a wider range that no other source uses: `lseq alter --max N orders`","mend":[],"remove":[]}
-    {"verdict":"outage","danger":0,"outage":1,"unseen":0,"advice":0,"accepted":[],"checks":5}
+    {"verdict":"outage","danger":0,"outage":1,"unseen":0,"advice":0,"accepted":[],"checks":7}
     --- exit 1
     "#);
     env.done(&["doctor", "-q", "--fail-on", "danger"]);
@@ -63,7 +66,7 @@ fn nearly_full_column_is_reported_before_any_id_is_issued() {
     env.done(&["create", "up", "--type", "int", "--start", "2000000000"]);
     env.done(&["create", "down", "--type", "int", "--start=-2000000000", "--increment=-1"]);
     let shown = env.done(&["doctor", "--metrics", "lseq.prom"]);
-    assert!(shown.ends_with("\n2 recommendations; all 5 checks ran\n"), "{shown}");
+    assert!(shown.ends_with("\n2 recommendations; all 7 checks ran\n"), "{shown}");
     let metrics = std::fs::read_to_string(env.path("lseq.prom")).unwrap();
     for name in ["up", "down"] {
         assert!(shown.contains(&format!("the ID range of {name} is 93% full")), "{shown}");
@@ -109,7 +112,7 @@ fn accepted_finding_is_listed_but_does_not_fail() {
     let env = nearly_full();
     assert_snapshot!(env.run(&["doctor", "--accept", "exhaustion"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence
-    healthy: all 5 checks ran; accepted: exhaustion
+    healthy: all 7 checks ran; accepted: exhaustion
     ");
     let verdict = env.done(&["doctor", "--accept", "exhaustion", "--json"]);
     assert!(verdict.starts_with("{\"verdict\":\"healthy\""), "{verdict}");
@@ -215,14 +218,14 @@ fn rows_and_creation_records_are_compared() {
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 2 sequences
     outage  missing-row: lost was created, but the row is missing: allocation fails
-            stop all clients, find the largest ID in your data (the smallest for a descending sequence), and run `lseq advance --above N --recreate lost` with the original `lseq create` flags
+            restore the row with `lseq recover lost`
     outage  unborn-row: unborn has a row but no creation record: clients refuse to open it
-            find out what wrote the row; then stop all clients, restore from a backup, and advance every sequence past every ID ever issued: `lseq advance --above N NAME`; for a sequence missing from the backup, add `--recreate` and its original `lseq create` flags
-    2 outages; all 5 checks ran
+            find out what wrote the row; then stop all clients, restore from a backup, and run `lseq recover`
+    2 outages; all 7 checks ran
     --- exit 1
     ");
     // Apply the suggested fix.
-    env.done(&["advance", "--above", "500", "--recreate", "lost"]);
+    env.done(&["recover", "lost", "--execute"]);
     let shown = env.run(&["doctor"]);
     assert!(!shown.contains("missing-row") && shown.contains("unborn-row"), "{shown}");
 }
@@ -243,10 +246,11 @@ fn damage_to_new_sequences_is_reported() {
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence
     outage  missing-row: a was created, but the row is missing: allocation fails
-            stop all clients, find the largest ID in your data (the smallest for a descending sequence), and run `lseq advance --above N --recreate a` with the original `lseq create` flags
+            restore the row with `lseq recover a`
     outage  corrupt-row: the row of b is corrupt: its value is -5, but its IDs start at 1; allocation fails
             stop its clients, find out what wrote the row, and fix the columns with a conditional update that sets `value` past every ID ever issued (see docs/protocol.md)
-    2 outages; all 5 checks ran
+    unseen  rolled-back: cannot compare a corrupt row with its evidence
+    2 outages; 1 of 7 checks could not run
     --- exit 1
     ");
     for command in ["alloc", "status"] {

@@ -78,6 +78,7 @@ fn live_doctor_does_not_report_in_flight_writes_as_lag() {
         let runs: Vec<_> = (0..20).map(|_| findings(&live.env)).collect();
         is_over.store(true, Ordering::Relaxed);
         for found in runs {
+            assert_eq!(with_id(&found, "rolled-back"), Vec::<Value>::new());
             assert_eq!(with_id(&found, "replica-behind"), Vec::<Value>::new());
         }
     });
@@ -149,6 +150,8 @@ fn live_doctor_finds_third_party_writes() {
     let local = with_id(&found, "local-serial");
     assert_eq!(local[0]["sequences"], serde_json::json!(["local"]), "{found:#?}");
     assert_eq!(local[0]["level"], "advice", "there is one datacenter");
+    // The serial reads of one run must not erase the Paxos state that the next run needs.
+    assert_eq!(with_id(&findings(&live.env), "local-serial"), local);
     let ending = with_id(&found, "expiring-row");
     assert_eq!(ending[0]["sequences"], serde_json::json!(["ending"]), "{found:#?}");
     apply_fixes(&live, &ending);

@@ -7,3 +7,4 @@ mod misconfigured;
 mod node;
 mod nodes;
 mod privileges;
+mod rollbacks;

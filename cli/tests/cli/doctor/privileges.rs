@@ -86,6 +86,12 @@ fn secured_files_doctor_suggests_the_missing_grants() {
     assert_eq!(periodic[0]["level"], "danger", "{found:#?}");
     assert_eq!(with_id(&found, "superuser"), Vec::<Value>::new());
 
+    administer(&[format!("REVOKE MODIFY ON {KEYSPACE}.watermarks FROM lseq_client")]);
+    let missing_grants = || with_id(&findings(&client), "watermark-unavailable");
+    wait_until("the missing grant is reported", || !missing_grants().is_empty());
+    administer(&texts(&missing_grants()[0]["mend"]));
+    wait_until("the grant takes effect", || missing_grants().is_empty());
+
     administer(&[format!("GRANT ALTER ON KEYSPACE {KEYSPACE} TO lseq_client")]);
     wait_until("the grant is reported", || !with_id(&findings(&client), "wide-rights").is_empty());
     administer(&[format!("REVOKE ALTER ON KEYSPACE {KEYSPACE} FROM lseq_client")]);

@@ -3,6 +3,7 @@
 
 mod cluster;
 mod reports;
+mod rollbacks;
 mod sequences;
 mod settings;
 
@@ -70,6 +71,7 @@ fn healthy() -> Facts {
         gc_grace: Some(Duration::from_secs(864_000)),
         counters: "shop.counters".to_owned(),
         sequences: "shop.sequences".to_owned(),
+        watermarks: "shop.watermarks".to_owned(),
     };
     let role = Role {
         name: "shop".to_owned(),
@@ -77,6 +79,7 @@ fn healthy() -> Facts {
         is_superuser: Ok(false),
         own: Ok(Vec::new()),
         on_counters: Ok(Vec::new()),
+        on_watermarks: None,
     };
     let replicas = Replicas {
         first: BTreeMap::new(),
@@ -96,11 +99,9 @@ fn healthy() -> Facts {
         repairs: Ok(Vec::new()),
     };
     Facts {
-        now_us: NOW,
-        rows: Ok(Vec::new()),
         creations: Some(Ok(Creations::default())),
         cluster: Some(cluster),
-        damage: None,
+        ..Facts::new(NOW, Ok(Vec::new()))
     }
 }
 

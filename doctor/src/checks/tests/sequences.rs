@@ -84,7 +84,7 @@ fn two_writers_of_one_value() {
         "two-histories",
         Danger,
         "its latest IDs were issued twice",
-        "lseq advance --above N orders",
+        "lseq recover --above N orders",
     );
     assert_eq!(facts.only_finding().nodes, ["10.0.0.1", "10.0.0.3"]);
 }
@@ -112,7 +112,7 @@ fn write_after_the_last_commit_is_a_plain_write() {
             (row.value_written_us, row.node_written_us) = (Some(NOW), Some(NOW));
         });
     }
-    facts.assert_finding("plain-write", Danger, "wrote orders without a condition", "lseq advance");
+    facts.assert_finding("plain-write", Danger, "wrote orders without a condition", "lseq recover");
     // A replaced replica may have held the latest commit.
     let commits = facts.replicas().commits.as_mut().unwrap().get_mut("orders").unwrap();
     commits.insert("10.0.0.1".to_owned(), None);
@@ -191,7 +191,7 @@ fn missing_row() {
         "orders was created, but the row is missing",
         "nodetool repair --full shop",
     );
-    assert!(facts.only_finding().how.contains("--recreate"), "{}", facts.only_finding().how);
+    assert!(facts.only_finding().how.contains("lseq recover"), "{}", facts.only_finding().how);
     // Creation may still be in progress.
     let records = facts.creations.as_mut().unwrap().as_mut().unwrap();
     records.before.get_mut("orders").unwrap().at_us = NOW - SECOND;

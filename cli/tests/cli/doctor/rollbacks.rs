@@ -1,0 +1,171 @@
+//! Rows compared with their watermarks, reservation records and application data.
+
+use insta::assert_snapshot;
+
+use super::fixes::{apply_fixes, findings, texts, with_id};
+use crate::env::TestEnv;
+use crate::live::{Live, plain};
+
+fn execute(env: &TestEnv, sql: &str) {
+    rusqlite::Connection::open(env.path("ids.db")).unwrap().execute_batch(sql).unwrap();
+}
+
+fn allocate(env: &TestEnv, name: &str) {
+    env.done(&["alloc", name, "--create", "--count", "100", "--range"]);
+}
+
+#[track_caller]
+fn assert_healthy(env: &TestEnv) {
+    assert_eq!(env.run(&["doctor", "-q"]), "");
+}
+
+#[test]
+fn rollback_is_reported_until_it_is_recovered() {
+    let env = TestEnv::embedded();
+    allocate(&env, "orders");
+    execute(&env, "UPDATE counters SET value = 40");
+    assert_snapshot!(env.run(&["doctor", "-q"]), @"
+    danger  rolled-back: orders is at 40, but it reached 100 according to the store watermark in sqlite:[FOLDER]/ids.db and 100 according to the reservation records; IDs can be reissued
+            lseq recover orders
+            review the plan, then repeat the command with --execute
+    --- exit 1
+    ");
+    env.done(&["recover", "orders", "--execute"]);
+    assert_healthy(&env);
+}
+
+#[test]
+fn only_confirmed_records_prove_a_rollback() {
+    let env = TestEnv::embedded();
+    env.done(&["create", "down", "--increment=-1"]);
+    allocate(&env, "down");
+    assert_healthy(&env);
+    execute(&env, "UPDATE counters SET value = -40; DELETE FROM watermarks");
+    env.refuses(1, "is at -40, but it reached -100 according to the reservation", &["doctor"]);
+    execute(&env, "DELETE FROM reservations WHERE kind != 'reserved'");
+    execute(&env, "UPDATE reservations SET kind = 'doubt'");
+    assert_healthy(&env);
+}
+
+#[test]
+fn dropping_and_recreating_is_not_a_rollback() {
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_DIR", "state");
+    allocate(&env, "orders");
+    env.done(&["drop", "orders", "--yes"]);
+    assert_healthy(&env);
+    env.done(&["advance", "orders", "--recreate", "--above", "100"]);
+    assert_healthy(&env);
+}
+
+#[test]
+fn host_watermark_reveals_a_sequence_that_left_no_other_trace() {
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_DIR", "state");
+    allocate(&env, "orders");
+    for table in ["counters", "sequences", "reservations", "watermarks"] {
+        execute(&env, &format!("DELETE FROM {table}"));
+    }
+    env.refuses(1, "orders does not exist, but it reached 100 according to the host", &["doctor"]);
+}
+
+#[test]
+fn unreadable_evidence_is_not_a_pass() {
+    let env = TestEnv::embedded();
+    allocate(&env, "orders");
+    env.write("state", "not a directory");
+    let found = findings(&env.with("LSEQ_WATERMARK_DIR", "state"));
+    assert_eq!(with_id(&found, "rolled-back")[0]["level"], "unseen");
+    assert_eq!(with_id(&found, "watermark-unavailable")[0]["level"], "outage");
+}
+
+#[test]
+fn incomplete_scan_fails_at_any_level_and_cannot_be_accepted() {
+    let env = TestEnv::embedded();
+    allocate(&env, "orders");
+    let scan = ["doctor", "--column=orders=a.b.c", "--fail-on=danger", "--accept=data-ahead"];
+    env.refuses(1, "unseen  data-ahead: a.b.c was not checked: the store is not a", &scan);
+}
+
+#[test]
+fn invalid_scan_options_are_rejected() {
+    let env = TestEnv::embedded();
+    env.refuses(2, "--scan has no columns", &["doctor", "--scan"]);
+    env.refuses(2, "required", &["doctor", "--scan-rate=5"]);
+    env.refuses(2, "--scan-concurrency", &["doctor", "--scan", "--scan-concurrency=0"]);
+    env.refuses(2, "expected SEQUENCE=KEYSPACE", &["doctor", "--column=shop.orders.id"]);
+    for (entry, problem) in [
+        ("a = 'orders.id'", "expected KEYSPACE"),
+        ("a = []", "expected KEYSPACE"),
+        ("a = ['a.b.c', 5]", "expected KEYSPACE"),
+        ("a.b = 'a.b.c'", "a name that contains a dot must be quoted"),
+    ] {
+        env.write("lseq.toml", &format!("[columns]\n{entry}\n"));
+        let message = format!("line 2: `a` in [columns]: {problem}");
+        env.refuses(2, &message, &["doctor", "--config=lseq.toml"]);
+    }
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_finds_a_rollback_even_without_the_watermark_table() {
+    let live = Live::ready();
+    let keyspace = format!("\"{}\"", live.keyspace());
+    allocate(&live.env, "orders");
+    plain(&[
+        format!("UPDATE {keyspace}.counters SET value = 40, node = uuid() WHERE name = 'orders' IF EXISTS"),
+        format!("DROP TABLE {keyspace}.watermarks"),
+    ]).unwrap();
+    let fresh_host = live.new_env();
+    let found = findings(&fresh_host);
+    let rollback = with_id(&found, "rolled-back");
+    assert_eq!([&rollback[0]["level"], &rollback[1]["level"]], ["danger", "unseen"]);
+    assert_eq!(texts(&rollback[0]["mend"]), ["lseq recover orders"]);
+    let missing = with_id(&found, "watermark-unavailable");
+    assert_eq!(missing[0]["level"], "advice");
+    apply_fixes(&live, &missing);
+    fresh_host.done(&["recover", "orders", "--execute"]);
+    // Adding a table counts as a schema change that calls for a repair.
+    assert_eq!(live.env.run(&["doctor", "-q", "--accept=repair-old"]), "");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_doctor_scans_columns_in_another_keyspace() {
+    let (live, application) = (Live::ready(), Live::new());
+    let keyspace = format!("\"{}\"", application.keyspace());
+    let table = format!("{keyspace}.orders");
+    let insert = |id: i64| format!("INSERT INTO {table} (id, \"Refund ID\") VALUES ({id}, -{id})");
+    plain(&[
+        format!(
+            "CREATE KEYSPACE {keyspace} WITH replication = \
+             {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}"
+        ),
+        format!("CREATE TABLE {table} (id bigint PRIMARY KEY, \"Refund ID\" int)"),
+        insert(1),
+        insert(100),
+    ])
+    .unwrap();
+    let env = live.new_env().with("LSEQ_CONFIG", "lseq.toml");
+    let columns = format!("[columns]\nUp = '{table}.id'\ndown = ['{table}.\"Refund ID\"']\n");
+    env.write("lseq.toml", &columns);
+    env.done(&["create", "down", "--increment=-1"]);
+    allocate(&env, "down");
+    allocate(&env, "Up");
+    let passed = env.done(&["doctor", "--scan"]);
+    assert!(passed.contains(".orders.id for Up: 2 rows, IDs from 1 to 100\n"), "{passed}");
+
+    plain(&[insert(101)]).unwrap();
+    assert_healthy(&env);
+    let failed = env.run(&["doctor", "--scan"]);
+    for expected in ["id contains ID 101;", "ID\" contains ID -101;", "--- exit 1"] {
+        assert!(failed.contains(expected), "{failed}");
+    }
+    for fix in failed.lines().filter_map(|line| line.trim().strip_prefix("lseq recover ")) {
+        apply_fixes(
+            &live,
+            &[serde_json::json!({"mend": [format!("lseq recover --execute {fix}")]})],
+        );
+    }
+    env.done(&["doctor", "--scan"]);
+    env.refuses(1, "typo does not exist", &["doctor", &format!("--column=Up={table}.typo")]);
+    env.refuses(1, "lost does not exist, but", &["doctor", &format!("--column=lost={table}.id")]);
+}

@@ -1,0 +1,105 @@
+//! Checks rows against other evidence of issued IDs: watermarks, records and application data.
+
+use lamport_seq::__private::text::{shell_word, visible_name};
+
+use super::privileges::missing_watermark_grants;
+use super::rows::missing_rows;
+use super::{CheckResult, applicable};
+use crate::facts::{ColumnScan, Facts, Rollback, UnavailableLocation, Unreadable};
+use crate::finding::{Draft, Fix};
+use crate::format::{count, join_names};
+
+pub(crate) const DATA_AHEAD: &str = "data-ahead";
+
+/// Suggests a dry run, because recovery may require stopping the clients first.
+fn recover(arguments: &str) -> Fix {
+    Fix::run([format!("lseq recover {arguments}")])
+        .and("review the plan, then repeat the command with --execute")
+}
+
+pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
+    let rollbacks = applicable(facts.rollbacks.as_ref())?.as_ref()?;
+    // `missing-row` reports these, and their creation records already prevent duplicates.
+    let missing = missing_rows(facts).unwrap_or_default();
+    let is_unreported =
+        |rollback: &&Rollback| missing.iter().all(|name| *name != rollback.name.as_str());
+    let mut found: Vec<_> = rollbacks.found.iter().filter(is_unreported).map(describe).collect();
+    for (cause, names) in &rollbacks.unreadable {
+        found.push(Draft::unreadable(cause).sequences(names));
+    }
+    let skipped = facts.skipped();
+    if !skipped.is_empty() {
+        let reason = format!(
+            "evidence was not read for {} outside this run's random batch",
+            count(skipped.len(), "sequence")
+        );
+        let grant = Some("lseq doctor --all".to_owned());
+        found.push(Draft::unreadable(&Unreadable { reason, grant }).sequences(skipped));
+    }
+    Ok(found)
+}
+
+fn describe(Rollback { name, value, sources }: &Rollback) -> Draft {
+    let sources = sources.iter().map(|(source, seen)| {
+        let writer = if Some(*seen) == *value { " through another reservation" } else { "" };
+        format!("{seen}{writer} according to {source}")
+    });
+    let problem = format!(
+        "{} {}, but it reached {}; IDs can be reissued",
+        visible_name(name.as_str()),
+        position(*value),
+        join_names(&sources.collect::<Vec<_>>())
+    );
+    Draft::new(problem, recover(&name.shell_argument())).sequences(&[name])
+}
+
+fn position(value: Option<i64>) -> String {
+    value.map_or_else(|| "does not exist".to_owned(), |value| format!("is at {value}"))
+}
+
+pub(super) fn watermark_unavailable(facts: &Facts) -> CheckResult {
+    let rollbacks = applicable(facts.rollbacks.as_ref())?.as_ref()?;
+    let found = rollbacks.unavailable.iter().map(|UnavailableLocation { is_required, cause }| {
+        let effect = if *is_required { "allocation fails" } else { "clients may miss a rollback" };
+        let fix = match &cause.grant {
+            Some(command) => Fix::run([command.clone()]),
+            None => Fix::manual("restore access to that location; see docs/rollback-protection.md"),
+        };
+        Draft::new(format!("{effect}: {}", cause.reason), fix).advice_if(!is_required)
+    });
+    Ok(found.chain(missing_watermark_grants(facts)).collect())
+}
+
+pub(super) fn data_ahead(facts: &Facts) -> CheckResult {
+    applicable(facts.scans.first())?;
+    let found =
+        facts.scans.iter().filter_map(|scan| Some(compare(scan)?.sequences(&[&scan.sequence])));
+    Ok(found.collect())
+}
+
+fn compare(ColumnScan { sequence, column, result }: &ColumnScan) -> Option<Draft> {
+    let name = visible_name(sequence.as_str());
+    let incomplete = |cause: &Unreadable| {
+        let reason = format!("{column} was not checked: {}", cause.reason);
+        Some(Draft::unreadable(&Unreadable { reason, ..cause.clone() }))
+    };
+    let (id, value) = match result {
+        Ok((summary, Some(row))) => {
+            let (value, is_ascending) = (row.timestamp.value, row.definition().increment_by() > 0);
+            let is_ahead = |id: &i64| if is_ascending { *id > value } else { *id < value };
+            (summary.furthest(is_ascending).filter(is_ahead)?, Some(value))
+        }
+        Ok((summary, None)) => match summary.max {
+            Some(id) => (id, None),
+            None => return incomplete(&Unreadable::new(format!("sequence {name} does not exist"))),
+        },
+        Err(cause) => return incomplete(cause),
+    };
+    let problem = format!(
+        "{name} {}, but {column} contains ID {id}; new IDs can overwrite existing rows",
+        position(value)
+    );
+    // Joined with `=`, because a sequence name may start with a hyphen.
+    let column = shell_word(&format!("{}={column}", sequence.as_str()));
+    Some(Draft::new(problem, recover(&format!("--column={column} {}", sequence.shell_argument()))))
+}

@@ -1,0 +1,43 @@
+//! Watermark grants and incomplete evidence.
+
+use super::healthy;
+use crate::facts::{Facts, Permission, Rollbacks};
+use crate::finding::Level;
+
+fn with_evidence() -> Facts {
+    Facts { rollbacks: Some(Ok(Rollbacks::default())), ..healthy() }
+}
+
+fn permission(role: &str, name: &str, resource: &str) -> Permission {
+    Permission { role: role.to_owned(), name: name.to_owned(), resource: resource.to_owned() }
+}
+
+#[test]
+fn client_role_needs_to_write_watermarks() {
+    let mut facts = with_evidence();
+    facts.role().own = Ok(vec![
+        permission("shop", "MODIFY", "<table shop.counters>"),
+        permission("shop", "SELECT", "<keyspace shop>"),
+    ]);
+    assert_eq!(facts.only_finding().mend, ["GRANT MODIFY ON shop.watermarks TO shop;"]);
+    let inherited = permission("parent", "MODIFY", "<table shop.watermarks>");
+    facts.role().own.as_mut().unwrap().push(inherited);
+    assert_eq!(facts.findings(), []);
+}
+
+#[test]
+fn read_only_role_checks_the_grants_of_client_roles() {
+    let mut facts = with_evidence();
+    facts.role().on_counters = Ok(vec![permission("App", "MODIFY", "<table shop.counters>")]);
+    facts.role().on_watermarks = Some(Vec::new());
+    let grant = "GRANT SELECT ON shop.watermarks TO \"App\";";
+    facts.assert_finding("watermark-unavailable", Level::Advice, "App can reserve IDs", grant);
+}
+
+#[test]
+fn sequences_outside_the_batch_do_not_pass() {
+    let mut facts = with_evidence();
+    facts.replicas().skipped = vec!["orders".to_owned()];
+    let finding = facts.findings().into_iter().find(|finding| finding.id == "rolled-back").unwrap();
+    assert_eq!((finding.level, finding.sequences), (Level::Unseen, vec!["orders".to_owned()]));
+}

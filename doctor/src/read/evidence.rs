@@ -1,0 +1,150 @@
+//! Compares rows with their durable watermarks and reservation records.
+
+use std::collections::BTreeSet;
+
+use lamport_seq::recovery::{Evidence, Source};
+use lamport_seq::store::cql::CqlStore;
+use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
+use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
+use tokio::task::JoinSet;
+use uuid::Uuid;
+
+use super::{Options, is_transient, unreadable};
+use crate::facts::{Facts, ReadResult, Rollback, Rollbacks, UnavailableLocation, Unreadable};
+
+/// The number of sequences read at a time. Each reads many days of records concurrently.
+const CONCURRENCY: usize = 4;
+
+pub(super) async fn read(
+    store: &StoreHandle,
+    facts: &Facts,
+    options: Options,
+) -> ReadResult<Rollbacks> {
+    let mut names = names(facts)?;
+    let listed = store.list_watermarks(options.timeout).await;
+    let (watermarked, failures) =
+        listed.map_err(|error| Unreadable::because("cannot list the watermarks", &error))?;
+    names.extend(watermarked);
+    names.retain(|name| {
+        facts.skipped().binary_search_by_key(&name.as_str(), String::as_str).is_err()
+    });
+
+    let mut result = Rollbacks::default();
+    for WatermarkFailure { origin, error, .. } in failures {
+        let is_required = origin.is_required;
+        let cause = unreadable_source(store, &Source::Watermark(origin), &error);
+        result.unreadable.entry(cause.clone()).or_default();
+        result.unavailable.push(UnavailableLocation { is_required, cause });
+    }
+
+    let mut all = Vec::new();
+    for (name, evidence) in gather(store, names, options).await {
+        let mut add_failure =
+            |cause| result.unreadable.entry(cause).or_default().push(name.clone());
+        match evidence {
+            Ok(evidence) => {
+                for failure in &evidence.unreadable {
+                    add_failure(unreadable_source(store, &failure.source, &failure.error));
+                }
+                all.push(evidence);
+            }
+            Err(cause) => add_failure(cause),
+        }
+    }
+    let instances = all.iter().flat_map(related_instances).collect();
+    result.found = all.iter().filter_map(|evidence| rollback(evidence, &instances)).collect();
+    Ok(result)
+}
+
+/// Returns the sequences in the store, without rows of other programs that were never adopted.
+fn names(facts: &Facts) -> ReadResult<BTreeSet<SequenceName>> {
+    let rows = facts.rows.as_ref().map_err(Clone::clone)?.iter();
+    let Some(Ok(creations)) = &facts.creations else {
+        return Ok(rows.map(|listed| listed.name.clone()).collect());
+    };
+    let own = rows.filter(|listed| listed.row.as_ref().is_ok_and(|row| row.created.is_some()));
+    let created = creations.after.keys().filter_map(|name| SequenceName::new(name.as_str()).ok());
+    Ok(own.map(|listed| listed.name.clone()).chain(created).collect())
+}
+
+/// Reads the evidence in name order. Gives up when a source is unavailable, which would otherwise
+/// cost one timeout per sequence.
+async fn gather(
+    store: &StoreHandle,
+    names: BTreeSet<SequenceName>,
+    options: Options,
+) -> Vec<(SequenceName, ReadResult<Evidence>)> {
+    let read = |name: SequenceName| {
+        let catalog = Catalog::new(store).timeout(options.timeout);
+        async move { (name.clone(), catalog.evidence(name).await) }
+    };
+    let mut names = names.into_iter();
+    let (mut all, mut is_available) = (Vec::new(), true);
+    while is_available && names.len() > 0 {
+        let tasks: JoinSet<_> = names.by_ref().take(CONCURRENCY).map(read).collect();
+        let batch = tasks.join_all().await;
+        is_available = !batch.iter().all(|(_, evidence)| has_transient_failure(evidence));
+        all.extend(
+            batch
+                .into_iter()
+                .map(|(name, evidence)| (name, evidence.map_err(|error| unreadable_row(&error)))),
+        );
+    }
+    all.extend(
+        names.map(|name| (name, Err(Unreadable::new("skipped after repeated read failures")))),
+    );
+    all.sort_by(|(a, _), (b, _)| a.cmp(b));
+    all
+}
+
+fn has_transient_failure(evidence: &Result<Evidence, Error>) -> bool {
+    match evidence {
+        Ok(evidence) => evidence.unreadable.iter().any(|failure| is_transient(&failure.error)),
+        Err(error) => error.is_retryable(),
+    }
+}
+
+/// Returns the store instances that have held this sequence.
+fn related_instances(evidence: &Evidence) -> impl Iterator<Item = Uuid> {
+    evidence.watermarks.applicable(evidence.row.as_ref()).map(|found| found.watermark.instance)
+}
+
+fn rollback(evidence: &Evidence, instances: &BTreeSet<Uuid>) -> Option<Rollback> {
+    let mut sources: Vec<_> =
+        evidence.contradictions().map(|seen| (seen.source.clone(), seen.value)).collect();
+    if evidence.row.is_none() && sources.is_empty() {
+        // After a restore into new tables, only the surviving sequences show which instance the
+        // backup came from.
+        let found = evidence.watermarks.found.iter();
+        sources.extend(found.filter(|found| instances.contains(&found.watermark.instance)).map(
+            |found| (Source::Watermark(found.origin.clone()), found.watermark.row.timestamp.value),
+        ));
+    }
+    let value = evidence.row.map(|row| row.timestamp.value);
+    (!sources.is_empty()).then(|| Rollback { name: evidence.name.clone(), value, sources })
+}
+
+fn unreadable_row(error: &Error) -> Unreadable {
+    match error {
+        Error::Stopped { .. } => Unreadable::new("cannot compare a corrupt row with its evidence"),
+        _ => Unreadable::because("cannot read the row", error),
+    }
+}
+
+/// Describes a failed read, and suggests how to add a missing table or grant.
+fn unreadable_source(store: &StoreHandle, source: &Source, error: &StoreError) -> Unreadable {
+    let table = match source {
+        Source::Records => Some("reservations"),
+        Source::Watermark(origin) if origin.kind == WatermarkKind::Store => Some("watermarks"),
+        _ => None,
+    };
+    let Some((cluster, table)) = store.downcast::<CqlStore>().zip(table) else {
+        return Unreadable::because(&format!("cannot read {source}"), error).hint(error.hint());
+    };
+    let table = cluster.table(table);
+    let mut cause = unreadable(cluster, &table, &format!("SELECT ON {table}"))(error.clone());
+    if error.kind() == StoreErrorKind::Refused {
+        cause.grant.get_or_insert_with(|| "lseq init".to_owned());
+    }
+    cause
+}
