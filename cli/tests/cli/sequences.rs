@@ -364,13 +364,17 @@ fn dropped_sequence_is_recreated_beyond_its_old_value() {
 
     hint: to confirm, run `lseq drop --yes 'o'\''brien'`
     ");
-    assert_snapshot!(env.run(&["drop", "o'brien", "--yes"]), @"dropped o'brien at 100");
+    assert_snapshot!(env.run(&["drop", "o'brien", "--yes"]), @"
+    dropped o'brien at 100
+    --- exit 0
+    note: running servers refuse the sequence within 5 s; stop other clients, which may still issue buffered IDs
+    ");
     let dropped = env.run(&["alloc", "o'brien"]);
     assert_snapshot!(dropped, @r"
     --- exit 1
     error: sequence `o'brien` in sqlite:[FOLDER]/ids.db has stopped: it was dropped; buffered IDs are burned
 
-    hint: leave it dropped if it moved to another store or `lseq migrate rollback` dropped it, because another database issues its IDs until you migrate again. Otherwise recreate it: `lseq advance --above N --recreate 'o'\''brien'` with N beyond every ID ever issued
+    hint: leave it dropped if it moved to another store or `lseq migrate rollback` dropped it, because another database issues its IDs until you migrate again. Otherwise recreate it: `lseq advance --above N --recreate 'o'\''brien'` with N beyond every ID ever issued, and restart any client that does not resume
     ");
     for refused in [&["drop", "--yes"][..], &["create"], &["advance", "--above", "50"]] {
         assert_eq!(env.run(&[refused, &["o'brien"]].concat()), dropped);

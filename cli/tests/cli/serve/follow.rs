@@ -88,7 +88,9 @@ fn s20_existing_connections_follow_advance_drop_and_recreate() {
     assert_follows_advance_drop_and_recreate(&env, &server);
     server.signal(Signal::TERM);
     assert_eq!(server.wait().0, Some(0));
-    env.done(&["check", "server.jsonl"]);
+    // Only the stop is unexplained, because the drop is not in the server's history.
+    let report = env.run(&["check", "server.jsonl"]);
+    assert!(report.contains("stopped (retired)") && report.contains("\n1 violation\n"), "{report}");
 }
 
 #[test]
@@ -150,9 +152,7 @@ fn s20_commands_say_when_servers_were_not_notified() {
 fn live_s20_server_follows_once_the_table_exists_despite_clock_skew() {
     let live = Live::ready();
     let table = format!("\"{}\".notices", live.keyspace());
-    let schema = crate::env::lock_schema();
     plain(&[format!("DROP TABLE {table}")]).unwrap();
-    drop(schema);
     let server = Served::start(&live.env, &[]);
     server.wait_for_log("cannot read notices", 1);
     let output = live.env.run(&["advance", "orders", "--above", "9"]);

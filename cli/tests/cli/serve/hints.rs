@@ -18,10 +18,10 @@ fn error_after_fault(env: &TestEnv, flags: &[&str], inject_fault: impl FnOnce())
     (last, reply)
 }
 
-/// Runs the command suggested in `hint`, substituting `last` for N.
+/// Runs the last command suggested in `hint`, substituting `last` for N.
 #[track_caller]
 fn follow(env: &TestEnv, hint: &str, last: i64) {
-    let command = hint.split('`').find_map(|part| part.strip_prefix("lseq ")).unwrap();
+    let command = hint.rsplit('`').find_map(|part| part.strip_prefix("lseq ")).unwrap();
     let command = command.replace(" N ", &format!(" {last} "));
     env.done(&command.split(' ').collect::<Vec<_>>());
 }

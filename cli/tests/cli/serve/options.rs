@@ -128,7 +128,7 @@ fn serve_table_accepts_the_command_line_options() {
     --- exit 2
     error: lseq.toml, line 3: `only` must be a string, integer or boolean, or an array of those
 
-    hint: valid entries are the strings store, password, password_file and timeout, and the tables [serve] and [doctor]
+    hint: `lseq --config lseq.toml --help` lists the valid entries
     ");
     assert_snapshot!(start("\nredi = '127.0.0.1:0'\n"), @"
     --- exit 2
