@@ -99,6 +99,8 @@ async fn a_restore_is_an_epoch_and_explains_the_stop() {
     restore.ok();
     assert!(matches!(one.reserve(1).await, Err(Error::Stopped(_))));
     assert!(matches!(other.next_id().await, Err(Error::Stopped(_))), "buffered IDs must stop too");
+    // Lose the durable evidence too, so that a new handle cannot detect the restore.
+    store.clear_watermarks();
     let third = open(&StoreHandle::new(store.clone()), &recorder).await.unwrap();
     assert_eq!(third.next_id().await.unwrap(), 11, "the restore reissues the ID of `other`");
     let report = checked(buffer.text());
