@@ -161,13 +161,26 @@ fn simulate(
     }
 }
 
-/// Runs the randomized migrations and returns the first failing test, if any.
+/// Runs migration tests and returns the first failing test, if any.
 fn migrate(sources: &Sources, bug: &str) -> anyhow::Result<Option<String>> {
+    // Try SQLite first, because it needs no server.
+    if let Some(failure) =
+        test(sources, bug, &["lamport-seq-cli", "--test", "cli", "migrate::random"])?
+    {
+        return Ok(Some(failure));
+    }
     let databases = Databases::find()?;
     let mut command = sources.cargo("test");
     command.envs(databases.variables.iter().cloned());
-    let arguments =
-        ["lamport-seq-cli", "--test", "cli", "--", "--include-ignored", "migrate::random"];
+    let arguments = [
+        "lamport-seq-cli",
+        "--test",
+        "cli",
+        "--",
+        "--include-ignored",
+        "migrate::random",
+        "migrate::mariadb",
+    ];
     first_failure(command, bug, &arguments)
 }
 

@@ -139,7 +139,7 @@ fn run_suite(
             step::run_tests(cargo::ignored_tests("::sources_", 4).envs(databases.variables.clone()))
         }
         Suite::Secured => live::secured(cluster),
-        Suite::Stock => live::stock(cluster, skipped),
+        Suite::Stock => live::stock(cluster),
         Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
         Suite::Long => live::with_node_faults(cluster, "live_long", skipped),
         Suite::Soak => live::soak(cluster).map(|()| 1),

@@ -44,12 +44,14 @@ pub(super) fn with_node_faults(
 }
 
 /// Runs the rollback tests on one node with default settings, and the crash test also on three.
-pub(super) fn stock(cluster: &mut Guard, skipped: &mut Vec<String>) -> anyhow::Result<usize> {
+pub(super) fn stock(cluster: &mut Guard) -> anyhow::Result<usize> {
     let mut passed = 0;
-    for (nodes, filter) in [(1, "::stock_"), (3, "::stock_crash")] {
-        let spec = ClusterSpec { nodes, stock: true, ..cluster.plain };
+    for (nodes, filter) in [(1, "::stock_"), (3, "::stock_files_crash")] {
+        // The tests access the nodes' processes and files, which containers hide.
+        let spec = ClusterSpec { kind: BackendKind::Maven, nodes, stock: true, ..cluster.plain };
         cluster.up(&spec)?;
-        let mut command = tests(cluster, filter, 1, skipped)?;
+        let mut command = cargo::ignored_tests(filter, 1);
+        command.env(XTASK, std::env::current_exe()?);
         command.arg("--show-output").env(CONTACT_POINTS, spec.contact_points());
         passed += step::run_tests(&mut command)?;
     }

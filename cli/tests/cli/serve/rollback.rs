@@ -2,15 +2,20 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::path::Path;
+use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
+use rustix::process::Signal;
 use test_support::{Fault, assert_distinct, contact_points, nodetool};
 
 use super::Served;
-use crate::env::{TestEnv, ids, wait_until};
+use crate::env::{TestEnv, ids, signal, wait_until};
 use crate::live::{Live, plain};
+
+fn node_dir(node: usize) -> PathBuf {
+    format!("{}/../target/cassandra/n{node}", env!("CARGO_MANIFEST_DIR")).into()
+}
 
 fn node_count() -> usize {
     contact_points().split(',').count()
@@ -55,12 +60,15 @@ fn crash_under_load(env: &TestEnv) -> Vec<i64> {
     let mut client = command.stdout(File::create(env.path("ids")).unwrap()).spawn().unwrap();
     let printed = || ids(&fs::read(env.path("ids")).unwrap());
     wait_until("the client is busy", || printed().len() > 2000);
+    // Freeze all nodes at the same instant: a brief survivor would sync its commit log.
+    for node in 1..=node_count() {
+        let record = fs::read_to_string(node_dir(node).join("pid")).unwrap();
+        signal(record.split(' ').next().unwrap().parse().unwrap(), Signal::STOP);
+    }
+    // The client dies too, so only its host's state directory remembers the lost writes.
+    client.kill().unwrap();
+    let faults: Vec<_> = (1..=node_count()).map(Fault::kill).collect();
     thread::scope(|scope| {
-        let kills: Vec<_> =
-            (1..=node_count()).map(|n| scope.spawn(move || Fault::kill(n))).collect();
-        let faults: Vec<_> = kills.into_iter().map(|kill| kill.join().unwrap()).collect();
-        // The client dies too, so only its host's state directory remembers the lost writes.
-        client.kill().unwrap();
         for fault in faults {
             scope.spawn(move || drop(fault));
         }
@@ -72,13 +80,13 @@ fn crash_under_load(env: &TestEnv) -> Vec<i64> {
 /// `LSEQ_TEST_TRIALS` sets the number of crashes that must lose acknowledged writes.
 #[test]
 #[ignore = "stock: needs a Cassandra cluster with default settings"]
-fn stock_crash_reissues_no_id() {
+fn stock_files_crash_reissues_no_id() {
     let wanted: usize = std::env::var("LSEQ_TEST_TRIALS").map_or(1, |text| text.parse().unwrap());
     let live = keyspace();
     let env = &live.env;
     let (mut issued, mut rollbacks) = (BTreeSet::new(), 0);
     // A crash that happens to lose nothing does not exercise the protection.
-    for crashes in 1..=3 * wanted + 10 {
+    for crashes in 1..=3 * wanted + 20 {
         let mut new = crash_under_load(env);
         let output = env.output(&["alloc", "orders", "--count", "100"]);
         new.extend(ids(&output.stdout));
@@ -143,7 +151,7 @@ fn stock_server_follows_advance_and_drop() {
 
 /// Restores every table of a single-node keyspace from the snapshot with the keyspace's name.
 fn restore_snapshot(keyspace: &str) {
-    let data = Path::new(env!("CARGO_MANIFEST_DIR")).join("../target/cassandra/n1/data/data");
+    let data = node_dir(1).join("data/data");
     for entry in fs::read_dir(data.join(keyspace)).unwrap().map(Result::unwrap) {
         let name = entry.file_name().into_string().unwrap();
         let (table, _id) = name.split_once('-').unwrap();
