@@ -246,7 +246,6 @@ pub(crate) fn rounded(time: Duration) -> Duration {
 
 impl Error {
     /// Converts the error of a read that failed after `waited`.
-    #[cfg(any(feature = "cassandra", feature = "sqlite"))]
     pub(crate) fn from_read_error(
         location: Arc<str>,
         waited: Duration,
