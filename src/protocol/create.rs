@@ -9,7 +9,7 @@ use super::Protocol;
 use super::retry::Retry;
 use crate::error::{Error, StopCause};
 use crate::runtime::Backoff;
-use crate::store::{Pace, Row, Swapped};
+use crate::store::{Row, Swapped, Urgency};
 use crate::values::{Definition, LamportTimestamp};
 
 impl Protocol {
@@ -70,7 +70,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<Option<Row>, Error> {
         // S17: a watermark means that the sequence was either lost or created concurrently.
-        let evidence = self.read_evidence(Pace::Immediate, &mut Retry::until(deadline)).await?;
+        let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
         if evidence.contradiction(None).is_some() && self.find_checked(deadline).await?.is_some() {
             return Ok(None);
         }

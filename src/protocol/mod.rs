@@ -66,7 +66,7 @@ pub(crate) use self::state::Protocol;
 pub use self::state::Verify;
 use crate::error::Error;
 use crate::store::{
-    Change, Pace, Row, StoreError, StoreErrorKind, StoreFuture, Swapped, WatermarkReport,
+    Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped, Urgency, WatermarkReport,
 };
 use crate::values::{LamportTimestamp, Reservation};
 
@@ -79,7 +79,7 @@ impl Protocol {
     ) -> Result<Reservation, Error> {
         let plan = |row: &Row| request(row).plan(&self.watermark, row);
         self.record_outstanding(deadline).await?;
-        let moved = self.move_row(plan, Pace::Reservation, deadline).await;
+        let moved = self.move_row(plan, Urgency::Reservation, deadline).await;
         let (range, timestamp) = self.publishing(moved, deadline).await?;
         self.counts.reservations.fetch_add(1, Ordering::Relaxed);
         Ok(Reservation { range, node: timestamp.node })
@@ -94,14 +94,14 @@ impl Protocol {
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
-        let moved = self.move_row(plan, Pace::Immediate, deadline).await;
+        let moved = self.move_row(plan, Urgency::Immediate, deadline).await;
         self.publishing(moved, deadline).await
     }
 
     async fn move_row<T>(
         &self,
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
-        pace: Pace,
+        urgency: Urgency,
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
@@ -113,7 +113,7 @@ impl Protocol {
         let mut evidence = WatermarkReport::default();
         self.await_turn(&mut row, &mut retry).await?;
         loop {
-            if pace == Pace::Reservation {
+            if urgency == Urgency::Reservation {
                 // S17: read before every attempt, because the retries can span a crash.
                 self.refresh_evidence(&mut evidence, &row, &mut retry).await?;
             }
@@ -150,7 +150,7 @@ impl Protocol {
             if matches!(attempted, Ok(Attempt::Ours)) {
                 // S18: the range is burned unless its watermark is recorded.
                 let confirmed = Row { timestamp: target, ..row };
-                attempted = self.record_at(pace, &confirmed, deadline).await.and(attempted);
+                attempted = self.record_at(urgency, &confirmed, deadline).await.and(attempted);
             }
             pending.end(matches!(attempted, Ok(Attempt::Ours)));
             match attempted? {

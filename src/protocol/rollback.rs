@@ -7,7 +7,7 @@ use tokio::time::Instant;
 use super::{Protocol, Retry, hinted};
 use crate::error::{Error, StopCause};
 use crate::runtime::lock;
-use crate::store::{Pace, Row, StoreFuture, WatermarkReport};
+use crate::store::{Row, StoreFuture, Urgency, WatermarkReport};
 
 /// The longest that publishing may delay the error for a stop.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(2);
@@ -22,7 +22,7 @@ impl Protocol {
     /// Like [`find_checked`](Self::find_checked), but the caller must publish a rollback (S19).
     pub(super) async fn find_unpublished(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         // S17: read the watermarks first, or a concurrent reservation would look like a rollback.
-        let evidence = self.read_evidence(Pace::Immediate, &mut Retry::until(deadline)).await?;
+        let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
         let row = self.find(deadline).await?;
         self.check_evidence(&evidence, row.as_ref()).map(|()| row)
     }
@@ -30,11 +30,11 @@ impl Protocol {
     /// Reads the sequence's durable watermarks (S17).
     pub(super) async fn read_evidence(
         &self,
-        pace: Pace,
+        urgency: Urgency,
         retry: &mut Retry,
     ) -> Result<WatermarkReport, Error> {
         let deadline = retry.deadline;
-        let read = || Box::pin(self.locations.read(&self.watermark, pace, deadline)) as _;
+        let read = || Box::pin(self.locations.read(&self.watermark, urgency, deadline)) as _;
         self.retry_locations(retry, read).await
     }
 
@@ -47,7 +47,7 @@ impl Protocol {
         retry: &mut Retry,
     ) -> Result<(), Error> {
         let unresolved = evidence.contradiction(Some(row)).cloned();
-        *evidence = self.read_evidence(Pace::Reservation, retry).await?;
+        *evidence = self.read_evidence(Urgency::Reservation, retry).await?;
         evidence.found.extend(unresolved);
         Ok(())
     }
@@ -85,19 +85,19 @@ impl Protocol {
 
     /// Raises every durable watermark to a confirmed row (S18).
     pub(crate) async fn record_watermark(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
-        self.record_at(Pace::Immediate, row, deadline).await
+        self.record_at(Urgency::Immediate, row, deadline).await
     }
 
     pub(super) async fn record_at(
         &self,
-        mut pace: Pace,
+        mut urgency: Urgency,
         row: &Row,
         deadline: Instant,
     ) -> Result<(), Error> {
         let raise = || {
             // A retry must not be deferred on account of the write that has just failed.
-            let pace = std::mem::replace(&mut pace, Pace::Immediate);
-            Box::pin(self.locations.raise(&self.watermark, row, pace, deadline)) as _
+            let urgency = std::mem::replace(&mut urgency, Urgency::Immediate);
+            Box::pin(self.locations.raise(&self.watermark, row, urgency, deadline)) as _
         };
         let raised = self.retry_locations(&mut Retry::until(deadline), raise).await;
         if raised.is_err() {
@@ -118,7 +118,7 @@ impl Protocol {
     pub(super) async fn record_outstanding(&self, deadline: Instant) -> Result<(), Error> {
         let Some(row) = lock(&self.watermark.backlog).unrecorded.clone() else { return Ok(()) };
         let raise = || {
-            Box::pin(self.locations.raise(&self.watermark, &row, Pace::Immediate, deadline)) as _
+            Box::pin(self.locations.raise(&self.watermark, &row, Urgency::Immediate, deadline)) as _
         };
         self.retry_locations::<()>(&mut Retry::until(deadline), raise).await?;
         lock(&self.watermark.backlog).unrecorded = None;

@@ -17,7 +17,7 @@ use super::record_queue::RecordQueue;
 use super::record_writer::RecordWriter;
 use super::watermark::Watermark;
 use super::{
-    Locations, Pace, Row, Store, StoreError, StoreFuture, WatermarkFailure, WatermarkOptions,
+    Locations, Row, Store, StoreError, StoreFuture, Urgency, WatermarkFailure, WatermarkOptions,
     WatermarkOrigin, WatermarkReport,
 };
 use crate::error::Error;
@@ -186,7 +186,7 @@ impl StoreHandle {
         let (rng, deadline) = self.begin(timeout).await?;
         let (state, _) = self.track(name);
         let raise =
-            || Box::pin(self.0.locations.raise(&state, row, Pace::Immediate, deadline)) as _;
+            || Box::pin(self.0.locations.raise(&state, row, Urgency::Immediate, deadline)) as _;
         self.retry_read(&rng, deadline, raise).await
     }
 

@@ -26,7 +26,7 @@ fn a_range_is_one_line() {
     let env = TestEnv::with_sequence(&["evens", "--start", "2", "--increment", "2"]);
     assert_snapshot!(env.run(&["alloc", "evens", "--range", "--count", "10"]), @"2 20 2");
     assert_snapshot!(env.run(&["alloc", "evens", "--range", "--count", "10", "--json"]), @r#"{"sequence":"evens","first":22,"last":40,"increment":2,"count":10}"#);
-    env.done(&["create", "plain"]);
+    env.ok(&["create", "plain"]);
     assert_snapshot!(env.run(&["alloc", "plain", "--range", "--count", "1000000"]), @"1 1000000");
     assert_snapshot!(env.run(&["alloc", "plain", "--range"]), @"1000001 1000001");
 }
@@ -67,9 +67,9 @@ fn descending_sequence_ends_at_its_minimum() {
 
     hint: `lseq alter --max N down` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
-    env.done(&["create", "deep", "--increment", "-1"]);
-    assert_eq!(env.done(&["alloc", "deep", "--count", "3"]), "-1\n-2\n-3\n");
-    env.done(&["create", "floor", "--increment", "-1", "--start", "-9223372036854775806"]);
+    env.ok(&["create", "deep", "--increment", "-1"]);
+    assert_eq!(env.ok(&["alloc", "deep", "--count", "3"]), "-1\n-2\n-3\n");
+    env.ok(&["create", "floor", "--increment", "-1", "--start", "-9223372036854775806"]);
     assert_snapshot!(env.run(&["alloc", "floor", "--count", "9"]), @"
     -9223372036854775806
     -9223372036854775807
@@ -117,9 +117,9 @@ fn a_range_is_all_or_nothing() {
 fn reserves_exactly_what_it_prints() {
     let env = TestEnv::with_sequence(&["orders"]);
     for (count, block) in [("10", "1"), ("10", "3"), ("10", "10"), ("10", "1000")] {
-        env.done(&["alloc", "orders", "--count", count, "--block", block]);
+        env.ok(&["alloc", "orders", "--count", count, "--block", block]);
     }
-    assert_eq!(env.done(&["alloc", "orders"]), "41\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "41\n");
 }
 
 #[test]
@@ -134,7 +134,7 @@ fn large_allocations_need_confirmation() {
     ");
     assert_eq!(env.run(&["alloc", "small", "--count", "1000001", "--range"]), blocks);
     assert_eq!(
-        env.done(&["alloc", "small", "--count", "1000001", "--range", "--yes"]),
+        env.ok(&["alloc", "small", "--count", "1000001", "--range", "--yes"]),
         "1 1000001\n"
     );
     let rest = env.output(&["alloc", "small", "--count", "9000000", "--yes"]);
@@ -145,7 +145,7 @@ fn large_allocations_need_confirmation() {
 #[test]
 fn create_flag_keeps_an_existing_definition() {
     let env = TestEnv::with_sequence(&["orders", "--start", "5001"]);
-    assert_eq!(env.done(&["alloc", "orders", "--create"]), "5001\n");
+    assert_eq!(env.ok(&["alloc", "orders", "--create"]), "5001\n");
 }
 
 #[test]
@@ -177,7 +177,7 @@ fn closed_pipe_exits_quietly() {
     assert_eq!(output.status.code(), Some(0));
     assert_eq!(String::from_utf8_lossy(&output.stderr), "");
     // At most the pipe's contents and one block were burned.
-    let next: i64 = env.done(&["alloc", "orders"]).trim().parse().unwrap();
+    let next: i64 = env.ok(&["alloc", "orders"]).trim().parse().unwrap();
     assert!(next <= 200_001, "{next}");
 }
 

@@ -138,7 +138,7 @@ fn invalid_names() {
         ),
         (&"x".repeat(256), "is 256 bytes long (must be 1 to 255 bytes)"),
     ] {
-        env.refuses(2, &format!("error: name {why}\n\nhint: {hint}\n"), &["create", name]);
+        env.fails(2, &format!("error: name {why}\n\nhint: {hint}\n"), &["create", name]);
     }
     assert_snapshot!(env.run(&["create", "-x"]), @"
     --- exit 2
@@ -224,7 +224,7 @@ fn unreachable_cluster() {
     ");
     assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
     let absent = ["--store", "cassandra://127.0.0.1:1/shop", "--timeout", "1s"];
-    env.refuses(4, "\"exit\":4", &[&["list", "--json"], &absent[..]].concat());
+    env.fails(4, "\"exit\":4", &[&["list", "--json"], &absent[..]].concat());
 }
 
 #[test]
@@ -235,7 +235,7 @@ fn unresponsive_cluster() {
     let url = format!("cassandra://{}/shop", silent.local_addr().unwrap());
     for command in [&["list"][..], &["init"], &["alloc", "orders", "--create"]] {
         let started = Instant::now();
-        env.refuses(4, "\n\nhint: ", &[command, &["--store", &url, "--timeout", "500ms"]].concat());
+        env.fails(4, "\n\nhint: ", &[command, &["--store", &url, "--timeout", "500ms"]].concat());
         assert!(started.elapsed() < Duration::from_millis(1500), "{:?}", started.elapsed());
     }
 }

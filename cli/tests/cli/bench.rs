@@ -12,7 +12,7 @@ const BRIEF: [&str; 6] = ["--warm-up", "100ms", "--duration", "300ms", "--repeat
 
 /// Runs `lseq bench --json` and returns the rows.
 pub(crate) fn measure(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
-    let printed = env.done(&[&["bench", "--json"], arguments].concat());
+    let printed = env.ok(&[&["bench", "--json"], arguments].concat());
     printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
@@ -155,7 +155,7 @@ fn temporary_sequence_is_dropped() {
     let env = TestEnv::embedded();
     bench(&env, &["mine", "--mode", "buffered"]);
     for command in ["alloc", "bench"] {
-        env.refuses(1, "it was dropped", &[command, "mine"]);
+        env.fails(1, "it was dropped", &[command, "mine"]);
     }
 }
 
@@ -163,7 +163,7 @@ fn temporary_sequence_is_dropped() {
 fn partial_setup_is_cleaned_up() {
     let env = TestEnv::with_sequence(&["mine-strict"]);
     let why = "sequence `mine-strict` already exists";
-    env.refuses(1, why, &["bench", "mine", "--mode", "buffered,strict"]);
+    env.fails(1, why, &["bench", "mine", "--mode", "buffered,strict"]);
     let status = env.json(&["status", "mine"]);
     assert_eq!(status["retired"], true);
 }
@@ -177,17 +177,17 @@ fn existing_sequence_requires_a_flag() {
 
     hint: omit the name to use a temporary sequence, or pass --existing to consume millions of this sequence's IDs
     ");
-    assert_eq!(env.done(&["alloc", "orders"]), "-1\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "-1\n");
     let rows = bench(&env, &["orders", "--existing", "--mode", "reserve,buffered"]);
     assert!(figure(&rows[0], "ids_per_second") > 0.0);
-    env.done(&["alloc", "orders"]);
+    env.ok(&["alloc", "orders"]);
     assert_snapshot!(env.run(&["bench", "orders", "--existing", "--mode", "strict"]), @"
     --- exit 2
     error: mode strict cannot be used with sequence `orders`
 
     hint: omit --existing and the name to use a temporary sequence
     ");
-    env.refuses(1, "sequence `absent` does not exist", &["bench", "absent", "--existing"]);
+    env.fails(1, "sequence `absent` does not exist", &["bench", "absent", "--existing"]);
 }
 
 #[test]

@@ -105,7 +105,7 @@ fn a_stop_needs_a_cause_unless_no_faults_were_recorded() {
     1 violation
     --- exit 1
     ");
-    env.done(&["check", "a.jsonl", "--allow-unexplained-stops"]);
+    env.ok(&["check", "a.jsonl", "--allow-unexplained-stops"]);
 }
 
 #[test]
@@ -147,7 +147,7 @@ fn invalid_input_is_rejected_with_a_hint() {
         ("headless", "headless:1: the first line is not a `process` event"),
         ("later", "later:1: unsupported format 2; this version reads 1"),
     ] {
-        env.refuses(2, &format!("error: {why}\n\nhint: {hint}\n"), &["check", file]);
+        env.fails(2, &format!("error: {why}\n\nhint: {hint}\n"), &["check", file]);
     }
     assert_snapshot!(env.run(&["check", "json"]), @"
     --- exit 2
@@ -209,17 +209,14 @@ fn alloc_records_a_clean_history_and_appends_to_it() {
     let env = TestEnv::embedded();
     let recorded = ["alloc", "orders", "--create", "--count", "7", "--block", "3"];
     let history = ["--history", "h.jsonl"];
-    assert_eq!(
-        ids(env.done(&[&recorded[..], &history].concat()).as_bytes()),
-        [1, 2, 3, 4, 5, 6, 7]
-    );
-    assert_eq!(env.done(&[&["alloc", "orders", "--range"][..], &history].concat()), "8 8\n");
+    assert_eq!(ids(env.ok(&[&recorded[..], &history].concat()).as_bytes()), [1, 2, 3, 4, 5, 6, 7]);
+    assert_eq!(env.ok(&[&["alloc", "orders", "--range"][..], &history].concat()), "8 8\n");
     // An unrecorded run leaves a gap.
-    env.done(&["alloc", "orders"]);
+    env.ok(&["alloc", "orders"]);
     // Simulate a process that was killed in the middle of a line.
     let mut file = OpenOptions::new().append(true).open(env.path("h.jsonl")).unwrap();
     file.write_all(b"{\"give\":{\"g\"").unwrap();
-    assert_eq!(env.done(&[&["alloc", "orders"][..], &history].concat()), "10\n");
+    assert_eq!(env.ok(&[&["alloc", "orders"][..], &history].concat()), "10\n");
     assert_snapshot!(env.run(&["check", "h.jsonl"]), @"
     22 events of 3 runs: 9 IDs of 1 sequence issued by 4 generators
     5 reservations, 0 failed, 0 unknown; 0 faults, 0 stops
@@ -296,7 +293,7 @@ fn unwritable_history_prevents_allocation() {
     hint: use a separate file for each concurrent process; `lseq check` accepts several
     ");
     assert_eq!(env.read("ids.csv"), "id,at\n1,2\n");
-    assert_eq!(env.done(&["alloc", "orders"]), "1\n", "nothing was reserved");
+    assert_eq!(env.ok(&["alloc", "orders"]), "1\n", "nothing was reserved");
 }
 
 #[test]

@@ -32,7 +32,7 @@ fn concurrent_creation_of_a_new_file() {
         let errors = String::from_utf8_lossy(&output.stderr);
         assert_eq!((output.status.code(), &*errors), (Some(0), ""));
     }
-    assert_eq!(env.done(&["list", "--json"]).lines().count(), 8);
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 8);
 }
 
 #[test]
@@ -67,7 +67,7 @@ fn deleting_the_file_stops_clients() {
     assert_eq!(code, Some(1), "{errors}");
     assert!(errors.contains("has stopped"), "{errors}");
     assert!(!exists(&env.path("ids.db")), "the file must not be recreated");
-    env.refuses(1, "", &["alloc", "orders"]);
+    env.fails(1, "", &["alloc", "orders"]);
 }
 
 /// A leftover WAL proves that a store existed. A new file would reissue its IDs.
@@ -79,17 +79,17 @@ fn orphaned_wal_prevents_recreation() {
     reader.finish();
     std::fs::rename(env.path("ids.db"), env.path("elsewhere.db")).unwrap();
     for arguments in [&["alloc", "orders", "--create"][..], &["init"]] {
-        env.refuses(1, "put the file back", arguments);
+        env.fails(1, "put the file back", arguments);
     }
     std::fs::rename(env.path("elsewhere.db"), env.path("ids.db")).unwrap();
-    env.done(&["alloc", "orders", "--create"]);
+    env.ok(&["alloc", "orders", "--create"]);
 }
 
 #[test]
 fn clean_exit_leaves_no_wal() {
     let env = TestEnv::with_sequence(&["orders"]);
     for _ in 0..20 {
-        env.done(&["alloc", "orders"]);
+        env.ok(&["alloc", "orders"]);
         assert!(!exists(&env.path("ids.db-wal")), "the WAL must be removed on exit");
     }
 }
@@ -97,8 +97,8 @@ fn clean_exit_leaves_no_wal() {
 #[test]
 fn replacing_the_file_stops_clients() {
     let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
-    env.done(&["create", "orders", "--store", "sqlite:other.db"]);
+    env.ok(&["create", "orders"]);
+    env.ok(&["create", "orders", "--store", "sqlite:other.db"]);
     let reader = start_long_allocation(&env);
     std::fs::rename(env.path("other.db"), env.path("ids.db")).unwrap();
     let (code, ids, errors) = reader.finish();
@@ -117,7 +117,7 @@ fn moving_the_file_without_its_wal_reissues_nothing() {
     assert!(!issued.is_empty());
     assert!(exists(&env.path("ids.db-wal")), "the crash should leave a WAL");
     std::fs::rename(env.path("ids.db"), env.path("moved.db")).unwrap();
-    let next = ids(env.done(&["alloc", "orders", "--store", "sqlite:moved.db"]).as_bytes());
+    let next = ids(env.ok(&["alloc", "orders", "--store", "sqlite:moved.db"]).as_bytes());
     let last = issued[issued.len() - 1];
     assert!(next[0] > last, "{next:?} after {last}");
 }

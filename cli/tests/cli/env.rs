@@ -142,7 +142,7 @@ impl TestEnv {
 
     /// Asserts that `lseq` exits with `exit` and that its output contains `why`.
     #[track_caller]
-    pub(crate) fn refuses(&self, exit: i32, why: &str, arguments: &[&str]) {
+    pub(crate) fn fails(&self, exit: i32, why: &str, arguments: &[&str]) {
         let (snapshot, exit) = (self.run(arguments), format!("--- exit {exit}\n"));
         assert!(snapshot.contains(&exit) && snapshot.contains(why), "{arguments:?}: {snapshot}");
     }
@@ -163,7 +163,7 @@ impl TestEnv {
     }
 
     /// Asserts that `lseq` succeeds and returns its standard output.
-    pub(crate) fn done(&self, arguments: &[&str]) -> String {
+    pub(crate) fn ok(&self, arguments: &[&str]) -> String {
         let output = self.output(arguments);
         let (exit, stderr) = (output.status.code(), String::from_utf8_lossy(&output.stderr));
         assert!(output.status.success(), "{arguments:?}: exit {exit:?}: {stderr}");

@@ -17,7 +17,7 @@ fn busy_store_exits_4_and_changes_nothing() {
     hint: find the process with `fuser -v FILE`
     ");
     other.execute_batch("ROLLBACK").unwrap();
-    assert_eq!(env.done(&["alloc", "orders"]), "1\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "1\n");
 }
 
 /// The disk fails while a transaction is being committed.
@@ -38,6 +38,6 @@ fn unknown_outcome_exits_3() {
     hint: check the free disk space, and the system log for disk errors
     ");
     // The printed IDs are valid and are not reissued.
-    let next = ids(env.done(&["alloc", "orders"]).as_bytes());
+    let next = ids(env.ok(&["alloc", "orders"]).as_bytes());
     assert!(next > vec![*issued.last().unwrap()], "{issued:?}, then {next:?}");
 }

@@ -8,7 +8,7 @@ impl TestEnv {
     /// Creates an embedded store and runs `lseq create` with `arguments`.
     pub(crate) fn with_sequence(arguments: &[&str]) -> Self {
         let env = Self::embedded();
-        env.done(&[&["create"], arguments].concat());
+        env.ok(&[&["create"], arguments].concat());
         env
     }
 
@@ -30,7 +30,7 @@ impl TestEnv {
 
     /// Asserts that `lseq` succeeds with `--json`, and parses its output.
     pub(crate) fn json(&self, arguments: &[&str]) -> serde_json::Value {
-        serde_json::from_str(&self.done(&[arguments, &["--json"]].concat())).unwrap()
+        serde_json::from_str(&self.ok(&[arguments, &["--json"]].concat())).unwrap()
     }
 
     /// Asserts that `lseq` exits with 2 and prints exactly this error and hint.

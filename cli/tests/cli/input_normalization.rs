@@ -20,12 +20,12 @@ fn files(env: &TestEnv) -> Vec<String> {
 fn invisible_url_suffix_never_creates_a_store() {
     let alloc = ["alloc", "orders", "--create"];
     let mut env = TestEnv::embedded();
-    env.done(&alloc);
+    env.ok(&alloc);
     let mut last = 1;
     for url in ["sqlite:ids.db\r", "sqlite:ids.db ", "\"sqlite:ids.db\"\r", "SQLite:ids.db"] {
         env = env.without("LSEQ_STORE").with("LSEQ_STORE", url);
         last += 1;
-        assert_eq!(env.done(&alloc), format!("{last}\n"), "{url:?}");
+        assert_eq!(env.ok(&alloc), format!("{last}\n"), "{url:?}");
     }
     for url in [
         "sqlite:ids.db\u{200b}",
@@ -62,11 +62,11 @@ fn invisible_url_suffix_never_creates_a_store() {
 #[test]
 fn existing_files_open_despite_unusual_names() {
     let env = TestEnv::embedded();
-    env.done(&["alloc", "orders", "--create"]);
+    env.ok(&["alloc", "orders", "--create"]);
     for name in ["old.db\r", "old db ", "old.db?mode=rwc", "old%20ids.db", "$IDS", "old\u{200b}"] {
         env.copy("ids.db", name);
         let url = format!("sqlite:{name}");
-        assert_eq!(env.done(&["alloc", "orders", "--create", "--store", &url]), "2\n", "{name:?}");
+        assert_eq!(env.ok(&["alloc", "orders", "--create", "--store", &url]), "2\n", "{name:?}");
     }
     // The URL is now ambiguous between two existing stores.
     env.copy("ids.db", "old.db");
@@ -83,10 +83,10 @@ fn lookalike_sequence_names_are_rejected() {
     let env = TestEnv::with_sequence(&["orders"]);
     for name in ["orders ", " orders", "orders\u{a0}", "orders\u{200b}", "or\u{ad}ders"] {
         for command in [&["create"][..], &["create", "--if-not-exists"], &["alloc", "--create"]] {
-            env.refuses(2, "error: name has a", &[command, &[name]].concat());
+            env.fails(2, "error: name has a", &[command, &[name]].concat());
         }
     }
-    assert_eq!(env.done(&["list", "--json"]).lines().count(), 1);
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 1);
     assert_snapshot!(env.run(&["create", "orders\u{200b}"]), @r"
     --- exit 2
     error: name has a leading or trailing space or an invisible character: `orders\u{200b}`
@@ -106,17 +106,17 @@ fn lookalike_sequence_names_are_rejected() {
 fn existing_lookalike_names_remain_usable() {
     for (name, shown) in [("orders ", r"orders\u{20}"), ("orders\u{200b}", r"orders\u{200b}")] {
         let env = TestEnv::embedded();
-        env.done(&["alloc", "orders", "--create"]);
+        env.ok(&["alloc", "orders", "--create"]);
         env.rename("orders", name);
-        assert_eq!(env.done(&["alloc", name]), "2\n");
-        assert_eq!(env.done(&["alloc", name, "--create"]), "3\n");
-        env.done(&["create", "--if-not-exists", name]);
-        env.done(&["advance", name, "--above", "10"]);
-        let list = env.done(&["list"]);
+        assert_eq!(env.ok(&["alloc", name]), "2\n");
+        assert_eq!(env.ok(&["alloc", name, "--create"]), "3\n");
+        env.ok(&["create", "--if-not-exists", name]);
+        env.ok(&["advance", name, "--above", "10"]);
+        let list = env.ok(&["list"]);
         assert!(list.ends_with(&format!(" {shown}\n")), "{list}");
-        let status = env.done(&["status", name]);
+        let status = env.ok(&["status", name]);
         assert!(status.starts_with(&format!("sequence     {shown}\n")), "{status}");
-        assert!(env.done(&["list", "--json"]).contains(&format!("{{\"sequence\":\"{name}\"")));
+        assert!(env.ok(&["list", "--json"]).contains(&format!("{{\"sequence\":\"{name}\"")));
     }
 }
 
@@ -126,7 +126,7 @@ fn configuration_without_a_store_is_an_error() {
     let env = TestEnv::bare();
     for text in ["", "\u{feff}\r\n", "# store = 'cassandra://db1/ids'\n", "timeout = '5s'\n"] {
         env.write("lseq.toml", text);
-        env.refuses(2, "", &["alloc", "orders", "--create", "--config", "lseq.toml"]);
+        env.fails(2, "", &["alloc", "orders", "--create", "--config", "lseq.toml"]);
     }
     assert_snapshot!(env.run(&["alloc", "orders", "--create", "--config", "lseq.toml"]), @r#"
     --- exit 2
@@ -143,7 +143,7 @@ fn configuration_without_a_store_is_an_error() {
     ");
     assert!(!exists(&env.path("data")) && !exists(&with_password.path("data")));
     // The file may omit `store` if a flag provides it.
-    env.done(&["create", "orders", "--config", "lseq.toml", "--store", "sqlite:ids.db"]);
+    env.ok(&["create", "orders", "--config", "lseq.toml", "--store", "sqlite:ids.db"]);
 }
 
 #[test]
@@ -165,7 +165,7 @@ fn configuration_accepts_bom_crlf_and_utf16() {
     .enumerate()
     {
         std::fs::write(env.path("lseq.toml"), saved).unwrap();
-        assert_eq!(env.done(&["alloc", "orders", "--create"]), format!("{}\n", count + 1));
+        assert_eq!(env.ok(&["alloc", "orders", "--create"]), format!("{}\n", count + 1));
     }
     std::fs::write(env.path("lseq.toml"), b"store = 'sqlite:ids.db'\n# Gr\xf6\xdfe\n").unwrap();
     assert_snapshot!(env.run(&["alloc", "orders"]), @"
@@ -182,7 +182,7 @@ fn configuration_errors_show_invisible_characters() {
     let env = TestEnv::bare();
     env.write("lseq.toml", "# no-break space\nstore =\u{a0}'sqlite:ids.db'\n");
     let why = r"lseq.toml, line 2, which contains `\u{a0}`: invalid TOML: ";
-    env.refuses(2, why, &["list", "--config", "lseq.toml"]);
+    env.fails(2, why, &["list", "--config", "lseq.toml"]);
 }
 
 /// Regression: these URLs were rejected with misleading errors.
@@ -197,6 +197,6 @@ fn cluster_urls_accept_common_variations() {
         "cassandra://127.0.0.1:1, 127.0.0.1:2/shop",
     ] {
         let env = TestEnv::bare().with("LSEQ_STORE", url);
-        env.refuses(4, "error: cassandra://127.0.0.1:1", &["list", "--timeout", "300ms"]);
+        env.fails(4, "error: cassandra://127.0.0.1:1", &["list", "--timeout", "300ms"]);
     }
 }

@@ -42,7 +42,7 @@ impl Live {
     /// Creates the keyspace and its tables.
     pub(crate) fn ready() -> Self {
         let live = Self::new();
-        live.env.done(&["init", "--rf", "3", "-q"]);
+        live.env.ok(&["init", "--rf", "3", "-q"]);
         live
     }
 
@@ -116,13 +116,13 @@ fn live_adopts_an_existing_table() {
         format!("INSERT INTO {keyspace}.counters (name, node, value) VALUES ('old', uuid(), 41)"),
     ])
     .unwrap();
-    live.env.refuses(1, "was created manually", &["init"]);
-    live.env.refuses(1, "--adopt", &["init"]);
+    live.env.fails(1, "was created manually", &["init"]);
+    live.env.fails(1, "--adopt", &["init"]);
     let adopted = live.run(&["init", "--adopt"]);
     assert!(adopted.contains("--- exit 0\n") && adopted.contains("ALTER TABLE"), "{adopted}");
     assert!(adopted.contains("must be the LAST ID"), "{adopted}");
-    assert_eq!(live.env.done(&["alloc", "old", "--count", "2"]), "42\n43\n");
-    let twice = live.env.done(&["init", "--adopt"]);
+    assert_eq!(live.env.ok(&["alloc", "old", "--count", "2"]), "42\n43\n");
+    let twice = live.env.ok(&["init", "--adopt"]);
     assert!(!twice.contains("ALTER TABLE"), "{twice}");
 }
 
@@ -144,8 +144,8 @@ fn live_init_is_idempotent() {
     let datacenter = rest.split(' ').next().unwrap();
     assert!(rest.starts_with(&format!("{datacenter} (3 nodes); pass `--rf N`")), "{refused}");
     let elsewhere = ["init", "--replication", "nowhere=3"];
-    live.env.refuses(2, "there is no datacenter `nowhere`", &elsewhere);
-    live.env.refuses(2, "cannot hold 4 replicas", &["init", "--rf", "4"]);
+    live.env.fails(2, "there is no datacenter `nowhere`", &elsewhere);
+    live.env.fails(2, "cannot hold 4 replicas", &["init", "--rf", "4"]);
     let dry = live.run(&["init", "--rf", "3", "--dry-run"]);
     assert_snapshot!(dry.replace(datacenter, "[DATACENTER]"), @r#"
     CREATE KEYSPACE IF NOT EXISTS "[KEYSPACE]"
@@ -228,7 +228,7 @@ fn live_init_is_idempotent() {
     --- exit 0
     note: nothing was changed: this was a dry run
     "#);
-    live.env.refuses(1, "there is no keyspace", &["list"]);
+    live.env.fails(1, "there is no keyspace", &["list"]);
     let applied = live.run(&["init", "--replication", &format!("{datacenter}=3")]);
     assert_eq!(
         applied,
@@ -308,13 +308,13 @@ fn live_issues_the_largest_bigint() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_eight_processes_share_one_sequence() {
     let live = Live::ready();
-    live.env.done(&["create", "s"]);
+    live.env.ok(&["create", "s"]);
     let outputs = join(spawn_clients(&live));
     let mut all = succeeded(&outputs);
     all.sort_unstable();
     let total = i64::try_from(BLOCKS.iter().sum::<usize>() * RESERVATIONS).unwrap();
     assert!(all.into_iter().eq(1..=total), "expected no duplicates and no gaps");
-    let status = live.env.done(&["status", "s", "--json"]);
+    let status = live.env.ok(&["status", "s", "--json"]);
     assert!(status.contains(&format!("\"value\":{total},")), "{status}");
 }
 
@@ -322,7 +322,7 @@ fn live_eight_processes_share_one_sequence() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_nodes_eight_processes_survive_a_node_crash() {
     let live = Live::ready();
-    live.env.done(&["create", "s"]);
+    live.env.ok(&["create", "s"]);
     let threads = spawn_clients(&live);
     let total: usize = BLOCKS.iter().sum::<usize>() * RESERVATIONS;
     wait_for(&live, total / 2);
@@ -337,7 +337,7 @@ fn live_nodes_eight_processes_survive_a_node_crash() {
 /// Waits until at least `reserved` IDs have been reserved.
 fn wait_for(live: &Live, reserved: usize) {
     let value = || {
-        let status = live.env.done(&["status", "s", "--json"]);
+        let status = live.env.ok(&["status", "s", "--json"]);
         let (_, rest) = status.split_once("\"value\":").unwrap();
         rest.split(',').next().unwrap().parse::<usize>().unwrap()
     };

@@ -37,7 +37,7 @@ fn json_flag_applies_to_logs() {
 fn invisible_characters_are_escaped_except_in_json() {
     let env = TestEnv::embedded();
     for name in ["one", "other", "naïve o'brien", "two  blanks"] {
-        env.done(&["create", name]);
+        env.ok(&["create", name]);
     }
     env.rename("one", "or\u{200b}ders");
     env.rename("other", "a\u{202e}b");
@@ -85,7 +85,7 @@ fn output_errors_report_whether_anything_changed() {
 #[test]
 fn fail_above_survives_a_closed_pipe() {
     let env = TestEnv::with_sequence(&["orders", "--max", "10"]);
-    env.done(&["alloc", "orders", "--count", "6"]);
+    env.ok(&["alloc", "orders", "--count", "6"]);
     let fail_above =
         |share| env.run_into(closed_pipe(), &["status", "orders", "--fail-above", share]);
     assert!(fail_above("50").starts_with("--- exit 1\nerror: "));

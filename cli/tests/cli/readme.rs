@@ -19,7 +19,7 @@ fn run(env: &TestEnv, block: &str) {
         let (command, expected) = entry.split_once('\n').unwrap();
         match &command.split_whitespace().collect::<Vec<_>>()[..] {
             ["cargo", "lseq", arguments @ ..] | ["lseq", arguments @ ..] => {
-                let output = env.done(arguments);
+                let output = env.ok(arguments);
                 assert!(expected.is_empty() || output == expected, "{command} printed {output}");
             }
             // The test environment provides the store.
@@ -42,7 +42,7 @@ fn local_examples_work_without_a_server() {
 fn quick_start_keeps_its_state() {
     let env = TestEnv::bare();
     run(&env, blocks().next().unwrap());
-    assert_eq!(env.done(&["alloc", "orders"]), "6\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "6\n");
 }
 
 #[test]

@@ -20,7 +20,7 @@ fn section<'a>(help: &'a str, heading: &str) -> &'a str {
 
 /// Renders the help of a command and all its subcommands as Markdown.
 fn render(env: &TestEnv, path: &[&str]) -> String {
-    let mut help = env.done(&[&path[1..], &["--help"]].concat());
+    let mut help = env.ok(&[&path[1..], &["--help"]].concat());
     if path.len() > 1 {
         help = help.replace(&format!("Global options:\n{}", section(&help, "Global options:")), "");
     }
@@ -71,8 +71,8 @@ fn documented_keys_are_accepted() {
     let env = TestEnv::embedded().with("LSEQ_CONFIG", "lseq.toml");
     for row in table("Configuration file") {
         env.write("lseq.toml", &row.join(" = "));
-        env.done(&["init"]);
-        env.done(&["doctor"]);
+        env.ok(&["init"]);
+        env.ok(&["doctor"]);
     }
 }
 
@@ -86,7 +86,7 @@ fn every_serve_option_is_a_configuration_key() {
     };
     let unknown = error_for("unknown");
     assert_ne!(error_for("password"), unknown);
-    let help = env.done(&["serve", "--help"]);
+    let help = env.ok(&["serve", "--help"]);
     for option in
         section(&help, "Options:").lines().filter_map(|line| line.strip_prefix("      --"))
     {

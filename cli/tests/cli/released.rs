@@ -40,18 +40,17 @@ fn first_release_sequences_continue() {
     for (sequence, next) in
         [("invoices", 5004), ("falling", -3), ("tickets", 3), ("blank ", 2), ("orders", 6003)]
     {
-        assert_eq!(ids(env.done(&["alloc", sequence]).as_bytes()), [next], "{sequence}");
+        assert_eq!(ids(env.ok(&["alloc", sequence]).as_bytes()), [next], "{sequence}");
     }
-    env.refuses(1, "it was dropped", &["alloc", "old"]);
+    env.fails(1, "it was dropped", &["alloc", "old"]);
 }
 
 #[test]
 #[cfg(feature = "migrate")]
 fn first_release_plan_runs_to_completion() {
     let env = released();
-    let step = |name: &str, options: &[&str]| {
-        env.done(&[&["migrate", name, "plan.toml"], options].concat())
-    };
+    let step =
+        |name: &str, options: &[&str]| env.ok(&[&["migrate", name, "plan.toml"], options].concat());
     assert_snapshot!(step("verify", &[]), @"
     items: at 1070, the source at 70
     orders: at 6002, the source at 5000
@@ -79,7 +78,7 @@ fn first_release_commands_still_parse() {
     let env = TestEnv::bare();
     for line in include_str!("released/commands.txt").lines() {
         // A trailing `--help` parses the command without running it.
-        let help = env.done(&line.split(' ').chain(["--help"]).collect::<Vec<_>>());
+        let help = env.ok(&line.split(' ').chain(["--help"]).collect::<Vec<_>>());
         let help = help.split_whitespace().collect::<Vec<_>>().join(" ");
         for word in line.split(' ').filter(|word| word.starts_with("--")) {
             let Some((option, default)) = word.split_once('=') else { continue };

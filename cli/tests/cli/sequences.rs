@@ -31,7 +31,7 @@ fn s15_strict_sequences_reserve_on_demand() {
     ");
     assert_snapshot!(env.run(&["alloc", "orders", "--range", "--count", "3"]), @"3 5");
     let lax = ["create", "orders", "--type", "int", "--if-not-exists"];
-    env.refuses(1, "max 2147483647 strict, not as start 1 increment 1 min 1", &lax);
+    env.fails(1, "max 2147483647 strict, not as start 1 increment 1 min 1", &lax);
 }
 
 /// Callers rely on strict ordering and would not notice its loss.
@@ -39,15 +39,15 @@ fn s15_strict_sequences_reserve_on_demand() {
 fn lost_sequence_can_be_recreated_as_strict() {
     let env = TestEnv::with_sequence(&["orders", "--strict"]);
     env.execute("DELETE FROM counters");
-    env.done(&["advance", "orders", "--above", "500", "--recreate", "--strict"]);
-    assert!(env.done(&["status", "orders", "--json"]).contains(r#""strict":true"#));
+    env.ok(&["advance", "orders", "--above", "500", "--recreate", "--strict"]);
+    assert!(env.ok(&["status", "orders", "--json"]).contains(r#""strict":true"#));
 }
 
 #[test]
 fn corrupt_and_missing_rows_are_reported() {
     let env = TestEnv::embedded();
     for name in ["a", "b", "c"] {
-        env.done(&["create", name]);
+        env.ok(&["create", name]);
     }
     env.execute("UPDATE counters SET max_value = NULL WHERE name = 'b'");
     env.execute("DELETE FROM counters WHERE name = 'c'");
@@ -91,20 +91,20 @@ fn corrupt_and_missing_rows_are_reported() {
     --- exit 0
     note: running servers resume within 5 s; restart other clients, which may still issue IDs of the old sequence
     ");
-    assert_eq!(env.done(&["alloc", "c"]), "501\n");
+    assert_eq!(env.ok(&["alloc", "c"]), "501\n");
 }
 
 /// Follows the procedure in docs/operations.md.
 #[test]
 fn sequence_moves_to_another_store_without_duplicates() {
     let env = TestEnv::embedded();
-    env.done(&["alloc", "orders", "--create", "--count", "5"]);
-    let dropped = env.done(&["drop", "orders", "--yes"]);
+    env.ok(&["alloc", "orders", "--create", "--count", "5"]);
+    let dropped = env.ok(&["drop", "orders", "--yes"]);
     let last = dropped.trim_end().strip_prefix("dropped orders at ").unwrap();
     let new_store = ["--store", "sqlite:new.db"];
-    env.done(&[&new_store[..], &["advance", "orders", "--above", last, "--recreate"]].concat());
-    assert_eq!(env.done(&[&new_store[..], &["alloc", "orders"]].concat()), "6\n");
-    env.refuses(1, "it was dropped", &["alloc", "orders", "--create"]);
+    env.ok(&[&new_store[..], &["advance", "orders", "--above", last, "--recreate"]].concat());
+    assert_eq!(env.ok(&[&new_store[..], &["alloc", "orders"]].concat()), "6\n");
+    env.fails(1, "it was dropped", &["alloc", "orders", "--create"]);
 }
 
 #[test]
@@ -158,7 +158,7 @@ fn status_shows_all_fields() {
     used         0 %
     full         0 %
     ");
-    env.done(&["alloc", "orders", "--count", "10"]);
+    env.ok(&["alloc", "orders", "--count", "10"]);
     assert_snapshot!(env.run(&["status", "orders"]), @"
     sequence     orders
     value        10
@@ -180,8 +180,8 @@ fn status_shows_all_fields() {
 #[test]
 fn status_warns_of_exhaustion() {
     let env = TestEnv::with_sequence(&["few", "--max", "10"]);
-    env.done(&["alloc", "few", "--count", "8"]);
-    env.done(&["status", "few", "--fail-above", "80"]);
+    env.ok(&["alloc", "few", "--count", "8"]);
+    env.ok(&["status", "few", "--fail-above", "80"]);
     assert_snapshot!(env.run(&["status", "few", "--fail-above", "79.9%"]), @"
     sequence     few
     value        8
@@ -195,7 +195,7 @@ fn status_warns_of_exhaustion() {
 
     hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
-    env.done(&["alloc", "few"]);
+    env.ok(&["alloc", "few"]);
     assert_snapshot!(env.run(&["status", "few"]), @"
     sequence     few
     value        9
@@ -213,9 +213,9 @@ fn status_warns_of_exhaustion() {
     {"warning":"sequence `few` is 90.00 % full and has used 90.00 % of its IDs; 1 remain"}
     "#);
     assert!(env.run(&["status", "few", "--quiet"]).ends_with("\nfull         90.00 %\n"));
-    env.done(&["alloc", "few"]);
+    env.ok(&["alloc", "few"]);
     let used_up = "error: sequence `few` is 100 % full and has used 100 % of its IDs; 0 remain";
-    env.refuses(1, used_up, &["status", "few", "--fail-above", "99"]);
+    env.fails(1, used_up, &["status", "few", "--fail-above", "99"]);
 }
 
 /// Regression: the hint suggested `lseq alter --max N` when no larger N existed.
@@ -224,8 +224,8 @@ fn no_widening_hint_at_the_bigint_limit() {
     let env = TestEnv::embedded();
     for (name, increment, last) in [("up", "1", i64::MAX), ("down", "-1", i64::MIN)] {
         let start = (last - last.signum()).to_string();
-        env.done(&["create", name, "--increment", increment, "--start", &start]);
-        env.done(&["alloc", name, "--count", "2"]);
+        env.ok(&["create", name, "--increment", increment, "--start", &start]);
+        env.ok(&["alloc", name, "--count", "2"]);
         let shown = env.run(&["status", name, "--fail-above", "80"]);
         assert!(shown.contains("hint: the sequence ends at the bigint limit"), "{shown}");
         let found = env.run(&["doctor"]);
@@ -240,10 +240,10 @@ fn names_are_compared_bytewise() {
         ["Orders", "orders", "o'brien", "a\"b", "naïve", "two words", "`seq`", "-x", "日本"];
     for (index, name) in names.iter().enumerate() {
         let start = (index * 1000 + 1).to_string();
-        env.done(&["create", "--start", &start, "--", name]);
+        env.ok(&["create", "--start", &start, "--", name]);
     }
     for (index, name) in names.iter().enumerate() {
-        assert_eq!(env.done(&["alloc", "--", name]), format!("{}\n", index * 1000 + 1), "{name}");
+        assert_eq!(env.ok(&["alloc", "--", name]), format!("{}\n", index * 1000 + 1), "{name}");
     }
     assert_snapshot!(env.run(&["list"]), @r#"
     VALUE            REMAINING      USED      FULL  STATE    NAME
@@ -273,11 +273,11 @@ fn list_honors_prefix_and_limit() {
 
     hint: check the path; `lseq init` or creating a sequence creates the file
     ");
-    env.done(&["create", "a1"]);
-    env.done(&["create", "b1", "--max", "9"]);
-    env.done(&["create", "b2"]);
-    env.done(&["alloc", "b1", "--count", "9"]);
-    env.done(&["drop", "b2", "--yes"]);
+    env.ok(&["create", "a1"]);
+    env.ok(&["create", "b1", "--max", "9"]);
+    env.ok(&["create", "b2"]);
+    env.ok(&["alloc", "b1", "--count", "9"]);
+    env.ok(&["drop", "b2", "--yes"]);
     assert_snapshot!(env.run(&["list"]), @"
     VALUE            REMAINING      USED      FULL  STATE    NAME
         0  9223372036854775807       0 %       0 %  -        a1
@@ -309,7 +309,7 @@ fn advance_only_goes_forward() {
     --- exit 0
     {"note":"the sequence is already past that ID; nothing was changed"}
     "#);
-    assert_eq!(env.done(&["alloc", "orders"]), "61\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "61\n");
     assert_snapshot!(env.run(&["advance", "orders", "--above", "5000000000000000000"]), @"
     --- exit 1
     error: sequence `orders` has 922337203685477574 IDs left, and this would consume 499999999999999993 of them at once
@@ -323,7 +323,7 @@ fn advance_only_goes_forward() {
 
     hint: use `lseq alter` to widen the bounds of an existing sequence
     ");
-    env.done(&["create", "down", "--increment", "-1"]);
+    env.ok(&["create", "down", "--increment", "-1"]);
     assert_snapshot!(env.run(&["advance", "down", "--above", "-5", "--json"]), @r#"
     {"sequence":"down","before":0,"after":-5,"next":-6,"changed":true,"recreated":false,"dry_run":false,"start_value":-1,"increment_by":-1,"min_value":-9223372036854775808,"max_value":-1,"strict":false}
     --- exit 0
@@ -334,9 +334,9 @@ fn advance_only_goes_forward() {
 #[test]
 fn bounds_only_widen() {
     let env = TestEnv::with_sequence(&["few", "--max", "3"]);
-    env.done(&["alloc", "few", "--count", "3"]);
+    env.ok(&["alloc", "few", "--count", "3"]);
     assert_snapshot!(env.run(&["alter", "few", "--max", "4"]), @"few: start 1 increment 1 min 1 max 3 -> start 1 increment 1 min 1 max 4");
-    assert_eq!(env.done(&["alloc", "few"]), "4\n");
+    assert_eq!(env.ok(&["alloc", "few"]), "4\n");
     assert_snapshot!(env.run(&["alter", "few", "--max", "3"]), @"
     --- exit 1
     error: the bounds of sequence `few` can only be widened: they are start 1 increment 1 min 1 max 4
@@ -350,14 +350,14 @@ fn bounds_only_widen() {
     note: the sequence already has these bounds; nothing was changed
     ");
     assert_snapshot!(env.run(&["alter", "few", "--min", "-5"]), @"few: start 1 increment 1 min 1 max 2147483647 -> start 1 increment 1 min -5 max 2147483647");
-    env.done(&["create", "down", "--increment", "-1", "--min", "-9"]);
+    env.ok(&["create", "down", "--increment", "-1", "--min", "-9"]);
     assert_snapshot!(env.run(&["alter", "down", "--type", "bigint"]), @"down: start -1 increment -1 min -9 max -1 -> start -1 increment -1 min -9223372036854775808 max -1");
 }
 
 #[test]
 fn dropped_sequence_is_recreated_beyond_its_old_value() {
     let env = TestEnv::with_sequence(&["o'brien"]);
-    env.done(&["alloc", "o'brien", "--count", "100"]);
+    env.ok(&["alloc", "o'brien", "--count", "100"]);
     assert_snapshot!(env.run(&["drop", "o'brien"]), @r"
     --- exit 1
     error: dropping sequence `o'brien` stops all its clients, and it can only be recreated beyond 100
@@ -394,8 +394,8 @@ fn dropped_sequence_is_recreated_beyond_its_old_value() {
     --- exit 0
     note: running servers resume within 5 s; restart other clients, which may still issue IDs of the old sequence
     ");
-    assert_eq!(env.done(&["alloc", "o'brien"]), "101\n");
-    env.refuses(1, "sequence `nobody` does not exist", &["drop", "nobody", "--yes"]);
+    assert_eq!(env.ok(&["alloc", "o'brien"]), "101\n");
+    env.fails(1, "sequence `nobody` does not exist", &["drop", "nobody", "--yes"]);
 }
 
 /// After losing the whole file, `lseq create` would reissue the first IDs.
@@ -403,45 +403,45 @@ fn dropped_sequence_is_recreated_beyond_its_old_value() {
 fn recreate_recovers_from_a_lost_store() {
     let env = TestEnv::embedded();
     let recreate = ["advance", "--above", "500", "--recreate", "--increment", "10", "orders"];
-    env.refuses(1, "ids.db does not exist", &[&recreate[..], &["--dry-run"]].concat());
+    env.fails(1, "ids.db does not exist", &[&recreate[..], &["--dry-run"]].concat());
     assert!(!exists(&env.path("ids.db")));
     assert_snapshot!(env.run(&recreate), @"
     orders: no row -> 491, next ID 501, recreated: start 1 increment 10 min 1 max 9223372036854775807
     --- exit 0
     note: running servers resume within 5 s; restart other clients, which may still issue IDs of the old sequence
     ");
-    assert_eq!(env.done(&["alloc", "orders"]), "501\n");
-    env.refuses(1, "`x` does not exist", &["advance", "--above", "500", "x"]);
-    env.done(&["advance", "--above", "500", "--recreate", "x", "--dry-run"]);
-    env.refuses(1, "`x` does not exist", &["status", "x"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "501\n");
+    env.fails(1, "`x` does not exist", &["advance", "--above", "500", "x"]);
+    env.ok(&["advance", "--above", "500", "--recreate", "x", "--dry-run"]);
+    env.fails(1, "`x` does not exist", &["status", "x"]);
 }
 
 /// A hint must not suggest a command that will also fail.
 #[test]
 fn dropping_twice_suggests_recreate() {
     let env = TestEnv::with_sequence(&["orders"]);
-    env.done(&["alloc", "orders", "--count", "7"]);
-    env.done(&["drop", "orders", "--yes"]);
+    env.ok(&["alloc", "orders", "--count", "7"]);
+    env.ok(&["drop", "orders", "--yes"]);
     assert_snapshot!(env.run(&["drop", "orders"]), @"
     --- exit 1
     error: sequence `orders` was already dropped at 7
 
     hint: nothing was changed; `lseq advance --above 7 --recreate orders` recreates it
     ");
-    env.done(&["advance", "--above", "7", "--recreate", "orders"]);
-    assert_eq!(env.done(&["alloc", "orders"]), "8\n");
+    env.ok(&["advance", "--above", "7", "--recreate", "orders"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "8\n");
 }
 
 #[test]
 fn migrated_column_is_reported_as_nearly_full() {
     let env = TestEnv::embedded();
     for (name, start, increment) in [("up", "2000000000", "1"), ("down", "-2000000000", "-1")] {
-        env.done(&["create", name, "--type", "int", "--start", start, "--increment", increment]);
+        env.ok(&["create", name, "--type", "int", "--start", start, "--increment", increment]);
         let status = env.run(&["status", name, "--fail-above", "1", "--fail-full-above", "94"]);
         assert!(status.contains("0 %\nfull         93.13 %\n--- exit 0\nwarning: "), "{status}");
-        env.refuses(1, "is 93.13 % full", &["status", name, "--fail-full-above", "93"]);
-        assert!(env.done(&["list", "--prefix", name]).contains("0 %   93.13 %"));
-        let json = env.done(&["list", "--prefix", name, "--json"]);
+        env.fails(1, "is 93.13 % full", &["status", name, "--fail-full-above", "93"]);
+        assert!(env.ok(&["list", "--prefix", name]).contains("0 %   93.13 %"));
+        let json = env.ok(&["list", "--prefix", name, "--json"]);
         assert!(json.contains(r#""used_percent":0.0,"full_percent":93.13"#), "{json}");
     }
 }
@@ -449,10 +449,10 @@ fn migrated_column_is_reported_as_nearly_full() {
 #[test]
 fn list_applies_prefix_and_limit_to_missing_rows() {
     let env = TestEnv::embedded();
-    env.done(&["create", "kept"]);
-    env.done(&["create", "lost"]);
+    env.ok(&["create", "kept"]);
+    env.ok(&["create", "lost"]);
     env.execute("DELETE FROM counters WHERE name = 'lost'");
-    env.refuses(1, "corrupt  lost: its row is missing", &["list", "--prefix", "l"]);
-    assert!(!env.done(&["list", "--prefix", "k"]).contains("lost"));
-    assert!(!env.done(&["list", "--limit", "1"]).contains("lost"));
+    env.fails(1, "corrupt  lost: its row is missing", &["list", "--prefix", "l"]);
+    assert!(!env.ok(&["list", "--prefix", "k"]).contains("lost"));
+    assert!(!env.ok(&["list", "--limit", "1"]).contains("lost"));
 }

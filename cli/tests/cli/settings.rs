@@ -53,15 +53,15 @@ fn flags_override_environment_and_file() {
     let env = TestEnv::bare();
     env.write("lseq.toml", "store = 'sqlite:file.db'\ntimeout = '5s'\n");
     let config = ["alloc", "orders", "--create", "--config", "lseq.toml"];
-    env.done(&config);
+    env.ok(&config);
     assert!(exists(&env.path("file.db")));
     let env = env.with("LSEQ_STORE", "sqlite:environment.db");
-    env.done(&config);
+    env.ok(&config);
     assert!(exists(&env.path("environment.db")));
-    env.done(&[&config[..], &["--store", "sqlite:option.db"]].concat());
+    env.ok(&[&config[..], &["--store", "sqlite:option.db"]].concat());
     assert!(exists(&env.path("option.db")));
     let env = env.without("LSEQ_STORE").with("LSEQ_CONFIG", "lseq.toml");
-    assert_eq!(env.done(&["alloc", "orders"]), "2\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "2\n");
     let env = env.without("LSEQ_CONFIG");
     let note = env.run(&["list"]);
     assert!(
@@ -75,11 +75,11 @@ fn empty_variables_are_rejected() {
     let env = TestEnv::bare();
     for name in ["LSEQ_STORE", "LSEQ_CONFIG"] {
         let env = TestEnv::bare().with(name, "");
-        env.refuses(2, &format!("error: {name} is set but empty\n\nhint: "), &["list"]);
+        env.fails(2, &format!("error: {name} is set but empty\n\nhint: "), &["list"]);
     }
     for name in ["LSEQ_PASSWORD", "LSEQ_PASSWORD_FILE"] {
         let env = TestEnv::bare().with(name, "").with("LSEQ_STORE", "cassandra://127.0.0.1/shop");
-        env.refuses(2, &format!("error: {name} is set but empty"), &["list"]);
+        env.fails(2, &format!("error: {name} is set but empty"), &["list"]);
     }
     assert_snapshot!(env.run(&["list", "--store", ""]), @"
     --- exit 2
@@ -123,9 +123,9 @@ fn configuration_errors_name_the_line() {
 fn hints_include_the_store_options() {
     let env = TestEnv::bare();
     env.write("a b.toml", "store = 'sqlite:ids.db'\n");
-    env.done(&["init", "--store", "sqlite:ids.db"]);
+    env.ok(&["init", "--store", "sqlite:ids.db"]);
     let hint = "`lseq --store sqlite:ids.db create orders`";
-    env.refuses(1, hint, &["alloc", "orders", "--store", "sqlite:ids.db"]);
+    env.fails(1, hint, &["alloc", "orders", "--store", "sqlite:ids.db"]);
     let shown = env.run(&["alloc", "orders", "--config", "a b.toml"]);
     assert_contains!(shown, "`lseq --config 'a b.toml' create orders`");
     // A sequence name that looks like `--store` is not treated as the option.
@@ -204,7 +204,7 @@ fn password_sources_are_validated() {
     assert_rejected("has more than one line");
     // SQLite ignores the password settings.
     let embedded = file.without("LSEQ_STORE").with("LSEQ_STORE", "sqlite:ids.db");
-    embedded.done(&["create", "orders"]);
+    embedded.ok(&["create", "orders"]);
 }
 
 /// Regression: reading a pipe with no writer blocked forever.
@@ -229,8 +229,8 @@ fn pipes_are_read_with_a_timeout() {
     let protected =
         TestEnv::bare().with("LSEQ_PASSWORD_FILE", env.path("silent").to_str().unwrap());
     let list = [&["list"][..], &store].concat();
-    protected.refuses(2, "caused by: read timed out after 300ms", &list);
-    env.refuses(2, "caused by: it is larger than 64 KiB", &["list", "--config", "/dev/zero"]);
+    protected.fails(2, "caused by: read timed out after 300ms", &list);
+    env.fails(2, "caused by: it is larger than 64 KiB", &["list", "--config", "/dev/zero"]);
 
     // Simulates `--config <(...)` with a slow writer.
     let text = "store = 'sqlite:ids.db'\n";

@@ -9,9 +9,9 @@ const ALLOC: &[&str] = &["alloc", "orders", "--create"];
 
 /// Allocates IDs 1 and 2, then restores the store from a backup taken between them.
 fn roll_back(env: &TestEnv) {
-    env.done(ALLOC);
+    env.ok(ALLOC);
     env.copy("ids.db", "backup.db");
-    env.done(ALLOC);
+    env.ok(ALLOC);
     fs::rename(env.path("backup.db"), env.path("ids.db")).unwrap();
 }
 
@@ -19,52 +19,52 @@ fn roll_back(env: &TestEnv) {
 fn s17_host_watermark_detects_a_restored_file() {
     let env = TestEnv::embedded().with("LSEQ_WATERMARK_DIR", "marks");
     roll_back(&env);
-    env.refuses(1, "`lseq recover orders`", &["status", "orders"]);
-    env.done(&["status", "orders", "--watermark-dir", "off"]);
-    env.done(&["status", "orders", "--watermark-scope", "staging"]);
-    env.refuses(1, "the host watermark in [FOLDER]/marks records 2@", ALLOC);
+    env.fails(1, "`lseq recover orders`", &["status", "orders"]);
+    env.ok(&["status", "orders", "--watermark-dir", "off"]);
+    env.ok(&["status", "orders", "--watermark-scope", "staging"]);
+    env.fails(1, "the host watermark in [FOLDER]/marks records 2@", ALLOC);
     // S19: the refusal has copied the evidence into the store.
-    env.refuses(1, "the store watermark", &["alloc", "orders", "--watermark-dir", "off"]);
+    env.fails(1, "the store watermark", &["alloc", "orders", "--watermark-dir", "off"]);
     // The suggested command must see the same evidence.
-    env.refuses(1, "--watermark-dir=marks", &["alloc", "orders", "--watermark-dir", "marks"]);
-    env.done(&["advance", "orders", "--above", "10"]);
+    env.fails(1, "--watermark-dir=marks", &["alloc", "orders", "--watermark-dir", "marks"]);
+    env.ok(&["advance", "orders", "--above", "10"]);
     assert_eq!(env.run(ALLOC), "11\n");
 }
 
 #[test]
 fn s17_status_reports_a_lost_sequence() {
     let env = TestEnv::embedded().with("LSEQ_WATERMARK_DIR", "marks");
-    env.done(ALLOC);
+    env.ok(ALLOC);
     fs::remove_file(env.path("ids.db")).unwrap();
-    env.done(&["init"]);
-    env.refuses(1, "`lseq recover orders`", &["status", "orders"]);
+    env.ok(&["init"]);
+    env.fails(1, "`lseq recover orders`", &["status", "orders"]);
 }
 
 #[test]
 fn s18_independent_store_is_required_once_configured() {
     let env = TestEnv::embedded().with("LSEQ_CONFIG", "lseq.toml");
     env.write("lseq.toml", "watermark_store = 'sqlite:marks.db'");
-    env.refuses(1, "cannot connect to the watermark store", ALLOC);
-    env.done(&["lease", "list"]);
-    env.done(&["init", "--store", "sqlite:marks.db"]);
+    env.fails(1, "cannot connect to the watermark store", ALLOC);
+    env.ok(&["lease", "list"]);
+    env.ok(&["init", "--store", "sqlite:marks.db"]);
     roll_back(&env);
-    env.refuses(1, "the independent watermark in sqlite:[FOLDER]/marks.db", ALLOC);
+    env.fails(1, "the independent watermark in sqlite:[FOLDER]/marks.db", ALLOC);
 }
 
 #[test]
 fn s18_sqlite_keeps_only_its_own_watermark_by_default() {
     let env = TestEnv::embedded();
-    env.done(ALLOC);
+    env.ok(ALLOC);
     assert!(!exists(&env.path("state")));
     let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
     file.execute("UPDATE counters SET value = 0", []).unwrap();
-    env.refuses(1, "the store watermark", ALLOC);
+    env.fails(1, "the store watermark", ALLOC);
 }
 
 #[test]
 fn unusable_watermark_options_are_rejected() {
     let env = TestEnv::embedded();
-    env.done(ALLOC);
+    env.ok(ALLOC);
     for (exit, why, flag) in [
         (1, "cannot read the host watermark", "--watermark-dir=ids.db"),
         (2, "is empty", "--watermark-dir="),
@@ -73,7 +73,7 @@ fn unusable_watermark_options_are_rejected() {
         (2, "watermark store", "--watermark-store=marks.db"),
         (2, "contains a password", "--watermark-store=cassandra://user:secret@/ids"),
     ] {
-        env.refuses(exit, why, &["alloc", "orders", flag]);
+        env.fails(exit, why, &["alloc", "orders", flag]);
     }
 }
 
@@ -83,19 +83,19 @@ fn live_s17_s19_default_options_detect_a_rollback() {
     let live = Live::ready();
     let (env, keyspace) = (&live.env, live.keyspace());
     let cql = |text: &str| plain(&[text.replace("KS", &format!("\"{keyspace}\""))]).unwrap();
-    env.done(&["alloc", "orders", "--create", "--count", "100", "--block", "10"]);
+    env.ok(&["alloc", "orders", "--create", "--count", "100", "--block", "10"]);
     cql("UPDATE KS.counters SET value = 90 WHERE name = 'orders' IF EXISTS");
-    live.new_env().refuses(1, "records 100@", ALLOC);
+    live.new_env().fails(1, "records 100@", ALLOC);
 
     // Only the host has evidence now, and it connects through another contact point.
     cql("DELETE FROM KS.watermarks WHERE scope = '' AND name = 'orders'");
     let url = format!("cassandra://{}/{keyspace}", contact_points().rsplit(',').next().unwrap());
-    env.refuses(1, "[FOLDER]/state/lseq/watermarks", &["alloc", "orders", "--store", &url]);
-    live.new_env().refuses(1, "records 100@", ALLOC);
+    env.fails(1, "[FOLDER]/state/lseq/watermarks", &["alloc", "orders", "--store", &url]);
+    live.new_env().fails(1, "records 100@", ALLOC);
 
     // A recreated keyspace is a different store.
     cql("DROP KEYSPACE KS");
-    env.done(&["init", "--rf", "3"]);
+    env.ok(&["init", "--rf", "3"]);
     assert_eq!(env.run(ALLOC), "1\n");
 
     // A missing table and an unusable default directory each cause one warning.

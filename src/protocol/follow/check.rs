@@ -8,7 +8,7 @@ use tokio::time::Instant;
 use crate::error::{Error, StopCause};
 use crate::protocol::{Protocol, Retry, Verify};
 use crate::runtime::{ClientRng, OsEntropy, lock};
-use crate::store::{DurableWatermark, Pace, Row, StoreHandle, WatermarkReport};
+use crate::store::{DurableWatermark, Row, StoreHandle, Urgency, WatermarkReport};
 use crate::values::SequenceName;
 
 const CHECK_TIMEOUT: Duration = Duration::from_secs(4);
@@ -84,7 +84,7 @@ impl Protocol {
         let Err(stop) = self.watermark.check() else { return Ok(()) };
         let mut retry = Retry::until(deadline);
         // S17: read the watermarks before the row.
-        let evidence = self.read_evidence(Pace::Immediate, &mut retry).await?;
+        let evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
         let found = self.read_unchecked(&mut retry).await?;
         let Some(row) = found.filter(|row| !row.retired && row.validate().is_ok()) else {
             return Err(stop.into());

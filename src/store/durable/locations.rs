@@ -21,7 +21,7 @@ const COALESCING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether a call may be coalesced with others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Pace {
+pub(crate) enum Urgency {
     /// Follows the [`Upkeep`] of each location.
     Reservation,
     /// Contacts every location.
@@ -95,7 +95,7 @@ impl Locations {
     pub(crate) async fn read(
         &self,
         state: &Watermark,
-        pace: Pace,
+        urgency: Urgency,
         deadline: Instant,
     ) -> Result<WatermarkReport, StoreError> {
         let identity = self.identity(deadline).await?;
@@ -103,7 +103,7 @@ impl Locations {
             if location.upkeep() != Upkeep::Coalesced {
                 return location.read(identity, &state.sequence, deadline).await;
             }
-            if pace == Pace::Reservation
+            if urgency == Urgency::Reservation
                 && let Some((sent, watermarks)) = &lock(&state.backlog).last_read
                 && sent.elapsed() < COALESCING_INTERVAL
             {
@@ -131,16 +131,16 @@ impl Locations {
         self: &Arc<Self>,
         state: &Arc<Watermark>,
         row: &Row,
-        pace: Pace,
+        urgency: Urgency,
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let identity = self.identity(deadline).await?;
         *lock(&self.last_raised) = Some(state.sequence.clone());
         let watermark = DurableWatermark::new(*row, identity.instance);
         let writes = self.all.iter().map(|location| async move {
-            match (pace, location.upkeep()) {
-                (Pace::Reservation, Upkeep::Transactional) => Ok(()),
-                (Pace::Reservation, Upkeep::Coalesced) if self.defer(state, watermark) => Ok(()),
+            match (urgency, location.upkeep()) {
+                (Urgency::Reservation, Upkeep::Transactional) => Ok(()),
+                (Urgency::Reservation, Upkeep::Coalesced) if self.defer(state, watermark) => Ok(()),
                 _ => location.raise(identity, &state.sequence, watermark, deadline).await,
             }
         });
@@ -191,7 +191,7 @@ impl Locations {
                 .merge_into(&mut known);
         }
         let writes =
-            known.iter().map(|known| self.raise(state, &known.row, Pace::Immediate, deadline));
+            known.iter().map(|known| self.raise(state, &known.row, Urgency::Immediate, deadline));
         let raised: Result<(), _> = join_all(writes).await.into_iter().collect();
         // S20: announce only news, or followers would answer each other's notices forever.
         let news = Some((known, raised.is_ok()));

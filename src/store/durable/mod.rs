@@ -15,7 +15,7 @@ use uuid::Uuid;
 
 pub use self::directory::WatermarkDirectory;
 pub use self::entry::DurableWatermark;
-pub(crate) use self::locations::{Backlog, Locations, Pace};
+pub(crate) use self::locations::{Backlog, Locations, Urgency};
 #[cfg(fuzzing)]
 pub use self::log::check_compaction;
 pub use self::options::WatermarkOptions;

@@ -7,22 +7,22 @@ use crate::env::{TestEnv, closed_pipe, exists, full_disk};
 /// Returns a store with a sequence that will soon be exhausted.
 fn nearly_full() -> TestEnv {
     let env = TestEnv::embedded();
-    env.done(&["create", "orders", "--max", "100"]);
-    env.done(&["alloc", "orders", "--count", "60", "--range"]);
+    env.ok(&["create", "orders", "--max", "100"]);
+    env.ok(&["alloc", "orders", "--count", "60", "--range"]);
     env
 }
 
 #[test]
 fn a_healthy_file() {
     let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    env.ok(&["create", "orders"]);
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence
     healthy: all 7 checks ran
     ");
     assert_snapshot!(env.run(&["doctor", "--json"]), @r#"{"verdict":"healthy","danger":0,"outage":0,"unseen":0,"advice":0,"accepted":[],"checks":7}"#);
     assert_snapshot!(env.run(&["doctor", "-q"]), @"");
-    let verbose = env.done(&["doctor", "-v"]);
+    let verbose = env.ok(&["doctor", "-v"]);
     assert!(
         verbose.contains("\npassed  rolled-back, damaged-file, missing-row, corrupt-row"),
         "{verbose}"
@@ -50,7 +50,7 @@ fn finding_exits_with_1() {
     {"verdict":"outage","danger":0,"outage":1,"unseen":0,"advice":0,"accepted":[],"checks":7}
     --- exit 1
     "#);
-    env.done(&["doctor", "-q", "--fail-on", "danger"]);
+    env.ok(&["doctor", "-q", "--fail-on", "danger"]);
     // A closed pipe does not change the exit code.
     assert_eq!(env.run_into(closed_pipe(), &["doctor"]), "--- exit 1\n");
 }
@@ -60,12 +60,12 @@ fn nearly_full_column_is_reported_before_any_id_is_issued() {
     let env = TestEnv::embedded();
     // These rank above the migrated sequences by used ratio, but must not displace their metrics.
     for number in 0..10 {
-        env.done(&["alloc", &format!("busy{number}"), "--create"]);
+        env.ok(&["alloc", &format!("busy{number}"), "--create"]);
     }
-    env.done(&["create", "half", "--type", "int", "--start", "1000000000"]);
-    env.done(&["create", "up", "--type", "int", "--start", "2000000000"]);
-    env.done(&["create", "down", "--type", "int", "--start=-2000000000", "--increment=-1"]);
-    let shown = env.done(&["doctor", "--metrics", "lseq.prom"]);
+    env.ok(&["create", "half", "--type", "int", "--start", "1000000000"]);
+    env.ok(&["create", "up", "--type", "int", "--start", "2000000000"]);
+    env.ok(&["create", "down", "--type", "int", "--start=-2000000000", "--increment=-1"]);
+    let shown = env.ok(&["doctor", "--metrics", "lseq.prom"]);
     assert!(shown.ends_with("\n2 recommendations; all 7 checks ran\n"), "{shown}");
     let metrics = std::fs::read_to_string(env.path("lseq.prom")).unwrap();
     for name in ["up", "down"] {
@@ -73,7 +73,7 @@ fn nearly_full_column_is_reported_before_any_id_is_issued() {
         let sample = format!("lamport_seq_full_ratio{{sequence=\"{name}\"}} 0.93");
         assert!(metrics.contains(&sample), "{metrics}");
     }
-    env.refuses(1, "exhaustion", &["doctor", "--fail-on", "advice"]);
+    env.fails(1, "exhaustion", &["doctor", "--fail-on", "advice"]);
 }
 
 /// Homebrew/homebrew-brew-vulns#79: findings and failures to check shared one exit code.
@@ -82,7 +82,7 @@ fn unreachable_store_exits_with_4() {
     let env = nearly_full();
     env.write("lseq.prom", "lamport_seq_doctor_up 1\n");
     let absent = ["doctor", "--store", "cassandra://127.0.0.1:1/shop", "--timeout", "300ms"];
-    env.refuses(4, "error: ", &[&absent[..], &["--metrics", "lseq.prom"]].concat());
+    env.fails(4, "error: ", &[&absent[..], &["--metrics", "lseq.prom"]].concat());
     assert!(
         std::fs::read_to_string(env.path("lseq.prom"))
             .unwrap()
@@ -94,8 +94,8 @@ fn unreachable_store_exits_with_4() {
 #[test]
 fn missing_default_store_fails_and_is_not_created() {
     let env = TestEnv::bare();
-    env.refuses(1, "lseq.db", &["doctor", "-q", "--metrics", "lseq.prom"]);
-    env.refuses(1, "lseq.db", &["explain", "orders", "1"]);
+    env.fails(1, "lseq.db", &["doctor", "-q", "--metrics", "lseq.prom"]);
+    env.fails(1, "lseq.db", &["explain", "orders", "1"]);
     assert!(!env.path("data").exists());
     assert!(std::fs::read_to_string(env.path("lseq.prom")).unwrap().ends_with("_up 0\n"));
 }
@@ -114,7 +114,7 @@ fn accepted_finding_is_listed_but_does_not_fail() {
     sqlite:[FOLDER]/ids.db: 1 sequence
     healthy: all 7 checks ran; accepted: exhaustion
     ");
-    let verdict = env.done(&["doctor", "--accept", "exhaustion", "--json"]);
+    let verdict = env.ok(&["doctor", "--accept", "exhaustion", "--json"]);
     assert!(verdict.starts_with("{\"verdict\":\"healthy\""), "{verdict}");
     assert!(verdict.contains("\"accepted\":[\"exhaustion\"]"), "{verdict}");
     env.write("lseq.toml", "store = 'sqlite:ids.db'\n[doctor]\naccept = ['exhaustion']\n");
@@ -132,15 +132,15 @@ fn invalid_options_are_rejected() {
     assert!(shown.contains("hint: valid checks: two-histories, "), "{shown}");
     env.write("lseq.toml", "store = 'sqlite:ids.db'\n\n[doctor]\nexcept = 'exhaustion'\n");
     let key = "line 4: unknown key `except` in [doctor]";
-    env.refuses(2, key, &["doctor", "--config", "lseq.toml"]);
-    env.refuses(2, "", &["doctor", "--fail-on", "never"]);
+    env.fails(2, key, &["doctor", "--config", "lseq.toml"]);
+    env.fails(2, "", &["doctor", "--fail-on", "never"]);
 }
 
 #[test]
 fn metrics_file_is_replaced_atomically() {
     let env = nearly_full();
     env.write("lseq.prom", &"lamport_seq_doctor_up 1\n".repeat(1000));
-    env.refuses(1, "", &["doctor", "-q", "--metrics", "lseq.prom"]);
+    env.fails(1, "", &["doctor", "-q", "--metrics", "lseq.prom"]);
     let text = std::fs::read_to_string(env.path("lseq.prom")).unwrap();
     assert!(text.contains("{id=\"exhaustion\",level=\"outage\"} 1\n"), "{text}");
     assert!(text.contains("lamport_seq_used_ratio{sequence=\"orders\"} 0.6\n"), "{text}");
@@ -150,7 +150,7 @@ fn metrics_file_is_replaced_atomically() {
         assert!(name == "lseq.prom" || name.starts_with("ids.db"), "leftover file {name}");
     }
     let metrics = ["doctor", "--metrics", "no/such/directory.prom"];
-    env.refuses(2, "cannot write no/such/directory.prom", &metrics);
+    env.fails(2, "cannot write no/such/directory.prom", &metrics);
     assert!(!exists(&env.path("no")));
 }
 
@@ -159,7 +159,7 @@ fn metrics_never_overwrite_other_files() {
     let env = nearly_full();
     let store = std::fs::read(env.path("ids.db")).unwrap();
     let refuses = |file: &str| {
-        env.refuses(2, "exists and is not a metrics file", &["doctor", "--metrics", file]);
+        env.fails(2, "exists and is not a metrics file", &["doctor", "--metrics", file]);
     };
     refuses("ids.db");
     assert_eq!(std::fs::read(env.path("ids.db")).unwrap(), store);
@@ -171,7 +171,7 @@ fn metrics_never_overwrite_other_files() {
     {
         env.write("last.prom", "");
         std::os::unix::fs::symlink(env.path("last.prom"), env.path("link")).unwrap();
-        env.refuses(1, "", &["doctor", "-q", "--metrics", "link"]);
+        env.fails(1, "", &["doctor", "-q", "--metrics", "link"]);
         assert!(std::fs::symlink_metadata(env.path("link")).unwrap().is_symlink());
         assert!(std::fs::read_to_string(env.path("last.prom")).unwrap().contains("lamport_seq_"));
     }
@@ -193,7 +193,7 @@ fn overwritten_pages_are_reported_as_damage() {
 #[test]
 fn output_error_is_not_success() {
     let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    env.ok(&["create", "orders"]);
     let healthy = env.run_into(full_disk().unwrap(), &["doctor"]);
     assert!(healthy.starts_with("--- exit 2\nerror: the store passed the checks, "));
     let misconfigured = nearly_full().run_into(full_disk().unwrap(), &["doctor"]);
@@ -207,7 +207,7 @@ fn output_error_is_not_success() {
 fn rows_and_creation_records_are_compared() {
     let env = TestEnv::embedded();
     for name in ["lost", "unborn", "fine"] {
-        env.done(&["create", name]);
+        env.ok(&["create", name]);
     }
     let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
     file.execute_batch(
@@ -225,7 +225,7 @@ fn rows_and_creation_records_are_compared() {
     --- exit 1
     ");
     // Apply the suggested fix.
-    env.done(&["recover", "lost", "--execute"]);
+    env.ok(&["recover", "lost", "--execute"]);
     let shown = env.run(&["doctor"]);
     assert!(!shown.contains("missing-row") && shown.contains("unborn-row"), "{shown}");
 }
@@ -235,7 +235,7 @@ fn rows_and_creation_records_are_compared() {
 fn damage_to_new_sequences_is_reported() {
     let env = TestEnv::embedded();
     for name in ["a", "b"] {
-        env.done(&["create", name]);
+        env.ok(&["create", name]);
     }
     let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
     file.execute_batch(
@@ -254,15 +254,15 @@ fn damage_to_new_sequences_is_reported() {
     --- exit 1
     ");
     for command in ["alloc", "status"] {
-        env.refuses(1, "its row is missing", &[command, "a"]);
-        env.refuses(1, "its row is corrupt: its value is -5", &[command, "b"]);
+        env.fails(1, "its row is missing", &[command, "a"]);
+        env.fails(1, "its row is corrupt: its value is -5", &[command, "b"]);
     }
-    env.refuses(1, "corrupt  b: its value is -5", &["list"]);
+    env.fails(1, "corrupt  b: its value is -5", &["list"]);
 }
 
 #[test]
 fn suggested_commands_include_the_store_option() {
     let env = nearly_full();
     let hint = "`lseq --store sqlite:ids.db alter --max N orders`";
-    env.refuses(1, hint, &["doctor", "--store", "sqlite:ids.db"]);
+    env.fails(1, hint, &["doctor", "--store", "sqlite:ids.db"]);
 }

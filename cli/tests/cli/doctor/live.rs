@@ -15,17 +15,17 @@ use crate::live::{Live, contact_points, plain};
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_finds_a_fresh_cluster_healthy() {
     let live = Live::ready();
-    let shown = live.env.done(&["doctor"]);
+    let shown = live.env.ok(&["doctor"]);
     assert!(
         shown.contains(": Cassandra 5.") && shown.contains(", 3 nodes in dc1, 0 seq"),
         "{shown}"
     );
     assert!(shown.contains("\nhealthy: all "), "{shown}");
-    let verbose = live.env.done(&["doctor", "-v"]);
+    let verbose = live.env.ok(&["doctor", "-v"]);
     for node in contact_points().split(',') {
         assert!(verbose.contains(&format!("\nnode    {node}: Cassandra 5.")), "{verbose}");
     }
-    let verdict = live.env.done(&["doctor", "--json"]);
+    let verdict = live.env.ok(&["doctor", "--json"]);
     let verdict: Value = serde_json::from_str(&verdict).expect("one line");
     assert_eq!((&verdict["verdict"], &verdict["unseen"]), (&"healthy".into(), &0.into()));
 }
@@ -35,11 +35,11 @@ fn live_doctor_finds_a_fresh_cluster_healthy() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_finds_replicas_that_were_never_repaired() {
     let live = Live::new();
-    live.env.done(&["init", "--rf", "1", "-q"]);
+    live.env.ok(&["init", "--rf", "1", "-q"]);
     for number in 0..8 {
         let name = format!("s{number}");
-        live.env.done(&["create", &name, "-q"]);
-        live.env.done(&["alloc", &name, "--count", "20", "--range"]);
+        live.env.ok(&["create", &name, "-q"]);
+        live.env.ok(&["alloc", &name, "--count", "20", "--range"]);
     }
     let found = findings(&live.env);
     let few = with_id(&found, "one-replica");
@@ -60,19 +60,19 @@ fn live_doctor_finds_replicas_that_were_never_repaired() {
     let found = findings(&live.env);
     assert_eq!(with_id(&found, "replica-behind"), Vec::<Value>::new());
     assert_eq!(with_id(&found, "repair-old"), Vec::<Value>::new(), "the repair should be recorded");
-    assert!(live.env.done(&["doctor"]).contains("\nhealthy: "));
+    assert!(live.env.ok(&["doctor"]).contains("\nhealthy: "));
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_does_not_report_in_flight_writes_as_lag() {
     let live = Live::ready();
-    live.env.done(&["create", "busy"]);
+    live.env.ok(&["create", "busy"]);
     let is_over = AtomicBool::new(false);
     std::thread::scope(|threads| {
         threads.spawn(|| {
             while !is_over.load(Ordering::Relaxed) {
-                live.env.done(&["alloc", "busy", "--count", "200", "--block", "1"]);
+                live.env.ok(&["alloc", "busy", "--count", "200", "--block", "1"]);
             }
         });
         let runs: Vec<_> = (0..20).map(|_| findings(&live.env)).collect();
@@ -135,8 +135,8 @@ fn live_doctor_finds_third_party_writes() {
     let live = Live::ready();
     let table = format!("\"{}\".counters", live.keyspace());
     for name in ["local", "ending"] {
-        live.env.done(&["create", name]);
-        live.env.done(&["alloc", name]);
+        live.env.ok(&["create", name]);
+        live.env.ok(&["alloc", name]);
     }
     let update = |using: &str, name: &str| {
         format!(
@@ -156,5 +156,5 @@ fn live_doctor_finds_third_party_writes() {
     assert_eq!(ending[0]["sequences"], serde_json::json!(["ending"]), "{found:#?}");
     apply_fixes(&live, &ending);
     assert_eq!(with_id(&findings(&live.env), "expiring-row"), Vec::<Value>::new());
-    assert_eq!(live.env.done(&["alloc", "ending"]), "52\n", "allocation should continue");
+    assert_eq!(live.env.ok(&["alloc", "ending"]), "52\n", "allocation should continue");
 }

@@ -8,8 +8,8 @@ use crate::live::{Live, plain};
 /// Returns a keyspace with one sequence that has issued some IDs.
 fn with_orders() -> Live {
     let live = Live::ready();
-    live.env.done(&["create", "orders"]);
-    live.env.done(&["alloc", "orders", "--count", "10", "--range"]);
+    live.env.ok(&["create", "orders"]);
+    live.env.ok(&["alloc", "orders", "--count", "10", "--range"]);
     live
 }
 
@@ -32,7 +32,7 @@ impl Live {
         apply_fixes(self, &self.finds(id));
         let found = findings(&self.env);
         assert_eq!(with_id(&found, id), Vec::<Value>::new());
-        self.env.done(&["alloc", "orders"]);
+        self.env.ok(&["alloc", "orders"]);
     }
 
     #[track_caller]
@@ -88,7 +88,7 @@ fn live_doctor_fixes_rows() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_finds_divergent_replicas() {
     let live = Live::new();
-    live.env.done(&["init", "--rf", "1", "-q"]);
+    live.env.ok(&["init", "--rf", "1", "-q"]);
     let written = |using: &str, node: &str| {
         format!(
             "INSERT INTO {{k}}.counters (name, value, node) VALUES ('orders', 50, {node}) {using}"
@@ -123,13 +123,13 @@ fn live_doctor_finds_rows_that_were_written_by_hand() {
         "UPDATE {k}.sequences SET created_at = '2026-01-01' WHERE name = 'orders'",
     ]);
     live.finds("missing-row");
-    live.env.done(&["advance", "orders", "--above", "500", "--recreate"]);
+    live.env.ok(&["advance", "orders", "--above", "500", "--recreate"]);
     assert_eq!(with_id(&findings(&live.env), "missing-row"), Vec::<Value>::new());
 
-    live.env.done(&["create", "small", "--max", "100"]);
-    live.env.done(&["alloc", "small", "--count", "90", "--range"]);
+    live.env.ok(&["create", "small", "--max", "100"]);
+    live.env.ok(&["alloc", "small", "--count", "90", "--range"]);
     live.finds("exhaustion");
-    live.env.done(&["alter", "small", "--max", "1000000"]);
+    live.env.ok(&["alter", "small", "--max", "1000000"]);
     assert_eq!(with_id(&findings(&live.env), "exhaustion"), Vec::<Value>::new());
     live.plain(&[
         "UPDATE {k}.counters USING TIMESTAMP 4102444800000000 SET value = 90 WHERE name = 'small'",
@@ -141,6 +141,6 @@ fn live_doctor_finds_rows_that_were_written_by_hand() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_needs_a_keyspace() {
     let live = Live::new();
-    live.env.refuses(1, "does not exist", &["doctor"]);
-    live.env.refuses(1, "lseq init --rf 3", &["doctor"]);
+    live.env.fails(1, "does not exist", &["doctor"]);
+    live.env.fails(1, "lseq init --rf 3", &["doctor"]);
 }

@@ -25,7 +25,7 @@ fn assert_affects(found: &[Value], ids: &[&str], node: &str) {
 fn live_long_files_doctor_fixes_node_settings() {
     let node = Node::find(3);
     let live = Live::ready();
-    live.env.done(&["create", "orders"]);
+    live.env.ok(&["create", "orders"]);
     for line in [
         "commitlog_sync: periodic",
         "commitlog_sync_period: 10000ms",
@@ -44,7 +44,7 @@ fn live_long_files_doctor_fixes_node_settings() {
     let by_settings = ["commitlog-periodic", "disk-errors-ignored", "paxos-v1", "paxos-repair-off"];
     assert_affects(&found, &by_settings, address);
     assert_affects(&found, &["slow-server", "consistency-refused"], address);
-    live.env.refuses(1, "", &["doctor", "-q"]);
+    live.env.fails(1, "", &["doctor", "-q"]);
 
     for finding in &found {
         node.apply_settings(finding);
@@ -99,7 +99,7 @@ fn live_long_files_doctor_reports_clock_skew() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_long_doctor_reports_an_unreachable_node() {
     let live = Live::ready();
-    live.env.done(&["create", "orders"]);
+    live.env.ok(&["create", "orders"]);
     let outage = Fault::kill(2);
     let found = findings(&live.env);
     let contact_points = contact_points();
@@ -109,7 +109,7 @@ fn live_long_doctor_reports_an_unreachable_node() {
     assert!(problem.contains("one more node failure stops allocation"), "{problem}");
     assert_affects(&found, &["commitlog-periodic", "replica-behind"], address);
     // The stopped node misses these reservations until hinted handoff delivers them.
-    live.env.done(&["alloc", "orders", "--count", "50", "--block", "1"]);
+    live.env.ok(&["alloc", "orders", "--count", "50", "--block", "1"]);
     drop(outage);
     wait_until("the node has caught up", || findings(&live.env).is_empty());
 }

@@ -37,8 +37,8 @@ fn grants() -> Vec<String> {
 /// Creates a sequence and a client role, and returns the superuser's environment.
 fn prepared() -> TestEnv {
     let superuser = env("cassandra", "cassandra");
-    superuser.done(&["init", "--rf", "1", "-q"]);
-    superuser.done(&["create", "orders"]);
+    superuser.ok(&["init", "--rf", "1", "-q"]);
+    superuser.ok(&["create", "orders"]);
     administer(&grants());
     superuser
 }

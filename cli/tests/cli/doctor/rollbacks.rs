@@ -11,7 +11,7 @@ fn execute(env: &TestEnv, sql: &str) {
 }
 
 fn allocate(env: &TestEnv, name: &str) {
-    env.done(&["alloc", name, "--create", "--count", "100", "--range"]);
+    env.ok(&["alloc", name, "--create", "--count", "100", "--range"]);
 }
 
 #[track_caller]
@@ -30,18 +30,18 @@ fn rollback_is_reported_until_it_is_recovered() {
             review the plan, then repeat the command with --execute
     --- exit 1
     ");
-    env.done(&["recover", "orders", "--execute"]);
+    env.ok(&["recover", "orders", "--execute"]);
     assert_healthy(&env);
 }
 
 #[test]
 fn only_confirmed_records_prove_a_rollback() {
     let env = TestEnv::embedded();
-    env.done(&["create", "down", "--increment=-1"]);
+    env.ok(&["create", "down", "--increment=-1"]);
     allocate(&env, "down");
     assert_healthy(&env);
     execute(&env, "UPDATE counters SET value = -40; DELETE FROM watermarks");
-    env.refuses(1, "is at -40, but it reached -100 according to the reservation", &["doctor"]);
+    env.fails(1, "is at -40, but it reached -100 according to the reservation", &["doctor"]);
     execute(&env, "DELETE FROM reservations WHERE kind != 'reserved'");
     execute(&env, "UPDATE reservations SET kind = 'doubt'");
     assert_healthy(&env);
@@ -51,9 +51,9 @@ fn only_confirmed_records_prove_a_rollback() {
 fn dropping_and_recreating_is_not_a_rollback() {
     let env = TestEnv::embedded().with("LSEQ_WATERMARK_DIR", "state");
     allocate(&env, "orders");
-    env.done(&["drop", "orders", "--yes"]);
+    env.ok(&["drop", "orders", "--yes"]);
     assert_healthy(&env);
-    env.done(&["advance", "orders", "--recreate", "--above", "100"]);
+    env.ok(&["advance", "orders", "--recreate", "--above", "100"]);
     assert_healthy(&env);
 }
 
@@ -64,7 +64,7 @@ fn host_watermark_reveals_a_sequence_that_left_no_other_trace() {
     for table in ["counters", "sequences", "reservations", "watermarks"] {
         execute(&env, &format!("DELETE FROM {table}"));
     }
-    env.refuses(1, "orders does not exist, but it reached 100 according to the host", &["doctor"]);
+    env.fails(1, "orders does not exist, but it reached 100 according to the host", &["doctor"]);
 }
 
 #[test]
@@ -82,16 +82,16 @@ fn incomplete_scan_fails_at_any_level_and_cannot_be_accepted() {
     let env = TestEnv::embedded();
     allocate(&env, "orders");
     let scan = ["doctor", "--column=orders=a.b.c", "--fail-on=danger", "--accept=data-ahead"];
-    env.refuses(1, "unseen  data-ahead: a.b.c was not checked: the store is not a", &scan);
+    env.fails(1, "unseen  data-ahead: a.b.c was not checked: the store is not a", &scan);
 }
 
 #[test]
 fn invalid_scan_options_are_rejected() {
     let env = TestEnv::embedded();
-    env.refuses(2, "--scan has no columns", &["doctor", "--scan"]);
-    env.refuses(2, "required", &["doctor", "--scan-rate=5"]);
-    env.refuses(2, "--scan-concurrency", &["doctor", "--scan", "--scan-concurrency=0"]);
-    env.refuses(2, "expected SEQUENCE=KEYSPACE", &["doctor", "--column=shop.orders.id"]);
+    env.fails(2, "--scan has no columns", &["doctor", "--scan"]);
+    env.fails(2, "required", &["doctor", "--scan-rate=5"]);
+    env.fails(2, "--scan-concurrency", &["doctor", "--scan", "--scan-concurrency=0"]);
+    env.fails(2, "expected SEQUENCE=KEYSPACE", &["doctor", "--column=shop.orders.id"]);
     for (entry, problem) in [
         ("a = 'orders.id'", "expected KEYSPACE"),
         ("a = []", "expected KEYSPACE"),
@@ -100,7 +100,7 @@ fn invalid_scan_options_are_rejected() {
     ] {
         env.write("lseq.toml", &format!("[columns]\n{entry}\n"));
         let message = format!("line 2: `a` in [columns]: {problem}");
-        env.refuses(2, &message, &["doctor", "--config=lseq.toml"]);
+        env.fails(2, &message, &["doctor", "--config=lseq.toml"]);
     }
 }
 
@@ -122,7 +122,7 @@ fn live_doctor_finds_a_rollback_even_without_the_watermark_table() {
     let missing = with_id(&found, "watermark-unavailable");
     assert_eq!(missing[0]["level"], "advice");
     apply_fixes(&live, &missing);
-    fresh_host.done(&["recover", "orders", "--execute"]);
+    fresh_host.ok(&["recover", "orders", "--execute"]);
     // Adding a table counts as a schema change that calls for a repair.
     assert_eq!(live.env.run(&["doctor", "-q", "--accept=repair-old"]), "");
 }
@@ -147,10 +147,10 @@ fn live_doctor_scans_columns_in_another_keyspace() {
     let env = live.new_env().with("LSEQ_CONFIG", "lseq.toml");
     let columns = format!("[columns]\nUp = '{table}.id'\ndown = ['{table}.\"Refund ID\"']\n");
     env.write("lseq.toml", &columns);
-    env.done(&["create", "down", "--increment=-1"]);
+    env.ok(&["create", "down", "--increment=-1"]);
     allocate(&env, "down");
     allocate(&env, "Up");
-    let passed = env.done(&["doctor", "--scan"]);
+    let passed = env.ok(&["doctor", "--scan"]);
     assert!(passed.contains(".orders.id for Up: 2 rows, IDs from 1 to 100\n"), "{passed}");
 
     plain(&[insert(101)]).unwrap();
@@ -165,7 +165,7 @@ fn live_doctor_scans_columns_in_another_keyspace() {
             &[serde_json::json!({"mend": [format!("lseq recover --execute {fix}")]})],
         );
     }
-    env.done(&["doctor", "--scan"]);
-    env.refuses(1, "typo does not exist", &["doctor", &format!("--column=Up={table}.typo")]);
-    env.refuses(1, "lost does not exist, but", &["doctor", &format!("--column=lost={table}.id")]);
+    env.ok(&["doctor", "--scan"]);
+    env.fails(1, "typo does not exist", &["doctor", &format!("--column=Up={table}.typo")]);
+    env.fails(1, "lost does not exist, but", &["doctor", &format!("--column=lost={table}.id")]);
 }

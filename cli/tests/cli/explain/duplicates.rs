@@ -20,13 +20,13 @@ fn live_long_files_explain_names_both_clients_of_duplicates() {
     let workspace = Path::new(env!("CARGO_MANIFEST_DIR")).parent().unwrap();
     let data = workspace.join("target/cassandra/n3/data");
     let live = Live::ready();
-    live.env.done(&["alloc", "orders", "--create", "--count", "20", "--range"]);
+    live.env.ok(&["alloc", "orders", "--create", "--count", "20", "--range"]);
     let snapshot = live.env.path("snapshot");
     let node = Fault::kill(3);
     copy(&data, &snapshot);
     drop(node);
 
-    let allocate = || live.env.done(&["alloc", "orders", "--count", "100", "--range"]);
+    let allocate = || live.env.ok(&["alloc", "orders", "--count", "100", "--range"]);
     let first_down = Fault::kill(1);
     assert_eq!(allocate(), "21 120\n");
     let restored = Fault::kill(3);

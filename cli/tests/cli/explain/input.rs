@@ -17,11 +17,11 @@ fn invalid_lists_are_rejected_before_connecting() {
         (b"1\n2\n1.234\n", "line 3: `1.234` is not an ID"),
     ] {
         std::fs::write(env.path("used"), list).unwrap();
-        env.refuses(2, &format!("error: used: {why}\n\nhint: {hint}\n"), &explain);
+        env.fails(2, &format!("error: used: {why}\n\nhint: {hint}\n"), &explain);
     }
-    env.refuses(2, "nowhere", &["explain", "orders", "1", "9", "--used", "nowhere"]);
-    env.refuses(2, "", &["explain", "orders", "1", "--used", "used"]);
+    env.fails(2, "nowhere", &["explain", "orders", "1", "9", "--used", "nowhere"]);
+    env.fails(2, "", &["explain", "orders", "1", "--used", "used"]);
     for id in ["9223372036854775808", "x", "1.5"] {
-        env.refuses(2, "", &["explain", "orders", id]);
+        env.fails(2, "", &["explain", "orders", id]);
     }
 }

@@ -15,12 +15,12 @@ fn live_explain_has_a_reason_for_each_missing_id() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_explain_table_is_optional_for_allocation() {
     let live = Live::ready();
-    live.env.done(&["create", "orders"]);
+    live.env.ok(&["create", "orders"]);
     plain(&[format!("DROP TABLE \"{}\".reservations", live.keyspace())]).unwrap();
-    assert_eq!(live.env.done(&["alloc", "orders", "--count", "2"]), "1\n2\n");
-    live.env.refuses(1, "`lseq init`", &["explain", "orders", "2"]);
-    live.env.done(&["init"]);
-    assert_eq!(live.env.done(&["alloc", "orders"]), "3\n");
+    assert_eq!(live.env.ok(&["alloc", "orders", "--count", "2"]), "1\n2\n");
+    live.env.fails(1, "`lseq init`", &["explain", "orders", "2"]);
+    live.env.ok(&["init"]);
+    assert_eq!(live.env.ok(&["alloc", "orders"]), "3\n");
     let (lines, code) = explained(&live.env, &["orders", "1", "3"], &[]);
     assert_eq!((fates(&lines), code), (vec![(1, 2, "unrecorded")], Some(1)));
     let (lines, _) = explained(&live.env, &["orders", "3"], &[]);

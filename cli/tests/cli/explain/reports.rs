@@ -8,7 +8,7 @@ use crate::env::TestEnv;
 #[test]
 fn reports_client_and_time() {
     let env = TestEnv::embedded();
-    env.done(&["alloc", "orders", "--create", "--count", "3"]);
+    env.ok(&["alloc", "orders", "--create", "--count", "3"]);
     assert_snapshot!(shown(&env, &["explain", "orders", "2"]), @"2: issued by [CLIENT], [AT] (UTC)");
     assert_snapshot!(shown(&env, &["explain", "orders", "4"]), @"4: not reserved yet");
     assert_snapshot!(shown(&env, &["explain", "orders", "0"]), @"
@@ -24,13 +24,13 @@ fn reports_client_and_time() {
     hint: `lseq status orders` shows its bounds and increment
     ");
     assert_snapshot!(shown(&env, &["explain", "orders", "1", "3"]), @"3 IDs, all issued");
-    env.refuses(1, "sequence `invoices` does not exist", &["explain", "invoices", "1"]);
+    env.fails(1, "sequence `invoices` does not exist", &["explain", "invoices", "1"]);
 }
 
 #[test]
 fn descending_sequences_are_reported_in_order() {
     let env = TestEnv::with_sequence(&["down", "--increment", "-5"]);
-    env.done(&["alloc", "down", "--count", "4"]);
+    env.ok(&["alloc", "down", "--count", "4"]);
     let (lines, code) = explained(&env, &["down", "-3", "-30", "--used", "-"], &[-1, -11]);
     assert_eq!(fates(&lines), [(-6, -6, "given"), (-16, -16, "given"), (-21, -26, "not-reserved")]);
     assert_eq!(code, Some(0), "unreserved IDs count as explained");
@@ -40,7 +40,7 @@ fn descending_sequences_are_reported_in_order() {
 #[test]
 fn used_but_unreserved_ids_are_listed_first() {
     let env = TestEnv::embedded();
-    env.done(&["alloc", "orders", "--create", "--count", "3"]);
+    env.ok(&["alloc", "orders", "--create", "--count", "3"]);
     env.write("used", "1\n3\n5\n");
     assert_snapshot!(shown(&env, &["explain", "orders", "1", "6", "--used", "used"]), @"
     IDS     COUNT  STATUS (UTC)
@@ -57,10 +57,10 @@ fn used_but_unreserved_ids_are_listed_first() {
 #[test]
 fn ids_issued_to_another_program_are_explained() {
     let env = TestEnv::embedded();
-    env.done(&["alloc", "invoices", "--create", "--count", "5"]);
-    env.done(&["alloc", "invoices", "--count", "2"]);
-    env.done(&["advance", "invoices", "--above", "10"]);
-    env.done(&["alloc", "invoices", "--count", "2"]);
+    env.ok(&["alloc", "invoices", "--create", "--count", "5"]);
+    env.ok(&["alloc", "invoices", "--count", "2"]);
+    env.ok(&["advance", "invoices", "--above", "10"]);
+    env.ok(&["alloc", "invoices", "--count", "2"]);
     env.write("used", "\u{feff}number\r\n1\r\n2\r\n3\r\n4\r\n5\r\n11\r\n12\r\n");
     let shown = shown(&env, &["explain", "invoices", "1", "12", "--used", "used"]);
     assert_snapshot!(shown, @"
@@ -74,8 +74,8 @@ fn ids_issued_to_another_program_are_explained() {
 #[test]
 fn used_but_never_issued_ids_fail() {
     let env = TestEnv::embedded();
-    env.done(&["alloc", "orders", "--create", "--count", "3"]);
-    env.done(&["advance", "orders", "--above", "10"]);
+    env.ok(&["alloc", "orders", "--create", "--count", "3"]);
+    env.ok(&["advance", "orders", "--above", "10"]);
     let (lines, code) = explained(&env, &["orders", "1", "10", "--used", "-"], &[1, 2, 3, 7]);
     assert_eq!(fates(&lines), [(7, 7, "passed"), (4, 6, "passed"), (8, 10, "passed")]);
     assert_eq!((&lines[0]["used"], code), (&true.into(), Some(1)));
@@ -87,11 +87,11 @@ fn used_but_never_issued_ids_fail() {
 fn older_files_start_recording() {
     let env = TestEnv::embedded();
     std::fs::write(env.path("ids.db"), include_bytes!("../released/ids.db")).unwrap();
-    let listed = env.done(&["list", "--json"]);
+    let listed = env.ok(&["list", "--json"]);
     let first: serde_json::Value = serde_json::from_str(listed.lines().next().unwrap()).unwrap();
     let name = first["sequence"].as_str().unwrap();
     let before = first["value"].as_i64().unwrap();
-    let id: i64 = env.done(&["alloc", name]).trim().parse().unwrap();
+    let id: i64 = env.ok(&["alloc", name]).trim().parse().unwrap();
     let (lines, code) = explained(&env, &[name, &before.to_string(), &id.to_string()], &[]);
     assert_eq!((fates(&lines)[0].2, code), ("unrecorded", Some(1)));
     assert_eq!(fates(&explained(&env, &[name, &id.to_string()], &[]).0), [(id, id, "given")]);
@@ -101,7 +101,7 @@ fn older_files_start_recording() {
 fn record_failures_do_not_block_allocation() {
     let env = TestEnv::with_sequence(&["orders"]);
     env.execute("DROP TABLE IF EXISTS reservations; CREATE TABLE reservations (x TEXT);");
-    assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "1\n2\n");
+    assert_eq!(env.ok(&["alloc", "orders", "--count", "2"]), "1\n2\n");
 }
 
 /// Kills one client mid-block, stops another gracefully, and discards IDs from a third. Checks that
@@ -121,7 +121,7 @@ pub(super) fn check_client_exits(env: &TestEnv) {
         server.signal(signal);
         server.wait();
     }
-    let allocated = env.done(&["alloc", "orders", "--count", "10"]);
+    let allocated = env.ok(&["alloc", "orders", "--count", "10"]);
     let last: i64 = allocated.lines().last().unwrap().parse().unwrap();
     used.extend(allocated.lines().take(7).map(|id| id.parse::<i64>().unwrap()));
 
@@ -156,14 +156,10 @@ fn each_missing_id_has_one_reason_and_the_counts_add_up() {
 #[test]
 fn ids_used_more_than_once_fail_and_are_listed_first() {
     let env = TestEnv::embedded();
-    env.done(&["alloc", "orders", "--create", "--count", "4"]);
+    env.ok(&["alloc", "orders", "--create", "--count", "4"]);
     let (lines, code) = explained(&env, &["orders", "1", "4", "--used", "-"], &[3, 2, 3, 4]);
     assert_eq!((fates(&lines), code), (vec![(3, 3, "given"), (1, 1, "given")], Some(1)));
     assert_eq!((&lines[0]["used"], &lines[0]["uses"]), (&true.into(), &2.into()));
     env.write("used", "1\n1\n2\n");
-    env.refuses(
-        1,
-        "1  USED 2 TIMES: issued by",
-        &["explain", "orders", "1", "2", "--used", "used"],
-    );
+    env.fails(1, "1  USED 2 TIMES: issued by", &["explain", "orders", "1", "2", "--used", "used"]);
 }

@@ -49,7 +49,7 @@ fn shows_held_and_released_leases() {
     last renewal [N] s ago
     ");
     assert_snapshot!(shown(&env, &["lease", "status", "job", "--json"]), @r#"{"lease":"job","state":"held","holder":"[HOST], process [N]","fencing_token":[N],"ttl_ms":[N],"renewed_ms":[N]}"#);
-    env.done(&["lease", "run", "other/1", "--", "true"]);
+    env.ok(&["lease", "run", "other/1", "--", "true"]);
     assert_snapshot!(shown(&env, &["lease", "list"]), @"
     STATE  TOKEN  HOLDER  NAME
     held  [N]  [HOST], process [N]  job
@@ -67,7 +67,7 @@ fn shows_held_and_released_leases() {
     fencing token  [N]
     released [N] s ago
     ");
-    let listed = env.done(&["lease", "list", "--json"]);
+    let listed = env.ok(&["lease", "list", "--json"]);
     let names: Vec<Value> = listed
         .lines()
         .map(|line| serde_json::from_str::<Value>(line).unwrap()["lease"].clone())
@@ -102,9 +102,9 @@ fn break_requires_a_holder_and_confirmation() {
 #[test]
 fn leases_and_sequences_have_separate_namespaces() {
     let env = ready();
-    assert_eq!(env.done(&["alloc", "job", "--create"]), "1\n");
-    env.done(&["lease", "run", "job", "--", "true"]);
-    assert_eq!(env.done(&["alloc", "job"]), "2\n");
-    assert_eq!(env.done(&["list", "--json"]).lines().count(), 1);
-    assert_eq!(env.done(&["lease", "list", "--json"]).lines().count(), 1);
+    assert_eq!(env.ok(&["alloc", "job", "--create"]), "1\n");
+    env.ok(&["lease", "run", "job", "--", "true"]);
+    assert_eq!(env.ok(&["alloc", "job"]), "2\n");
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 1);
+    assert_eq!(env.ok(&["lease", "list", "--json"]).lines().count(), 1);
 }

@@ -56,7 +56,7 @@ fn ignoring_sigterm_does_not_let_a_job_outlive_its_lease() {
     let env = ready();
     let host = start_ignoring(&env, "TERM CHLD", &SHORT_TTL);
     let command = host.command(&env);
-    env.done(&["lease", "break", "job", "--yes"]);
+    env.ok(&["lease", "break", "job", "--yes"]);
     assert_eq!(host.wait().0, Some(124));
     assert!(!is_running(command));
 }
@@ -68,7 +68,7 @@ fn pending_output_is_written_while_the_lease_is_held() {
     let script = format!("printf 'b\\na\\n' | ({WAIT_FOR_FINISH}; sort > out) & echo $$ > $0");
     let host = Host::started(&env, "a", &LONG_TTL, &script);
     wait_until("the command has exited", || !is_running(host.command(&env)));
-    env.refuses(75, "", &["lease", "run", "job", "--no-wait", "--", "true"]);
+    env.fails(75, "", &["lease", "run", "job", "--no-wait", "--", "true"]);
     env.write("finish", "");
     assert_eq!(host.wait(), (Some(0), String::new()));
     assert_eq!(fs::read_to_string(env.path("out")).unwrap(), "a\nb\n");

@@ -59,7 +59,7 @@ fn documented_commands_succeed() {
         let words = line.split_whitespace();
         words.map(|word| if word == "server" { "true" } else { word }).collect::<Vec<_>>()
     });
-    let outputs = commands.map(|words| env.done(&[&["lease"], &words[..]].concat()));
+    let outputs = commands.map(|words| env.ok(&[&["lease"], &words[..]].concat()));
     assert_eq!(outputs.count(), 3);
 }
 

@@ -85,7 +85,7 @@ fn live_long_leases_survive_one_paused_node_but_not_two() {
         assert_eq!(code, Some(124), "{errors}");
     }
     drop(nodes);
-    env.done(&["lease", "run", HOSTS[0], "--", "true"]);
+    env.ok(&["lease", "run", HOSTS[0], "--", "true"]);
 }
 
 #[test]

@@ -24,7 +24,7 @@ const LONG_TTL: [&str; 2] = ["--ttl", "10m"];
 /// Creates an initialized store shared by all simulated hosts.
 fn ready() -> TestEnv {
     let env = TestEnv::embedded();
-    env.done(&["init"]);
+    env.ok(&["init"]);
     env
 }
 

@@ -27,7 +27,7 @@ fn passes_the_exit_code_through() {
 fn rejects_the_default_store() {
     let env = ready().without("LSEQ_STORE");
     let message = "no store is configured, and the default local file cannot exclude other hosts";
-    env.refuses(2, message, &run(&["--no-wait"], &["touch", "ran"]));
+    env.fails(2, message, &run(&["--no-wait"], &["touch", "ran"]));
     assert!(!env.path("ran").exists());
 }
 
@@ -71,7 +71,7 @@ fn the_command_gets_the_token_and_all_streams() {
 #[test]
 fn sigpipe_has_its_default_action() {
     let env = ready();
-    let output = env.done(&run(&[], &["sh", "-c", "yes | head -n 1; kill -l 13"]));
+    let output = env.ok(&run(&[], &["sh", "-c", "yes | head -n 1; kill -l 13"]));
     assert_eq!(output, "y\nPIPE\n");
     assert_eq!(env.run(&run(&[], &["sh", "-c", "kill -PIPE $$"])), "--- exit 141\n");
 }
@@ -135,6 +135,6 @@ fn bad_arguments_are_refused_before_anything_is_sent() {
 fn unreachable_store_runs_nothing() {
     let env = TestEnv::bare().with("LSEQ_STORE", "cassandra://127.0.0.1:1/shop");
     let touch = [&["--timeout", "300ms"], &run(&[], &["touch", "ran"])[..]].concat();
-    env.refuses(125, "error: cassandra://127.0.0.1:1", &touch);
+    env.fails(125, "error: cassandra://127.0.0.1:1", &touch);
     assert!(!env.path("ran").exists());
 }

@@ -74,7 +74,7 @@ fn losing_the_lease_kills_child_processes() {
     let host = Host::started(&env, "a", &SHORT_TTL, SHELL_AND_PROGRAM);
     let program = number(&env, "program").unwrap();
     assert!(is_running(program));
-    env.done(&["lease", "break", "job", "--yes"]);
+    env.ok(&["lease", "break", "job", "--yes"]);
     let (code, errors) = host.wait();
     assert!(!is_running(program), "the child outlived `lseq`");
     assert_eq!(code, Some(124), "{errors}");

@@ -56,7 +56,7 @@ fn sources_ordinary_triggers_that_generate_ids_get_a_table_fence() {
         let sql = format!("{POSTGRES_TABLES}; {setup}; {trigger}");
         database.run(&sql.replace("{next}", "(SELECT max(id) + 1 FROM orders)"));
         database.env.plan_and_fence("3");
-        assert_eq!(database.env.done(&["alloc", "orders"]), "5\n");
+        assert_eq!(database.env.ok(&["alloc", "orders"]), "5\n");
         let (mut session, insert) =
             (database.session(), format!("INSERT INTO {table} (x) VALUES (1)"));
         let error = (0..5).find_map(|_| session.run(&insert).err()).expect(body);
@@ -77,8 +77,8 @@ fn sources_a_key_and_the_sequence_in_its_trigger_share_one_entry() {
         // Without the trigger, the plan has the two entries that earlier releases proposed with it.
         env.plan_and_fence("500");
         database.run(&postgres_trigger("BEFORE INSERT ON orders", body));
-        env.refuses(1, "s: public.s may feed public.orders.id", &VERIFY);
-        let plan = env.done(&["migrate", "discover", "--headroom", "500"]);
+        env.fails(1, "s: public.s may feed public.orders.id", &VERIFY);
+        let plan = env.ok(&["migrate", "discover", "--headroom", "500"]);
         assert!(plan.contains("Sequences: 1.") && plan.contains("start_value = 2001"), "{plan}");
         assert!(plan.contains(r#"counter = ["public", "s"]"#), "{plan}");
     }
@@ -148,10 +148,10 @@ fn sources_verify_notices_every_indirect_writer_added_after_fencing() {
         ),
     ] {
         database.run(&format!("CREATE SCHEMA extra; SET search_path = extra, public; {sql}"));
-        database.env.refuses(1, expected, &VERIFY);
+        database.env.fails(1, expected, &VERIFY);
         database.run("DROP SCHEMA extra CASCADE");
     }
-    database.env.done(&VERIFY);
+    database.env.ok(&VERIFY);
 }
 
 #[test]
@@ -186,7 +186,7 @@ fn sources_one_opaque_routine_among_500_tables_is_one_decision() {
             ))
             .unwrap();
     }
-    database.env.refuses(1, "function public.run(text): runs dynamic SQL", &DISCOVER);
+    database.env.fails(1, "function public.run(text): runs dynamic SQL", &DISCOVER);
     let plan = database.env.plan();
     assert_eq!(
         plan.lines().next(),
@@ -203,10 +203,10 @@ fn sources_a_new_caller_revokes_an_acceptance() {
     accept(env, &env.run(&DISCOVER), "only used for reports");
     env.seed_and_fence();
     database.run("CREATE FUNCTION unrelated() RETURNS int RETURN 1");
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
     database
         .run(&postgres_trigger("AFTER INSERT ON inbox", "PERFORM run('UPDATE orders SET id = 9')"));
-    env.refuses(1, "has changed since it was accepted", &VERIFY);
+    env.fails(1, "has changed since it was accepted", &VERIFY);
 }
 
 #[test]
@@ -224,15 +224,15 @@ fn an_opaque_trigger_needs_a_current_acceptance_or_table_fences() {
     };
     install("notify_app");
     for step in [&VERIFY[..], &CUTOVER, &ROLLBACK] {
-        env.refuses(1, "calls the unknown routine notify_app", step);
+        env.fails(1, "calls the unknown routine notify_app", step);
     }
     let output = env.run(&VERIFY);
     accept(&env, &output, " ");
-    env.refuses(2, "the `reason` for trigger lseq_like is empty", &VERIFY);
+    env.fails(2, "the `reason` for trigger lseq_like is empty", &VERIFY);
     accept(&env, &output, "only sends a message");
     env.seed_and_fence();
     install("renumber");
-    env.refuses(1, "has changed since it was accepted", &VERIFY);
+    env.fails(1, "has changed since it was accepted", &VERIFY);
     env.edit_plan("columns =", "fence = \"table\", columns =");
     env.seed_and_fence();
 }
@@ -256,7 +256,7 @@ fn sources_code_is_followed_across_mysql_databases() {
         let output = env.run(&VERIFY);
         database.run(&format!("DROP DATABASE {name}_audit"));
         assert!(output.contains("orders.id: receives IDs from trigger back"), "{output}");
-        env.refuses(1, "writes to the unknown table", &VERIFY);
+        env.fails(1, "writes to the unknown table", &VERIFY);
     }
 }
 
@@ -270,8 +270,8 @@ fn sources_a_cascading_key_cannot_be_fenced_in_mysql() {
              CREATE TABLE users (id int AUTO_INCREMENT PRIMARY KEY, CONSTRAINT k FOREIGN KEY (id) \
              REFERENCES people (id) ON UPDATE CASCADE)",
         );
-        database.env.refuses(1, "users.id: receives IDs from foreign key k", &DISCOVER);
-        database.env.done(&SEED);
-        database.env.refuses(1, "without firing the fence triggers", &FENCE);
+        database.env.fails(1, "users.id: receives IDs from foreign key k", &DISCOVER);
+        database.env.ok(&SEED);
+        database.env.fails(1, "without firing the fence triggers", &FENCE);
     }
 }

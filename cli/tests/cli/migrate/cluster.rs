@@ -14,7 +14,7 @@ fn planned(live: &Live, tables: usize) -> TestEnv {
         )
     });
     change(&env, &tables.collect::<String>());
-    env.done(&["migrate", "discover", "--headroom", "1000", "-o", "plan.toml"]);
+    env.ok(&["migrate", "discover", "--headroom", "1000", "-o", "plan.toml"]);
     env
 }
 
@@ -30,7 +30,7 @@ fn live_migration_survives_concurrent_seeding() {
         assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
     }
     for step in [&FENCE[..], &VERIFY, &CUTOVER] {
-        env.done(step);
+        env.ok(step);
     }
     let clients: Vec<_> = (0..4).map(|_| env.spawn(&["alloc", "t7", "--count", "500"])).collect();
     let issued: Vec<i64> =
@@ -44,10 +44,10 @@ fn live_migration_survives_concurrent_seeding() {
     plain(&[&[create], &rows[..]].concat()).unwrap();
     let target = format!("t7={}.orders.id", live.keyspace());
     let verify = [&VERIFY[..], &["--target", &target]].concat();
-    let output = env.done(&verify);
+    let output = env.ok(&verify);
     assert!(output.contains(&format!("its table at {largest}\n")), "{output}");
     plain(&[format!("INSERT INTO {table} (id, place) VALUES (5000000, 2)")]).unwrap();
-    env.refuses(1, "t7: the target table contains ID 5000000, but only IDs up to", &verify);
+    env.fails(1, "t7: the target table contains ID 5000000, but only IDs up to", &verify);
     assert_distinct(issued);
 }
 
@@ -67,6 +67,6 @@ fn live_killed_seed_can_be_resumed() {
     killed.kill().unwrap();
     killed.wait().unwrap();
     assert!(created() < 300, "seed finished before it was killed");
-    env.done(&[&seed[..], &["--recreate"]].concat());
-    assert_eq!(env.done(&["list", "--json"]).lines().count(), 300);
+    env.ok(&[&seed[..], &["--recreate"]].concat());
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 300);
 }

@@ -24,21 +24,21 @@ fn insert(env: &TestEnv, table: &str) -> Result<i64, String> {
 fn a_derived_key_cannot_generate_a_target_id() {
     let env = shop(PEOPLE);
     env.plan_and_fence("3");
-    assert_eq!(ids(env.done(&["alloc", "people"]).as_bytes()), [6]);
+    assert_eq!(ids(env.ok(&["alloc", "people"]).as_bytes()), [6]);
     for id in 3..=5 {
         assert_eq!(insert(&env, "profiles"), Ok(id));
     }
     assert_contains!(insert(&env, "profiles").unwrap_err(), "IDs beyond 5 are fenced off");
     assert_eq!(insert(&env, "photos"), Ok(1));
-    env.done(&VERIFY);
-    env.done(&CUTOVER);
+    env.ok(&VERIFY);
+    env.ok(&CUTOVER);
     change(&env, "INSERT INTO people VALUES (6, 'c'); INSERT INTO profiles VALUES (6, 1);");
     for table in ["profiles", "photos"] {
         assert_contains!(insert(&env, table).unwrap_err(), "this table no longer generates IDs");
     }
     change(&env, "INSERT INTO photos VALUES (6, 1)");
-    env.done(&VERIFY);
-    env.done(&ROLLBACK);
+    env.ok(&VERIFY);
+    env.ok(&ROLLBACK);
     change(&env, "INSERT INTO people (name) VALUES ('d'); INSERT INTO profiles VALUES (7, 1);");
     insert(&env, "photos").unwrap();
 }
@@ -47,7 +47,7 @@ fn a_derived_key_cannot_generate_a_target_id() {
 fn a_self_referencing_key_gets_a_sequence() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY REFERENCES T (id), x)");
     env.plan_and_seed("3");
-    assert_eq!(ids(env.done(&["alloc", "t"]).as_bytes()), [4]);
+    assert_eq!(ids(env.ok(&["alloc", "t"]).as_bytes()), [4]);
 }
 
 /// The new table may already hold target IDs when it is fenced.
@@ -55,16 +55,16 @@ fn a_self_referencing_key_gets_a_sequence() {
 fn verify_fails_until_a_new_derived_table_is_fenced() {
     let env = shop(PEOPLE);
     env.plan_and_seed("3");
-    env.done(&CUTOVER);
-    env.done(&["alloc", "people"]);
+    env.ok(&CUTOVER);
+    env.ok(&["alloc", "people"]);
     change(
         &env,
         "INSERT INTO people VALUES (6, 'c'); CREATE TABLE pets (id INTEGER PRIMARY KEY REFERENCES \
          people (id), x);
          INSERT INTO pets VALUES (6, 1);",
     );
-    env.refuses(1, "people: the source is not fenced", &VERIFY);
-    env.done(&CUTOVER);
-    env.done(&VERIFY);
+    env.fails(1, "people: the source is not fenced", &VERIFY);
+    env.ok(&CUTOVER);
+    env.ok(&VERIFY);
     insert(&env, "pets").unwrap_err();
 }

@@ -43,7 +43,7 @@ fn the_plan_is_human_readable() {
 
     hint: nothing was written: plans are never overwritten; choose another file
     ");
-    let printed = env.done(&["migrate", "discover", "--measure", "1ms"]);
+    let printed = env.ok(&["migrate", "discover", "--measure", "1ms"]);
     assert_eq!(printed, env.plan());
 }
 
@@ -83,12 +83,12 @@ fn every_key_of_an_sqlite_file_is_found_and_no_other() {
             expected.push(format!("main.{table}.{name}"));
         }
     }
-    let found = objects(&env.done(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
+    let found = objects(&env.ok(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
     assert_eq!(expected.len(), 40);
     expected.extend(["int", "desc", "rowid"].map(|table| format!("main.filled_{table}.id")));
     expected.sort_unstable();
     assert_eq!(found.into_keys().collect::<Vec<_>>(), expected);
-    let plan = env.done(&["migrate", "discover", "--headroom", "0"]);
+    let plan = env.ok(&["migrate", "discover", "--headroom", "0"]);
     assert!(plan.contains("need no sequence: main.no_own.id\n\n[sequences]\n"), "{plan}");
 }
 
@@ -98,9 +98,9 @@ fn shadow_tables_are_ignored() {
     let env =
         shop("CREATE VIRTUAL TABLE f USING fts5(a); CREATE TABLE orders (id INTEGER PRIMARY KEY);");
     env.plan_and_seed("5");
-    env.done(&FENCE);
+    env.ok(&FENCE);
     change(&env, "INSERT INTO f(a) VALUES ('one'); INSERT INTO f(a) VALUES ('two');");
-    assert_eq!(env.done(&["list", "--json"]).lines().count(), 1);
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 1);
 }
 
 /// The keyword appears only in a name, a comment and a string, so the table has no counter.
@@ -112,8 +112,8 @@ fn the_word_autoincrement_does_not_imply_a_counter() {
          INSERT INTO \"autoincrement\" (id) VALUES (10);",
     );
     env.plan_and_seed("5");
-    assert_eq!(env.done(&["alloc", "autoincrement"]), "16\n");
-    env.refuses(1, "has no AUTOINCREMENT counter", &ROLLBACK);
+    assert_eq!(env.ok(&["alloc", "autoincrement"]), "16\n");
+    env.fails(1, "has no AUTOINCREMENT counter", &ROLLBACK);
 }
 
 /// Existing sequences keep issuing IDs while the plan is extended.
@@ -125,23 +125,23 @@ fn a_new_table_can_be_added_to_an_active_plan() {
     );
     let add = ["migrate", "discover", "--headroom", "9", "--add-to", "plan.toml"];
     env.plan_and_seed("9");
-    env.done(&FENCE);
-    assert_eq!(env.done(&["alloc", "orders"]), "10\n");
-    assert_eq!(env.done(&add), "", "nothing is new");
+    env.ok(&FENCE);
+    assert_eq!(env.ok(&["alloc", "orders"]), "10\n");
+    assert_eq!(env.ok(&add), "", "nothing is new");
     let plan = env.plan();
     env.write("plan.toml", &format!("# Ours.\n{plan}"));
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
-    assert_eq!(env.done(&add), "late: starts at 10, main.late.id has reached 0\n");
+    assert_eq!(env.ok(&add), "late: starts at 10, main.late.id has reached 0\n");
     assert!(env.plan().starts_with("# Ours.\n"));
-    env.refuses(1, "error: late: it was not seeded", &VERIFY);
+    env.fails(1, "error: late: it was not seeded", &VERIFY);
     env.seed_and_fence();
-    assert_eq!(env.done(&["alloc", "orders"]), "11\n");
-    assert_eq!(env.done(&["alloc", "late"]), "10\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "11\n");
+    assert_eq!(env.ok(&["alloc", "late"]), "10\n");
 }
 
 /// Returns the high-water mark and the start value with no headroom.
 fn furthest_and_start(env: &TestEnv, source: &str) -> (i64, i64) {
-    let found = objects(&env.done(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
+    let found = objects(&env.ok(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
     let number = |key: &str| found[source][key].as_i64().unwrap();
     (number("furthest"), number("start_value"))
 }

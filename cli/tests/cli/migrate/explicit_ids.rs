@@ -27,10 +27,10 @@ fn sqlite_switches_to_explicit_ids_at_cutover() {
         ));
         env.plan_and_fence("5");
         let run = |sql: &str| try_change(&env, sql);
-        assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "16\n17\n");
+        assert_eq!(env.ok(&["alloc", "orders", "--count", "2"]), "16\n17\n");
         refused(run, "INSERT INTO orders VALUES (16, 2)", TOO_EARLY);
         run("INSERT INTO orders (x) VALUES (1)").unwrap();
-        env.done(&CUTOVER);
+        env.ok(&CUTOVER);
         run("INSERT INTO orders VALUES (16, 2)").unwrap();
         for sql in [
             "INSERT INTO orders (x) VALUES (3)",
@@ -48,17 +48,17 @@ fn sqlite_switches_to_explicit_ids_at_cutover() {
             UPDATE SET x = 6",
         )
         .unwrap();
-        env.done(&VERIFY);
-        env.done(&SEED);
+        env.ok(&VERIFY);
+        env.ok(&SEED);
         run("INSERT INTO orders VALUES (18, 18)").unwrap();
         // The target has not reserved ID 18.
-        env.refuses(1, "orders: the source has reached 18", &VERIFY);
+        env.fails(1, "orders: the source has reached 18", &VERIFY);
         run("DELETE FROM orders WHERE id = 18").unwrap();
         run("INSERT INTO orders VALUES (17, 7); DELETE FROM orders WHERE id <> 10").unwrap();
         // Deleting the last rows does not reopen the table.
         refused(run, "INSERT INTO orders (x) VALUES (8)", REFUSED);
-        env.done(&VERIFY);
-        env.done(&FENCE);
+        env.ok(&VERIFY);
+        env.ok(&FENCE);
     }
 }
 
@@ -69,7 +69,7 @@ fn a_renamed_sqlite_table_keeps_its_fence() {
     env.plan_and_fence("5");
     change(&env, "ALTER TABLE orders RENAME TO sales");
     env.edit_plan("\"orders\", \"id\"", "\"sales\", \"id\"");
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     let issued =
         (0..9).take_while(|_| source.execute("INSERT INTO sales DEFAULT VALUES", ()).is_ok());
@@ -86,12 +86,12 @@ fn sources_mariadb_and_mysql_switch_to_explicit_ids_at_cutover() {
              orders VALUES (10, 0)",
         );
         env.plan_and_fence("5");
-        assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "16\n17\n");
+        assert_eq!(env.ok(&["alloc", "orders", "--count", "2"]), "16\n17\n");
         let mut session = database.session();
         refused(|sql| session.run(sql), "INSERT INTO orders VALUES (16, 2)", TOO_EARLY);
         // The rejected row did not advance the counter.
         session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
-        env.done(&CUTOVER);
+        env.ok(&CUTOVER);
         session.run("INSERT INTO orders VALUES (16, 2), (12, 12)").unwrap();
         // Write outside the database directory, which DROP DATABASE requires to be empty.
         let file = format!("../{}.txt", database.name());
@@ -129,13 +129,13 @@ fn sources_mariadb_and_mysql_switch_to_explicit_ids_at_cutover() {
             session.ids("SELECT CAST(id AS SIGNED) FROM orders ORDER BY id"),
             [10, 11, 12, 16]
         );
-        env.done(&VERIFY);
+        env.ok(&VERIFY);
         session.run("INSERT INTO orders VALUES (18, 18)").unwrap();
         // The target has not reserved ID 18.
-        env.refuses(1, "orders: the source has reached 18", &VERIFY);
+        env.fails(1, "orders: the source has reached 18", &VERIFY);
         session.run("DELETE FROM orders WHERE id = 18").unwrap();
-        env.done(&VERIFY);
-        env.done(&FENCE);
+        env.ok(&VERIFY);
+        env.ok(&FENCE);
     }
 }
 
@@ -148,7 +148,7 @@ fn sources_concurrent_upserts_cannot_overwrite_rows_with_target_ids() {
         let env = &database.env;
         database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int)");
         env.plan_and_fence("5");
-        let new = crate::env::ids(env.done(&["alloc", "orders", "--count", "500"]).as_bytes());
+        let new = crate::env::ids(env.ok(&["alloc", "orders", "--count", "500"]).as_bytes());
         let stop = AtomicBool::new(false);
         let refusals = std::thread::scope(|scope| {
             let (own, stop) = (database.session(), &stop);
@@ -164,7 +164,7 @@ fn sources_concurrent_upserts_cannot_overwrite_rows_with_target_ids() {
                 }
                 refusals
             });
-            env.done(&[&CUTOVER[..], &["--in-use"]].concat());
+            env.ok(&[&CUTOVER[..], &["--in-use"]].concat());
             let mut session = database.session();
             for id in &new {
                 session.run(&format!("INSERT INTO orders VALUES ({id}, {id})")).unwrap();
@@ -201,7 +201,7 @@ fn sources_a_mysql_trigger_cannot_generate_a_target_id() {
         let accepted = "\"copies\", \"id\"]], accepted = \"they follow orders\" }";
         env.write("plan.toml", &plan.replacen("\"copies\", \"id\"]] }", accepted, 1));
         env.seed_and_fence();
-        env.done(&["alloc", "copies", "--count", "30"]);
+        env.ok(&["alloc", "copies", "--count", "30"]);
         // A trigger created after the fence also fires after it.
         database.run(
             "CREATE TRIGGER doubled BEFORE INSERT ON orders FOR EACH ROW IF NEW.x = 2 THEN SET \
@@ -222,9 +222,9 @@ fn sources_a_mysql_trigger_cannot_generate_a_target_id() {
             SET NEW.id = 40";
         database.run(first);
         assert_fenced(0);
-        env.done(&CUTOVER);
+        env.ok(&CUTOVER);
         (0..=2).for_each(assert_fenced);
-        env.done(&VERIFY);
+        env.ok(&VERIFY);
     }
 }
 
@@ -245,10 +245,10 @@ fn sqlite_rejects_updates_beyond_the_boundary() {
         let expected = "lseq migrate: cannot update an ID to a value beyond 15";
         refused(|sql| try_change(&env, sql), sql, expected);
     }
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
     // The first release installed no trigger against updates.
     source.execute_batch("DROP TRIGGER lseq_moves_15_orders").unwrap();
-    env.refuses(1, "the source is not fenced", &VERIFY);
+    env.fails(1, "the source is not fenced", &VERIFY);
 }
 
 /// Inserts with a generated ID, falling back to a target ID after cutover.
@@ -264,7 +264,7 @@ fn insert_with_fallback(session: &mut Session, env: &TestEnv) -> i64 {
 
 /// Inserts with a target ID.
 fn insert_with_target_id(session: &mut Session, env: &TestEnv) -> i64 {
-    let id = env.done(&["alloc", "orders"]).trim().parse().unwrap();
+    let id = env.ok(&["alloc", "orders"]).trim().parse().unwrap();
     session.run(&format!("INSERT INTO orders VALUES ({id}, 2)")).unwrap();
     id
 }
@@ -280,7 +280,7 @@ fn sources_a_rolling_deployment_loses_no_row() {
         );
         let env = &database.env;
         env.plan_and_seed("100000");
-        env.done(&FENCE);
+        env.ok(&FENCE);
         let is_deployed = AtomicBool::new(false);
         let sessions = [database.session(), database.session(), database.session()];
         let ids: Vec<Vec<i64>> = std::thread::scope(|scope| {
@@ -296,8 +296,8 @@ fn sources_a_rolling_deployment_loses_no_row() {
                 })
             });
             let cutover = ["migrate", "cutover", "plan.toml", "--measure", "200ms", "--execute"];
-            env.refuses(1, "more IDs within", &cutover);
-            env.done(&[&cutover[..], &["--in-use", "--only", "orders"]].concat());
+            env.fails(1, "more IDs within", &cutover);
+            env.ok(&[&cutover[..], &["--in-use", "--only", "orders"]].concat());
             let mut session = database.session();
             let new = (0..5).map(|_| insert_with_target_id(&mut session, env)).collect();
             is_deployed.store(true, Ordering::Relaxed);
@@ -311,7 +311,7 @@ fn sources_a_rolling_deployment_loses_no_row() {
         let count = database.session().ids("SELECT COUNT(*) FROM orders")[0];
         assert_eq!(usize::try_from(count).unwrap(), all.len() + 1);
         assert_distinct(all);
-        env.done(&VERIFY);
+        env.ok(&VERIFY);
     }
 }
 
@@ -326,17 +326,17 @@ fn sources_a_fence_of_the_first_release_is_upgraded() {
              VALUES (10, 0)",
         );
         env.plan_and_seed("5");
-        env.refuses(1, "", &VERIFY);
+        env.fails(1, "", &VERIFY);
         database.run(
             "CREATE TRIGGER lseq_fence_15_orders AFTER INSERT ON orders FOR EACH ROW IF NEW.`id` \
              > 15 THEN SIGNAL SQLSTATE '45000' SET MESSAGE_TEXT = 'lseq migrate: ids beyond 15 \
              are not given here any more'; END IF",
         );
-        env.refuses(1, "the source is not fenced", &VERIFY);
+        env.fails(1, "the source is not fenced", &VERIFY);
         env.fence_and_verify();
-        assert!(env.done(&FENCE).contains("already fenced"));
-        env.done(&CUTOVER);
-        assert_eq!(env.done(&["alloc", "orders"]), "16\n");
+        assert!(env.ok(&FENCE).contains("already fenced"));
+        env.ok(&CUTOVER);
+        assert_eq!(env.ok(&["alloc", "orders"]), "16\n");
         database.run("INSERT INTO orders VALUES (16, 1)");
     }
 }

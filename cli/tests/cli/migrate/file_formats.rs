@@ -14,7 +14,7 @@ fn duplicate_csv_rows_are_rejected_by_every_step() {
     env.write("columns.csv", &format!("{CSV}orders,id,int,5000,5000\n"));
     for step in [&["discover"][..], &["seed", "plan.toml"], &["verify", "plan.toml"]] {
         let arguments = [&["migrate"][..], step].concat();
-        env.refuses(1, "lines 2 and 4 both describe orders.id", &arguments);
+        env.fails(1, "lines 2 and 4 both describe orders.id", &arguments);
     }
 }
 
@@ -23,7 +23,7 @@ fn spreadsheet_exports_produce_the_same_plan() {
     let discover = ["migrate", "discover", "--headroom", "10", "--json"];
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "\"CSV:columns.csv\"\r");
     env.write("columns.csv", CSV);
-    let expected = env.done(&discover);
+    let expected = env.ok(&discover);
     let semicolons = format!("sep=;\nIds of the shop;;;;\n{}", CSV.replace(',', ";"));
     let tabs = format!("\u{feff}{}", CSV.replace(',', "\t"));
     for saved in [
@@ -32,14 +32,14 @@ fn spreadsheet_exports_produce_the_same_plan() {
         tabs.encode_utf16().flat_map(u16::to_le_bytes).collect(),
     ] {
         std::fs::write(env.path("columns.csv"), saved).unwrap();
-        assert_eq!(env.done(&discover), expected);
+        assert_eq!(env.ok(&discover), expected);
     }
 }
 
 #[test]
 fn seed_preserves_line_endings_and_the_byte_order_mark() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)");
-    env.done(&["migrate", "discover", "--headroom", "10", "-o", "plan.toml"]);
+    env.ok(&["migrate", "discover", "--headroom", "10", "-o", "plan.toml"]);
     let plan = env.plan();
     let saved = format!("\u{feff}{}", plan.replace('\n', "\r\n"));
     env.write("plan.toml", &saved);
@@ -54,7 +54,7 @@ fn seed_preserves_line_endings_and_the_byte_order_mark() {
 fn invisible_characters_are_stripped_from_sequence_names() {
     let env = shop("CREATE TABLE \"orders\u{200b} \" (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     env.plan_and_seed("10");
-    assert_eq!(env.done(&["alloc", "orders"]), "11\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "11\n");
     change(&env, "INSERT INTO \"orders\u{200b} \" VALUES (5)");
     env.fence_and_verify();
 }
@@ -78,9 +78,9 @@ fn plan_edits_preserve_comments_in_any_toml_layout() {
         let scope = "[scope] # after [seeded]\nignored = ['main.c.id']\n";
         env.write("plan.toml", &(env.plan() + scope));
         change(&env, "CREATE TABLE b (id INTEGER PRIMARY KEY); CREATE TABLE c (id INT UNIQUE)");
-        env.done(&["migrate", "discover", "--headroom", "5", "--add-to", "plan.toml"]);
+        env.ok(&["migrate", "discover", "--headroom", "5", "--add-to", "plan.toml"]);
         env.seed_and_fence();
-        assert_eq!(env.done(&["alloc", "b"]), "6\n");
+        assert_eq!(env.ok(&["alloc", "b"]), "6\n");
         let plan = env.plan();
         for kept in ["# version = 1\nversion=2 # format\n", "# reviewed\n", &source, scope] {
             assert!(plan.contains(kept), "{kept:?} is missing from:\n{plan}");

@@ -13,7 +13,7 @@ const HEADROOM: &str = "100";
 
 fn discovered(sql: &str) -> Database {
     let database = Database::postgres_with(sql);
-    database.env.done(&["migrate", "discover", "--headroom", HEADROOM, "-o", PLAN]);
+    database.env.ok(&["migrate", "discover", "--headroom", HEADROOM, "-o", PLAN]);
     database
 }
 
@@ -22,7 +22,7 @@ fn issue_on_both_sides(database: &Database, table: &str, insert: &str) -> usize 
     let mut session = database.session();
     let refused = (0..400).filter(|_| session.run(insert).is_err()).count();
     let mut issued = session.ids(&format!("SELECT id::bigint FROM {table}"));
-    issued.extend(ids(database.env.done(&["alloc", table, "--count", "1000"]).as_bytes()));
+    issued.extend(ids(database.env.ok(&["alloc", table, "--count", "1000"]).as_bytes()));
     assert_distinct(issued);
     refused
 }
@@ -171,7 +171,7 @@ fn sources_no_id_origin_causes_duplicates() {
         .collect();
     let database = Database::postgres_with(&sql.join("; "));
     let discover = ["migrate", "discover", "--headroom", HEADROOM, "-o", PLAN];
-    database.env.refuses(1, "public.s10 may feed public.ruled.id", &discover);
+    database.env.fails(1, "public.s10 may feed public.ruled.id", &discover);
     // These sequences feed columns that already have a counter, so the target does not need them.
     database
         .env
@@ -186,8 +186,8 @@ fn sources_no_id_origin_causes_duplicates() {
             "{table}: the fence rejected nothing"
         );
     }
-    database.env.done(&VERIFY);
-    database.env.refuses(1, "multiplied: rollback advances public.s1 past", &ROLLBACK);
+    database.env.ok(&VERIFY);
+    database.env.fails(1, "multiplied: rollback advances public.s1 past", &ROLLBACK);
 }
 
 /// Plans of the first release had only counter fences.
@@ -197,8 +197,8 @@ fn sources_verify_explains_an_insufficient_counter_fence() {
     let database = discovered(ORIGINS[0].1);
     let env = &database.env;
     env.edit_plan(", fence = \"table\"", "");
-    env.done(&SEED);
-    env.done(&FENCE);
+    env.ok(&SEED);
+    env.ok(&FENCE);
     let output = env.run(&VERIFY);
     assert_contains!(
         output,
@@ -210,14 +210,14 @@ fn sources_verify_explains_an_insufficient_counter_fence() {
     let columns = "columns = [[\"public\", \"multiplied\", \"id\"]]";
     let accepted = format!("{columns}, accepted = \"nobody inserts there\"");
     env.write(PLAN, &seeded.replace(columns, &accepted));
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
     env.write(PLAN, &seeded.replace(columns, &format!("{columns}, fence = \"table\"")));
-    env.refuses(1, "multiplied: the source is not fenced", &VERIFY);
+    env.fails(1, "multiplied: the source is not fenced", &VERIFY);
     env.seed_and_fence();
     assert!(issue_on_both_sides(&database, "multiplied", ORIGINS[0].2) > 0);
-    env.done(&CUTOVER);
-    assert!(env.done(&CUTOVER).contains("already closed"));
-    env.done(&VERIFY);
+    env.ok(&CUTOVER);
+    assert!(env.ok(&CUTOVER).contains("already closed"));
+    env.ok(&VERIFY);
 }
 
 /// A foreign table accepts a CHECK constraint but does not enforce it.
@@ -238,11 +238,7 @@ fn sources_a_foreign_table_cannot_be_fenced() {
     let env = &database.env;
     env.plan_and_seed(HEADROOM);
     for step in [&FENCE[..], &VERIFY] {
-        env.refuses(
-            1,
-            "far: cannot fence \"public\".\"far\" because it is not a local table",
-            step,
-        );
+        env.fails(1, "far: cannot fence \"public\".\"far\" because it is not a local table", step);
     }
 }
 
@@ -260,7 +256,7 @@ fn sources_every_key_is_planned_unless_it_is_derived() {
          CREATE TABLE small (id serial PRIMARY KEY); ALTER SEQUENCE small_id_seq MAXVALUE 50000",
     );
     let discover = ["migrate", "discover", "--json", "--headroom", HEADROOM];
-    let found = objects(&database.env.done(&discover), "source");
+    let found = objects(&database.env.ok(&discover), "source");
     let names: BTreeSet<&str> = found.keys().map(String::as_str).collect();
     assert_eq!(names, BTreeSet::from(["public.codes.code", "public.small.id", "public.users.id"]));
     let remarks = |name: &str| found[name]["remarks"].to_string();
@@ -303,18 +299,18 @@ fn sources_a_sequence_is_fenced_in_all_its_tables_or_in_none() {
          CREATE TABLE b (id bigint PRIMARY KEY DEFAULT nextval('s') * 2)",
     );
     let env = &database.env;
-    env.done(&SEED);
+    env.ok(&SEED);
     let mut long = database.session();
     long.run("BEGIN; SELECT * FROM b").unwrap();
     let fence = ["migrate", "fence", PLAN, "--measure", "1ms", "--execute", "--lock-timeout", "1s"];
-    env.refuses(1, "fencing incomplete: 1", &fence);
+    env.fails(1, "fencing incomplete: 1", &fence);
     let fences = "SELECT count(*) FROM pg_constraint WHERE conname LIKE 'lseq%'";
     let mut session = database.session();
     assert_eq!(session.ids(fences), [0]);
     long.run("COMMIT").unwrap();
-    env.done(&fence);
+    env.ok(&fence);
     assert_eq!(session.ids(fences), [2]);
-    env.done(&VERIFY);
-    env.done(&ROLLBACK);
+    env.ok(&VERIFY);
+    env.ok(&ROLLBACK);
     assert_eq!(session.ids(fences), [0]);
 }

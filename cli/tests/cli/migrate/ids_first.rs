@@ -17,27 +17,27 @@ fn sources_postgresql_accepts_target_ids_before_and_after_cutover() {
     );
     let env = &database.env;
     env.plan_and_seed("10");
-    env.done(&FENCE);
+    env.ok(&FENCE);
     let insert_target_id = || {
-        let id = ids(env.done(&["alloc", "orders"]).as_bytes())[0];
+        let id = ids(env.ok(&["alloc", "orders"]).as_bytes())[0];
         database.run(&format!("INSERT INTO orders (id, x) VALUES ({id}, 1)"));
         id
     };
     assert_eq!(insert_target_id(), 14);
-    assert!(env.done(&VERIFY).contains("orders: at 14, the source at 3"));
-    let watch = env.done(&["migrate", "watch", PLAN, "--measure", "1ms"]);
+    assert!(env.ok(&VERIFY).contains("orders: at 14, the source at 3"));
+    let watch = env.ok(&["migrate", "watch", PLAN, "--measure", "1ms"]);
     assert_contains!(watch, "the source is at 3, 10 IDs left");
     // An ID that the target never reserved fails verification.
     database.run("INSERT INTO orders VALUES (16)");
-    env.refuses(1, "orders: the source has reached 16", &VERIFY);
+    env.fails(1, "orders: the source has reached 16", &VERIFY);
     database.run("DELETE FROM orders WHERE id = 16");
 
-    env.done(&CUTOVER);
+    env.ok(&CUTOVER);
     assert_eq!(insert_target_id(), 15);
     let refused = database.session().run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
     assert_contains!(refused, "reached maximum value of sequence \"orders_id_seq\"");
-    env.done(&VERIFY);
-    env.done(&ROLLBACK);
+    env.ok(&VERIFY);
+    env.ok(&ROLLBACK);
     let next = database.session().ids("INSERT INTO orders (x) VALUES (1) RETURNING id::bigint");
     assert_eq!(next, [16]);
 }
@@ -54,13 +54,13 @@ fn sources_plan_suggests_a_working_fix_for_generated_always() {
     let (_, rest) = plan.split_once("public.Orders.id is GENERATED ALWAYS").unwrap();
     let (_, rest) = rest.split_once("ALTER TABLE ").unwrap();
     let (statement, _) = rest.split_once(", or add OVERRIDING SYSTEM VALUE").unwrap();
-    let id = ids(env.done(&["alloc", "Orders"]).as_bytes())[0];
+    let id = ids(env.ok(&["alloc", "Orders"]).as_bytes())[0];
     let (mut session, insert) =
         (database.session(), format!("INSERT INTO \"Orders\" VALUES ({id}, 1)"));
     session.run(&insert).unwrap_err();
     session.run(&format!("ALTER TABLE {statement}")).unwrap();
     session.run(&insert).unwrap();
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
 }
 
 /// Comparing only high-water marks would miss the counter's movement.

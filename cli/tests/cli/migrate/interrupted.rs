@@ -91,16 +91,16 @@ fn assert_fence_resumes(server: &Server) {
     let unfenced =
         |table: &&str| output.contains(&format!("error: {table}: the source is not fenced"));
     assert_eq!(TABLES.into_iter().filter(unfenced).collect::<Vec<_>>(), ["t2", "t3", "t4"]);
-    let again = env.done(&FENCE);
+    let again = env.ok(&FENCE);
     assert_eq!(again.matches(": already fenced").count(), 2, "{again}");
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
 }
 
 fn assert_cutover_resumes(server: &Server) {
     let env = &server.database.env;
     server.kill_halfway(&CUTOVER);
     assert_eq!(server.open_tables(), ["t2", "t3", "t4"]);
-    let again = env.done(&CUTOVER);
+    let again = env.ok(&CUTOVER);
     assert_eq!(again.matches(", already closed").count(), 2, "{again}");
     assert_eq!(server.open_tables(), [""; 0]);
 }
@@ -112,19 +112,19 @@ fn assert_rollback_resumes(server: &Server, rehearses: bool) {
     let issued = |table: &&str| ids(&env.output(&["alloc", table, "--count", "50"]).stdout);
     let is_active = |table: &&str| !issued(table).is_empty();
     assert!(TABLES.iter().all(is_active));
-    env.done(&CUTOVER);
+    env.ok(&CUTOVER);
     assert_eq!(server.open_tables(), [""; 0]);
     server.kill_halfway(&ROLLBACK);
     assert_eq!(server.open_tables(), ["t0", "t1"]);
     let left = if rehearses { &TABLES[2..] } else { &TABLES[3..] };
     assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), left);
     let dropped = if rehearses { "t1" } else { "t2" };
-    env.refuses(1, &format!("error: {dropped}: it was dropped"), &VERIFY);
+    env.fails(1, &format!("error: {dropped}: it was dropped"), &VERIFY);
 
-    let rollback = objects(&env.done(&ROLLBACK), "sequence");
+    let rollback = objects(&env.ok(&ROLLBACK), "sequence");
     assert_eq!(TABLES.into_iter().filter(is_active).collect::<Vec<_>>(), [""; 0]);
     assert_eq!(server.open_tables(), TABLES);
-    let reserved = objects(&env.done(&["list", "--json"]), "sequence");
+    let reserved = objects(&env.ok(&["list", "--json"]), "sequence");
     let mut session = server.database.session();
     for table in TABLES {
         let value = reserved[table]["value"].as_i64().unwrap();
@@ -185,7 +185,7 @@ fn discover(plan: &str) -> [&str; 6] {
 fn killed_discover_never_leaves_a_partial_plan() {
     let tables = (0..1000).map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY);"));
     let env = shop(&tables.collect::<String>());
-    env.done(&discover("whole.toml"));
+    env.ok(&discover("whole.toml"));
     let (complete, plan) = (env.read("whole.toml"), env.path("plan.toml"));
     wait_until("discover is killed while writing", || {
         let files = || std::fs::read_dir(env.path(".")).unwrap().count();
@@ -203,7 +203,7 @@ fn killed_discover_never_leaves_a_partial_plan() {
         }
         files() > before
     });
-    env.done(&discover("plan.toml"));
+    env.ok(&discover("plan.toml"));
     assert_eq!(env.read("plan.toml"), complete);
 }
 
@@ -212,7 +212,7 @@ fn killed_discover_never_leaves_a_partial_plan() {
 #[test]
 fn stale_temporary_file_is_not_overwritten() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
-    env.done(&discover("plan.toml"));
+    env.ok(&discover("plan.toml"));
     let plan = env.read("plan.toml");
     // `exec` keeps the process ID.
     let script = "ln plan.toml .lseq-plan-$$ && exec \"$0\" \"$@\"";

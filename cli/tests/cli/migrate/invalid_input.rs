@@ -72,7 +72,7 @@ fn invalid_plan_is_rejected() {
 
     hint: create a plan with `lseq migrate discover -o FILE`
     ");
-    env.done(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
+    env.ok(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
     let good = env.plan();
     env.write("plan.toml", &good.replace("start_value = 1000001", "start_value = 0"));
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
@@ -108,7 +108,7 @@ fn source_must_be_a_regular_file() {
     assert!(made.success());
     for source in ["sqlite:pipe", "csv:pipe", "sqlite:.", "csv:."] {
         let discover = ["migrate", "discover", "--source", source];
-        env.refuses(1, "caused by: not a regular file\n\nhint: ", &discover);
+        env.fails(1, "caused by: not a regular file\n\nhint: ", &discover);
     }
 }
 
@@ -117,7 +117,7 @@ fn csv_with_invalid_utf8_is_rejected() {
     let env = TestEnv::embedded().with("LSEQ_SOURCE", "csv:columns.csv");
     std::fs::write(env.path("columns.csv"), b"table,col\xffumn,type,max_id,counter\n").unwrap();
     let why = "caused by: line 1 is not UTF-8: save the file as UTF-8\n";
-    env.refuses(1, why, &["migrate", "discover"]);
+    env.fails(1, why, &["migrate", "discover"]);
 }
 
 #[test]
@@ -166,10 +166,10 @@ fn configured_timeout_applies_to_the_source() {
 #[test]
 fn a_configuration_from_a_pipe_is_read_once() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY)").without("LSEQ_STORE");
-    env.done(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
+    env.ok(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
     let seed = ["migrate", "seed", "plan.toml", "--execute", "--config", "/dev/stdin"];
     let mut seed = env.command(&seed).stdin(Stdio::piped()).stdout(Stdio::null()).spawn().unwrap();
     seed.stdin.take().unwrap().write_all(b"store = 'sqlite:ids.db'").unwrap();
     assert!(seed.wait().unwrap().success());
-    assert_eq!(env.done(&["alloc", "t", "--store", "sqlite:ids.db"]), "6\n");
+    assert_eq!(env.ok(&["alloc", "t", "--store", "sqlite:ids.db"]), "6\n");
 }

@@ -90,11 +90,11 @@ fn sources_a_plan_for_mariadb_is_seeded_and_verified() {
             database.run(sql);
         }
         let env = &database.env;
-        env.done(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
+        env.ok(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
         env.seed_and_fence();
-        assert_eq!(env.done(&["alloc", "int_signed_by_hand"]), "1000121\n");
+        assert_eq!(env.ok(&["alloc", "int_signed_by_hand"]), "1000121\n");
         assert_eq!(
-            env.done(&["alloc", "tinyint_signed_new"]),
+            env.ok(&["alloc", "tinyint_signed_new"]),
             "2\n",
             "headroom is capped at 1% of the type's range"
         );
@@ -116,9 +116,9 @@ fn sources_unsupported_mariadb_objects_are_reported() {
     assert_contains!(output, "shop.beyond.id: 9223372036854775810 is not a valid bigint");
     assert_contains!(output, "shop.numbers is a sequence object that no column default uses");
     database.run("ALTER TABLE good ENGINE = MyISAM");
-    database.env.done(&SEED);
+    database.env.ok(&SEED);
     let fence = ["migrate", "fence", "plan.toml", "--measure", "1ms"];
-    database.env.refuses(1, "good: MyISAM keeps rows that a trigger rejects", &fence);
+    database.env.fails(1, "good: MyISAM keeps rows that a trigger rejects", &fence);
 }
 
 #[test]
@@ -149,7 +149,7 @@ fn sources_mariadb_keys_without_auto_increment_get_table_fences() {
     env.seed_and_fence();
     let mut session = database.session();
     for table in ["customers", "orders"] {
-        let first: i64 = env.done(&["alloc", table]).trim().parse().unwrap();
+        let first: i64 = env.ok(&["alloc", table]).trim().parse().unwrap();
         session.run(&format!("INSERT INTO {table} VALUES ({}, 1)", first - 1)).unwrap();
         session.run(&format!("INSERT INTO {table} VALUES ({first}, 1)")).unwrap_err();
     }
@@ -161,7 +161,7 @@ fn sources_mariadb_keys_without_auto_increment_get_table_fences() {
     session.run("INSERT INTO clocks (x) VALUES (1)").unwrap_err();
     // If one table cannot be closed, none is.
     database.run("ALTER TABLE clocks ENGINE = MyISAM");
-    env.refuses(1, "", &CUTOVER);
+    env.fails(1, "", &CUTOVER);
     session.run("INSERT INTO orders VALUES (9, 1)").unwrap();
 }
 
@@ -179,9 +179,9 @@ fn sources_tables_sharing_a_mariadb_sequence_share_one_entry() {
     );
     env.plan_and_seed("10");
     env.seed_and_fence();
-    assert_eq!(env.done(&["list", "--json"]).lines().count(), 1);
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 1);
     // MariaDB has cached 1,000 values, which count as issued.
-    assert_eq!(env.done(&["alloc", "credits"]), "1011\n");
+    assert_eq!(env.ok(&["alloc", "credits"]), "1011\n");
     for table in ["credits", "invoices"] {
         database.run(&format!("INSERT INTO {table} VALUES (1010, 1)"));
         database.session().run(&format!("INSERT INTO {table} VALUES (1011, 1)")).unwrap_err();

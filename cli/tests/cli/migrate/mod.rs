@@ -59,13 +59,13 @@ impl TestEnv {
 
     /// Writes `plan.toml` with the given headroom and seeds it.
     fn plan_and_seed(&self, headroom: &str) {
-        self.done(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
-        self.done(&SEED);
+        self.ok(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
+        self.ok(&SEED);
     }
 
     /// Writes `plan.toml` with the given headroom, then seeds, fences and verifies it.
     fn plan_and_fence(&self, headroom: &str) {
-        self.done(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
+        self.ok(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
         self.seed_and_fence();
     }
 
@@ -79,13 +79,13 @@ impl TestEnv {
 
     /// Seeds, fences and verifies `plan.toml`.
     fn seed_and_fence(&self) {
-        self.done(&SEED);
+        self.ok(&SEED);
         self.fence_and_verify();
     }
 
     fn fence_and_verify(&self) {
-        self.done(&FENCE);
-        self.done(&VERIFY);
+        self.ok(&FENCE);
+        self.ok(&VERIFY);
     }
 }
 
@@ -116,7 +116,7 @@ fn try_change(env: &TestEnv, sql: &str) -> Result<(), String> {
 
 /// Returns the high-water mark of each ID source that `discover` finds.
 fn high_water_marks(env: &TestEnv) -> BTreeMap<String, i64> {
-    let found = objects(&env.done(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
+    let found = objects(&env.ok(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
     found.into_iter().map(|(name, object)| (name, object["furthest"].as_i64().unwrap())).collect()
 }
 

@@ -28,7 +28,7 @@ fn run(env: &TestEnv, step: &[&str], stdout: impl Into<Stdio>) -> String {
 
 /// Returns whether rerunning a step finds nothing to do.
 fn is_done(env: &TestEnv, step: &[&str]) -> bool {
-    let lines = env.done(&[&["migrate"], step].concat());
+    let lines = env.ok(&[&["migrate"], step].concat());
     lines.lines().count() == 3 && lines.lines().all(|line| line.starts_with("-- "))
 }
 
@@ -58,8 +58,8 @@ fn a_step_completes_on_a_full_disk_and_reports_the_write_error() {
 #[test]
 fn problems_are_reported_despite_a_closed_pipe() {
     let env = seeded();
-    env.done(&FENCE);
-    env.done(&["drop", "c", "--yes"]);
+    env.ok(&FENCE);
+    env.ok(&["drop", "c", "--yes"]);
     let output = run(&env, &["verify", "plan.toml"], closed_pipe());
     assert!(output.starts_with("--- exit 1\nerror: c: it was dropped: "), "{output}");
     let watch = ["watch", "plan.toml", "--measure", "1ms"];

@@ -24,7 +24,7 @@ fn sources_steps_leak_no_settings_into_pooled_connections() {
     );
     let mut application: Vec<Session> = (0..100).map(|_| Session::open(&pooled)).collect();
     let source = without_password(&pooled);
-    env.done(&["init"]);
+    env.ok(&["init"]);
     let steps: [&[&str]; 9] = [
         &["discover", "-o", PLAN, "--measure", "1ms"],
         &["seed", PLAN],
@@ -37,7 +37,7 @@ fn sources_steps_leak_no_settings_into_pooled_connections() {
         &["rollback", PLAN],
     ];
     for step in steps {
-        env.done(&[&["migrate"], step, &["--source", &source]].concat());
+        env.ok(&[&["migrate"], step, &["--source", &source]].concat());
         for session in &mut application {
             let written = session.run("INSERT INTO orders (x) VALUES (1)");
             assert_eq!(written, Ok(()), "after {step:?}");
@@ -59,7 +59,7 @@ fn sources_steps_leak_no_settings_into_pooled_connections() {
 fn sources_standby_requires_the_replica_flag() {
     let database = Database::postgres_with("CREATE TABLE orders (id serial PRIMARY KEY)");
     let env = &database.env;
-    env.done(&["migrate", "discover", "--headroom", "10", "-o", PLAN]);
+    env.ok(&["migrate", "discover", "--headroom", "10", "-o", PLAN]);
     let standby = database.through("LSEQ_TEST_STANDBY");
     let source = without_password(&standby);
     let discover = ["migrate", "discover", "--headroom", "10", "--source", &source];
@@ -78,6 +78,6 @@ fn sources_standby_requires_the_replica_flag() {
     ];
     for step in steps {
         let arguments = [&["migrate"], step, &["--source", &source]].concat();
-        env.refuses(1, "the source is a replica", &arguments);
+        env.fails(1, "the source is a replica", &arguments);
     }
 }

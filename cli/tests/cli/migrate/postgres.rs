@@ -220,15 +220,15 @@ fn sources_postgresql_discovery_finds_exactly_the_id_columns() {
 fn sources_a_plan_for_postgresql_is_seeded_and_verified() {
     let database = populated_database();
     let env = &database.env;
-    env.done(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
+    env.ok(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
     // A custom `MAXVALUE` is indistinguishable from a fence.
     let output = env.run(&SEED);
     assert_contains!(output, "error: bounded: the source is already fenced or bounded");
     assert_contains!(output, "error: seeding incomplete: 1 problem\n");
     database.run("ALTER TABLE bounded ALTER id SET NO MAXVALUE");
     env.seed_and_fence();
-    assert_eq!(env.done(&["alloc", "by_hand"]), "1000151\n");
-    assert_eq!(env.done(&["alloc", "down"]), "-1000002\n");
+    assert_eq!(env.ok(&["alloc", "by_hand"]), "1000151\n");
+    assert_eq!(env.ok(&["alloc", "down"]), "-1000002\n");
     database.run("CREATE TABLE new (id serial PRIMARY KEY); INSERT INTO serial8 VALUES (2000000)");
     let output = env.run(&VERIFY);
     assert_contains!(output, "public.new.id: uses IDs but is not in the plan");
@@ -279,9 +279,9 @@ fn sources_unreadable_postgresql_columns_are_reported() {
 fn sources_plan_for_another_database_is_rejected() {
     let (database, other) = (Database::postgres(), Database::postgres());
     database.run("CREATE TABLE t (id serial PRIMARY KEY)");
-    database.env.done(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
+    database.env.ok(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
     std::fs::copy(database.env.path("plan.toml"), other.env.path("plan.toml")).unwrap();
-    other.env.refuses(1, "the plan is for postgresql", &SEED);
+    other.env.fails(1, "the plan is for postgresql", &SEED);
 }
 
 #[test]
@@ -301,7 +301,7 @@ fn sources_a_password_comes_from_a_file() {
         std::fs::set_permissions(&file, std::fs::Permissions::from_mode(0o600)).unwrap();
         let refused = env.run(&discover);
         assert!(refused.contains("--- exit 1\n") && !refused.contains(password), "{refused}");
-        env.with(variable, &file.display().to_string()).done(&discover);
+        env.with(variable, &file.display().to_string()).ok(&discover);
     }
     // The driver ignores a world-readable file, and the server only reports a wrong password.
     let env = TestEnv::embedded().with("LSEQ_SOURCE", &source);

@@ -73,8 +73,8 @@ fn sources_hidden_tables_are_reported() {
         let discover = ["migrate", "discover", "--headroom", "5", "-o", "plan.toml"];
         let (_, message) = user.run(&discover);
         assert_contains!(message, "the user cannot read all tables");
-        database.env.done(&SEED);
-        database.env.done(&FENCE);
+        database.env.ok(&SEED);
+        database.env.ok(&FENCE);
         assert_contains!(user.exits(1, &VERIFY), "the user cannot read all tables");
         // Naming the tables excludes hidden ones, but hidden code still needs one decision.
         let seeded = database.env.plan();
@@ -135,7 +135,7 @@ fn sources_a_user_who_cannot_see_triggers_is_refused() {
         for step in [&discover[..], &VERIFY, &SEED, &ROLLBACK] {
             assert_contains!(user.exits(1, step), "the user cannot see the triggers of orders");
         }
-        assert_eq!(database.env.done(&["alloc", "orders"]), "6\n", "nothing was dropped");
+        assert_eq!(database.env.ok(&["alloc", "orders"]), "6\n", "nothing was dropped");
     }
 }
 
@@ -171,7 +171,7 @@ fn refuses_a_replica(database: &Database, follow: &str, end: &str) {
     // An unprivileged user can detect replication only while it is running.
     refused(false);
     database.run(end);
-    database.env.done(&discover);
+    database.env.ok(&discover);
 }
 
 #[test]

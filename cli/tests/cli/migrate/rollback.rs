@@ -23,13 +23,13 @@ fn sources_rollback_of_an_unused_target_restores_the_counter_exactly() {
     let before = session.ids(STATE);
     assert_eq!(before, [2_000_000_000, 1, 3, 1, 9]);
     env.plan_and_seed("1000");
-    env.done(&FENCE);
+    env.ok(&FENCE);
     assert_eq!(session.ids(STATE)[..3], [1070, 0, 3]);
-    env.done(&CUTOVER);
+    env.ok(&CUTOVER);
     session.run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
-    env.done(&ROLLBACK);
+    env.ok(&ROLLBACK);
     assert_eq!(session.ids(STATE), before);
-    assert!(!env.done(&ROLLBACK).contains("ALTER"), "rollback must be idempotent");
+    assert!(!env.ok(&ROLLBACK).contains("ALTER"), "rollback must be idempotent");
     session.run("INSERT INTO orders (x) VALUES (1)").unwrap();
 }
 
@@ -45,8 +45,8 @@ fn sources_table_with_zero_dates_can_be_rolled_back() {
         );
         let env = &database.env;
         env.plan_and_fence("5");
-        assert_eq!(env.done(&["alloc", "posts"]), "6\n");
-        env.done(&ROLLBACK);
+        assert_eq!(env.ok(&["alloc", "posts"]), "6\n");
+        env.ok(&ROLLBACK);
         database.run("SET SESSION sql_mode = ''; INSERT INTO posts (x) VALUES (1)");
     }
 }
@@ -62,11 +62,11 @@ fn sources_descending_sequence_can_be_seeded_again_after_rollback() {
     );
     let env = &database.env;
     env.plan_and_fence("10");
-    assert_eq!(env.done(&["alloc", "orders"]), "1999999989\n");
-    env.done(&ROLLBACK);
+    assert_eq!(env.ok(&["alloc", "orders"]), "1999999989\n");
+    env.ok(&ROLLBACK);
     std::fs::remove_file(env.path("plan.toml")).unwrap();
     env.plan_and_fence("10");
-    let mut issued = ids(env.done(&["alloc", "orders", "--count", "20"]).as_bytes());
+    let mut issued = ids(env.ok(&["alloc", "orders", "--count", "20"]).as_bytes());
     issued.extend(database.session().ids("INSERT INTO orders (x) VALUES (1) RETURNING id::bigint"));
     issued.push(1_999_999_989);
     assert_distinct(issued);

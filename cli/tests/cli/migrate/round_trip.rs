@@ -83,12 +83,12 @@ fn migrate_under_load(database: &Database, table: &str, integer: &str) -> (Vec<i
             }
             issued
         });
-        env.done(&["migrate", "discover", "--measure", "200ms", "-o", PLAN]);
-        env.done(&SEED);
-        env.done(&["migrate", "fence", PLAN, "--measure", "200ms", "--execute"]);
-        env.done(&VERIFY);
+        env.ok(&["migrate", "discover", "--measure", "200ms", "-o", PLAN]);
+        env.ok(&SEED);
+        env.ok(&["migrate", "fence", PLAN, "--measure", "200ms", "--execute"]);
+        env.ok(&VERIFY);
         let new = run_applications(env, table, 2);
-        env.refuses(1, "more IDs within", &CUTOVER);
+        env.fails(1, "more IDs within", &CUTOVER);
         drop(running);
         (writer.join().unwrap(), new)
     })
@@ -99,7 +99,7 @@ fn migrate_under_load(database: &Database, table: &str, integer: &str) -> (Vec<i
 fn cut_over(env: &TestEnv) {
     let operators = [env.spawn(&CUTOVER), env.spawn(&CUTOVER)].map(finish);
     assert!(operators.iter().any(|output| output.status.success()), "{operators:?}");
-    let again = env.done(&CUTOVER);
+    let again = env.ok(&CUTOVER);
     assert!(again.contains(", already closed"), "{again}");
 }
 
@@ -116,9 +116,9 @@ fn round_trip(live: &Live, database: &Database, id: &str, integer: &str) {
     session.run("INSERT INTO orders (what) VALUES (1)").unwrap_err();
     new.extend(run_applications(env, &table, 4));
     let target = format!("orders={}.orders.id", live.keyspace());
-    env.done(&["migrate", "verify", PLAN, "--target", &target]);
+    env.ok(&["migrate", "verify", PLAN, "--target", &target]);
 
-    let rollback = env.done(&["migrate", "rollback", PLAN, "--execute", "--json"]);
+    let rollback = env.ok(&["migrate", "rollback", PLAN, "--execute", "--json"]);
     let reserved = super::objects(&rollback, "sequence")["orders"]["reserved"].as_i64().unwrap();
     assert!(new.iter().all(|id| *id <= reserved), "{reserved}");
     let rollback: Vec<i64> = (0..10).map(|_| insert(&mut session, integer)).collect();

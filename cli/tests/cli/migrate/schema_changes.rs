@@ -30,12 +30,12 @@ fn removed_plan_entry_is_reported() {
     env.plan_and_seed("5");
     let plan = edit(&env, "\norders = ", "\n# orders = ");
     edit(&env, "ignored = []", "ignored = [\"main.orders.id\"]");
-    env.done(&FENCE);
+    env.ok(&FENCE);
     for step in [&VERIFY[..], &ROLLBACK] {
-        env.refuses(1, "orders: the sequence was seeded, but its plan entry was removed", step);
+        env.fails(1, "orders: the sequence was seeded, but its plan entry was removed", step);
     }
-    env.done(&["drop", "orders", "--yes"]);
-    env.done(&ROLLBACK);
+    env.ok(&["drop", "orders", "--yes"]);
+    env.ok(&ROLLBACK);
     env.write("plan.toml", &plan);
 }
 
@@ -44,11 +44,11 @@ fn concurrent_seed_does_not_undo_a_rollback() {
     for _ in 0..8 {
         let env = shop(ORDERS);
         env.plan_and_fence("2");
-        env.done(&["alloc", "orders", "--count", "3"]);
+        env.ok(&["alloc", "orders", "--count", "3"]);
         let (rollback, again) = (env.spawn(&ROLLBACK), env.spawn(&SEED));
         let (rollback, _) = (finish(rollback), finish(again));
         assert!(rollback.status.success(), "{}", String::from_utf8_lossy(&rollback.stderr));
-        env.refuses(1, "it was dropped", &["alloc", "orders"]);
+        env.fails(1, "it was dropped", &["alloc", "orders"]);
     }
 }
 
@@ -57,10 +57,10 @@ fn rollback_removes_triggers_after_a_column_rename() {
     let env = shop(ORDERS);
     env.plan_and_fence("2");
     change(&env, "ALTER TABLE orders RENAME COLUMN id TO ID");
-    env.done(&ROLLBACK);
+    env.ok(&ROLLBACK);
     change(&env, "INSERT INTO orders (x) VALUES (1)");
     change(&env, "ALTER TABLE orders RENAME COLUMN ID TO number");
-    env.refuses(1, "orders.id", &VERIFY);
+    env.fails(1, "orders.id", &VERIFY);
 }
 
 /// A second sequence would duplicate the IDs of the first.
@@ -69,13 +69,13 @@ fn renamed_table_gets_no_second_sequence() {
     let env = shop(ORDERS);
     env.plan_and_fence("2");
     change(&env, "ALTER TABLE orders RENAME TO sales");
-    env.refuses(1, "if it was renamed, update its plan entry", &VERIFY);
+    env.fails(1, "if it was renamed, update its plan entry", &VERIFY);
     let add = ["migrate", "discover", "--headroom", "2", "--add-to", "plan.toml"];
-    env.refuses(1, "orders: ", &add);
+    env.fails(1, "orders: ", &add);
     edit(&env, "\"orders\", \"id\"", "\"sales\", \"id\"");
     env.fence_and_verify();
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY)");
-    env.done(&add);
+    env.ok(&add);
 }
 
 /// Django alters SQLite tables by recreating them. This runs the manual's recipe for that case.
@@ -83,8 +83,8 @@ fn renamed_table_gets_no_second_sequence() {
 fn fence_can_be_restored_on_a_recreated_table() {
     let env = shop(ORDERS);
     env.plan_and_fence("2");
-    env.done(&CUTOVER);
-    assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "4\n5\n");
+    env.ok(&CUTOVER);
+    assert_eq!(env.ok(&["alloc", "orders", "--count", "2"]), "4\n5\n");
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     let keep = include_str!("../../../../docs/migration.md")
         .split('"')
@@ -99,9 +99,9 @@ fn fence_can_be_restored_on_a_recreated_table() {
              orders; ALTER TABLE new RENAME TO orders",
         )
         .unwrap();
-    env.refuses(1, "after `lseq migrate rollback`", &VERIFY);
+    env.fails(1, "after `lseq migrate rollback`", &VERIFY);
     source.execute_batch(&triggers.unwrap().concat()).unwrap();
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
     source.execute_batch("INSERT INTO orders (x) VALUES (1)").unwrap_err();
 }
 
@@ -129,8 +129,8 @@ fn sources_renamed_column_can_be_fenced_again() {
         edit(env, "\"orders\", \"id\"", "\"orders\", \"number\"");
         env.fence_and_verify();
         database.run("INSERT INTO orders (x) VALUES (1)");
-        env.done(&CUTOVER);
-        let id = env.done(&["alloc", "orders"]);
+        env.ok(&CUTOVER);
+        let id = env.ok(&["alloc", "orders"]);
         database.run(&format!(
             "INSERT INTO orders VALUES ({id}, 1); ALTER TABLE orders CHANGE number id int \
              AUTO_INCREMENT"
@@ -140,7 +140,7 @@ fn sources_renamed_column_can_be_fenced_again() {
         env.fence_and_verify();
         let error = database.session().run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
         assert!(error.contains("this table no longer generates IDs"), "{error}");
-        env.done(&ROLLBACK);
+        env.ok(&ROLLBACK);
         database.run("INSERT INTO orders (x) VALUES (1)");
     }
 }
@@ -153,7 +153,7 @@ fn sources_switching_to_myisam_fails_verification() {
         database.run("CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int)");
         database.env.plan_and_fence("5");
         database.run("ALTER TABLE orders ENGINE = MyISAM");
-        database.env.refuses(1, "orders: MyISAM keeps rows that a trigger rejects", &VERIFY);
+        database.env.fails(1, "orders: MyISAM keeps rows that a trigger rejects", &VERIFY);
     }
 }
 
@@ -167,7 +167,7 @@ fn sources_rollback_rejects_a_replaced_counter() {
     );
     let env = &database.env;
     env.plan_and_fence("5");
-    env.done(&["alloc", "orders", "--count", "10"]);
+    env.ok(&["alloc", "orders", "--count", "10"]);
     database.run(
         "CREATE TABLE wide (id bigint GENERATED BY DEFAULT AS IDENTITY PRIMARY KEY, x int); \
          INSERT INTO wide SELECT * FROM orders;
@@ -177,10 +177,10 @@ fn sources_rollback_rejects_a_replaced_counter() {
     let advice = "public.orders.id now takes its IDs from public.wide_id_seq: set `counter = \
          [\"public\", \"wide_id_seq\"]`";
     for step in [&VERIFY[..], &ROLLBACK] {
-        env.refuses(1, advice, step);
+        env.fails(1, advice, step);
     }
     edit(env, "orders_id_seq", "wide_id_seq");
-    env.done(&ROLLBACK);
+    env.ok(&ROLLBACK);
     let mut session = database.session();
     assert_eq!(session.ids("INSERT INTO orders (x) VALUES (3) RETURNING id"), [18]);
 }
@@ -191,13 +191,13 @@ fn sources_rollback_rejects_a_changed_default() {
     let database = postgres_with_one_order();
     let env = &database.env;
     env.plan_and_fence("5");
-    env.done(&["alloc", "orders", "--count", "3"]);
+    env.ok(&["alloc", "orders", "--count", "3"]);
     database.run(
         "CREATE FUNCTION next_id() RETURNS int LANGUAGE sql AS 'SELECT max(id) + 1 FROM orders';
          ALTER TABLE orders ALTER id SET DEFAULT next_id()",
     );
-    env.refuses(1, "public.orders.id: a counter fence does not limit its IDs", &ROLLBACK);
-    assert_eq!(env.done(&["alloc", "orders"]), "10\n", "the sequence must not be dropped");
+    env.fails(1, "public.orders.id: a counter fence does not limit its IDs", &ROLLBACK);
+    assert_eq!(env.ok(&["alloc", "orders"]), "10\n", "the sequence must not be dropped");
 }
 
 /// Otherwise a read-only user would stop the target without being able to resume the source.
@@ -216,8 +216,8 @@ fn sources_rollback_without_privileges_drops_nothing() {
     let [_, _, host, port, name] = database.parts();
     let source = format!("postgres://{reader}@{host}:{port}/{name}");
     let rollback = ["migrate", "rollback", "plan.toml", "--execute", "--source", &source];
-    env.refuses(1, "must be owner of sequence orders_id_seq", &rollback);
-    assert_eq!(env.done(&["alloc", "orders"]), "7\n");
+    env.fails(1, "must be owner of sequence orders_id_seq", &rollback);
+    assert_eq!(env.ok(&["alloc", "orders"]), "7\n");
     database.run(&format!("DROP ROLE {reader}"));
 }
 
@@ -228,10 +228,10 @@ fn sources_second_plan_detects_a_fence_at_any_boundary() {
     let database = postgres_with_one_order();
     let env = &database.env;
     env.plan_and_fence("1000");
-    env.done(&["migrate", "discover", "--headroom", "100", "-o", "second.toml"]);
-    env.done(&["init", "--store", "sqlite:other.db"]);
+    env.ok(&["migrate", "discover", "--headroom", "100", "-o", "second.toml"]);
+    env.ok(&["init", "--store", "sqlite:other.db"]);
     let second = ["migrate", "seed", "second.toml", "--execute", "--store", "sqlite:other.db"];
-    env.refuses(1, "the source is already fenced or bounded", &second);
+    env.fails(1, "the source is already fenced or bounded", &second);
 }
 
 #[test]
@@ -245,10 +245,10 @@ fn sources_accepted_entry_removes_the_table_fence() {
     let mut session = database.session();
     session.run("INSERT INTO orders VALUES (7, 1)").unwrap_err();
     edit(env, "fence = \"table\"", "accepted = \"all IDs come from the target\"");
-    env.done(&FENCE);
+    env.ok(&FENCE);
     session.run("INSERT INTO orders VALUES (7, 1)").unwrap();
-    env.done(&["alloc", "orders", "--count", "10"]);
-    env.done(&VERIFY);
+    env.ok(&["alloc", "orders", "--count", "10"]);
+    env.ok(&VERIFY);
 }
 
 /// Hibernate uses one sequence per entity and allocates 50 IDs per value.
@@ -261,19 +261,19 @@ fn sources_hibernate_entity_and_sequence_share_one_entry() {
          INSERT INTO customer SELECT value, 1 FROM nextval('customer_seq') AS value",
     );
     let env = &database.env;
-    env.done(&["migrate", "discover", "--headroom", "100", "-o", "plan.toml"]);
+    env.ok(&["migrate", "discover", "--headroom", "100", "-o", "plan.toml"]);
     let plan = env.plan();
     assert_eq!(plan.matches("start_value = ").count(), 1, "{plan}");
     assert!(plan.contains("counter = [\"public\", \"customer_seq\"]"), "{plan}");
     edit(env, "fence = \"table\"", "accepted = \"Hibernate uses customer_seq only\"");
     env.seed_and_fence();
-    let first: i64 = env.done(&["alloc", "customer"]).trim().parse().unwrap();
+    let first: i64 = env.ok(&["alloc", "customer"]).trim().parse().unwrap();
     // An old instance uses the rest of its batch while a new one inserts a target ID.
     database.run(&format!("INSERT INTO customer VALUES (50, 1), ({first}, 2)"));
-    env.done(&VERIFY);
-    env.refuses(1, &format!("advances public.customer_seq past {first}"), &ROLLBACK);
+    env.ok(&VERIFY);
+    env.fails(1, &format!("advances public.customer_seq past {first}"), &ROLLBACK);
     edit(env, "customer_seq only", &format!("customer_seq only, resuming after {first}"));
-    env.done(&ROLLBACK);
+    env.ok(&ROLLBACK);
     assert!(database.session().ids("SELECT nextval('customer_seq')")[0] > first);
 }
 
@@ -288,5 +288,5 @@ fn sources_small_table_does_not_block_a_shared_sequence() {
     );
     database.env.plan_and_fence("5");
     database.run("INSERT INTO small VALUES (nextval('hibernate_sequence'), 2)");
-    database.env.done(&VERIFY);
+    database.env.ok(&VERIFY);
 }

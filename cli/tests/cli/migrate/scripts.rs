@@ -13,7 +13,7 @@ const TABLES: [&str; 3] = ["orders", "it's; //", "two\"words"];
 fn assert_scripts_work(env: &TestEnv, client: impl Fn() -> Command) {
     env.plan_and_seed("5");
     for step in ["fence", "cutover"] {
-        let script = env.done(&["migrate", step, "plan.toml", "--measure", "1ms"]);
+        let script = env.ok(&["migrate", step, "plan.toml", "--measure", "1ms"]);
         let mut client = env.isolate(client());
         client.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
         let mut running = client.spawn().expect("the client has to be installed");
@@ -21,8 +21,8 @@ fn assert_scripts_work(env: &TestEnv, client: impl Fn() -> Command) {
         let output = running.wait_with_output().unwrap();
         let stderr = String::from_utf8_lossy(&output.stderr);
         assert!(output.status.success() && stderr.is_empty(), "{stderr}\n{script}");
-        env.done(&VERIFY);
-        let again = env.done(&["migrate", step, "plan.toml", "--measure", "1ms"]);
+        env.ok(&VERIFY);
+        let again = env.ok(&["migrate", step, "plan.toml", "--measure", "1ms"]);
         assert_eq!(again.matches("already").count(), TABLES.len(), "{again}");
     }
 }
@@ -93,7 +93,7 @@ fn line_break_in_a_trigger_name_stays_inside_the_comment() {
          CREATE TRIGGER \"two\nlines\" AFTER INSERT ON t BEGIN INSERT INTO log (x) VALUES (1); END",
     );
     env.plan_and_fence("5");
-    let script = env.done(&["migrate", "cutover", "plan.toml", "--measure", "1ms"]);
+    let script = env.ok(&["migrate", "cutover", "plan.toml", "--measure", "1ms"]);
     assert!(script.contains("trigger two"), "{script}");
     assert!(script.lines().all(|line| line.starts_with("--")), "{script}");
 }

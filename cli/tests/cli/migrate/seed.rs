@@ -12,8 +12,8 @@ CREATE TABLE items (id INTEGER PRIMARY KEY AUTOINCREMENT); INSERT INTO items VAL
 /// Creates a SQLite source, its plan and an empty store.
 fn planned(sql: &str) -> TestEnv {
     let env = shop(sql);
-    env.done(&["migrate", "discover", "--headroom", "1000", "-o", "plan.toml"]);
-    env.done(&["init"]);
+    env.ok(&["migrate", "discover", "--headroom", "1000", "-o", "plan.toml"]);
+    env.ok(&["init"]);
     env
 }
 
@@ -34,7 +34,7 @@ fn sequences_start_beyond_the_source() {
     --- exit 0
     note: dry run, nothing was changed; pass --execute to apply
     ");
-    assert_eq!(env.done(&["list"]), "", "a dry run creates nothing");
+    assert_eq!(env.ok(&["list"]), "", "a dry run creates nothing");
     change(&env, "INSERT INTO orders VALUES (5042)");
     assert_snapshot!(env.run(&SEED), @"
     items: created, starts at 1071; the source is at 70 (0 issued since discovery, 1000 left)
@@ -52,8 +52,8 @@ fn sequences_start_beyond_the_source() {
 
     hint: see docs/migration.md for how to resolve each problem
     ");
-    assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "6001\n6002\n");
-    assert_eq!(env.done(&["alloc", "items"]), "1071\n");
+    assert_eq!(env.ok(&["alloc", "orders", "--count", "2"]), "6001\n6002\n");
+    assert_eq!(env.ok(&["alloc", "items"]), "1071\n");
 }
 
 /// pgloader#1598: a column was skipped silently.
@@ -77,15 +77,15 @@ fn failed_entry_is_reported_and_the_rest_are_seeded() {
 
     hint: see docs/migration.md for how to resolve each problem
     ");
-    assert_eq!(env.done(&["alloc", "items"]), "1071\n");
+    assert_eq!(env.ok(&["alloc", "items"]), "1071\n");
 }
 
 /// cockroach#21354: a counter that is behind its data starts again at 1.
 #[test]
 fn a_sequence_that_is_behind_and_was_used_is_refused() {
     let env = planned(TABLES);
-    env.done(&["create", "orders"]);
-    assert_eq!(env.done(&["alloc", "orders"]), "1\n");
+    env.ok(&["create", "orders"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "1\n");
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
     error: items: it was not seeded
@@ -94,22 +94,18 @@ fn a_sequence_that_is_behind_and_was_used_is_refused() {
 
     hint: see docs/migration.md for how to resolve each problem
     ");
-    env.refuses(
-        1,
-        "orders: the sequence already exists and may have issued IDs from 1 to 1",
-        &SEED,
-    );
+    env.fails(1, "orders: the sequence already exists and may have issued IDs from 1 to 1", &SEED);
 }
 
 #[test]
 fn unused_sequence_is_only_advanced() {
     let env = planned(TABLES);
-    env.done(&["create", "orders"]);
-    env.done(&SEED);
-    assert_eq!(env.done(&["alloc", "orders"]), "6001\n");
-    env.done(&["advance", "orders", "--above", "9000"]);
-    env.done(&SEED);
-    assert_eq!(env.done(&["alloc", "orders"]), "9001\n", "seed must not move a sequence backward");
+    env.ok(&["create", "orders"]);
+    env.ok(&SEED);
+    assert_eq!(env.ok(&["alloc", "orders"]), "6001\n");
+    env.ok(&["advance", "orders", "--above", "9000"]);
+    env.ok(&SEED);
+    assert_eq!(env.ok(&["alloc", "orders"]), "9001\n", "seed must not move a sequence backward");
     env.fence_and_verify();
 }
 
@@ -117,9 +113,9 @@ fn unused_sequence_is_only_advanced() {
 #[test]
 fn incompatible_existing_sequence_is_rejected() {
     let env = csv("orders,id,int,41,\nitems,id,int,41,\n");
-    env.done(&["migrate", "discover", "--headroom", "0", "-o", "plan.toml"]);
-    env.done(&["create", "orders"]);
-    env.done(&["create", "items", "--increment", "-1"]);
+    env.ok(&["migrate", "discover", "--headroom", "0", "-o", "plan.toml"]);
+    env.ok(&["create", "orders"]);
+    env.ok(&["create", "items", "--increment", "-1"]);
     assert_snapshot!(env.run(&SEED), @"
     --- exit 1
     error: items: sequence `items` is defined as start -1 increment -1 min -9223372036854775808 max -1, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N items` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
@@ -134,36 +130,36 @@ fn incompatible_existing_sequence_is_rejected() {
 fn int_column_is_exhausted_after_its_maximum() {
     let env = csv("orders,id,int,2147483644,\n");
     env.plan_and_seed("1");
-    assert_eq!(env.done(&["alloc", "orders", "--count", "2"]), "2147483646\n2147483647\n");
-    env.refuses(1, "is exhausted", &["alloc", "orders"]);
+    assert_eq!(env.ok(&["alloc", "orders", "--count", "2"]), "2147483646\n2147483647\n");
+    env.fails(1, "is exhausted", &["alloc", "orders"]);
 }
 
 /// After a rename, two sequences would issue the same IDs and `verify` would check only one.
 #[test]
 fn a_sequence_that_was_seeded_keeps_its_name() {
     let env = planned(TABLES);
-    env.done(&SEED);
+    env.ok(&SEED);
     let plan = env.plan();
     let renamed = plan.replacen("\norders = {", "\npurchases = {", 1);
     assert_ne!(plan, renamed);
     env.write("plan.toml", &renamed);
-    env.refuses(1, "purchases: `orders` was seeded for main.orders.id", &SEED);
+    env.fails(1, "purchases: `orders` was seeded for main.orders.id", &SEED);
     // The rename is detected even if the table was renamed too.
     let moved = renamed.replace(r#"columns = [["main", "orders""#, r#"columns = [["main", "buys""#);
     assert_ne!(renamed, moved);
     change(&env, "ALTER TABLE orders RENAME TO buys");
     env.write("plan.toml", &moved);
-    env.refuses(1, "purchases: this plan was seeded with `orders`", &SEED);
-    assert!(!env.done(&["list"]).contains("purchases"));
+    env.fails(1, "purchases: this plan was seeded with `orders`", &SEED);
+    assert!(!env.ok(&["list"]).contains("purchases"));
     env.write("plan.toml", &moved.replace("\npurchases = {", "\norders = {"));
-    env.done(&SEED);
+    env.ok(&SEED);
 }
 
 /// Otherwise one table would be fenced at another table's boundary.
 #[test]
 fn a_column_keeps_the_sequence_that_it_was_seeded_with() {
     let env = planned(TABLES);
-    env.done(&SEED);
+    env.ok(&SEED);
     let plan = env.plan();
     let (items, orders) =
         (r#"columns = [["main", "items", "id"]]"#, r#"columns = [["main", "orders", "id"]]"#);
@@ -176,7 +172,7 @@ fn a_column_keeps_the_sequence_that_it_was_seeded_with() {
         assert_ne!(plan, edited);
         env.write("plan.toml", &edited);
         for step in [&SEED[..], &FENCE, &VERIFY, &ROLLBACK] {
-            env.refuses(1, "orders: `items` was seeded for main.items.id", step);
+            env.fails(1, "orders: `items` was seeded for main.items.id", step);
         }
     }
     env.write("plan.toml", &plan);
@@ -186,28 +182,28 @@ fn a_column_keeps_the_sequence_that_it_was_seeded_with() {
 #[test]
 fn search_and_replace_cannot_move_a_seeded_boundary() {
     let env = planned(TABLES);
-    env.done(&SEED);
-    env.done(&["alloc", "orders", "--count", "3"]);
+    env.ok(&SEED);
+    env.ok(&["alloc", "orders", "--count", "3"]);
     env.edit_plan("6001", "6002");
-    env.refuses(
+    env.fails(
         1,
         "orders: the sequence already exists and may have issued IDs from 6001 to 6",
         &SEED,
     );
-    env.refuses(
+    env.fails(
         1,
         "orders: the sequence was seeded to start at 6001, and the plan was edited since",
         &FENCE,
     );
-    env.refuses(1, "orders: the sequence was seeded to start at 6001", &VERIFY);
+    env.fails(1, "orders: the sequence was seeded to start at 6001", &VERIFY);
 }
 
 #[test]
 fn column_missing_from_the_plan_fails_verification() {
     let env = planned(TABLES);
-    env.done(&SEED);
+    env.ok(&SEED);
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
-    env.refuses(1, "main.late.id: uses IDs but is not in the plan", &VERIFY);
+    env.fails(1, "main.late.id: uses IDs but is not in the plan", &VERIFY);
     env.edit_plan("ignored = []", "ignored = [\"main.late.id\"]");
     env.fence_and_verify();
 }
@@ -224,7 +220,7 @@ fn concurrent_seed_runs_create_each_sequence_once() {
     let seed = ["migrate", "seed", "plan.toml", "--execute", "--timeout", "60s"];
     env.run_concurrently(&seed);
     env.fence_and_verify();
-    assert_eq!(env.done(&["alloc", "t7"]), "1008\n");
+    assert_eq!(env.ok(&["alloc", "t7"]), "1008\n");
 }
 
 #[test]
@@ -233,11 +229,11 @@ fn concurrent_seed_runs_recreate_dropped_sequences() {
         .map(|table| format!("CREATE TABLE t{table} (id INTEGER PRIMARY KEY AUTOINCREMENT);"));
     let env = planned(&tables.collect::<String>());
     for headroom in ["2000", "3000"] {
-        env.done(&SEED);
-        env.done(&["alloc", "t7"]);
-        env.done(&ROLLBACK);
+        env.ok(&SEED);
+        env.ok(&["alloc", "t7"]);
+        env.ok(&ROLLBACK);
         std::fs::remove_file(env.path("plan.toml")).unwrap();
-        env.done(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
+        env.ok(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
         let seed = [&SEED[..], &["--timeout", "60s"]].concat();
         env.run_concurrently(&seed);
         env.fence_and_verify();
@@ -250,19 +246,19 @@ fn killed_seed_can_be_resumed() {
     let env = planned(&tables.collect::<String>());
     let seed = ["migrate", "seed", "plan.toml", "--execute", "--timeout", "60s"];
     let mut killed = env.spawn(&seed);
-    crate::env::wait_until("a sequence exists", || !env.done(&["list"]).is_empty());
+    crate::env::wait_until("a sequence exists", || !env.ok(&["list"]).is_empty());
     killed.kill().unwrap();
     killed.wait().unwrap();
-    env.done(&seed);
+    env.ok(&seed);
     env.fence_and_verify();
-    assert_eq!(env.done(&["list", "--json"]).lines().count(), 200);
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 200);
 }
 
 #[test]
 fn head_room_is_an_alias_of_headroom() {
     let env = shop(TABLES);
     for flag in ["--headroom", "--head-room"] {
-        let plan = env.done(&["migrate", "discover", flag, "7"]);
+        let plan = env.ok(&["migrate", "discover", flag, "7"]);
         assert!(plan.contains("start_value = 5008"), "{flag}: {plan}");
     }
 }

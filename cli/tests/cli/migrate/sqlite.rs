@@ -54,7 +54,7 @@ fn the_source_stops_at_the_fence() {
     note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate
     note: dry run, nothing was changed; pass --execute to apply
     "#);
-    let first = env.done(&FENCE);
+    let first = env.ok(&FENCE);
     assert!(first.contains("CREATE TRIGGER"), "{first}");
     assert_snapshot!(env.run(&FENCE), @r#"
     -- old "items: already fenced, 3 IDs left, and the source is idle
@@ -62,13 +62,13 @@ fn the_source_stops_at_the_fence() {
     --- exit 0
     note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate
     "#);
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
     let issued: Vec<i64> = (0..3).map(|_| insert(&env, "orders").unwrap()).collect();
     assert_eq!(issued, [5001, 5002, 5003]);
-    assert_eq!(env.done(&["alloc", "orders"]), "5004\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "5004\n");
     let refused = insert(&env, "orders").unwrap_err();
     assert_eq!(refused, "lseq migrate: IDs beyond 5003 are fenced off; see `lseq migrate cutover`");
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
 }
 
 /// Within a statement, SQLite advances its counter even for skipped rows and for rows that a
@@ -94,15 +94,15 @@ fn no_statement_generates_an_id_beyond_the_boundary() {
     ] {
         let env = shop(&format!("{users}{trigger}"));
         env.plan_and_seed("5");
-        env.done(&FENCE);
-        let boundary = env.done(&["alloc", "users"]).trim().parse::<i64>().unwrap() - 1;
+        env.ok(&FENCE);
+        let boundary = env.ok(&["alloc", "users"]).trim().parse::<i64>().unwrap() - 1;
         let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
         let refused = source.execute_batch(insert).unwrap_err().to_string();
         assert!(refused.contains(&format!("IDs beyond {boundary} are fenced off")), "{refused}");
-        env.done(&CUTOVER);
+        env.ok(&CUTOVER);
         source.execute_batch("INSERT OR IGNORE INTO users VALUES (20, 'x')").unwrap();
         source.execute_batch("INSERT OR IGNORE INTO users (email) VALUES ('y')").unwrap_err();
-        env.done(&ROLLBACK);
+        env.ok(&ROLLBACK);
         let left = "SELECT count(*) FROM sqlite_schema WHERE name LIKE 'lseq%'";
         assert_eq!(source.query_row(left, (), |row| row.get::<_, i64>(0)), Ok(0));
     }
@@ -122,7 +122,7 @@ fn self_inserting_table_never_generates_a_target_id() {
     let insert = |row: &str| source.execute_batch(&format!("INSERT INTO users {row}"));
     let refused = (0..9).find_map(|_| insert("(email) VALUES (1)").err()).unwrap().to_string();
     assert!(refused.contains("IDs beyond 6 are fenced off"), "{refused}");
-    assert!(env.done(&CUTOVER).contains("users: not closed, because trigger pairs"));
+    assert!(env.ok(&CUTOVER).contains("users: not closed, because trigger pairs"));
     insert("VALUES (7, 'x')").unwrap_err();
 }
 
@@ -135,7 +135,7 @@ fn each_key_of_a_table_has_its_own_fence() {
     for row in ["(8, 3)", "(3, 8)"] {
         source.execute_batch(&format!("INSERT INTO u VALUES {row}")).unwrap_err();
     }
-    env.done(&ROLLBACK);
+    env.ok(&ROLLBACK);
     source.execute_batch("INSERT INTO u VALUES (8, 8)").unwrap();
 }
 
@@ -147,16 +147,16 @@ fn recreated_table_can_be_fenced_and_rolled_back() {
          VALUES (1), (2);",
     );
     env.plan_and_seed("5");
-    env.done(&FENCE);
+    env.ok(&FENCE);
     let recreate = "CREATE TABLE new (id INTEGER PRIMARY KEY AUTOINCREMENT, x, y); INSERT INTO \
          new (id, x) SELECT id, x FROM Orders;
         DROP TABLE Orders; ALTER TABLE new RENAME TO Orders;";
     change(&env, recreate);
-    env.refuses(1, "the source is not fenced", &VERIFY);
+    env.fails(1, "the source is not fenced", &VERIFY);
     env.fence_and_verify();
-    assert_eq!(env.done(&["alloc", "Orders", "--count", "2"]), "8\n9\n");
+    assert_eq!(env.ok(&["alloc", "Orders", "--count", "2"]), "8\n9\n");
     change(&env, &recreate.replace("TO Orders", "TO orders"));
-    env.done(&ROLLBACK);
+    env.ok(&ROLLBACK);
     let source = change(&env, "INSERT INTO orders (x) VALUES (1)");
     assert!(source.last_insert_rowid() > 9);
     let left = "SELECT count(*) FROM sqlite_schema WHERE name LIKE 'lseq%'";
@@ -180,7 +180,7 @@ fn source_with_a_hot_journal_is_recovered() {
     for file in ["shop.db", "shop.db-journal"] {
         std::fs::rename(env.path(&format!("left-{file}")), env.path(file)).unwrap();
     }
-    let found = env.done(&["migrate", "discover", "--headroom", "5", "--json"]);
+    let found = env.ok(&["migrate", "discover", "--headroom", "5", "--json"]);
     assert!(found.contains("\"furthest\":0"), "{found}");
 }
 
@@ -190,23 +190,23 @@ fn concurrent_fence_runs_all_succeed() {
     let env = shop(&tables.collect::<String>());
     env.plan_and_seed("3");
     env.run_concurrently(&FENCE);
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
 }
 
 /// The sequence name alone may not identify the table.
 #[test]
 fn fence_errors_name_the_table() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY)");
-    env.done(&["migrate", "discover", "--headroom", "3", "-o", "plan.toml"]);
+    env.ok(&["migrate", "discover", "--headroom", "3", "-o", "plan.toml"]);
     env.edit_plan("\norders = {", "\nsales = {");
-    env.done(&SEED);
+    env.ok(&SEED);
     let source = change(&env, "BEGIN IMMEDIATE");
     let fence = [&FENCE[..6], &["--lock-timeout", "100ms"]].concat();
-    env.refuses(1, "sales: main.orders.id: the source is busy", &fence);
+    env.fails(1, "sales: main.orders.id: the source is busy", &fence);
     source.execute_batch("INSERT INTO orders VALUES (7); COMMIT").unwrap();
-    env.refuses(1, "sales: the source has reached 7 in main.orders.id, but", &FENCE);
+    env.fails(1, "sales: the source has reached 7 in main.orders.id, but", &FENCE);
     source.execute_batch("ALTER TABLE orders RENAME TO others").unwrap();
-    env.refuses(1, "sales: main.orders.id: cannot read the source: no such table", &FENCE);
+    env.fails(1, "sales: main.orders.id: cannot read the source: no such table", &FENCE);
 }
 
 #[test]
@@ -300,9 +300,9 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     "#);
     assert!(insert(&env, "orders").is_err());
     assert!(insert(&env, "\"old \"\"items\"").is_err());
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
 
-    assert_eq!(env.done(&["alloc", "orders"]), "5004\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "5004\n");
     assert_snapshot!(env.run(&["migrate", "rollback", "plan.toml"]), @r#"
     -- old "items: the source resumes after 70
     .bail on
@@ -321,8 +321,8 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     --- exit 0
     note: dry run, nothing was changed; pass --execute to apply
     "#);
-    assert_eq!(env.done(&["alloc", "orders"]), "5005\n", "a dry run drops nothing");
-    env.done(&ROLLBACK);
+    assert_eq!(env.ok(&["alloc", "orders"]), "5005\n", "a dry run drops nothing");
+    env.ok(&ROLLBACK);
     let reserved = env.json(&["status", "orders"]);
     assert_snapshot!(env.run(&ROLLBACK), @r#"
     -- old "items: the source resumes after 70
@@ -330,16 +330,16 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     "#);
     assert_eq!(insert(&env, "orders"), Ok(reserved["value"].as_i64().unwrap() + 1));
     assert_eq!(insert(&env, "\"old \"\"items\""), Ok(71));
-    env.refuses(1, "it was dropped", &["alloc", "orders"]);
+    env.fails(1, "it was dropped", &["alloc", "orders"]);
 
     // Migrate again with a new plan.
-    env.refuses(1, "discover again", &SEED);
+    env.fails(1, "discover again", &SEED);
     std::fs::remove_file(env.path("plan.toml")).unwrap();
-    env.done(&["migrate", "discover", "--headroom", "1000", "-o", "plan.toml"]);
-    env.refuses(1, "retry with --adopt", &SEED);
-    env.done(&[&SEED[..], &["--adopt"]].concat());
+    env.ok(&["migrate", "discover", "--headroom", "1000", "-o", "plan.toml"]);
+    env.fails(1, "retry with --adopt", &SEED);
+    env.ok(&[&SEED[..], &["--adopt"]].concat());
     let start = reserved["value"].as_i64().unwrap() + 1 + 1000 + 1;
-    assert_eq!(env.done(&["alloc", "orders"]), format!("{start}\n"));
+    assert_eq!(env.ok(&["alloc", "orders"]), format!("{start}\n"));
 }
 
 #[test]
@@ -350,8 +350,8 @@ fn application_triggers_with_similar_names_are_kept() {
         "CREATE TRIGGER lseq_fence_own AFTER INSERT ON orders BEGIN SELECT 1; END;
          CREATE TRIGGER lseqXfence_7 AFTER INSERT ON orders BEGIN SELECT 1; END;",
     );
-    env.done(&FENCE);
-    env.done(&ROLLBACK);
+    env.ok(&FENCE);
+    env.ok(&ROLLBACK);
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     let sql = "SELECT group_concat(name) FROM sqlite_schema WHERE type = 'trigger'";
     let left: String = source.query_row(sql, (), |row| row.get(0)).unwrap();
@@ -375,9 +375,9 @@ fn fence_with_the_wording_of_an_earlier_release_is_intact() {
          CREATE TRIGGER touch AFTER INSERT ON t BEGIN UPDATE t SET edits = 0; END",
     );
     env.plan_and_seed("5");
-    let script = env.done(&FENCE[..5]).replace(".bail on", "");
+    let script = env.ok(&FENCE[..5]).replace(".bail on", "");
     let earlier = script.replace("cannot update an ID to a value", "no row gets an id");
     assert_ne!(earlier, script);
     change(&env, &earlier);
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
 }

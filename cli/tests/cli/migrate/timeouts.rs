@@ -20,8 +20,8 @@ const PLAN: &str = "plan.toml";
 fn assert_fence_times_out(database: &Database, id: &str) {
     let env = &database.env;
     database.run(&format!("CREATE TABLE orders (id {id} PRIMARY KEY, what int)"));
-    env.done(&["migrate", "discover", "--measure", "1ms", "-o", PLAN]);
-    env.done(&SEED);
+    env.ok(&["migrate", "discover", "--measure", "1ms", "-o", PLAN]);
+    env.ok(&SEED);
     let mut blocker = database.session();
     blocker.run("BEGIN").unwrap();
     blocker.run("INSERT INTO orders (what) VALUES (1)").unwrap();
@@ -40,7 +40,7 @@ fn assert_fence_times_out(database: &Database, id: &str) {
     assert!(longest > Duration::from_millis(500), "inserts were never blocked: {longest:?}");
     assert!(longest < Duration::from_secs(3), "inserts were blocked too long: {longest:?}");
     blocker.run("COMMIT").unwrap();
-    env.done(&fence);
+    env.ok(&fence);
 }
 
 #[test]
@@ -83,7 +83,7 @@ fn sources_lock_timeout_can_exceed_the_request_timeout() {
     blocker.run("ROLLBACK").unwrap();
     let output = finish(fence);
     assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
-    env.done(&ROLLBACK);
+    env.ok(&ROLLBACK);
     let end = "SELECT seqmax FROM pg_sequence WHERE seqrelid = 'orders_id_seq'::regclass";
     assert_eq!(session.ids(end), [2_000_000_000]);
 }

@@ -24,13 +24,13 @@ fn a_trigger_cannot_generate_ids_beyond_the_boundary() {
          invoices), NEW.id); END",
     );
     assert!(fenced(&env).contains("bill may set its IDs"));
-    assert_eq!(env.done(&["alloc", "invoices", "--count", "2"]), "6\n7\n");
+    assert_eq!(env.ok(&["alloc", "invoices", "--count", "2"]), "6\n7\n");
     for _ in 1..=5 {
         try_change(&env, "UPDATE orders SET paid = 1").unwrap();
     }
     let message = try_change(&env, "UPDATE orders SET paid = 1").unwrap_err();
     assert_contains!(message, "IDs beyond 5 are fenced off");
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
 }
 
 #[test]
@@ -56,9 +56,9 @@ fn ids_written_through_rowid_or_a_query_are_detected() {
         assert_contains!(env.plan(), expected, "\norders = {");
         if expected.starts_with("receives") {
             assert_contains!(discovered, "--- exit 1");
-            env.done(&super::SEED);
-            env.done(&super::FENCE);
-            env.refuses(1, "main.orders.id: receives IDs from trigger bill", &VERIFY);
+            env.ok(&super::SEED);
+            env.ok(&super::FENCE);
+            env.fails(1, "main.orders.id: receives IDs from trigger bill", &VERIFY);
             env.edit_plan(r#""orders", "id"]] }"#, r#""orders", "id"]], fence = "table" }"#);
         }
         env.seed_and_fence();
@@ -79,10 +79,10 @@ fn an_archive_table_needs_no_sequence() {
     assert!(
         plan.contains("and need no sequence: main.archive.id\n") && !plan.contains("archive = ")
     );
-    assert_eq!(env.done(&["alloc", "orders"]), "5006\n");
-    env.done(&CUTOVER);
+    assert_eq!(env.ok(&["alloc", "orders"]), "5006\n");
+    env.ok(&CUTOVER);
     try_change(&env, "INSERT INTO orders VALUES (5006, 2); DELETE FROM orders").unwrap();
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
 }
 
 /// Only a trigger writes to `audit`. Closing that table would make every update of an order fail.
@@ -91,24 +91,24 @@ const AUDITED: &str = "CREATE TABLE orders (id {} PRIMARY KEY, x int); CREATE TA
 
 fn stays_open(env: &TestEnv, mut run: impl FnMut(&str) -> Result<(), String>) {
     env.plan_and_fence("5");
-    assert_contains!(env.done(&CUTOVER), "audit: not closed, because trigger trail inserts rows");
-    let id: i64 = env.done(&["alloc", "orders"]).trim().parse().unwrap();
+    assert_contains!(env.ok(&CUTOVER), "audit: not closed, because trigger trail inserts rows");
+    let id: i64 = env.ok(&["alloc", "orders"]).trim().parse().unwrap();
     run(&format!("INSERT INTO orders VALUES ({id}, 1)")).unwrap();
     run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
     run("UPDATE orders SET x = 2").unwrap();
-    env.done(&VERIFY);
+    env.ok(&VERIFY);
     // Roll back only the audit table.
-    env.done(&[&ROLLBACK[..], &["--only", "audit"]].concat());
+    env.ok(&[&ROLLBACK[..], &["--only", "audit"]].concat());
     for _ in 0..9 {
         run("UPDATE orders SET x = 1").unwrap();
     }
-    env.refuses(1, "audit: it was dropped", &VERIFY);
-    env.refuses(
+    env.fails(1, "audit: it was dropped", &VERIFY);
+    env.fails(
         2,
         "the plan has no sequence `orders2`",
         &[&ROLLBACK[..], &["--only", "orders2"]].concat(),
     );
-    env.done(&["alloc", "orders"]);
+    env.ok(&["alloc", "orders"]);
 }
 
 #[test]
@@ -150,8 +150,8 @@ fn rollback_refuses_ids_generated_by_a_trigger() {
          INSERT INTO orders (x) VALUES (1)",
     );
     fenced(&env);
-    assert_eq!(env.done(&["alloc", "orders"]), "7\n");
-    env.refuses(1, "past 7 because its IDs do not come from a counter", &ROLLBACK);
+    assert_eq!(env.ok(&["alloc", "orders"]), "7\n");
+    env.fails(1, "past 7 because its IDs do not come from a counter", &ROLLBACK);
 }
 
 /// Some ORMs add `id = VALUES(id)` to upserts, which assigns a new ID to the existing row.
@@ -170,7 +170,7 @@ fn sources_an_upsert_cannot_move_a_row_beyond_the_boundary() {
         let refused = (0..9).find_map(|_| session.run(upsert).err()).unwrap();
         assert_contains!(refused, "cannot update an ID to a value beyond 6");
         assert_eq!(session.ids("SELECT id FROM orders"), [6]);
-        database.env.done(&VERIFY);
+        database.env.ok(&VERIFY);
     }
 }
 
@@ -223,7 +223,7 @@ fn sources_splitting_a_period_cannot_cross_the_boundary() {
     };
     assert!((10..20).any(|day| session.run(&split(day)).is_err()));
     assert_eq!(session.ids("SELECT count(*) FROM rents WHERE id > 6"), [0]);
-    database.env.done(&VERIFY);
+    database.env.ok(&VERIFY);
 }
 
 /// The server keeps a rejected row if an enclosing trigger catches the error.
@@ -240,8 +240,8 @@ fn sources_a_trigger_that_catches_errors_is_reported() {
         );
         let env = &database.env;
         env.plan_and_seed("5");
-        env.refuses(1, "note catches errors and may write to log", &super::FENCE);
-        env.refuses(1, "note catches errors and may write to log", &VERIFY);
+        env.fails(1, "note catches errors and may write to log", &super::FENCE);
+        env.fails(1, "note catches errors and may write to log", &VERIFY);
         env.edit_plan("\"log\", \"id\"]] }\n", "\"log\", \"id\"]], accepted = \"unused\" }\n");
         env.seed_and_fence();
     }

@@ -18,7 +18,7 @@ fn blocks() -> impl Iterator<Item = (&'static str, &'static str)> {
 fn sources_documented_walkthrough_works() {
     let database = Database::postgres();
     let env = &database.env;
-    env.done(&["init"]);
+    env.ok(&["init"]);
     let mut runs = 0;
     for (kind, block) in blocks() {
         if kind == "sql" {
@@ -32,7 +32,7 @@ fn sources_documented_walkthrough_works() {
                 continue;
             };
             let arguments: Vec<&str> = arguments.split_whitespace().collect();
-            assert_eq!(env.done(&arguments), expected, "{command}");
+            assert_eq!(env.ok(&arguments), expected, "{command}");
             runs += 1;
         }
     }

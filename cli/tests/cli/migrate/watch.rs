@@ -13,12 +13,12 @@ fn assert_alerts_until_cutover(env: &TestEnv, mut session: Session, id: &str, in
     session.run(&format!("CREATE TABLE t (id {id} PRIMARY KEY, x int)")).unwrap();
     env.plan_and_fence("5");
     session.run(insert).unwrap();
-    env.refuses(1, "t: 0 IDs left", &WATCH);
-    env.done(&CUTOVER);
-    assert!(env.done(&WATCH).contains("the source is closed"), "{id}");
-    assert!(env.done(&CUTOVER).contains("already closed"), "{id}");
-    env.done(&VERIFY);
-    env.done(&ROLLBACK);
+    env.fails(1, "t: 0 IDs left", &WATCH);
+    env.ok(&CUTOVER);
+    assert!(env.ok(&WATCH).contains("the source is closed"), "{id}");
+    assert!(env.ok(&CUTOVER).contains("already closed"), "{id}");
+    env.ok(&VERIFY);
+    env.ok(&ROLLBACK);
     assert!(!env.run(&WATCH).contains("the source is closed"), "{id}");
     session.run("INSERT INTO t VALUES (9, 1)").unwrap();
 }
@@ -63,7 +63,7 @@ fn accepted_entry_is_reported_as_closed_after_cutover() {
     let env = shop("CREATE TABLE t (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     env.plan_and_seed("5");
     env.edit_plan("columns =", "accepted = 'reviewed', columns =");
-    env.done(&CUTOVER);
-    change(&env, &format!("INSERT INTO t VALUES ({})", env.done(&["alloc", "t"])));
-    assert!(env.done(&WATCH).contains("the source is closed"));
+    env.ok(&CUTOVER);
+    change(&env, &format!("INSERT INTO t VALUES ({})", env.ok(&["alloc", "t"])));
+    assert!(env.ok(&WATCH).contains("the source is closed"));
 }

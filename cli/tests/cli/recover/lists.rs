@@ -7,7 +7,7 @@ const RELEASED: &str = include_str!("../released/list.jsonl");
 
 fn empty_store(list: impl AsRef<[u8]>) -> TestEnv {
     let env = TestEnv::embedded();
-    env.done(&["init"]);
+    env.ok(&["init"]);
     std::fs::write(env.path("list"), list).unwrap();
     env
 }
@@ -23,27 +23,27 @@ fn released_list_is_read_in_every_encoding() {
         utf16(u16::to_be_bytes),
     ] {
         let env = empty_store(list);
-        env.done(&["recover", "invoices", "falling", "--from=list", "--margin=0", "--execute"]);
-        assert_eq!(env.done(&["alloc", "invoices"]), "5004\n");
-        assert_eq!(env.done(&["alloc", "falling"]), "-3\n");
+        env.ok(&["recover", "invoices", "falling", "--from=list", "--margin=0", "--execute"]);
+        assert_eq!(env.ok(&["alloc", "invoices"]), "5004\n");
+        assert_eq!(env.ok(&["alloc", "falling"]), "-3\n");
     }
 }
 
 #[test]
 fn sequence_listed_as_dropped_needs_revive() {
     let env = empty_store(RELEASED);
-    assert!(env.done(&["recover", "--from=list"]).contains("old: skipped"));
-    env.refuses(1, "--revive", &["recover", "old", "--from=list", "--execute"]);
-    env.refuses(1, "does not exist", &["alloc", "old"]);
+    assert!(env.ok(&["recover", "--from=list"]).contains("old: skipped"));
+    env.fails(1, "--revive", &["recover", "old", "--from=list", "--execute"]);
+    env.fails(1, "does not exist", &["alloc", "old"]);
     for _ in 0..2 {
-        env.done(&["recover", "old", "--from=list", "--execute", "--revive", "--margin=0"]);
+        env.ok(&["recover", "old", "--from=list", "--execute", "--revive", "--margin=0"]);
     }
-    assert_eq!(env.done(&["alloc", "old"]), "2\n");
+    assert_eq!(env.ok(&["alloc", "old"]), "2\n");
 }
 
 #[test]
 fn sequence_listed_as_corrupt_is_blocked() {
     let env = empty_store(r#"{"sequence":"orders","corrupt":"its row is missing"}"#);
-    env.done(&["create", "orders"]);
-    env.refuses(1, "listed as corrupt", &["recover", "--from=list"]);
+    env.ok(&["create", "orders"]);
+    env.fails(1, "listed as corrupt", &["recover", "--from=list"]);
 }

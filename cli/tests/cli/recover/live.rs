@@ -7,9 +7,9 @@ use crate::live::{Live, plain};
 fn live_recovery_uses_records_data_and_watermarks() {
     let live = Live::ready();
     let (env, keyspace) = (&live.env, format!("\"{}\"", live.keyspace()));
-    env.done(&["create", "refunds", "--increment=-2"]);
+    env.ok(&["create", "refunds", "--increment=-2"]);
     for name in ["invoices", "orders", "refunds"] {
-        env.done(&["alloc", name, "--create", "--count=50"]);
+        env.ok(&["alloc", name, "--create", "--count=50"]);
     }
     let statements = [
         "CREATE TABLE $.orders (id bigint PRIMARY KEY)",
@@ -23,9 +23,9 @@ fn live_recovery_uses_records_data_and_watermarks() {
     plain(&statements.map(|statement| statement.replace('$', &keyspace))).unwrap();
     let (fresh_host, column) = (live.new_env(), format!("orders={keyspace}.orders.id"));
     for _ in 0..2 {
-        fresh_host.done(&["recover", "--execute", "--margin=10", "--column", &column]);
+        fresh_host.ok(&["recover", "--execute", "--margin=10", "--column", &column]);
     }
     for (name, next) in [("invoices", "61\n"), ("orders", "711\n"), ("refunds", "-121\n")] {
-        assert_eq!(env.done(&["alloc", name]), next);
+        assert_eq!(env.ok(&["alloc", name]), next);
     }
 }

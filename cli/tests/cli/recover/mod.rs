@@ -20,7 +20,7 @@ fn sql(env: &TestEnv, statements: &str) {
 fn rolled_back() -> TestEnv {
     let env = TestEnv::embedded();
     for name in ["invoices", "orders"] {
-        env.done(&["alloc", name, "--create", "--count=50"]);
+        env.ok(&["alloc", name, "--create", "--count=50"]);
     }
     sql(&env, "UPDATE counters SET value = 10");
     env
@@ -40,24 +40,24 @@ fn only_execute_changes_the_named_sequence_and_only_once() {
     note: nothing was changed: this was a dry run; pass --execute to apply it
     ");
     assert_snapshot!(env.run(&["recover", "orders", "--execute", "--json", "-q"]), @r#"{"sequence":"orders","action":"advance","before":10,"after":1000050,"next":1000051,"margin":1000000,"changed":true,"dry_run":false,"definition":{"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false},"may_be_incomplete":true,"evidence":[{"kind":"watermark","source":"the store watermark in sqlite:[FOLDER]/ids.db","value":50,"contradicts":true},{"kind":"records","source":"the reservation records","value":50,"contradicts":true}],"blockers":[],"warnings":[]}"#);
-    assert!(env.done(&["recover", "orders", "--execute"]).contains("no rollback found"));
-    assert_eq!(env.done(&["alloc", "orders"]), "1000051\n");
-    env.refuses(1, "lseq recover invoices", &["alloc", "invoices"]);
+    assert!(env.ok(&["recover", "orders", "--execute"]).contains("no rollback found"));
+    assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
+    env.fails(1, "lseq recover invoices", &["alloc", "invoices"]);
 }
 
 #[test]
 fn corrupt_row_does_not_block_other_sequences() {
     let env = rolled_back();
     sql(&env, "UPDATE counters SET value = -5 WHERE name = 'invoices'");
-    env.refuses(1, "1 of 2 sequences", &["recover", "--execute"]);
-    assert_eq!(env.done(&["alloc", "orders"]), "1000051\n");
+    env.fails(1, "1 of 2 sequences", &["recover", "--execute"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
 }
 
 #[test]
 fn closed_pipe_does_not_end_the_recovery() {
     let env = rolled_back();
     env.run_into(closed_pipe(), &["recover", "--execute"]);
-    assert_eq!(env.done(&["alloc", "orders"]), "1000051\n");
+    assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
 }
 
 #[test]
@@ -68,11 +68,11 @@ fn unreadable_evidence_blocks_the_recovery() {
     for arguments in
         [["--watermark-dir=file", "-q"], ["--watermark-dir=file", "orders"], [scan, "orders"]]
     {
-        env.refuses(1, "cannot read the", &[["recover", "--execute"], arguments].concat());
-        env.refuses(1, "has stopped", &["alloc", "orders"]);
+        env.fails(1, "cannot read the", &[["recover", "--execute"], arguments].concat());
+        env.fails(1, "has stopped", &["alloc", "orders"]);
     }
-    env.done(&["recover", "--execute", scan, "--ignore-unreadable"]);
-    assert_eq!(env.done(&["alloc", "orders"]), "1000051\n");
+    env.ok(&["recover", "--execute", scan, "--ignore-unreadable"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
 }
 
 #[test]
@@ -80,23 +80,23 @@ fn lost_store_is_rebuilt_from_host_watermarks() {
     let env = TestEnv::embedded();
     let directory = env.path("watermarks");
     let env = env.with("LSEQ_WATERMARK_DIR", directory.to_str().unwrap());
-    env.done(&["create", "refunds", "--increment=-5", "--strict"]);
-    env.done(&["alloc", "refunds", "--count=3"]);
+    env.ok(&["create", "refunds", "--increment=-5", "--strict"]);
+    env.ok(&["alloc", "refunds", "--count=3"]);
     std::fs::remove_file(env.path("ids.db")).unwrap();
-    env.done(&["init"]);
-    let report = env.done(&["recover", "--execute", "--margin=2"]);
+    env.ok(&["init"]);
+    let report = env.ok(&["recover", "--execute", "--margin=2"]);
     assert!(report.contains("max -1 strict") && report.contains("lseq drop"), "{report}");
-    assert_eq!(env.done(&["alloc", "refunds"]), "-26\n");
+    assert_eq!(env.ok(&["alloc", "refunds"]), "-26\n");
 }
 
 #[test]
 fn mistakes_change_nothing() {
     let env = TestEnv::embedded();
-    env.done(&["init"]);
-    env.refuses(1, "found no sequences", &["recover"]);
-    env.done(&["create", "orders", "--type=int"]);
-    env.write("table.txt", &env.done(&["list"]));
-    let before = env.done(&["--json", "list"]);
+    env.ok(&["init"]);
+    env.fails(1, "found no sequences", &["recover"]);
+    env.ok(&["create", "orders", "--type=int"]);
+    env.write("table.txt", &env.ok(&["list"]));
+    let before = env.ok(&["--json", "list"]);
     for (exit, message, arguments) in [
         (2, "exactly one sequence", "--above=5"),
         (2, "exactly one sequence", "a b --strict"),
@@ -110,9 +110,9 @@ fn mistakes_change_nothing() {
     ] {
         let arguments: Vec<_> =
             ["recover", "--execute"].into_iter().chain(arguments.split(' ')).collect();
-        env.refuses(exit, message, &arguments);
+        env.fails(exit, message, &arguments);
     }
-    assert_eq!(env.done(&["--json", "list"]), before);
-    env.done(&["recover", "--execute", "orders", "--above=2000000000", "--yes"]);
-    assert_eq!(env.done(&["alloc", "orders"]), "2001000001\n");
+    assert_eq!(env.ok(&["--json", "list"]), before);
+    env.ok(&["recover", "--execute", "orders", "--above=2000000000", "--yes"]);
+    assert_eq!(env.ok(&["alloc", "orders"]), "2001000001\n");
 }

@@ -19,7 +19,7 @@ fn wait_for_recovery(server: &Served) {
 fn s20_refusing_server_resumes_without_a_restart() {
     for damage in [ROLLBACK, LOSS] {
         let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:watermarks.db");
-        env.done(&["init", "--store=sqlite:watermarks.db"]);
+        env.ok(&["init", "--store=sqlite:watermarks.db"]);
         let server = Served::start(&env, &[]);
         let mut client = server.client();
         client.id();
@@ -37,7 +37,7 @@ fn s19_idle_server_supplies_the_only_evidence() {
     let server = Served::start(&env, &[]);
     server.client().id();
     sql(&env, &format!("{ROLLBACK}; {ERASE_EVIDENCE}"));
-    let report = env.done(&["recover", "--execute", "--wait=5s"]);
+    let report = env.ok(&["recover", "--execute", "--wait=5s"]);
     assert!(report.contains("orders: advanced"), "{report}");
     wait_for_recovery(&server);
 }

@@ -37,7 +37,7 @@ fn systemd_unit_starts_with_the_packaged_configuration() {
     for configuration in [&shipped, &all] {
         env.write("lseq.toml", configuration);
         start_and_stop(&env, line.split(' '));
-        assert!(env.done(&["list", "--config", "lseq.toml"]).contains("orders"));
+        assert!(env.ok(&["list", "--config", "lseq.toml"]).contains("orders"));
     }
 }
 
@@ -46,7 +46,7 @@ fn dockerfile_exposes_the_default_ports() {
     assert_eq!(values(IMAGE, "EXPOSE"), [PORTS.join(" ")]);
     assert_eq!(values(IMAGE, "ENTRYPOINT"), ["[\"lseq\"]"]);
     assert_eq!(values(IMAGE, "CMD"), ["[\"serve\"]"]);
-    let help = TestEnv::bare().done(&["serve", "--help"]);
+    let help = TestEnv::bare().ok(&["serve", "--help"]);
     assert!(PORTS.iter().all(|port| help.contains(port)), "{help}");
 }
 
@@ -68,7 +68,7 @@ fn tools_compose_service_starts_and_is_healthy() {
 #[test]
 fn kubernetes_container_starts_and_passes_its_probes() {
     let env = TestEnv::embedded().with("LSEQ_SERVE_PASSWORD", "secret");
-    env.done(&["create", "orders"]);
+    env.ok(&["create", "orders"]);
     let arguments = KUBERNETES.split("args:").nth(1).unwrap().split("env:").next().unwrap();
     start_and_stop(&env, values(arguments, "- ").into_iter());
     for port in PORTS {
@@ -76,7 +76,7 @@ fn kubernetes_container_starts_and_passes_its_probes() {
         assert!(KUBERNETES.contains(&format!("containerPort: {port}}}")), "{port}");
         assert!(KUBERNETES.contains(&format!("port: {port}, targetPort")), "{port}");
     }
-    let help = env.done(&["--help"]) + &env.done(&["serve", "--help"]);
+    let help = env.ok(&["--help"]) + &env.ok(&["serve", "--help"]);
     for variable in values(KUBERNETES, "- {name: LSEQ") {
         let name = format!("LSEQ{}", variable.split(',').next().unwrap());
         assert!(help.contains(&name), "{name}");

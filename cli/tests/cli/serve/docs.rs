@@ -23,7 +23,7 @@ fn live_a_column_takes_its_default_from_the_server() {
 #[test]
 fn documented_server_commands_start() {
     let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    env.ok(&["create", "orders"]);
     env.write("serve-password", "secret\n");
     env.write("cert.pem", include_str!("../../../../serve/tests/serve/tls/certificate.pem"));
     env.write("key.pem", include_str!("../../../../serve/tests/serve/tls/key.pem"));

@@ -67,7 +67,7 @@ fn execute(env: &TestEnv, sql: &str) {
 fn assert_follows_advance_drop_and_recreate(env: &TestEnv, server: &Served) {
     let mut connections = Connections::open(server);
     connections.allocate();
-    env.done(&["advance", "orders", "--above", "5000"]);
+    env.ok(&["advance", "orders", "--above", "5000"]);
     server.wait_for_log(DISCARDED, 1);
     assert_eq!(connections.allocate(), 5001);
 
@@ -76,7 +76,7 @@ fn assert_follows_advance_drop_and_recreate(env: &TestEnv, server: &Served) {
     connections.assert_refused("it was dropped");
     assert!(server.get("/readyz").contains("200"));
 
-    env.done(&["advance", "orders", "--above", "9000", "--recreate"]);
+    env.ok(&["advance", "orders", "--above", "9000", "--recreate"]);
     connections.wait_for_stopped(0);
     assert_eq!(connections.allocate(), 9001);
 }
@@ -104,7 +104,7 @@ fn s20_idle_server_notices_a_restore_and_resumes_after_recovery() {
     connections.assert_refused("lseq recover orders");
     assert!(server.get("/readyz").contains("503"));
 
-    env.done(&["recover", "--execute"]);
+    env.ok(&["recover", "--execute"]);
     server.wait_for_log(RESUMED, 1);
     connections.wait_for_stopped(0);
     assert!(server.get("/readyz").contains("200"));
@@ -120,7 +120,7 @@ fn s20_server_starts_on_a_rolled_back_sequence_and_resumes_after_recovery() {
         ("DELETE FROM counters; DELETE FROM sequences", &["--only=orders"]),
     ] {
         let env = TestEnv::embedded();
-        env.done(&["alloc", "orders", "--create", "--count", "50"]);
+        env.ok(&["alloc", "orders", "--create", "--count", "50"]);
         execute(&env, damage);
         let server = Served::start(&env, options);
         let mut connections = Connections::open(&server);
@@ -128,7 +128,7 @@ fn s20_server_starts_on_a_rolled_back_sequence_and_resumes_after_recovery() {
         connections.wait_for_stopped(1);
         assert!(connections.http.http("GET /v1/sequences", "").1.contains("lseq recover orders"));
 
-        env.done(&["recover", "--execute"]);
+        env.ok(&["recover", "--execute"]);
         connections.wait_for_stopped(0);
         assert!(connections.allocate() > 50, "{damage}");
     }
@@ -137,7 +137,7 @@ fn s20_server_starts_on_a_rolled_back_sequence_and_resumes_after_recovery() {
 #[test]
 fn s20_commands_say_when_servers_were_not_notified() {
     let env = TestEnv::embedded();
-    env.done(&["create", "orders"]);
+    env.ok(&["create", "orders"]);
     execute(&env, "CREATE TABLE notices (unrelated TEXT)");
     for command in ["advance orders --above 9 -q", "recover --execute", "drop orders --yes"] {
         let output = env.output(&command.split(' ').collect::<Vec<_>>());
@@ -158,7 +158,7 @@ fn live_s20_server_follows_once_the_table_exists_despite_clock_skew() {
     let output = live.env.run(&["advance", "orders", "--above", "9"]);
     assert!(output.contains("not notified") && output.contains("`lseq init`"), "{output}");
 
-    live.env.done(&["init", "-q"]);
+    live.env.ok(&["init", "-q"]);
     server.wait_for_log("notices can be read again", 1);
     // The last writer's clock was in the year 2096.
     let skewed = "USING TIMESTAMP 4000000000000000 SET id = uuid()";

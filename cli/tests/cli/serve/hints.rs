@@ -8,7 +8,7 @@ use crate::env::{TestEnv, ids, wait_until};
 /// Creates a sequence with `flags`, allocates from it, and calls `inject_fault`. Returns the last
 /// ID and the error of the next request.
 fn error_after_fault(env: &TestEnv, flags: &[&str], inject_fault: impl FnOnce()) -> (i64, String) {
-    env.done(&[&["create", "orders", "--strict"], flags].concat());
+    env.ok(&[&["create", "orders", "--strict"], flags].concat());
     let served = Served::start(env, &[]);
     let mut client = served.client();
     let last = [(); 4].map(|()| client.id())[3];
@@ -23,11 +23,11 @@ fn error_after_fault(env: &TestEnv, flags: &[&str], inject_fault: impl FnOnce())
 fn follow(env: &TestEnv, hint: &str, last: i64) {
     let command = hint.rsplit('`').find_map(|part| part.strip_prefix("lseq ")).unwrap();
     let command = command.replace(" N ", &format!(" {last} "));
-    env.done(&command.split(' ').collect::<Vec<_>>());
+    env.ok(&command.split(' ').collect::<Vec<_>>());
 }
 
 fn next(env: &TestEnv) -> i64 {
-    ids(env.done(&["alloc", "orders"]).as_bytes())[0]
+    ids(env.ok(&["alloc", "orders"]).as_bytes())[0]
 }
 
 #[test]
@@ -50,7 +50,7 @@ fn hint_for_a_lost_file_resumes_above_the_issued_ids() {
     });
     follow(&env, &hint, last);
     assert_eq!(next(&env), last + 1);
-    assert!(env.done(&["status", "orders"]).contains("strict"));
+    assert!(env.ok(&["status", "orders"]).contains("strict"));
 }
 
 #[test]

@@ -48,7 +48,7 @@ fn restart_after_sigkill_reissues_nothing_and_keeps_the_history() {
     }
     assert!(ids.is_sorted(), "each server should continue above the previous one");
     assert_distinct(ids);
-    let report = env.done(&["check", "served.jsonl", "--json"]);
+    let report = env.ok(&["check", "served.jsonl", "--json"]);
     let report: serde_json::Value = serde_json::from_str(&report).unwrap();
     assert_eq!(report["summary"]["ids"], 2500);
 }

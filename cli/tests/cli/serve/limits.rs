@@ -63,7 +63,7 @@ fn block_size_limits_what_a_restart_burns() {
         let mut client = served.client();
         assert!((1..=30).all(|id| client.id() == id));
         drop(served);
-        let next = ids(env.done(&["alloc", "orders"]).as_bytes())[0];
+        let next = ids(env.ok(&["alloc", "orders"]).as_bytes())[0];
         assert!((31..=41).contains(&next), "{options:?}: {next}");
     }
 }
@@ -79,6 +79,6 @@ fn invalid_limits_are_usage_errors() {
         ("--idle-timeout=0s", "idle timeout"),
         ("--require-tls", "no certificate"),
     ] {
-        env.refuses(2, message, &["serve", "--redis=127.0.0.1:0", "--view=v=orders:5", option]);
+        env.fails(2, message, &["serve", "--redis=127.0.0.1:0", "--view=v=orders:5", option]);
     }
 }

@@ -10,7 +10,7 @@ use crate::env::TestEnv;
 async fn requests_errors_failed_logins_and_waits_are_counted() {
     let env = TestEnv::embedded().with("LSEQ_SERVE_PASSWORD", "secret");
     // Every request to a strict sequence waits for the store.
-    env.done(&["create", "strict", "--strict"]);
+    env.ok(&["create", "strict", "--strict"]);
     let served = Served::start(&env, &[]);
 
     let mut redis = served.client();

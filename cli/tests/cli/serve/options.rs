@@ -10,7 +10,7 @@ use crate::env::{TestEnv, exists};
 #[test]
 fn invalid_options_are_rejected_before_binding() {
     let env = TestEnv::embedded();
-    env.done(&["init"]);
+    env.ok(&["init"]);
     assert_snapshot!(env.run(&["serve", "--redis", "0.0.0.0:0"]), @"
     --- exit 2
     error: 0.0.0.0:0 is not a loopback address, and no password is set
@@ -36,7 +36,7 @@ fn invalid_options_are_rejected_before_binding() {
 
     hint: --tls-cert and --tls-key must be a matching pair of PEM files
     ");
-    env.refuses(1, "", &["serve", "--store", "sqlite:absent.db"]);
+    env.fails(1, "", &["serve", "--store", "sqlite:absent.db"]);
 }
 
 /// Otherwise the first start would create the sequence, and every later start would fail.
@@ -56,14 +56,14 @@ fn create_with_the_name_of_a_view_fails_on_the_first_start() {
     hint: see `lseq serve --help` for the accepted values
     ");
     assert!(!exists(&env.path("ids.db")), "nothing was created");
-    env.done(&["create", "orders"]);
+    env.ok(&["create", "orders"]);
     assert_eq!(env.run(&start), refused);
 }
 
 #[test]
 fn bind_error_names_the_address() {
     let env = TestEnv::embedded();
-    env.done(&["init"]);
+    env.ok(&["init"]);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let taken = listener.local_addr().unwrap();
     let shown = env.run(&["serve", "--http", &taken.to_string()]);

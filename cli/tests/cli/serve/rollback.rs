@@ -24,17 +24,17 @@ fn node_count() -> usize {
 /// Creates a keyspace with a replica on every node, and the sequence `orders`.
 fn keyspace() -> Live {
     let live = Live::new();
-    live.env.done(&["init", "--rf", &node_count().to_string(), "-q"]);
-    live.env.done(&["create", "orders"]);
+    live.env.ok(&["init", "--rf", &node_count().to_string(), "-q"]);
+    live.env.ok(&["create", "orders"]);
     live
 }
 
 fn alloc(env: &TestEnv) -> Vec<i64> {
-    ids(env.done(&["alloc", "orders", "--count", "100"]).as_bytes())
+    ids(env.ok(&["alloc", "orders", "--count", "100"]).as_bytes())
 }
 
 fn assert_refuses(env: &TestEnv) {
-    env.refuses(1, "lseq recover", &["alloc", "orders"]);
+    env.fails(1, "lseq recover", &["alloc", "orders"]);
 }
 
 /// Requests an ID, and returns the error reply if there is none.
@@ -93,7 +93,7 @@ fn stock_files_crash_reissues_no_id() {
         if !output.status.success() {
             assert_refuses(env);
             assert_refuses(&live.new_env());
-            env.done(&["recover", "--execute"]);
+            env.ok(&["recover", "--execute"]);
             rollbacks += 1;
         }
         new.extend(alloc(env));
@@ -127,7 +127,7 @@ fn stock_row_set_back_is_refused_after_a_restart_and_on_a_fresh_host() {
         assert!(incr(server).unwrap_err().contains("lseq recover"));
     }
 
-    live.new_env().done(&["recover", "--execute"]);
+    live.new_env().ok(&["recover", "--execute"]);
     for server in &servers {
         wait_for_recovery(server, &mut issued);
     }
@@ -141,10 +141,10 @@ fn stock_server_follows_advance_and_drop() {
     let live = keyspace();
     let server = Served::start(&live.env, &[]);
     assert_eq!(incr(&server), Ok(1));
-    live.new_env().done(&["advance", "orders", "--above", "900000"]);
+    live.new_env().ok(&["advance", "orders", "--above", "900000"]);
     thread::sleep(DOCUMENTED_DELAY);
     assert!(incr(&server).unwrap() > 900_000);
-    live.new_env().done(&["drop", "orders", "--yes"]);
+    live.new_env().ok(&["drop", "orders", "--yes"]);
     thread::sleep(DOCUMENTED_DELAY);
     assert!(incr(&server).unwrap_err().contains("dropped"));
 }
@@ -166,7 +166,7 @@ fn restore_snapshot(keyspace: &str) {
 fn stock_files_snapshot_restore_is_refused_until_recovered() {
     let live = keyspace();
     let independent = format!("sqlite:{}", live.env.path("watermarks.db").display());
-    live.env.done(&["--store", &independent, "init"]);
+    live.env.ok(&["--store", &independent, "init"]);
     let hosts = [(); 4].map(|()| live.new_env().with("LSEQ_WATERMARK_STORE", &independent));
     let [first_host, lost_host, fresh_host, operator] = &hosts;
     let mut issued = alloc(first_host);
@@ -182,7 +182,7 @@ fn stock_files_snapshot_restore_is_refused_until_recovered() {
     let replacement = Served::start(fresh_host, &[]);
     assert!(incr(&replacement).unwrap_err().contains("lseq recover"));
     wait_for_refusal(&first, &mut issued);
-    operator.done(&["recover", "--execute"]);
+    operator.ok(&["recover", "--execute"]);
     wait_for_recovery(&first, &mut issued);
     wait_for_recovery(&replacement, &mut issued);
     assert_distinct(issued);

@@ -52,7 +52,7 @@ fn secured_rotation_and_rolling_restart_fail_no_request() {
         format!("GRANT ALL ON ALL KEYSPACES TO {role}"),
     ]);
     install_credentials(&env, "old");
-    env.done(&["init", "--rf", "3", "-q"]);
+    env.ok(&["init", "--rf", "3", "-q"]);
     let options = "--tls-cert=cert.pem --tls-key=key.pem --require-tls --linger=1ms \
                    --password-file=server-password --block-size=300..300 --history=serve.jsonl";
     let served = Served::start(&env, &options.split(' ').collect::<Vec<_>>());
@@ -94,6 +94,6 @@ fn secured_rotation_and_rolling_restart_fail_no_request() {
     assert_distinct(ids());
     served.signal(Signal::TERM);
     assert_eq!(served.wait().0, Some(0));
-    assert!(env.done(&["check", "serve.jsonl"]).contains("\n0 violations"));
+    assert!(env.ok(&["check", "serve.jsonl"]).contains("\n0 violations"));
     administer(&[format!("DROP KEYSPACE {role}"), format!("DROP ROLE {role}")]);
 }

@@ -6,8 +6,8 @@ use super::Scenario;
 use super::client::Process;
 use super::monitor::Location;
 use crate::catalog::Catalog;
+use crate::catalog::recovery::RecoveryOptions;
 use crate::error::Error;
-use crate::recovery::RecoveryOptions;
 
 fn catalog(scenario: &Scenario, host: Option<&Location>) -> Catalog {
     Catalog::new(&Process::new(scenario, host).handle).entropy(Arc::new(scenario.sim.rng.clone()))
