@@ -49,7 +49,8 @@ CREATE TABLE IF NOT EXISTS lseq.leases (
     AND gc_grace_seconds = 864000;
 
 -- Durable watermarks: the furthest confirmed row of each sequence, used to detect a rollback.
--- Leave this table in place when restoring the others.
+-- Leave this table in place when restoring the others. Reads of this table and the next go to an
+-- extra replica, because by default a stalled one delays the reads of a quiet table by seconds.
 CREATE TABLE IF NOT EXISTS lseq.watermarks (
     scope text,
     name text,
@@ -59,6 +60,7 @@ CREATE TABLE IF NOT EXISTS lseq.watermarks (
     PRIMARY KEY ((scope, name), lineage, position)
 ) WITH CLUSTERING ORDER BY (lineage ASC, position DESC)
     AND comment = 'Durable watermarks of lamport-seq'
+    AND speculative_retry = 'ALWAYS'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 86400;
 
@@ -69,6 +71,7 @@ CREATE TABLE IF NOT EXISTS lseq.notices (
     id uuid,
     PRIMARY KEY (kind, name)
 ) WITH comment = 'Notices for running clients of lamport-seq'
+    AND speculative_retry = 'ALWAYS'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 

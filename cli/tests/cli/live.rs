@@ -197,6 +197,7 @@ fn live_init_is_idempotent() {
         PRIMARY KEY ((scope, name), lineage, position)
     ) WITH CLUSTERING ORDER BY (lineage ASC, position DESC)
         AND comment = 'Durable watermarks of lamport-seq'
+        AND speculative_retry = 'ALWAYS'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 86400;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".notices (
@@ -205,6 +206,7 @@ fn live_init_is_idempotent() {
         id uuid,
         PRIMARY KEY (kind, name)
     ) WITH comment = 'Notices for running clients of lamport-seq'
+        AND speculative_retry = 'ALWAYS'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 864000;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".reservations (
