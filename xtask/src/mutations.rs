@@ -26,7 +26,7 @@ enum CaughtBy {
     StatementTests,
     /// The unit tests of the trigger and routine analysis.
     AnalysisTests,
-    /// Randomized migrations from SQLite, PostgreSQL, MariaDB and MySQL.
+    /// Migration tests on SQLite, PostgreSQL, MariaDB and MySQL.
     Migrations,
 }
 
@@ -164,9 +164,11 @@ fn simulate(
 /// Runs migration tests and returns the first failing test, if any.
 fn migrate(sources: &Sources, bug: &str) -> anyhow::Result<Option<String>> {
     // Try SQLite first, because it needs no server.
-    if let Some(failure) =
-        test(sources, bug, &["lamport-seq-cli", "--test", "cli", "migrate::random"])?
-    {
+    if let Some(failure) = test(
+        sources,
+        bug,
+        &["lamport-seq-cli", "--test", "cli", "--", "migrate::random", "migrate::sqlite"],
+    )? {
         return Ok(Some(failure));
     }
     let databases = Databases::find()?;
