@@ -85,8 +85,8 @@ fn stock_files_crash_reissues_no_id() {
     let live = keyspace();
     let env = &live.env;
     let (mut issued, mut rollbacks) = (BTreeSet::new(), 0);
-    // A crash that happens to lose nothing does not exercise the protection.
-    for crashes in 1..=3 * wanted + 20 {
+    // Only a crash that loses writes exercises the protection: about one in four on three nodes.
+    for crashes in 1..=10 * wanted + 40 {
         let mut new = crash_under_load(env);
         let output = env.output(&["alloc", "orders", "--count", "100"]);
         new.extend(ids(&output.stdout));
