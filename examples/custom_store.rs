@@ -19,6 +19,8 @@ struct CountingStore {
     swaps: Arc<AtomicU32>,
 }
 
+// This example implements only the basic methods. A production wrapper must also forward
+// `watermarks`, `identity` and `notices`, or it disables the inner store's rollback protection.
 impl Store for CountingStore {
     fn location(&self) -> String {
         "counting:".to_owned()

@@ -199,6 +199,9 @@ pub trait Store: Any + Send + Sync {
     }
 
     /// Returns this store's own storage for durable watermarks, or `None` if it has none.
+    ///
+    /// A wrapper must forward this method, `identity` and `notices`, or it disables the inner
+    /// store's rollback protection.
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
         None
     }
