@@ -18,7 +18,7 @@
 #   docker compose --profile serve up -d --wait
 
 x-cassandra: &cassandra
-  # Must match CASSANDRA_VERSION in xtask/src/cluster/settings.rs.
+  # Must match the default version in xtask/src/cluster/version.rs.
   image: cassandra:5.0.9
   mem_limit: 1536m
   healthcheck:

@@ -12,6 +12,7 @@ mod ready;
 mod settings;
 mod spec;
 mod up;
+mod version;
 
 use anyhow::{Context as _, bail};
 use clap::{Args, Subcommand};
@@ -25,13 +26,15 @@ pub(crate) use self::guard::{CONTACT_POINTS, Guard, external};
 pub(crate) use self::ready::{clock_of, reaches_another, verified_settings, written_ahead};
 pub(crate) use self::spec::{CQL_PORT, ClusterSpec, Network, STORAGE_PORT};
 use self::up::up;
+pub(crate) use self::version::Version;
 use crate::lock::Lock;
 use crate::{interrupt, out, paths};
 
 const AFTER_HELP: &str = "\
 Node N serves CQL on 127.0.0.N:9042, or in the network set with --network. Nodes run in Docker if an
-engine is available, and otherwise as Cassandra 5.0 from Maven Central on Java 17. Data, logs and
-configuration are in target/cassandra/nN. With --tls, target/cassandra also contains:
+engine is available, and otherwise from Maven Central. Versions other than 5.0 always come from Maven
+Central, and those before 5.0 get their Java runtime from conda-forge. Data, logs and configuration
+are in target/cassandra/nN. With --tls, target/cassandra also contains:
   tls/ca.pem                           the CA that signed the node certificates
   tls/other-ca.pem                     an unrelated CA, for testing verification failures
   tls/client.pem, tls/client-key.pem   a client certificate and key, signed by tls/ca.pem
@@ -45,7 +48,7 @@ pub(crate) enum Command {
     /// Stop the cluster
     Down,
     /// Install prerequisites and download Cassandra without starting it
-    Prepare(BackendOptions),
+    Prepare(Up),
     /// Show each node's address, process ID and state
     Status,
     /// Print a node's log
@@ -66,6 +69,9 @@ pub(crate) enum Command {
 #[command(after_help = AFTER_HELP)]
 #[expect(clippy::struct_excessive_bools, reason = "independent flags")]
 pub(crate) struct Up {
+    /// Cassandra version
+    #[arg(long, value_enum, default_value_t)]
+    version: Version,
     /// Number of nodes
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u8).range(1..=9))]
     nodes: u8,
@@ -135,7 +141,7 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
             up(&options.spec()?)
         }
         Command::Down => down(),
-        Command::Prepare(cluster) => prepare(cluster.resolve()?.0),
+        Command::Prepare(options) => prepare(&options.spec()?),
         Command::Status => status(),
         Command::Logs(Node { node }) => running(node)?.print_log(node),
         Command::Kill(Node { node }) => fault(node, Fault::Kill),
@@ -151,7 +157,12 @@ pub(crate) fn run(command: Command) -> anyhow::Result<()> {
 impl Up {
     fn spec(&self) -> anyhow::Result<ClusterSpec> {
         let (kind, network) = self.cluster.resolve()?;
-        if kind == BackendKind::Docker && self.nodes > compose::MAX_NODES {
+        let plain = ClusterSpec::plain(kind, network, self.nodes).with_version(self.version);
+        let tls = self.tls || self.client_certs;
+        if tls && self.version < Version::V5_0 {
+            bail!("--tls and --client-certs require `--version 5.0` or later");
+        }
+        if plain.kind == BackendKind::Docker && self.nodes > compose::MAX_NODES {
             bail!(
                 "docker-compose.yml has only {} nodes; pass `--backend maven` for more",
                 compose::MAX_NODES
@@ -161,24 +172,20 @@ impl Up {
             bail!("{} nodes cannot span {} datacenters", self.nodes, self.datacenters);
         }
         Ok(ClusterSpec {
-            kind,
-            nodes: self.nodes,
             datacenters: self.datacenters,
             stock: self.stock,
             auth: self.auth,
-            tls: self.tls || self.client_certs,
+            tls,
             client_certs: self.client_certs,
-            clocks: false,
-            skip_schema_flush: false,
-            network,
+            ..plain
         })
     }
 }
 
 /// Installs and downloads everything that starting a cluster requires.
-pub(crate) fn prepare(kind: BackendKind) -> anyhow::Result<()> {
+pub(crate) fn prepare(spec: &ClusterSpec) -> anyhow::Result<()> {
     let _lock = Lock::take(&paths::cluster_dir())?;
-    open_backend(kind)?.prepare()
+    open_backend(spec.kind)?.prepare(spec.version)
 }
 
 /// Returns the process state of each node.

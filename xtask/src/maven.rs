@@ -18,10 +18,10 @@ pub(crate) struct Artifact {
     pub(crate) version: &'static str,
 }
 
-/// Downloads an artifact and its dependencies into `parent/NAME-VERSION` and returns that
-/// directory. It is renamed into place, so it is complete if it exists.
-pub(crate) fn fetch(parent: &Path, artifact: &Artifact) -> anyhow::Result<PathBuf> {
-    let Artifact { name, version, .. } = artifact;
+/// Downloads `artifacts` and their dependencies into a directory under `parent` that is named after
+/// the first one, and returns it. It is renamed into place, so it is complete if it exists.
+pub(crate) fn fetch(parent: &Path, artifacts: &[Artifact]) -> anyhow::Result<PathBuf> {
+    let Artifact { name, version, .. } = artifacts.first().context("no artifact")?;
     let dir = parent.join(format!("{name}-{version}"));
     if dir.exists() {
         return Ok(dir);
@@ -29,7 +29,7 @@ pub(crate) fn fetch(parent: &Path, artifact: &Artifact) -> anyhow::Result<PathBu
     out::note(format_args!("downloading {name} {version} with Maven"));
     let work = parent.join("fetch");
     paths::make_empty(&work)?;
-    std::fs::write(work.join("pom.xml"), pom(artifact))?;
+    std::fs::write(work.join("pom.xml"), pom(artifacts))?;
     let mut mvn = Command::new("mvn");
     mvn.args(["--quiet", "--batch-mode", "--strict-checksums"])
         .arg("org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies")
@@ -41,7 +41,14 @@ pub(crate) fn fetch(parent: &Path, artifact: &Artifact) -> anyhow::Result<PathBu
     Ok(dir)
 }
 
-fn pom(Artifact { group, name, version }: &Artifact) -> String {
+fn pom(artifacts: &[Artifact]) -> String {
+    let dependency = |Artifact { group, name, version }: &Artifact| {
+        format!(
+            "<dependency><groupId>{group}</groupId><artifactId>{name}</artifactId>\
+             <version>{version}</version></dependency>"
+        )
+    };
+    let dependencies: String = artifacts.iter().map(dependency).collect();
     format!(
         r#"<project xmlns="http://maven.apache.org/POM/4.0.0">
   <modelVersion>4.0.0</modelVersion>
@@ -49,13 +56,7 @@ fn pom(Artifact { group, name, version }: &Artifact) -> String {
   <artifactId>for-tests</artifactId>
   <version>1</version>
   <packaging>pom</packaging>
-  <dependencies>
-    <dependency>
-      <groupId>{group}</groupId>
-      <artifactId>{name}</artifactId>
-      <version>{version}</version>
-    </dependency>
-  </dependencies>
+  <dependencies>{dependencies}</dependencies>
 </project>
 "#
     )

@@ -3,6 +3,7 @@
 use serde::{Deserialize, Serialize};
 
 use super::spec::ClusterSpec;
+use super::version::Version;
 
 /// How nodes are run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -18,7 +19,7 @@ pub(crate) enum BackendChoice {
     Auto,
     /// Docker Compose
     Docker,
-    /// Cassandra from Maven Central on Java 17
+    /// Cassandra from Maven Central, as local Java processes
     Maven,
 }
 
@@ -47,7 +48,7 @@ impl NodeState {
 /// Starts and controls nodes. Nodes are numbered from 1 and outlive this process.
 pub(crate) trait Backend {
     /// Installs or downloads the prerequisites of `start_fresh`.
-    fn prepare(&self) -> anyhow::Result<()>;
+    fn prepare(&self, version: Version) -> anyhow::Result<()>;
     /// Starts all nodes with empty data directories, without waiting for readiness.
     fn start_fresh(&self, spec: &ClusterSpec) -> anyhow::Result<()>;
     /// Restarts a dead node with its data, without waiting for readiness.

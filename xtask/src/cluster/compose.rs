@@ -11,8 +11,8 @@ use std::time::Duration;
 use anyhow::{Context as _, bail, ensure};
 
 use super::backend::{Backend, Fault, NodeState};
-use super::settings::CASSANDRA_VERSION;
 use super::spec::{CQL_PORT, ClusterSpec};
+use super::version::Version;
 use super::{certs, settings};
 use crate::tools::{self, Tool};
 use crate::{exec, paths};
@@ -67,9 +67,9 @@ impl Compose {
 }
 
 impl Backend for Compose {
-    fn prepare(&self) -> anyhow::Result<()> {
+    fn prepare(&self, version: Version) -> anyhow::Result<()> {
         tools::require(&[Tool::OpenSsl])?;
-        let image = format!("cassandra:{CASSANDRA_VERSION}");
+        let image = format!("cassandra:{}", version.release());
         let mut inspect = Command::new("docker");
         if exec::capture(inspect.args(["image", "inspect", &image]), COMMAND_TIMEOUT).is_ok() {
             return Ok(());
@@ -203,8 +203,8 @@ mod tests {
     #[test]
     fn both_backends_run_the_same_cassandra() {
         let text = compose_file();
-        assert!(text.contains(&format!("image: cassandra:{CASSANDRA_VERSION}\n")));
-        for (name, value) in settings::required(false) {
+        assert!(text.contains(&format!("image: cassandra:{}\n", Version::default().release())));
+        for (name, value) in settings::required(Version::default(), false) {
             assert!(text.contains(&format!("-Dcassandra.settings.{name}={value}\n")));
         }
     }

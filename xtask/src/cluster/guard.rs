@@ -28,7 +28,7 @@ impl Guard {
 
     /// Starts a cluster, or reuses the running one if it is healthy and matches `spec`.
     pub(crate) fn up(&mut self, spec: &ClusterSpec) -> anyhow::Result<()> {
-        super::prepare(spec.kind)?;
+        super::prepare(spec)?;
         self.started = true;
         super::up(spec)
     }

@@ -2,18 +2,15 @@
 
 use std::fs::File;
 use std::io;
-use std::path::PathBuf;
-use std::process::Command;
 use std::time::Duration;
 
 use anyhow::{Context as _, bail};
 use rustix::process::Signal;
 
 use super::backend::{Backend, Fault, NodeState};
-use super::settings::CASSANDRA_VERSION;
 use super::spec::ClusterSpec;
+use super::version::Version;
 use super::{certs, clock, node_files};
-use crate::maven::{self, Artifact};
 use crate::process::ProcessId;
 use crate::tools::{self, Tool};
 use crate::{daemon, exec, out, paths};
@@ -21,22 +18,18 @@ use crate::{daemon, exec, out, paths};
 /// Allows for repairing small tables.
 const NODETOOL_TIMEOUT: Duration = Duration::from_secs(180);
 
-const CASSANDRA: Artifact =
-    Artifact { group: "org.apache.cassandra", name: "cassandra-all", version: CASSANDRA_VERSION };
-
-/// Cassandra from Maven Central on Java 17.
+/// Cassandra from Maven Central.
 pub(crate) struct Local;
 
 impl Backend for Local {
-    fn prepare(&self) -> anyhow::Result<()> {
+    fn prepare(&self, version: Version) -> anyhow::Result<()> {
         // Some live tests skew a node's clock.
-        tools::require(&[Tool::Java17, Tool::Maven, Tool::OpenSsl, Tool::FakeTime])?;
-        jars().map(drop)
+        tools::require(&[Tool::OpenSsl, Tool::FakeTime])?;
+        version.install().map(drop)
     }
 
     fn start_fresh(&self, spec: &ClusterSpec) -> anyhow::Result<()> {
-        tools::require(&[Tool::Java17, Tool::Maven])?;
-        let jars = jars()?;
+        let installation = spec.version.install()?;
         if spec.tls {
             certs::generate(spec)?;
         }
@@ -48,7 +41,7 @@ impl Backend for Local {
             std::fs::remove_dir_all(&dir).with_context(|| format!("remove {}", dir.display()))?;
         }
         for node in spec.numbers() {
-            node_files::write(spec, node, &jars)?;
+            node_files::create(spec, node, &installation)?;
         }
         spec.numbers().try_for_each(spawn)
     }
@@ -106,11 +99,10 @@ impl Backend for Local {
 
     fn nodetool(&self, spec: &ClusterSpec, node: u8, arguments: &[String]) -> anyhow::Result<()> {
         let dir = paths::node_dir(node);
-        let mut java = Command::new(tools::java17()?);
-        java.arg(format!("@{}", dir.join("jvm.args").display()))
-            // Reuse the node's options with a smaller heap, and keep nodetool's history out of the
-            // user's home directory.
-            .args(["-Xms32m", "-Xmx128m"])
+        let mut java = node_files::java(node)?;
+        // Reuse the node's options with a smaller heap, and keep nodetool's history out of the
+        // user's home directory.
+        java.args(["-Xms32m", "-Xmx128m"])
             .arg(format!("-Duser.home={}", dir.join("tmp").display()))
             .args(["org.apache.cassandra.tools.NodeTool", "-h", "127.0.0.1", "-p"])
             .arg(spec.jmx_port(node).to_string())
@@ -124,11 +116,6 @@ impl Backend for Local {
     }
 }
 
-/// Returns the directory of Cassandra's JARs, downloading them if necessary.
-fn jars() -> anyhow::Result<PathBuf> {
-    maven::fetch(&paths::cluster_dir(), &CASSANDRA)
-}
-
 fn is_stopped(state: char) -> bool {
     matches!(state, 'T' | 't')
 }
@@ -140,10 +127,8 @@ fn record(node: u8) -> Option<ProcessId> {
 /// Starts a node as a daemon.
 fn spawn(node: u8) -> anyhow::Result<()> {
     let dir = paths::node_dir(node);
-    let mut java = Command::new(tools::java17()?);
-    java.arg(format!("@{}", dir.join("jvm.args").display()))
-        .arg("org.apache.cassandra.service.CassandraDaemon")
-        .envs(clock::environment(node)?);
+    let mut java = node_files::java(node)?;
+    java.arg("org.apache.cassandra.service.CassandraDaemon").envs(clock::environment(node)?);
     let pid = daemon::start(&dir, &java).with_context(|| format!("node {node}"))?;
     out::note(format_args!("node {node}: process {pid}"));
     Ok(())

@@ -1,11 +1,13 @@
 //! Configuration files for a node that runs as a local Java process.
 
 use std::path::Path;
+use std::process::Command;
 use std::time::Duration;
 
 use anyhow::Context as _;
 
 use super::spec::{CQL_PORT, ClusterSpec, STORAGE_PORT};
+use super::version::{Installation, Version};
 use super::{clock, settings};
 use crate::paths;
 
@@ -54,15 +56,30 @@ const LOGBACK: &str = r#"<configuration>
 "#;
 
 /// Recreates a node's directory with its configuration and no data.
-pub(crate) fn write(spec: &ClusterSpec, node: u8, jars: &Path) -> anyhow::Result<()> {
+pub(super) fn create(
+    spec: &ClusterSpec,
+    node: u8,
+    installation: &Installation,
+) -> anyhow::Result<()> {
     let dir = paths::node_dir(node);
     paths::make_empty(&dir)?;
     std::fs::create_dir(dir.join("tmp"))?;
+    configure(spec, node, installation)
+}
+
+/// Writes a node's configuration, keeping its data.
+pub(super) fn configure(
+    spec: &ClusterSpec,
+    node: u8,
+    installation: &Installation,
+) -> anyhow::Result<()> {
+    let dir = paths::node_dir(node);
     let files = [
-        ("cassandra.yaml", cassandra_yaml(spec, node, &dir)),
+        ("cassandra.yaml", cassandra_yaml(spec, node, &dir) + &settings::yaml(spec, node)),
         ("cassandra-rackdc.properties", format!("dc={}\nrack=rack1\n", spec.datacenter(node))),
         ("logback.xml", LOGBACK.to_owned()),
-        ("jvm.args", jvm_args(spec, node, &dir, jars)),
+        ("jvm.args", jvm_args(spec, node, &dir, &installation.jars)),
+        ("java.path", installation.java.display().to_string()),
     ];
     for (name, text) in files {
         let path = dir.join(name);
@@ -74,12 +91,25 @@ pub(crate) fn write(spec: &ClusterSpec, node: u8, jars: &Path) -> anyhow::Result
     Ok(())
 }
 
+/// Returns a `java` command with the node's runtime and options.
+pub(super) fn java(node: u8) -> anyhow::Result<Command> {
+    let read = |name| {
+        let path = paths::node_dir(node).join(name);
+        std::fs::read_to_string(&path).with_context(|| format!("cannot read {}", path.display()))
+    };
+    let mut java = Command::new(read("java.path")?);
+    // Java 8 does not support argument files.
+    for option in serde_json::Deserializer::from_str(&read("jvm.args")?).into_iter::<String>() {
+        java.arg(option.context("every option in jvm.args must be a quoted string")?);
+    }
+    Ok(java)
+}
+
 /// Returns the node's addresses and paths. Tuning is in [`settings`].
 fn cassandra_yaml(spec: &ClusterSpec, node: u8, dir: &Path) -> String {
     let address = spec.address(node);
     // Every node is a seed, so nodes can start in any order.
-    let seeds = spec.numbers().map(|n| format!("{}:{STORAGE_PORT}", spec.address(n)));
-    let seeds = seeds.collect::<Vec<_>>().join(",");
+    let seeds = spec.contact_points();
     let data = dir.join("data");
     let data = data.display();
     format!(
@@ -93,6 +123,7 @@ seed_provider:
 listen_address: {address}
 rpc_address: {address}
 storage_port: {STORAGE_PORT}
+start_native_transport: true
 native_transport_port: {CQL_PORT}
 data_file_directories: ["{data}/data"]
 commitlog_directory: "{data}/commitlog"
@@ -103,7 +134,7 @@ cdc_raw_directory: "{data}/cdc_raw"
     )
 }
 
-/// Returns a `java @file` argument file, with one quoted option per line.
+/// Returns the Java options, as one JSON string per line.
 fn jvm_args(spec: &ClusterSpec, node: u8, dir: &Path, jars: &Path) -> String {
     let shown = dir.display();
     let url = format!("file://{shown}").replace(' ', "%20");
@@ -123,8 +154,11 @@ fn jvm_args(spec: &ClusterSpec, node: u8, dir: &Path, jars: &Path) -> String {
     ]
     .map(str::to_owned)
     .into();
-    options.extend(EXPORTS.map(|package| format!("--add-exports={package}=ALL-UNNAMED")));
-    options.extend(OPENS.map(|package| format!("--add-opens={package}=ALL-UNNAMED")));
+    // Java 8 has no modules.
+    if spec.version > Version::V3_11 {
+        options.extend(EXPORTS.map(|package| format!("--add-exports={package}=ALL-UNNAMED")));
+        options.extend(OPENS.map(|package| format!("--add-opens={package}=ALL-UNNAMED")));
+    }
     options.extend([
         format!("-Dcassandra.config={url}/cassandra.yaml"),
         format!("-Dcassandra-rackdc.properties={url}/cassandra-rackdc.properties"),
@@ -140,7 +174,6 @@ fn jvm_args(spec: &ClusterSpec, node: u8, dir: &Path, jars: &Path) -> String {
     options.extend(settings::java_options(spec, node, &tls_dir.display().to_string()));
     options.push("-cp".to_owned());
     options.push(format!("{}/*", jars.display()));
-    let quote =
-        |option: String| format!("\"{}\"\n", option.replace('\\', "\\\\").replace('"', "\\\""));
+    let quote = |option| format!("{}\n", serde_json::Value::String(option));
     options.into_iter().map(quote).collect()
 }

@@ -10,6 +10,7 @@ use super::backend::Backend;
 use super::cql::{Connection, Consistency};
 use super::settings;
 use super::spec::ClusterSpec;
+use super::version::Version;
 use crate::interrupt;
 
 const POLL_INTERVAL: Duration = Duration::from_millis(200);
@@ -66,9 +67,10 @@ fn check(spec: &ClusterSpec, nodes: &[u8]) -> Result<(), (u8, anyhow::Error)> {
 pub(crate) fn verified_settings(spec: &ClusterSpec) -> anyhow::Result<Vec<String>> {
     let describe = |node: u8| -> anyhow::Result<String> {
         check_settings(&Connection::open(spec, node)?, spec, node)?;
-        let settings =
-            settings::required(spec.stock).map(|(name, value)| format!("{name} = {value}"));
-        Ok(format!("node {node}: {}", settings.join(", ")))
+        let settings = settings::required(spec.version, spec.stock).into_iter();
+        let settings: Vec<_> = settings.map(|(name, value)| format!("{name} = {value}")).collect();
+        let caveat = if reports_settings(spec) { "" } else { " (not verified)" };
+        Ok(format!("node {node}: {}{caveat}", settings.join(", ")))
     };
     spec.numbers().map(describe).collect()
 }
@@ -103,13 +105,13 @@ const PROBE_QUERY: &str = "SELECT view_name FROM system_distributed.view_build_s
 /// Checks that `node` sees `running` live nodes, and returns its schema version.
 fn check_node(spec: &ClusterSpec, node: u8, running: usize) -> anyhow::Result<String> {
     let connection = Connection::open(spec, node)?;
-    let peers: i64 = connection.value("SELECT count(*) FROM system.peers_v2", Consistency::One)?;
+    let peers: i64 = connection.value("SELECT count(*) FROM system.peers", Consistency::One)?;
     let others = i64::from(spec.nodes) - 1;
     ensure!(peers == others, "knows {peers} of {others} peers");
     let level = match running {
-        running if running == usize::from(spec.nodes) => Consistency::All,
         1 => Consistency::One,
         2 => Consistency::Two,
+        running if running == usize::from(spec.nodes) => Consistency::All,
         _ => Consistency::Three,
     };
     connection.run(PROBE_QUERY, level).with_context(|| format!("cannot reach {running} nodes"))?;
@@ -117,8 +119,16 @@ fn check_node(spec: &ClusterSpec, node: u8, running: usize) -> anyhow::Result<St
     connection.value("SELECT CAST(schema_version AS text) FROM system.local", Consistency::One)
 }
 
+/// Returns whether the nodes have `system_views.settings`.
+fn reports_settings(spec: &ClusterSpec) -> bool {
+    spec.version >= Version::V4_0
+}
+
 fn check_settings(connection: &Connection, spec: &ClusterSpec, node: u8) -> anyhow::Result<()> {
-    for (name, wanted) in settings::required(spec.stock) {
+    if !reports_settings(spec) {
+        return Ok(());
+    }
+    for (name, wanted) in settings::required(spec.version, spec.stock) {
         let query = format!("SELECT value FROM system_views.settings WHERE name = '{name}'");
         let value: String = connection.value(&query, Consistency::One)?;
         if value != wanted {

@@ -1,45 +1,88 @@
 //! Cassandra settings shared by both backends.
 //!
 //! They are passed as system properties, which work for the Docker image and for a local process.
+//! Versions before 4.1 only read them from `cassandra.yaml`, and have other names for some.
 
 use super::spec::ClusterSpec;
+use super::version::Version;
 
-/// The Cassandra version under test. Must match `docker-compose.yml`.
-pub(crate) const CASSANDRA_VERSION: &str = "5.0.9";
+type Setting<'a> = (&'static str, &'a str);
 
-/// Returns the durability settings that every node must report.
-pub(crate) fn required(stock: bool) -> [(&'static str, &'static str); 3] {
+/// Returns the durability settings that every node must have.
+pub(crate) fn required(version: Version, stock: bool) -> Vec<Setting<'static>> {
     // Paxos v2 is safe across topology changes, and a batch commit log survives a crash.
     let (paxos, sync, period) =
         if stock { ("v1", "periodic", "10000ms") } else { ("v2", "batch", "0ms") };
-    [("paxos_variant", paxos), ("commitlog_sync", sync), ("commitlog_sync_period", period)]
+    let sync = ("commitlog_sync", sync);
+    match version {
+        Version::V3_11 | Version::V4_0 if stock => {
+            vec![sync, ("commitlog_sync_period_in_ms", "10000")]
+        }
+        Version::V3_11 => vec![sync, ("commitlog_sync_batch_window_in_ms", "2")],
+        Version::V4_0 => vec![sync],
+        _ => vec![("paxos_variant", paxos), sync, ("commitlog_sync_period", period)],
+    }
+}
+
+/// Returns the `cassandra.yaml` lines for the settings that cannot be passed as Java options.
+pub(crate) fn yaml(spec: &ClusterSpec, node: u8) -> String {
+    if spec.version >= Version::V4_1 {
+        return String::new();
+    }
+    let token = initial_token(node, spec.nodes).to_string();
+    let mut settings = common(spec, &token);
+    settings.extend([
+        ("memtable_heap_space_in_mb", "64"),
+        ("memtable_offheap_space_in_mb", "64"),
+        ("key_cache_size_in_mb", "4"),
+        ("file_cache_size_in_mb", "32"),
+    ]);
+    if spec.version == Version::V3_11 {
+        settings.push(("start_rpc", "false"));
+    }
+    settings.into_iter().flat_map(|(key, value)| [key, ": ", value, "\n"]).collect()
+}
+
+/// Returns the settings for durability, the ring and authentication.
+fn common<'a>(spec: &ClusterSpec, token: &'a str) -> Vec<Setting<'a>> {
+    let mut settings = required(spec.version, spec.stock);
+    settings.extend([
+        // Fixed tokens let all nodes join at once, without streaming.
+        ("num_tokens", "1"),
+        ("initial_token", token),
+        // Tests drop and truncate tables frequently.
+        ("auto_snapshot", "false"),
+        ("concurrent_reads", "8"),
+        ("concurrent_writes", "8"),
+    ]);
+    if spec.auth {
+        let keys = if spec.version >= Version::V5_0 {
+            ["authenticator.class_name", "authorizer.class_name"]
+        } else {
+            ["authenticator", "authorizer"]
+        };
+        settings.extend(keys.into_iter().zip(["PasswordAuthenticator", "CassandraAuthorizer"]));
+    }
+    settings
 }
 
 /// Returns a node's Java options. `tls_dir` is the certificate directory as the node sees it.
 pub(crate) fn java_options(spec: &ClusterSpec, node: u8, tls_dir: &str) -> Vec<String> {
+    if spec.version < Version::V4_1 {
+        return properties(spec);
+    }
     let token = initial_token(node, spec.nodes).to_string();
     let (own, authority) = (format!("{tls_dir}/node-{node}.pem"), format!("{tls_dir}/ca.pem"));
     let client_certs = spec.client_certs.to_string();
-    let mut settings = required(spec.stock).to_vec();
+    let mut settings = common(spec, &token);
     settings.extend([
-        // Fixed tokens let all nodes join at once, without streaming.
-        ("num_tokens", "1"),
-        ("initial_token", &token),
-        // Tests drop and truncate tables frequently.
-        ("auto_snapshot", "false"),
         // Keep memory use low enough for three nodes on a laptop.
         ("memtable_heap_space", "64MiB"),
         ("memtable_offheap_space", "64MiB"),
         ("key_cache_size", "4MiB"),
         ("networking_cache_size", "16MiB"),
         ("file_cache_size", "32MiB"),
-        ("concurrent_reads", "8"),
-        ("concurrent_writes", "8"),
     ]);
-    if spec.auth {
-        settings.push(("authenticator.class_name", "PasswordAuthenticator"));
-        settings.push(("authorizer.class_name", "CassandraAuthorizer"));
-    }
     if spec.tls {
         settings.extend([
             ("client_encryption_options.enabled", "true"),

@@ -9,6 +9,7 @@ use anyhow::{Context as _, bail};
 use serde::{Deserialize, Serialize};
 
 use super::backend::BackendKind;
+use super::version::Version;
 use crate::paths;
 
 /// The name and password of Cassandra's default superuser.
@@ -22,6 +23,7 @@ pub(crate) const STORAGE_PORT: u16 = 7000;
 #[expect(clippy::struct_excessive_bools, reason = "the options are independent")]
 pub(crate) struct ClusterSpec {
     pub(crate) kind: BackendKind,
+    pub(crate) version: Version,
     pub(crate) nodes: u8,
     /// Nodes are assigned to this many datacenters, in order.
     pub(crate) datacenters: u8,
@@ -69,6 +71,7 @@ impl ClusterSpec {
     pub(crate) fn plain(kind: BackendKind, network: Network, nodes: u8) -> Self {
         Self {
             kind,
+            version: Version::default(),
             nodes,
             datacenters: 1,
             stock: false,
@@ -84,6 +87,12 @@ impl ClusterSpec {
     /// Returns three nodes that require a password, TLS and a client certificate.
     pub(crate) fn secured(kind: BackendKind, network: Network) -> Self {
         Self { auth: true, tls: true, client_certs: true, ..Self::plain(kind, network, 3) }
+    }
+
+    /// Switches to `version`. Only the default version runs in Docker.
+    pub(crate) fn with_version(self, version: Version) -> Self {
+        let kind = if version == Version::default() { self.kind } else { BackendKind::Maven };
+        Self { kind, version, ..self }
     }
 
     /// Returns the node numbers.
@@ -146,7 +155,7 @@ impl ClusterSpec {
 impl fmt::Display for ClusterSpec {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let s = if self.nodes == 1 { "" } else { "s" };
-        write!(f, "{} node{s}", self.nodes)?;
+        write!(f, "Cassandra {}, {} node{s}", self.version.release(), self.nodes)?;
         if self.datacenters > 1 {
             write!(f, " in {} datacenters", self.datacenters)?;
         }
