@@ -2,7 +2,7 @@
 
 use crate::checker::explore::Counterexample;
 use crate::checker::suite::{Case, Outcome, Scenario, Section};
-use crate::{lease, rollback, sequence};
+use crate::{keys, lease, rollback, sequence};
 
 /// Renders the page. Fails with the name of a case whose expected violation was not found.
 pub fn render() -> Result<String, &'static str> {
@@ -10,6 +10,8 @@ pub fn render() -> Result<String, &'static str> {
     sections(sequence::SUITE.sections, &mut parts)?;
     parts.push(include_str!("rollback/preface.md").to_owned());
     sections(rollback::SUITE.sections, &mut parts)?;
+    parts.push(include_str!("keys/preface.md").to_owned());
+    sections(keys::SUITE.sections, &mut parts)?;
     parts.push(include_str!("lease/preface.md").to_owned());
     sections(lease::SUITE.sections, &mut parts)?;
     sections(lease::quorum::SUITE.sections, &mut parts)?;

@@ -1,11 +1,11 @@
 //! Model checking for the `lamport-seq` protocols.
 //!
-//! The [`sequence`], [`rollback`] and [`lease`] models are small enough to explore exhaustively.
+//! The [`sequence`], [`rollback`], [`keys`] and [`lease`] models are explored exhaustively.
 //! The [`checker`] verifies their invariants under the rules of `docs/design.md`, then breaks each
 //! rule in turn and finds the shortest counterexample. The [`document`] module renders the
 //! counterexamples as `docs/counterexamples.md`, which also states the limits of the models.
 //!
-//! The models share a structure, although the rollback model is small enough to need no reduction:
+//! The models share a structure, although the rollback and per-key models need no reduction:
 //!
 //! | Module | Contents |
 //! |---|---|
@@ -19,6 +19,7 @@
 
 pub mod checker;
 pub mod document;
+pub mod keys;
 pub mod lease;
 pub mod rollback;
 pub mod sequence;

@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Scenario, Suite};
-use lamport_seq_model::{document, lease, rollback, sequence};
+use lamport_seq_model::{document, keys, lease, rollback, sequence};
 
 /// Model-check the protocol under its rules, then with each rule broken in turn
 #[derive(Parser)]
@@ -20,6 +20,9 @@ struct Args {
     /// Check leases instead of sequences
     #[arg(long)]
     leases: bool,
+    /// Check only per-key sequences
+    #[arg(long, conflicts_with = "leases")]
+    keys: bool,
     /// Use smaller setups that finish in under a minute
     #[arg(long, group = "mode")]
     quick: bool,
@@ -38,10 +41,13 @@ fn main() -> ExitCode {
     let args = Args::parse();
     let results = if args.document {
         vec![print_document()]
+    } else if args.keys {
+        run(&keys::SUITE, &args)
     } else if args.leases {
         [run(&lease::SUITE, &args), run(&lease::quorum::SUITE, &args)].concat()
     } else {
-        [run(&sequence::SUITE, &args), run(&rollback::SUITE, &args)].concat()
+        [run(&sequence::SUITE, &args), run(&rollback::SUITE, &args), run(&keys::SUITE, &args)]
+            .concat()
     };
     if let Some(name) = args.rule.filter(|_| results.is_empty()) {
         eprintln!("error: unknown case `{name}`; use --list to see all cases");

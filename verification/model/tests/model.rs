@@ -7,7 +7,7 @@ use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
 use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
-use lamport_seq_model::{document, rollback, sequence};
+use lamport_seq_model::{document, keys, rollback, sequence};
 
 /// Relative to the package root, where Cargo runs tests.
 const DOCS: &str = "../../docs";
@@ -63,6 +63,18 @@ fn rollback_counterexamples_disappear_under_the_unmodified_rules() {
 }
 
 #[test]
+fn per_key_properties_hold() {
+    assert_holds(&keys::SUITE);
+}
+
+#[test]
+fn per_key_counterexamples_disappear_under_the_unmodified_rules() {
+    for case in keys::SUITE.cases().filter(|case| case.rules.is_some()) {
+        assert!(case.setup.exhaust(None).violations.is_empty(), "{}", case.name);
+    }
+}
+
+#[test]
 fn a_vacuous_setup_fails() {
     let (report, passed) = check_setup(&Setup::processes(1, 1));
     assert!(!passed, "{report}");
@@ -107,6 +119,7 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
         names(&lease::SUITE),
         names(&quorum::SUITE),
         names(&rollback::SUITE),
+        names(&keys::SUITE),
     ]
     .into_iter()
     .unzip();
@@ -123,7 +136,10 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
             "rollback-before-recording",
             "coalesced-write",
             "legacy-client",
-            "buffered-ids"
+            "buffered-ids",
+            "key-lost",
+            "key-recovered-early",
+            "key-name-reused"
         ]
     );
 }
@@ -131,7 +147,9 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
 #[test]
 fn the_design_links_to_every_case() {
     let design = std::fs::read_to_string(format!("{DOCS}/design.md")).unwrap();
-    for name in [names(&sequence::SUITE).0, names(&rollback::SUITE).0].concat() {
+    for name in
+        [names(&sequence::SUITE).0, names(&rollback::SUITE).0, names(&keys::SUITE).0].concat()
+    {
         let target = format!("\n[{name}]: counterexamples.md#{name}\n");
         let mentioned = design.matches(&format!("[{name}]")).count() > 1;
         assert!(mentioned && design.contains(&target), "docs/design.md does not mention {name}");
