@@ -15,6 +15,7 @@
 //!   `store::cql::CqlStore::from_session`.
 //! - [`Sequence`] issues IDs, [singly](Sequence::next_id) or [in bulk](Sequence::next_ids).
 //!   [`SequenceBuilder`] lists its options.
+//! - [`PerKeySequence`] keeps a consecutive counter for each tenant, conversation or day.
 //! - [`Definition`] sets a sequence's start, increment and bounds.
 //! - [`Catalog`] creates, inspects, advances, widens and drops sequences.
 //! - [`Follower`] applies advances, drops and recoveries to running generators.
@@ -68,8 +69,8 @@ pub mod text;
 mod values;
 
 pub use self::catalog::{
-    Advance, Advanced, Catalog, CorruptSequence, Explained, IdStatus, RecordAuthor, SequenceInfo,
-    recovery,
+    Advance, Advanced, Catalog, CorruptSequence, Explained, IdStatus, KeyCatalog, KeyScan,
+    RecordAuthor, SequenceInfo, recovery,
 };
 // The original names of these types.
 pub use self::catalog::{IdStatus as Fate, RecordAuthor as Witness};
@@ -86,13 +87,13 @@ pub use self::runtime::clock::{monotonic, since_boot};
 #[expect(deprecated, reason = "released names")]
 pub use self::runtime::{BoxFuture, BoxFuture as Opaque, compiled_here};
 pub use self::sequence::{
-    Adaptive, BlockPolicy, LocalSequence, Sequence, SequenceBuilder, State, Statistics,
-    TryNextError, Usage,
+    Adaptive, BlockPolicy, LocalSequence, PerKeySequence, PerKeySequenceBuilder, Sequence,
+    SequenceBuilder, State, Statistics, TryNextError, Usage,
 };
 pub use self::store::{Connect, StoreHandle};
 pub use self::values::{
-    Definition, DefinitionBuilder, IdRange, Ids, InvalidDefinition, InvalidName, LamportTimestamp,
-    ParseTimestampError, SequenceName,
+    Definition, DefinitionBuilder, IdRange, Ids, InvalidDefinition, InvalidKey, InvalidName, Key,
+    LamportTimestamp, ParseTimestampError, SequenceName,
 };
 
 /// Internals shared with the other crates of this workspace. Not covered by semantic versioning.

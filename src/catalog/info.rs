@@ -21,17 +21,36 @@ pub struct SequenceInfo {
     pub retired: bool,
     /// The globally unique identity assigned at creation, or `None` in an adopted table.
     pub created: Option<Uuid>,
+    /// Whether this is a [per-key sequence](crate::PerKeySequence). Its `timestamp` is then that of
+    /// an unused key.
+    pub per_key: bool,
 }
 
 impl SequenceInfo {
     pub(super) fn new(name: SequenceName, row: &Row) -> Self {
+        let per_key = row.is_per_key();
         Self {
             name,
-            timestamp: row.timestamp,
+            timestamp: if per_key {
+                row.definition().initial_value().into()
+            } else {
+                row.timestamp
+            },
             definition: row.definition(),
             defined: row.definition.is_some(),
             retired: row.retired,
             created: row.created,
+            per_key,
+        }
+    }
+
+    pub(super) fn listed(
+        name: SequenceName,
+        row: Result<Row, String>,
+    ) -> Result<Self, CorruptSequence> {
+        match row {
+            Ok(row) => Ok(Self::new(name, &row)),
+            Err(problem) => Err(CorruptSequence { name, problem }),
         }
     }
 

@@ -2,9 +2,11 @@
 
 mod explain;
 mod info;
+mod keys;
 mod leases;
 mod missing;
 mod operation;
+mod per_key;
 pub mod recovery;
 
 use std::fmt;
@@ -15,6 +17,7 @@ use tokio::time::Instant;
 
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
 pub use self::info::{Advance, Advanced, CorruptSequence, SequenceInfo};
+pub use self::keys::{KeyCatalog, KeyScan};
 use self::operation::Operation;
 use crate::error::{Error, StopCause};
 use crate::protocol::{Protocol, Verify};
@@ -106,7 +109,7 @@ impl Catalog {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         self.run(name, |operation| async move {
-            match operation.create(definition).await? {
+            match operation.create(operation.protocol.new_row(definition)?).await? {
                 (row, true) => Ok(SequenceInfo::new(operation.protocol.name().clone(), &row)),
                 (_, false) => Err(operation.exists()),
             }
@@ -125,7 +128,8 @@ impl Catalog {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         self.run(name, |operation| async move {
-            let (row, is_new) = operation.create(definition).await?;
+            let (row, is_new) = operation.create(operation.protocol.new_row(definition)?).await?;
+            operation.check_ordinary(row.created)?;
             if is_new || row.satisfies(&definition) {
                 return Ok(is_new);
             }
@@ -151,6 +155,7 @@ impl Catalog {
     /// Lists up to `limit` sequences that follow `after` in the store's order.
     ///
     /// Pass the last name of one page to get the next. Invalid rows appear as [`CorruptSequence`].
+    /// Keys are listed by [`KeyCatalog::scan`] instead.
     ///
     /// # Errors
     ///
@@ -162,11 +167,12 @@ impl Catalog {
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
         let (rng, deadline) = self.begin().await?;
         let list = || self.store.store().list(after, limit, deadline);
-        let listed = self.store.retry_read(&rng, deadline, list).await?;
-        let info = |Listed { name, row }| match row.and_then(Row::checked) {
-            Ok(row) => Ok(SequenceInfo::new(name, &row)),
-            Err(problem) => Err(CorruptSequence { name, problem }),
-        };
+        let mut listed = self.store.retry_read(&rng, deadline, list).await?;
+        if listed.iter().any(Listed::is_key) {
+            let list = || self.store.store().list_without_keys(after, limit, deadline);
+            listed = self.store.retry_read(&rng, deadline, list).await?;
+        }
+        let info = |Listed { name, row }| SequenceInfo::listed(name, row.and_then(Row::checked));
         Ok(listed.into_iter().map(info).collect())
     }
 
@@ -194,11 +200,12 @@ impl Catalog {
                 recreated
             } else {
                 let row = operation.existing().await?;
+                operation.check_ordinary(row.created)?;
                 operation.record(&row);
                 operation.advance(advance).await?
             };
             if !advance.dry_run {
-                catalog.notify(&operation).await;
+                catalog.notify(&operation.protocol, operation.deadline).await;
             }
             Ok(advanced)
         })
@@ -247,7 +254,7 @@ impl Catalog {
             let is_repeat =
                 matches!(&result, Err(Error::Stopped(stop)) if stop.cause == StopCause::Retired);
             if result.is_ok() || is_repeat {
-                catalog.notify(&operation).await;
+                catalog.notify(&operation.protocol, operation.deadline).await;
             }
             result
         })
@@ -263,11 +270,10 @@ impl Catalog {
     }
 
     /// Tells followers that an operation has changed its sequence (S20).
-    async fn notify(&self, operation: &Operation) {
-        let Operation { protocol, deadline, .. } = operation;
+    async fn notify(&self, protocol: &Protocol, deadline: Instant) {
         let (store, name) = (&*protocol.store, protocol.name());
-        let post = || Box::pin(Notice::post(store, NoticeKind::Change, name, *deadline)) as _;
-        if let Err(error) = self.store.retry_read(&protocol.rng, *deadline, post).await {
+        let post = || Box::pin(Notice::post(store, NoticeKind::Change, name, deadline)) as _;
+        if let Err(error) = self.store.retry_read(&protocol.rng, deadline, post).await {
             self.notice_error.get_or_init(|| error);
         }
     }

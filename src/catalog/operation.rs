@@ -29,11 +29,19 @@ impl Operation {
         Error::AlreadyExists { sequence, location }
     }
 
-    /// Returns the sequence's row, and whether this call created it.
-    pub(super) async fn create(&self, definition: Definition) -> Result<(Row, bool), Error> {
+    /// Fails if `created` is the identity of a per-key sequence.
+    pub(super) fn check_ordinary(&self, created: Option<Uuid>) -> Result<(), Error> {
+        if created.is_some_and(Row::is_per_key_identity) {
+            return Err(Error::KeyRequired { sequence: self.protocol.name().clone() });
+        }
+        Ok(())
+    }
+
+    /// Returns the sequence's row, and whether this call created it from `new`.
+    pub(super) async fn create(&self, new: Row) -> Result<(Row, bool), Error> {
         // S6: a majority can prove that a sequence exists, but proving absence needs every replica.
         if self.protocol.read_creation(self.deadline).await?.is_none()
-            && let Some(row) = self.protocol.create(definition, self.deadline).await?
+            && let Some(row) = self.protocol.create(new, self.deadline).await?
         {
             return Ok((row, true));
         }
@@ -47,9 +55,7 @@ impl Operation {
     /// Reads the row and creation record without validating them, so that operators can inspect a
     /// stopped sequence.
     pub(super) async fn read_unchecked(&self) -> Result<(Option<Row>, Option<Uuid>), Error> {
-        let mut retry = Retry::until(self.deadline);
-        let row =
-            self.protocol.retry_read(&mut retry, |p, until| p.store.read(p.name(), until)).await?;
+        let row = self.protocol.read_unchecked(&mut Retry::until(self.deadline)).await?;
         Ok((row, self.protocol.read_creation(self.deadline).await?))
     }
 
@@ -72,8 +78,8 @@ impl Operation {
     pub(super) async fn advance(&self, advance: Advance) -> Result<Advanced, Error> {
         let plan = |row: &Row| {
             let (definition, before) = (row.definition(), row.timestamp.value);
-            let after = self.target(&definition, before, advance)?;
-            let output = (Advanced::new(Some(before), after, &definition), *row);
+            let advanced = self.plan_advance(row, advance)?;
+            let (after, output) = (advanced.after, (advanced, *row));
             // S4: an advance that would change nothing writes nothing.
             if advance.dry_run || after == before {
                 return Ok(Plan::Keep(output));
@@ -90,6 +96,13 @@ impl Operation {
             self.protocol.recording.advanced(advance.above);
         }
         Ok(advanced)
+    }
+
+    /// Returns the effect that `advance` would have on `row`.
+    pub(super) fn plan_advance(&self, row: &Row, advance: Advance) -> Result<Advanced, Error> {
+        let (definition, before) = (row.definition(), row.timestamp.value);
+        let after = self.target(&definition, before, advance)?;
+        Ok(Advanced::new((!row.is_absent_key()).then_some(before), after, &definition))
     }
 
     /// Returns the value to advance to, which is never behind `before` (S4). Fails on an
@@ -118,6 +131,8 @@ impl Operation {
         let grace_deadline = creation_grace(self.deadline);
         loop {
             let (row, record) = self.read_unchecked().await?;
+            // S22: only a recovery of its keys may recreate a per-key sequence.
+            self.check_ordinary(record)?;
             let Some(record) = record else {
                 if row.is_some() {
                     return Ok(None);
@@ -153,9 +168,13 @@ impl Operation {
         if advance.dry_run {
             return Ok(Some(advanced));
         }
-        let to = LamportTimestamp::new(after, self.protocol.rng.attempt()?);
-        let created = self.protocol.create_at(to, definition, self.deadline).await?;
-        Ok(created.map(|_| advanced))
+        let new = self.new_row_at(after, definition)?;
+        Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced))
+    }
+
+    fn new_row_at(&self, value: i64, definition: Definition) -> Result<Row, Error> {
+        let unused = self.protocol.new_row(definition)?;
+        Ok(Row { timestamp: LamportTimestamp::new(value, self.protocol.rng.attempt()?), ..unused })
     }
 
     /// Recreates the sequence if `row` and `record` are unchanged. Returns `None` on a conflict.
@@ -174,16 +193,26 @@ impl Operation {
         if advance.dry_run {
             return Ok(Some(advanced));
         }
-        let created = self.protocol.rng.creation()?;
-        let to = LamportTimestamp::new(after, self.protocol.rng.attempt()?);
+        let new = self.new_row_at(after, definition)?;
+        Ok(self.replace(row, Some(record), new).await?.then_some(advanced))
+    }
+
+    /// Gives the sequence the timestamp and identity of `new` if `row` and `record` are unchanged.
+    /// Returns `false` on a conflict.
+    pub(super) async fn replace(
+        &self,
+        row: Option<Row>,
+        record: Option<Uuid>,
+        new: Row,
+    ) -> Result<bool, Error> {
+        let (to, created) = (new.timestamp, new.created.unwrap_or_default());
         // S6: write the creation record first, so no client mistakes the new row for the old one.
-        let recorded = self.protocol.record_creation(created, Some(record), self.deadline).await?;
+        let recorded = self.protocol.record_creation(created, record, self.deadline).await?;
         let won = recorded
             && match row {
                 Some(row) => self.try_change(&row, Change::Revive { to, created }).await?,
                 None => {
-                    let row = Row { timestamp: to, ..Row::unused(definition, created) };
-                    match self.protocol.insert(&row, self.deadline).await {
+                    match self.protocol.insert(&new, self.deadline).await {
                         Ok(()) => true,
                         // A concurrent recreation won the race.
                         Err(Error::Stopped(_)) => false,
@@ -193,10 +222,9 @@ impl Operation {
             };
         self.reconcile_creation_record().await?;
         if won {
-            let row = Row { timestamp: to, ..Row::unused(definition, created) };
-            self.protocol.record_watermark(&row, self.deadline).await?;
+            self.protocol.record_watermark(&new, self.deadline).await?;
         }
-        Ok(won.then_some(advanced))
+        Ok(won)
     }
 
     /// Updates the creation record to match the row. Concurrent recreations may each write a
@@ -254,7 +282,7 @@ impl Operation {
     }
 
     /// Counts a conflict and backs off before the next attempt (S13).
-    async fn back_off(&self, retry: &mut Retry) -> Result<(), Error> {
+    pub(super) async fn back_off(&self, retry: &mut Retry) -> Result<(), Error> {
         retry.conflicts = retry.conflicts.saturating_add(1);
         retry.wait(&self.protocol.rng, &self.protocol.watermark).await
     }

@@ -12,7 +12,7 @@ use self::stop::{STOP_ALL, repair};
 pub use self::stop::{Stop, StopCause};
 pub use self::store::{StoreError, StoreErrorKind};
 use crate::text;
-use crate::values::{Definition, InvalidDefinition, InvalidName, SequenceName};
+use crate::values::{Definition, InvalidDefinition, InvalidKey, InvalidName, Key, SequenceName};
 
 /// The error type of this crate.
 ///
@@ -36,6 +36,9 @@ pub enum Error {
     /// The name is invalid. Nothing was changed.
     #[error(transparent)]
     InvalidName(#[from] InvalidName),
+    /// The key is invalid. Nothing was changed.
+    #[error(transparent)]
+    InvalidKey(#[from] InvalidKey),
     /// The definition is invalid. Nothing was changed.
     #[error(transparent)]
     InvalidDefinition(#[from] InvalidDefinition),
@@ -59,7 +62,7 @@ pub enum Error {
         location: Arc<str>,
     },
     /// The row has no creation record, because its table was created manually and has not been
-    /// adopted. Nothing was changed. changed.
+    /// adopted. Nothing was changed.
     #[error(
         "sequence `{sequence}` in {location} has a row but no creation record; its table was \
          created manually"
@@ -69,6 +72,30 @@ pub enum Error {
         sequence: SequenceName,
         /// The store's location.
         location: Arc<str>,
+    },
+    /// A per-key sequence was used without a key. Nothing was changed.
+    #[error("sequence `{sequence}` is per-key, but no key was given")]
+    KeyRequired {
+        /// The sequence's name.
+        sequence: SequenceName,
+    },
+    /// An ordinary sequence was used with a key. Nothing was changed.
+    #[error("sequence `{sequence}` is not per-key")]
+    NotPerKey {
+        /// The sequence's name.
+        sequence: SequenceName,
+    },
+    /// The name of a key was used for an ordinary sequence (S21). Nothing was changed.
+    #[error("`{name}` is a key of the per-key sequence `{}`", parent_of(name))]
+    IsKey {
+        /// The combined name, `NAME:KEY`.
+        name: SequenceName,
+    },
+    /// An ordinary sequence has the name of a key (S21). Nothing was changed.
+    #[error("`{name}` is an ordinary sequence, so it cannot be a key of `{}`", parent_of(name))]
+    NotAKey {
+        /// The combined name, `NAME:KEY`.
+        name: SequenceName,
     },
     /// The stored definition differs from the expected one (S10). Nothing was changed.
     #[error("sequence `{sequence}` is defined as {found}, not as {expected}")]
@@ -115,7 +142,7 @@ pub enum Error {
         wanted: u64,
     },
     /// The call would irreversibly consume a large share of the remaining IDs (S12). Nothing was
-    /// changed. changed.
+    /// changed.
     #[error(
         "sequence `{sequence}` has {left} IDs left, and this would consume {ids} of them at once"
     )]
@@ -128,14 +155,12 @@ pub enum Error {
         left: u64,
     },
     /// A block size was set for a strict sequence, which never buffers (S15). Nothing was changed.
-    /// Nothing was changed.
     #[error("sequence `{sequence}` is strict: its IDs cannot be reserved in blocks")]
     Strict {
         /// The sequence's name.
         sequence: SequenceName,
     },
     /// The sequence has stopped permanently on this store handle (S5). This call changed nothing.
-    /// call.
     #[error(transparent)]
     Stopped(#[from] Arc<Stop>),
     /// The generator was closed. Nothing was changed by this call.
@@ -212,7 +237,7 @@ pub enum Error {
         holder: String,
     },
     /// The lease was lost, and another client may now hold it. The protected work may be
-    /// incomplete. finished.
+    /// incomplete.
     #[error("lease `{lease}` was lost: {cause}")]
     LeaseLost {
         /// The lease's name.
@@ -236,6 +261,12 @@ pub enum Error {
 /// Creates an [`Error::InvalidOption`].
 pub(crate) fn invalid(message: impl Into<String>) -> Error {
     Error::InvalidOption(message.into())
+}
+
+/// Returns the per-key sequence that `name` belongs to, or is.
+fn parent_of(name: &SequenceName) -> SequenceName {
+    let parent = Key::split(name.as_str()).and_then(|(parent, _)| parent.parse().ok());
+    parent.unwrap_or_else(|| name.clone())
 }
 
 /// Truncates `time` to whole milliseconds for display, with a minimum of 1 ms.
@@ -360,6 +391,19 @@ impl Error {
             }
             Self::Strict { .. } => {
                 "open it without a block size; concurrent callers share one reservation".to_owned()
+            }
+            Self::InvalidKey(_) => "fix the key; hash or encode arbitrary text first".to_owned(),
+            Self::KeyRequired { sequence } => {
+                format!("name a key, as in `{sequence}:KEY` or with `--key KEY`")
+            }
+            Self::NotPerKey { .. } => {
+                "omit the key, or create another sequence with `lseq create --per-key`".to_owned()
+            }
+            Self::IsKey { .. } => {
+                "a key starts at its first use; give an ordinary sequence another prefix".to_owned()
+            }
+            Self::NotAKey { .. } => {
+                "use that sequence by its full name, or choose another name or key".to_owned()
             }
             Self::Stopped(stop) => stop.hint(),
             Self::Refused { source, .. } | Self::Unknown { source, .. } => {

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
+use super::parent_of;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// A safety stop: the store contradicts what this client has seen, so it issues no more IDs.
@@ -28,6 +29,8 @@ pub struct Stop {
     pub(crate) advice: Option<String>,
     /// The last known definition.
     pub(crate) definition: Option<Definition>,
+    /// Whether this is a per-key sequence or one of its keys.
+    pub(crate) is_per_key: bool,
 }
 
 /// The inconsistency that caused a [`Stop`].
@@ -103,6 +106,21 @@ pub enum StopCause {
         /// A description of the watermark's location.
         evidence: String,
     },
+    /// A key's row is missing or contradicts what this client has seen. The whole per-key sequence
+    /// stops, because its other keys may have been rolled back too (S23).
+    #[error(
+        "the row of `{name}` {}, but this client has seen {seen} (was it deleted, did the \
+         database crash, or was a backup restored?)",
+        found.map_or_else(|| "is missing".to_owned(), |found| format!("was reset and holds {found}"))
+    )]
+    KeyRolledBack {
+        /// The key's combined name, `NAME:KEY`.
+        name: SequenceName,
+        /// The most advanced value that this client has seen.
+        seen: i64,
+        /// The value in the row, or `None` if the row is missing.
+        found: Option<i64>,
+    },
 }
 
 impl StopCause {
@@ -163,6 +181,14 @@ impl Stop {
     }
 
     fn remedy(&self) -> String {
+        if self.is_per_key && !matches!(self.cause, StopCause::Corrupt(_)) {
+            let name = parent_of(&self.sequence).shell_argument();
+            return format!(
+                "run `lseq recover {name}` to review the fix, which needs the last number of each \
+                 key from your data (see docs/per-key.md), and restart any client that does not \
+                 resume afterward"
+            );
+        }
         let name = self.sequence.shell_argument();
         let recover = format!("run `lseq recover {name}` to review the evidence and the fix");
         let advance = format!(
@@ -260,7 +286,7 @@ mod tests {
 
     fn hint(location: &str, cause: StopCause) -> String {
         let (sequence, location) = ("orders".parse().unwrap(), location.into());
-        Stop { sequence, location, cause, advice: None, definition: None }.hint()
+        Stop { sequence, location, cause, advice: None, definition: None, is_per_key: false }.hint()
     }
 
     #[test]

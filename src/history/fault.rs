@@ -94,7 +94,9 @@ impl From<&StopCause> for Cause {
     fn from(cause: &StopCause) -> Self {
         match cause {
             StopCause::Missing => Self::Missing,
-            StopCause::Regressed { .. } | StopCause::RolledBack { .. } => Self::Regressed,
+            StopCause::Regressed { .. }
+            | StopCause::RolledBack { .. }
+            | StopCause::KeyRolledBack { .. } => Self::Regressed,
             StopCause::Recreated { .. } => Self::Recreated,
             StopCause::Retired => Self::Retired,
             StopCause::Shadowed { .. } => Self::Shadowed,

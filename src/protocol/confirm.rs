@@ -47,7 +47,7 @@ impl Protocol {
     fn warn_of_clock_skew(&self, written_us: i64) {
         let now = OsClock.time_of_day();
         let limit = i64::try_from((now + MAX_CLOCK_SKEW).as_micros()).unwrap_or(i64::MAX);
-        if written_us > limit && !self.warned_of_clock_skew.swap(true, Ordering::Relaxed) {
+        if written_us > limit && !self.root().warned_of_clock_skew.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 sequence = %self.name(), location = %self.watermark.location, written_us,
                 "the row was written more than a minute ahead of this machine's clock: check \

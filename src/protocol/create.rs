@@ -10,7 +10,7 @@ use super::retry::Retry;
 use crate::error::{Error, StopCause};
 use crate::runtime::Backoff;
 use crate::store::{Row, Swapped, Urgency};
-use crate::values::{Definition, LamportTimestamp};
+use crate::values::Definition;
 
 impl Protocol {
     /// Returns the sequence's row, or `None` if it was never created.
@@ -62,31 +62,31 @@ impl Protocol {
         }
     }
 
+    /// Returns the row of a new ordinary sequence, with a new identity.
+    pub(crate) fn new_row(&self, definition: Definition) -> Result<Row, Error> {
+        Ok(Row::unused(definition, self.rng.creation()?))
+    }
+
     /// Creates a sequence that had no creation record when last read. Returns its row, or `None` if
     /// it now exists.
-    pub(crate) async fn create(
-        &self,
-        definition: Definition,
-        deadline: Instant,
-    ) -> Result<Option<Row>, Error> {
+    pub(crate) async fn create(&self, row: Row, deadline: Instant) -> Result<Option<Row>, Error> {
         // S17: a watermark means that the sequence was either lost or created concurrently.
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
         if evidence.contradiction(None).is_some() && self.find_checked(deadline).await?.is_some() {
             return Ok(None);
         }
-        let unused = LamportTimestamp::new(definition.initial_value(), Uuid::nil());
-        self.create_at(unused, definition, deadline).await
+        self.create_unchecked(row, deadline).await
     }
 
-    /// Like [`create`](Self::create), but the first ID follows `timestamp`. Durable watermarks are
-    /// not checked, so that an operator can restore a lost sequence.
-    pub(crate) async fn create_at(
+    /// Like [`create`](Self::create), but durable watermarks are not checked, so that an operator
+    /// can restore a lost sequence.
+    pub(crate) async fn create_unchecked(
         &self,
-        timestamp: LamportTimestamp,
-        definition: Definition,
+        row: Row,
         deadline: Instant,
     ) -> Result<Option<Row>, Error> {
         self.name().check_new()?;
+        self.check_not_key(&mut Retry::until(deadline)).await?;
         // S6: serial reads reach only a majority. If any replica has the sequence, it must not
         // restart.
         let mut retry = Retry::until(deadline);
@@ -97,7 +97,6 @@ impl Protocol {
                 None => Err(self.watermark.describe(StopCause::Missing).into()),
             };
         }
-        let row = Row { timestamp, ..Row::unused(definition, self.rng.creation()?) };
         match self.create_at_once(&row, deadline).await? {
             Some(true) => {}
             Some(false) => return Ok(None),
@@ -165,7 +164,8 @@ impl Protocol {
     /// Reads the identity in the creation record.
     pub(crate) async fn read_creation(&self, deadline: Instant) -> Result<Option<Uuid>, Error> {
         let mut retry = Retry::until(deadline);
-        self.retry_read(&mut retry, |p, until| p.store.read_birth(p.name(), until)).await
+        let read = self.retry_read(&mut retry, |p, until| p.store.read_birth(p.name(), until));
+        Ok(read.await?.inspect(|id| self.watermark.set_per_key(Row::is_per_key_identity(*id))))
     }
 
     pub(crate) fn not_found(&self) -> Error {

@@ -40,11 +40,15 @@
 //! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `rollback.rs`, `store/durable/` |
 //! | S19 | A client that detects a rollback raises every durable watermark | `rollback.rs`, `store/durable/` |
 //! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `follow/`, `store/notice.rs` |
+//! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | here, `keys.rs`, `store/key_row.rs` |
+//! | S22 | The parent row is checked after a key's write and before its IDs are issued | here, `keys.rs` |
+//! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
 
 mod await_turn;
 mod confirm;
 mod create;
 mod follow;
+mod keys;
 mod outage;
 mod pending;
 mod request;
@@ -55,10 +59,12 @@ mod turns;
 
 use std::sync::atomic::Ordering;
 
+use futures_util::future::join;
 use tokio::time::Instant;
 
 pub(crate) use self::create::creation_grace;
 pub use self::follow::Follower;
+pub(crate) use self::keys::{Parent, escalated};
 use self::pending::Pending;
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
@@ -80,7 +86,7 @@ impl Protocol {
         let plan = |row: &Row| request(row).plan(&self.watermark, row);
         self.record_outstanding(deadline).await?;
         let moved = self.move_row(plan, Urgency::Reservation, deadline).await;
-        let (range, timestamp) = self.publishing(moved, deadline).await?;
+        let (range, timestamp) = self.reporting(moved, deadline).await?;
         self.counts.reservations.fetch_add(1, Ordering::Relaxed);
         Ok(Reservation { range, node: timestamp.node })
     }
@@ -95,7 +101,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
         let moved = self.move_row(plan, Urgency::Immediate, deadline).await;
-        self.publishing(moved, deadline).await
+        self.reporting(moved, deadline).await
     }
 
     async fn move_row<T>(
@@ -117,7 +123,7 @@ impl Protocol {
                 // S17: read before every attempt, because the retries can span a crash.
                 self.refresh_evidence(&mut evidence, &row, &mut retry).await?;
             }
-            self.watermark.check()?;
+            self.check_stop()?;
             row = self.watermark.latest(row);
             if !is_fresh {
                 row = self.catch_up(row, &evidence);
@@ -134,6 +140,7 @@ impl Protocol {
                 Err(error) if is_fresh => return Err(error),
                 // The cached row may be stale, so only a fresh read justifies not writing.
                 Ok(Plan::Keep(_)) | Err(_) => {
+                    self.check_parent(Retry::until(deadline)).await?;
                     row = self.read_row(&mut retry).await?;
                     is_fresh = true;
                     continue;
@@ -179,16 +186,23 @@ impl Protocol {
     ) -> Result<Attempt, Error> {
         let name = &self.watermark.sequence;
         let change = Change::Move { to: target };
+        let moved = row.changed(change);
         let began = Instant::now();
         // SQLite can write the reservation record in the same transaction; a cluster cannot.
         let with_record = pending.swap_and_record(&*self.store, name, row, retry.deadline);
-        let swap =
-            with_record.unwrap_or_else(|| self.store.swap(name, row, change, retry.deadline));
+        let swap = with_record.unwrap_or_else(|| {
+            // S21: the insert is a key's first reservation.
+            if row.is_absent_key() {
+                self.store.insert(name, &moved, retry.deadline)
+            } else {
+                self.store.swap(name, row, change, retry.deadline)
+            }
+        });
         match swap.await {
             Ok(Swapped::Applied) => {
                 self.outage.succeeded(&self.watermark);
                 // S1: the first proof of ownership. S4: an applied write raises the watermark.
-                if !self.watermark.check_write(row, row.changed(change))? {
+                if !self.watermark.check_write(row, moved)? {
                     retry.note_doubt(
                         "the write was applied, but a later value was observed before its \
                          response arrived",
@@ -196,7 +210,9 @@ impl Protocol {
                     return Ok(Attempt::ReadAgain);
                 }
                 if self.verify == Verify::Always {
-                    self.cross_check(target, retry).await?;
+                    let parent = self.confirm_parent(retry.deadline);
+                    let (own, parent) = join(self.cross_check(target, retry), parent).await;
+                    own.and(parent)?;
                 }
                 self.turns.won(began.elapsed());
                 Ok(Attempt::Ours)
@@ -240,6 +256,7 @@ impl Protocol {
         if found.timestamp == target {
             // S1: the second proof of ownership, a serial read of this attempt's UUID and value.
             self.check_write_times(&found)?;
+            self.confirm_parent(retry.deadline).await?;
             return Ok(Attempt::Ours);
         }
         // S3: the write may still be applied later, so this attempt is never claimed.
@@ -255,8 +272,9 @@ impl Protocol {
         Ok(row)
     }
 
-    async fn read_unchecked(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
-        self.retry_read(retry, |p, deadline| p.store.read(p.name(), deadline)).await
+    /// Reads the row without checking it against the watermark.
+    pub(crate) async fn read_unchecked(&self, retry: &mut Retry) -> Result<Option<Row>, Error> {
+        self.interpret(self.retry_read(retry, |p, until| p.store.read(p.name(), until)).await?)
     }
 
     /// Retries a read until it succeeds or the deadline passes.

@@ -3,12 +3,14 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64};
 
+use super::keys::Parent;
 use super::outage::OutageTracker;
 use super::turns::Turns;
+use crate::error::Error;
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::ClientRng;
 use crate::store::{Locations, RecordWriter, Row, Store, StoreHandle, Watermark};
-use crate::values::SequenceName;
+use crate::values::{Key, SequenceName};
 
 /// Runs the reservation protocol for one sequence, one attempt at a time.
 #[derive(Debug)]
@@ -18,12 +20,15 @@ pub(crate) struct Protocol {
     pub(super) locations: Arc<Locations>,
     pub(crate) rng: ClientRng,
     pub(super) verify: Verify,
-    pub(crate) outage: OutageTracker,
+    /// Shared by the keys of a sequence, so that an outage is logged once.
+    pub(crate) outage: Arc<OutageTracker>,
     pub(super) turns: Turns,
     pub(crate) counts: Counts,
     pub(crate) recording: Recording,
     pub(crate) records: RecordWriter,
     pub(super) warned_of_clock_skew: AtomicBool,
+    /// The per-key sequence, if this is one of its keys.
+    pub(crate) parent: Option<Arc<Parent>>,
 }
 
 /// Whether an applied write is confirmed by a read (S7).
@@ -56,13 +61,41 @@ impl Protocol {
             locations: store.locations().clone(),
             rng,
             verify,
-            outage: OutageTracker::default(),
+            outage: Arc::default(),
             turns: Turns::default(),
             counts: Counts::default(),
             recording: Recording::default(),
             records,
             warned_of_clock_skew: AtomicBool::new(false),
+            parent: None,
         }
+    }
+
+    /// Returns the protocol for one key. The store handle does not track its watermark, so dropping
+    /// the protocol frees all of the key's memory (S23).
+    pub(crate) fn for_key(parent: &Arc<Parent>, key: &Key) -> Result<Self, Error> {
+        let shared = &parent.protocol;
+        let location = shared.watermark.location.clone();
+        let watermark = Arc::new(Watermark::new(key.row_name(shared.name())?, location));
+        Ok(Self {
+            store: shared.store.clone(),
+            records: RecordWriter::disabled(watermark.clone()),
+            watermark,
+            locations: parent.key_locations.clone(),
+            rng: shared.rng.clone(),
+            verify: Verify::Always,
+            outage: shared.outage.clone(),
+            turns: Turns::eager(),
+            counts: Counts::default(),
+            recording: Recording::default(),
+            warned_of_clock_skew: AtomicBool::new(false),
+            parent: Some(parent.clone()),
+        })
+    }
+
+    /// Returns the protocol of the whole sequence: the parent's for a key, and otherwise this one.
+    pub(crate) fn root(&self) -> &Self {
+        self.parent.as_ref().map_or(self, |parent| &parent.protocol)
     }
 
     /// Starts recording this incarnation in the history. `began` is when the open call started.

@@ -27,7 +27,11 @@ const MAX_ROUND: Duration = Duration::from_secs(5);
 
 /// Decides when this client may write.
 #[derive(Debug, Default)]
-pub(crate) struct Turns(Mutex<Rivals>);
+pub(crate) struct Turns {
+    rivals: Mutex<Rivals>,
+    /// See [`Turns::eager`].
+    is_eager: bool,
+}
 
 #[derive(Debug)]
 struct Rivals {
@@ -71,8 +75,16 @@ impl Rivals {
 }
 
 impl Turns {
+    /// Returns turns for a key, which many clients use but rarely at the same time.
+    ///
+    /// A single conflict then means a stale value rather than contention. The client waits only
+    /// after two conflicts in a row, or after a full turn of uninterrupted writes.
+    pub(crate) fn eager() -> Self {
+        Self { is_eager: true, ..Self::default() }
+    }
+
     fn lock(&self) -> MutexGuard<'_, Rivals> {
-        lock(&self.0)
+        lock(&self.rivals)
     }
 
     /// Records that `node` wrote the row.
@@ -106,7 +118,7 @@ impl Turns {
     pub(crate) fn won(&self, took: Duration) {
         let mut rivals = self.lock();
         rivals.left = rivals.left.saturating_sub(1);
-        rivals.is_forced = false;
+        rivals.is_forced = self.is_eager;
         rivals.last_write = Some(Instant::now());
         // Clamp the sample, since a fault may have inflated it.
         rivals.latency = (rivals.latency * 7 + took.min(rivals.latency * 4)) / 8;
@@ -124,7 +136,11 @@ impl Turns {
         let idle = rivals.last_write.map(|last_write| last_write.elapsed());
         // A rival with the same tag (S2) is invisible, but still causes conflicts.
         let is_alone = round.is_zero() && !rivals.lost;
-        let has_turn = rivals.left > 0 && idle.is_none_or(|idle| idle < 2 * rivals.latency);
+        let is_busy = idle.is_none_or(|idle| idle < 2 * rivals.latency);
+        if self.is_eager && !rivals.lost && (rivals.retry_now || !is_busy) {
+            rivals.left = WRITES_PER_TURN;
+        }
+        let has_turn = rivals.left > 0 && (is_busy || self.is_eager);
         if std::mem::take(&mut rivals.retry_now) || is_alone || has_turn {
             return None;
         }

@@ -27,7 +27,7 @@ const LOOKAHEAD_RANGE: RangeInclusive<Duration> = MIN_LOOKAHEAD..=Duration::from
 #[derive(Clone)]
 #[must_use = "nothing is opened until it is awaited"]
 pub struct SequenceBuilder {
-    store: StoreHandle,
+    pub(super) store: StoreHandle,
     name: Result<SequenceName, InvalidName>,
     blocks: BlockSizing,
     prefetch: bool,
@@ -40,7 +40,7 @@ pub struct SequenceBuilder {
     create: bool,
     entropy: Arc<dyn Entropy>,
     tag: Option<[u8; 6]>,
-    recorder: MaybeRecorder,
+    pub(super) recorder: MaybeRecorder,
     is_labeled: bool,
 }
 
@@ -225,18 +225,22 @@ impl SequenceBuilder {
     async fn open(self, deadline: Instant) -> Result<Sequence, Error> {
         let began = self.recorder.now();
         let policy = self.policy()?;
-        let name = self.name.clone()?;
-        let rng = self.rng()?;
-        self.store.check(&rng, deadline).await?;
-        let mut protocol = Protocol::new(&self.store, &name, rng, self.verify);
+        let mut protocol = self.protocol(deadline).await?;
         protocol.watermark.check()?;
         let row = self.find_or_create(&protocol, deadline).await?;
-        self.accept(&name, &row)?;
+        self.accept(protocol.name(), &row)?;
         protocol.record(&self.recorder, &row, began);
         Ok(Sequence { generator: Arc::new(Generator::new(protocol, policy, &row)) })
     }
 
-    fn policy(&self) -> Result<Policy, Error> {
+    /// Validates the name and the store, and returns a protocol for them.
+    pub(super) async fn protocol(&self, deadline: Instant) -> Result<Protocol, Error> {
+        let (name, rng) = (self.name.clone()?, self.rng()?);
+        self.store.check(&rng, deadline).await?;
+        Ok(Protocol::new(&self.store, &name, rng, self.verify))
+    }
+
+    pub(super) fn policy(&self) -> Result<Policy, Error> {
         let Self { prefetch, ahead, timeout, max_jump, is_labeled, .. } = *self;
         if !LOOKAHEAD_RANGE.contains(&ahead) {
             return Err(invalid(format!("lookahead {ahead:?} is not between 3 s and 24 h")));
@@ -258,7 +262,7 @@ impl SequenceBuilder {
         }
         if let Some(definition) = self.expected.filter(|_| self.create) {
             // It does not matter whether this client or a concurrent one creates the sequence.
-            protocol.create(definition, deadline).await?;
+            protocol.create(protocol.new_row(definition)?, deadline).await?;
         }
         protocol.find_checked(deadline).await?.ok_or_else(|| protocol.not_found())
     }
@@ -266,6 +270,9 @@ impl SequenceBuilder {
     /// Checks the row against the caller's expectations (S5, S10, S15).
     fn accept(&self, name: &SequenceName, row: &Row) -> Result<(), Error> {
         let (sequence, found) = (name.clone(), row.definition());
+        if row.is_per_key() {
+            return Err(Error::KeyRequired { sequence });
+        }
         if let Some(expected) = self.expected.filter(|expected| !row.satisfies(expected)) {
             return Err(Error::DefinitionMismatch { sequence, expected, found });
         }
@@ -333,6 +340,8 @@ impl IntoFuture for SequenceBuilder {
     /// - [`Error::InvalidName`] or [`Error::InvalidOption`] for invalid arguments.
     /// - [`Error::NotFound`], [`Error::NotAdopted`] or [`Error::Stopped`] if the sequence is
     ///   unusable.
+    /// - [`Error::KeyRequired`] or [`Error::IsKey`] if the name belongs to a
+    ///   [`PerKeySequence`](crate::PerKeySequence).
     /// - [`Error::DefinitionMismatch`], [`Error::Behind`] or [`Error::Strict`] if it conflicts with
     ///   the options.
     /// - [`Error::Unavailable`], [`Error::Refused`] or [`Error::Unknown`] if the store fails.

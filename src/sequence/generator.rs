@@ -60,7 +60,7 @@ impl Generator {
         // S15: reserve exactly one ID per caller waiting when the write is sent.
         let policy =
             if is_strict { Policy { blocks: Arc::new(Fixed(1)), ..policy } } else { policy };
-        let metrics = Metrics::new(protocol.name(), policy.is_labeled);
+        let metrics = Metrics::new(&protocol, policy.is_labeled);
         Self { protocol, policy, is_strict, buffer, tracker, in_flight, closed, locals, metrics }
     }
 

@@ -9,9 +9,9 @@ use std::time::Duration;
 use metrics::{Label, counter, gauge, histogram};
 
 use super::state::Statistics;
+use crate::protocol::Protocol;
 #[cfg(feature = "metrics")]
 use crate::runtime::lock;
-use crate::values::SequenceName;
 
 /// The metrics of one generator.
 #[derive(Debug, Default)]
@@ -22,17 +22,24 @@ pub(crate) struct Metrics {
     previous: Mutex<Option<Box<Statistics>>>,
     #[cfg(feature = "metrics")]
     labels: Vec<Label>,
+    #[cfg(feature = "metrics")]
+    is_key: bool,
 }
 
 #[cfg(feature = "metrics")]
 impl Metrics {
-    pub(crate) fn new(sequence: &SequenceName, labeled: bool) -> Self {
-        let label = labeled.then(|| Label::new("sequence", sequence.to_string()));
-        Self { previous: Mutex::default(), labels: label.into_iter().collect() }
+    pub(crate) fn new(protocol: &Protocol, labeled: bool) -> Self {
+        let label = labeled.then(|| Label::new("sequence", protocol.root().name().to_string()));
+        let is_key = protocol.parent.is_some();
+        Self { previous: Mutex::default(), labels: label.into_iter().collect(), is_key }
     }
 
     /// Reports the current statistics.
-    pub(crate) fn report(&self, now: Statistics, remaining: u64) {
+    pub(crate) fn report(&self, mut now: Statistics, remaining: u64) {
+        if self.is_key {
+            // Count the callers that are about to be served, since the key may not be used again.
+            now.given = now.reserved.saturating_sub(now.burned);
+        }
         // Release the lock before calling the application's recorder.
         let previous = lock(&self.previous).replace(Box::new(now));
         let previous = previous.unwrap_or_default();
@@ -44,6 +51,10 @@ impl Metrics {
         count("lamport_seq_reservations_total", now.reservations, previous.reservations);
         count("lamport_seq_conflicts_total", now.conflicts, previous.conflicts);
         count("lamport_seq_unknown_outcomes_total", now.unknown, previous.unknown);
+        // The keys of a sequence share its labels, so their gauges would overwrite each other.
+        if self.is_key {
+            return;
+        }
         #[expect(clippy::cast_precision_loss, reason = "gauges are approximate")]
         let show = |name: &'static str, value: u64| {
             gauge!(name, self.labels.clone()).set(value as f64);
@@ -61,7 +72,7 @@ impl Metrics {
 #[cfg(not(feature = "metrics"))]
 #[expect(clippy::unused_self, reason = "the signatures must match the real implementation")]
 impl Metrics {
-    pub(crate) fn new(_: &SequenceName, _labeled: bool) -> Self {
+    pub(crate) fn new(_: &Protocol, _labeled: bool) -> Self {
         Self {}
     }
 

@@ -10,6 +10,7 @@ mod generator;
 mod in_flight;
 mod local;
 mod metrics;
+mod per_key;
 mod refill;
 mod state;
 mod timeout;
@@ -24,6 +25,7 @@ use self::buffer::Blocks;
 pub use self::builder::SequenceBuilder;
 use self::generator::Generator;
 pub use self::local::LocalSequence;
+pub use self::per_key::{PerKeySequence, PerKeySequenceBuilder};
 pub use self::state::{State, Statistics, TryNextError};
 use crate::error::{Error, invalid};
 use crate::runtime;
@@ -294,6 +296,12 @@ impl Sequence {
         self.generator.protocol.name()
     }
 
+    /// Returns whether this is the generator of one [key](PerKeySequence::key).
+    #[inline]
+    pub fn is_key(&self) -> bool {
+        self.generator.protocol.parent.is_some()
+    }
+
     /// Returns the sequence's definition as of the last read.
     pub fn definition(&self) -> Definition {
         self.generator.known_row().definition()
@@ -301,7 +309,7 @@ impl Sequence {
 
     /// Returns this generator's health, for use in readiness probes. Performs no I/O.
     pub fn state(&self) -> State {
-        if let Err(stop) = self.generator.protocol.watermark.check() {
+        if let Err(stop) = self.generator.protocol.check_stop() {
             return State::Stopped { cause: stop };
         }
         if self.generator.is_closed() {
@@ -313,7 +321,8 @@ impl Sequence {
         if self.generator.in_flight.is_busy() { State::Refilling } else { State::Ready }
     }
 
-    /// Returns whether this generator has stopped and a [`Follower`](crate::Follower) has since found the sequence recovered. Performs no I/O.
+    /// Returns whether this generator has stopped and a [`Follower`](crate::Follower) has since
+    /// found the sequence recovered. Performs no I/O.
     ///
     /// This generator stays stopped (S5). [Open](Self::open) another on the same store handle.
     #[inline]

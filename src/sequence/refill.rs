@@ -1,7 +1,7 @@
 //! The slow path: waiting for IDs, refilling the buffer and reserving dedicated ranges.
 //!
 //! Callers that find the buffer empty join the prefetch in flight, or start a reservation if there
-//! is none. See `protocol/mod.rs` for the algorithm and rules S1 to S16.
+//! is none. See `protocol/mod.rs` for the algorithm and its rules.
 
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -26,14 +26,20 @@ impl Generator {
     /// Returns the next ID from the buffer or, for a strict sequence, from a reservation sent after
     /// this call starts.
     pub(crate) async fn next_id(self: &Arc<Self>) -> Result<i64, Error> {
-        let began = self.protocol.recording.now();
         if self.is_strict() {
-            return self.wait_until_served(|own| self.grant(own, began)).await;
+            return self.next_strict_id(Instant::now()).await;
         }
+        let began = self.protocol.recording.now();
         if let Some(id) = self.next_recorded(began) {
             return Ok(id);
         }
         self.take(|blocks| blocks.next().ok_or(1)).await
+    }
+
+    /// Returns the next ID of a strict sequence. The timeout runs from `called`.
+    pub(crate) async fn next_strict_id(self: &Arc<Self>, called: Instant) -> Result<i64, Error> {
+        let began = self.protocol.recording.now();
+        self.wait_until_served(called, |own| self.grant(own, began)).await
     }
 
     /// Applies `take` to the buffer, refilling until it succeeds or the deadline passes.
@@ -44,7 +50,7 @@ impl Generator {
         take: impl Fn(&mut Blocks) -> Result<T, u64>,
     ) -> Result<T, Error> {
         let began = self.protocol.recording.now();
-        self.wait_until_served(|_| self.try_take(&take, began)).await
+        self.wait_until_served(Instant::now(), |_| self.try_take(&take, began)).await
     }
 
     /// Calls `serve` until it succeeds, waiting for a reservation between calls.
@@ -53,9 +59,10 @@ impl Generator {
     /// number of IDs missing.
     async fn wait_until_served<T>(
         self: &Arc<Self>,
+        called: Instant,
         serve: impl Fn(Option<Reservation>) -> Result<Result<T, u64>, Error>,
     ) -> Result<T, Error> {
-        let mut timeout = Timeout::new(&self.protocol, self.policy.timeout);
+        let mut timeout = Timeout::new(&self.protocol, called, self.policy.timeout);
         let mut own = None;
         loop {
             let missing = match serve(own.take())? {
@@ -171,7 +178,7 @@ impl Generator {
     /// Reserves exactly `count` IDs for one caller, bypassing the buffer.
     pub(crate) async fn reserve(self: &Arc<Self>, count: u64) -> Result<IdRange, Error> {
         let began = self.protocol.recording.now();
-        let mut timeout = Timeout::new(&self.protocol, self.policy.timeout);
+        let mut timeout = Timeout::new(&self.protocol, Instant::now(), self.policy.timeout);
         let deadline = timeout.deadline;
         loop {
             let (reply, reserved) = oneshot::channel();

@@ -24,8 +24,7 @@ pub(crate) struct Timeout<'a> {
 const PAUSE: Duration = Duration::from_millis(5);
 
 impl<'a> Timeout<'a> {
-    pub(crate) fn new(protocol: &'a Protocol, timeout: Duration) -> Self {
-        let began = Instant::now();
+    pub(crate) fn new(protocol: &'a Protocol, began: Instant, timeout: Duration) -> Self {
         Self { protocol, began, deadline: began + timeout, last: None }
     }
 

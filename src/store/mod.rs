@@ -9,6 +9,7 @@ mod connect;
 pub mod cql;
 mod durable;
 mod handle;
+mod key_row;
 mod lease;
 mod lease_watch;
 mod name_map;
@@ -95,6 +96,16 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Row>>;
 
+    /// Reads a row without consensus. The result must reflect every write that has completed. The
+    /// default is [`read`](Self::read).
+    fn read_quorum<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Row>> {
+        self.read(name, deadline)
+    }
+
     /// Reads the identity in the creation record, linearizably (S6).
     fn read_birth<'a>(
         &'a self,
@@ -176,14 +187,37 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Swapped>;
 
-    /// Lists up to `limit` sequences that follow `after` in the store's own order. The listing is
-    /// informational and need not be linearizable.
+    /// Lists up to `limit` rows, including [keys](Row::is_key), that follow `after` in the store's
+    /// own order. The listing is informational and need not be linearizable.
     fn list<'a>(
         &'a self,
         after: Option<&'a SequenceName>,
         limit: u32,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Listed>>;
+
+    /// Like [`list`](Self::list), but omits keys, and may omit other rows that have no creation
+    /// record. Called only after `list` has returned a key.
+    ///
+    /// The default reads every key. A store can avoid that by starting from the creation records.
+    fn list_without_keys<'a>(
+        &'a self,
+        after: Option<&'a SequenceName>,
+        limit: u32,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<Listed>> {
+        Box::pin(async move {
+            let (mut listed, mut after) = (Vec::new(), after.cloned());
+            while listed.len() < limit as usize {
+                let page = self.list(after.as_ref(), limit, deadline).await?;
+                let Some(last) = page.last() else { break };
+                after = Some(last.name.clone());
+                listed.extend(page.into_iter().filter(|entry| !entry.is_key()));
+            }
+            listed.truncate(limit as usize);
+            Ok(listed)
+        })
+    }
 
     /// Lists the names that have a creation record, paged like [`list`](Self::list).
     ///
@@ -434,6 +468,11 @@ pub struct Listed {
 }
 
 impl Listed {
+    /// Returns whether this is the row of a [key](Row::is_key).
+    pub fn is_key(&self) -> bool {
+        self.row.as_ref().is_ok_and(Row::is_key)
+    }
+
     /// Returns the row if it could be decoded and passes [`Row::validate`].
     pub fn validate(&self) -> Result<Row, InvalidRow> {
         self.row.clone().map_err(InvalidRow::Undecodable)?.validate()

@@ -10,7 +10,8 @@ use crate::values::{LamportTimestamp, Reservation};
 /// Writes records about one sequence. Cheap to clone.
 #[derive(Clone, Debug)]
 pub(crate) struct RecordWriter {
-    queue: Arc<RecordQueue>,
+    /// `None` for a key, because records of different keys cannot be coalesced.
+    queue: Option<Arc<RecordQueue>>,
     watermark: Arc<Watermark>,
 }
 
@@ -26,7 +27,12 @@ pub(crate) struct RecordFields {
 
 impl RecordWriter {
     pub(super) fn new(queue: Arc<RecordQueue>, watermark: Arc<Watermark>) -> Self {
-        Self { queue, watermark }
+        Self { queue: Some(queue), watermark }
+    }
+
+    /// Returns a writer that writes nothing.
+    pub(crate) fn disabled(watermark: Arc<Watermark>) -> Self {
+        Self { queue: None, watermark }
     }
 
     /// Builds the record for a write from `before` to `after`, or `None` if the store keeps no
@@ -38,7 +44,7 @@ impl RecordWriter {
         after: LamportTimestamp,
     ) -> Option<Record> {
         let RecordFields { kind, first, given } = fields;
-        self.queue.is_enabled().then(|| Record {
+        self.queue.as_ref().filter(|queue| queue.is_enabled()).map(|queue| Record {
             kind,
             first,
             last: after.value,
@@ -46,14 +52,16 @@ impl RecordWriter {
             before,
             given,
             client: process::client().to_owned(),
-            at: self.queue.now(),
+            at: queue.now(),
         })
     }
 
     /// Queues a record. `increment` determines whether it is adjacent to a queued record and can be
     /// merged.
     pub(crate) fn write(&self, record: Record, increment: i64) {
-        self.queue.push(&self.watermark.sequence, record, increment);
+        if let Some(queue) = &self.queue {
+            queue.push(&self.watermark.sequence, record, increment);
+        }
     }
 
     /// Records that reserved IDs were never issued.

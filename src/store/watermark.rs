@@ -22,6 +22,8 @@ pub(crate) struct Watermark {
     state: Mutex<State>,
     stop: OnceLock<Arc<Stop>>,
     is_superseded: AtomicBool,
+    /// Selects the recovery hint of a stop.
+    is_per_key: AtomicBool,
     /// Incremented by a stop, a new floor or anything else that invalidates published IDs. The
     /// lock-free path checks it before issuing an ID.
     generation: CachePadded<AtomicU64>,
@@ -51,6 +53,7 @@ impl Watermark {
             state: Mutex::default(),
             stop: OnceLock::new(),
             is_superseded: AtomicBool::new(false),
+            is_per_key: AtomicBool::new(false),
             generation: CachePadded(AtomicU64::new(1)),
             recording: SharedRecording::default(),
             backlog: Mutex::default(),
@@ -112,6 +115,7 @@ impl Watermark {
     pub(super) fn supersede(&self, row: Row) -> Self {
         let successor = Self::new(self.sequence.clone(), self.location.clone());
         successor.raise(row);
+        successor.set_per_key(row.is_per_key());
         self.is_superseded.store(true, Ordering::Release);
         successor
     }
@@ -137,6 +141,11 @@ impl Watermark {
         Err(Error::JumpTooFar { sequence, ids, left })
     }
 
+    /// Records whether this is a per-key sequence or a key, which are recovered differently.
+    pub(crate) fn set_per_key(&self, is_per_key: bool) {
+        self.is_per_key.store(is_per_key, Ordering::Relaxed);
+    }
+
     /// Builds the error for `cause` without stopping the sequence.
     pub(crate) fn describe(&self, cause: StopCause) -> Arc<Stop> {
         self.describe_with_hint(cause, None)
@@ -145,7 +154,8 @@ impl Watermark {
     fn describe_with_hint(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
         let (sequence, location) = (self.sequence.clone(), self.location.clone());
         let definition = self.row().map(|row| row.definition.unwrap_or_default());
-        Arc::new(Stop { sequence, location, cause, advice, definition })
+        let is_per_key = self.is_per_key.load(Ordering::Relaxed);
+        Arc::new(Stop { sequence, location, cause, advice, definition, is_per_key })
     }
 
     /// Permanently stops the sequence on this handle (S5). The first cause is kept.
@@ -190,6 +200,7 @@ impl Watermark {
         let Some(found) = found else {
             return Err(self.stop(StopCause::Missing));
         };
+        self.set_per_key(found.is_per_key() || found.is_key());
         if let Some(cause) = sent.and_then(|seen| contradiction(seen, &found)) {
             return Err(self.stop(cause));
         }

@@ -121,6 +121,11 @@ impl Definition {
         self.strict
     }
 
+    /// Returns this definition, made strict.
+    pub(crate) const fn to_strict(self) -> Self {
+        Self { strict: true, ..self }
+    }
+
     /// Returns a new row's value, one step before the start. Validation rules out overflow.
     pub(crate) fn initial_value(&self) -> i64 {
         self.start_value.wrapping_sub(self.increment_by.get())

@@ -1,6 +1,7 @@
-//! Core value types: names, definitions, ID ranges and timestamps.
+//! Core value types: names, keys, definitions, ID ranges and timestamps.
 
 mod definition;
+mod key;
 mod name;
 mod range;
 mod reservation;
@@ -8,6 +9,7 @@ mod timestamp;
 
 pub(crate) use self::definition::SMALL_JUMP;
 pub use self::definition::{Definition, DefinitionBuilder, InvalidDefinition};
+pub use self::key::{InvalidKey, Key};
 pub use self::name::{InvalidName, SequenceName};
 pub use self::range::{IdRange, Ids};
 pub(crate) use self::reservation::Reservation;

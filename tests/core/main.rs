@@ -17,6 +17,7 @@ mod memory;
 mod metrics;
 mod observe;
 mod ownership;
+mod per_key;
 mod records;
 mod recovery;
 mod refill;

@@ -4,6 +4,7 @@
 mod broken;
 mod broken_leases;
 mod cql;
+mod per_key;
 mod round_robin;
 mod sqlite;
 mod watermarks;

@@ -50,7 +50,9 @@ pub(super) async fn check(store: &StoreHandle, name: &SequenceName, reason: Reas
     // S19: publish even an old stop, because a restore may have erased its evidence.
     match protocol.publishing(result, deadline).await {
         Err(Error::Stopped(stop)) if stop.cause.is_rollback() => Outcome::RolledBack,
-        Ok(()) | Err(Error::Stopped(_) | Error::NotAdopted { .. }) => Outcome::Done,
+        Ok(()) | Err(Error::Stopped(_) | Error::NotAdopted { .. } | Error::IsKey { .. }) => {
+            Outcome::Done
+        }
         Err(_) => Outcome::Retry,
     }
 }
@@ -90,6 +92,14 @@ impl Protocol {
             return Err(stop.into());
         };
         let (sequence, value) = (self.name(), row.timestamp.value);
+        // S23: a notice about other keys does not show that the rolled-back one is recovered.
+        if let StopCause::KeyRolledBack { name, seen, .. } = &stop.cause {
+            let key = self.retry_read(&mut retry, |p, until| p.store.read(name, until)).await?;
+            if key.is_none_or(|key| row.definition().is_beyond(*seen, key.timestamp.value)) {
+                tracing::warn!(%sequence, "the sequence stays stopped until `{name}` is at {seen}");
+                return Err(stop.into());
+            }
+        }
         if !self.is_recovered(&row, &stop.cause, &evidence) {
             tracing::warn!(
                 %sequence,

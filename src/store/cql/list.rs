@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use futures_util::future::try_join_all;
 use scylla::deserialize::row::DeserializeRow;
 use tokio::time::Instant;
 
@@ -12,6 +13,10 @@ use crate::store::{Listed, ListedLease, StoreError};
 use crate::values::SequenceName;
 
 const PAGE_SIZE: i32 = 1000;
+/// How many rows one `IN` query selects. Servers commonly limit this to 20 or more.
+const NAMES_PER_QUERY: usize = 20;
+/// How many rows are read by name concurrently.
+const NAMES_PER_ROUND: u32 = 200;
 
 /// A row of a table that can be listed.
 pub(super) trait Listable: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata> {
@@ -87,6 +92,38 @@ pub(super) async fn list<T: Listable>(
         }
     }
     Ok(listed)
+}
+
+/// Lists up to `limit` rows that have a creation record, without reading any key.
+pub(super) async fn list_created(
+    client: &Arc<Client>,
+    after: Option<&SequenceName>,
+    limit: u32,
+    deadline: Instant,
+) -> Result<Vec<Listed>, StoreError> {
+    let (mut listed, mut after) = (Vec::new(), after.cloned());
+    while listed.len() < limit as usize {
+        let wanted = limit.min(NAMES_PER_ROUND);
+        let names = list::<Creation>(client, after.as_ref(), wanted, deadline).await?;
+        let Some(last) = names.last() else { break };
+        after = Some(last.clone());
+        let reads = names.chunks(NAMES_PER_QUERY).map(|names| named(client, names, deadline));
+        listed.extend(try_join_all(reads).await?.into_iter().flatten());
+    }
+    listed.truncate(limit as usize);
+    Ok(listed)
+}
+
+/// Reads the existing rows among `names`, in that order.
+async fn named(
+    client: &Arc<Client>,
+    names: &[SequenceName],
+    deadline: Instant,
+) -> Result<Vec<Listed>, StoreError> {
+    let names: Vec<_> = names.iter().map(SequenceName::as_str).collect();
+    let rows: Vec<Counter> = client.read(Action::ListNamed, None, (&names,), deadline).await?;
+    let find = |name| rows.iter().find(|row| row.name() == Some(name));
+    Ok(names.into_iter().filter_map(find).filter_map(entry).collect())
 }
 
 async fn page<T: Listable>(

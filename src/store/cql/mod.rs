@@ -171,6 +171,17 @@ impl CqlStore {
         Ok(rows.into_iter().next())
     }
 
+    async fn counter(
+        &self,
+        action: Action,
+        name: &SequenceName,
+        deadline: Instant,
+    ) -> Result<Option<Row>, StoreError> {
+        let found: Option<Counter> = self.row(action, name, deadline).await?;
+        let row = found.as_ref().map(Counter::row).transpose();
+        row.map_err(|error| StoreError::new(StoreErrorKind::Corrupt, error))
+    }
+
     async fn lease(
         &self,
         action: Action,
@@ -210,11 +221,15 @@ impl Store for CqlStore {
         name: &'a SequenceName,
         deadline: Instant,
     ) -> StoreFuture<'a, Option<Row>> {
-        Box::pin(async move {
-            let found: Option<Counter> = self.row(Action::Read, name, deadline).await?;
-            let row = found.as_ref().map(Counter::row).transpose();
-            row.map_err(|error| StoreError::new(StoreErrorKind::Corrupt, error))
-        })
+        Box::pin(self.counter(Action::Read, name, deadline))
+    }
+
+    fn read_quorum<'a>(
+        &'a self,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Option<Row>> {
+        Box::pin(self.counter(Action::ReadQuorum, name, deadline))
     }
 
     fn peek<'a>(
@@ -311,6 +326,15 @@ impl Store for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Listed>> {
         Box::pin(list::list::<Counter>(&self.client, after, limit, deadline))
+    }
+
+    fn list_without_keys<'a>(
+        &'a self,
+        after: Option<&'a SequenceName>,
+        limit: u32,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<Listed>> {
+        Box::pin(list::list_created(&self.client, after, limit, deadline))
     }
 
     fn list_creations<'a>(

@@ -27,6 +27,7 @@ pub(super) enum RowOrigin {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub(super) enum Action {
     Read,
+    ReadQuorum,
     Peek,
     ConfirmNoRow,
     Move(RowOrigin),
@@ -40,6 +41,7 @@ pub(super) enum Action {
     ReplaceCreation,
     ListFirst,
     ListAfter,
+    ListNamed,
     ListFirstCreations,
     ListCreationsAfter,
     ReadFormat,
@@ -76,7 +78,7 @@ impl Action {
     /// Returns the operation name that prefixes error messages.
     pub(super) fn label(self) -> &'static str {
         match self {
-            Self::Read | Self::Peek => "reading the row",
+            Self::Read | Self::ReadQuorum | Self::Peek => "reading the row",
             Self::ConfirmNoRow | Self::ConfirmNoCreation => "checking every replica for the name",
             Self::Move(_) => "updating the row",
             Self::Widen => "widening the bounds",
@@ -85,7 +87,7 @@ impl Action {
             Self::Insert => "inserting the row",
             Self::ReadCreation => "reading the creation record",
             Self::WriteCreation | Self::ReplaceCreation => "writing the creation record",
-            Self::ListFirst | Self::ListAfter => "listing the rows",
+            Self::ListFirst | Self::ListAfter | Self::ListNamed => "listing the rows",
             Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation records",
             Self::ReadFormat => "reading the format version",
             Self::WriteFormat => "writing the format version",
@@ -145,7 +147,9 @@ impl Action {
             RowOrigin::AdoptedWithoutNode => "value = ? AND created = null",
         };
         match self {
-            Self::Read => format!("SELECT {COLUMNS} FROM {table} WHERE name = ?"),
+            Self::Read | Self::ReadQuorum => {
+                format!("SELECT {COLUMNS} FROM {table} WHERE name = ?")
+            }
             Self::Peek => format!("SELECT node, value FROM {table} WHERE name = ?"),
             Self::ConfirmNoRow | Self::ConfirmNoCreation => {
                 format!("SELECT name FROM {table} WHERE name = ?")
@@ -188,6 +192,7 @@ impl Action {
             Self::ListAfter => {
                 format!("SELECT name, {COLUMNS} FROM {table} WHERE token(name) > token(?) LIMIT ?")
             }
+            Self::ListNamed => format!("SELECT name, {COLUMNS} FROM {table} WHERE name IN ?"),
             Self::ListFirstCreations => format!("SELECT name FROM {table} LIMIT ?"),
             Self::ListCreationsAfter => {
                 format!("SELECT name FROM {table} WHERE token(name) > token(?) LIMIT ?")

@@ -68,6 +68,11 @@ impl Locations {
         }
     }
 
+    /// Returns an empty set of locations, for the keys of a per-key sequence.
+    pub(crate) fn none(store: Arc<dyn Store>) -> Self {
+        Self { all: Vec::new(), ..Self::new(store, WatermarkOptions::default()) }
+    }
+
     pub(crate) fn options(&self) -> WatermarkOptions {
         let locations = self.all.iter().filter(|location| !location.is_own()).cloned().collect();
         WatermarkOptions { locations, scope: self.scope.clone() }

@@ -363,6 +363,16 @@ impl Store for SqliteStore {
         self.read_transaction(deadline, move |db| tables::list(db, after.as_ref(), limit))
     }
 
+    fn list_without_keys<'a>(
+        &'a self,
+        after: Option<&'a SequenceName>,
+        limit: u32,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<Listed>> {
+        let after = after.cloned();
+        self.read_transaction(deadline, move |db| tables::list_created(db, after.as_ref(), limit))
+    }
+
     fn list_creations<'a>(
         &'a self,
         after: Option<&'a SequenceName>,

@@ -171,10 +171,22 @@ pub(super) fn list(
     after: Option<&SequenceName>,
     limit: u32,
 ) -> Result<Vec<Listed>, Failure> {
-    list_table(connection, "counters", COLUMNS, after, limit, |name, row| Listed {
-        name,
-        row: decode(row),
-    })
+    list_table(connection, "counters", COLUMNS, after, limit, listed)
+}
+
+/// Like [`list`], but reads only the rows that have a creation record.
+pub(super) fn list_created(
+    connection: &Connection,
+    after: Option<&SequenceName>,
+    limit: u32,
+) -> Result<Vec<Listed>, Failure> {
+    // `CROSS JOIN` makes the creation records the outer loop.
+    let created = "(SELECT name FROM sequences) CROSS JOIN counters USING (name)";
+    list_table(connection, created, COLUMNS, after, limit, listed)
+}
+
+fn listed(name: SequenceName, row: &rusqlite::Row<'_>) -> Listed {
+    Listed { name, row: decode(row) }
 }
 
 /// Lists up to `limit` rows of `table`, converting the selected `columns` of each.

@@ -31,7 +31,7 @@ const RAISE: &str = "
 ";
 
 /// Applies `change` if the row matches `expected`. A move raises the watermark in the same
-/// transaction, which saves a sync (S18).
+/// transaction, which saves a sync (S18). Keys have no watermarks.
 pub(super) fn swap_and_raise(
     connection: &Connection,
     name: &SequenceName,
@@ -39,7 +39,7 @@ pub(super) fn swap_and_raise(
     change: Change,
 ) -> Result<Swapped, Failure> {
     let swapped = tables::swap(connection, name, expected, change)?;
-    if swapped == Swapped::Applied && matches!(change, Change::Move { .. }) {
+    if swapped == Swapped::Applied && matches!(change, Change::Move { .. }) && !expected.is_key() {
         let watermark = DurableWatermark::new(expected.changed(change), Uuid::nil());
         raise(connection, OWN_SCOPE, name, &watermark)?;
     }

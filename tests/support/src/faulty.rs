@@ -18,7 +18,7 @@ use uuid::Uuid;
 
 use crate::{Intercepted, Interceptor, StoreResult};
 
-/// The fault to inject into one swap.
+/// The fault to inject into one swap. The insert of a key's row counts as a swap.
 #[derive(Clone, Copy, Debug)]
 pub enum Fault {
     /// The swap runs normally.
@@ -180,12 +180,20 @@ impl FaultyStore {
         self.memory.read(name, Instant::now()).await.unwrap()
     }
 
+    /// Applies a swap, which for a new key is an insert.
+    async fn apply(&self, name: &SequenceName, row: &Row, change: Change) -> StoreResult<Swapped> {
+        if row.is_key() && row.timestamp.node.is_nil() {
+            return self.memory.insert(name, &row.changed(change), Instant::now()).await;
+        }
+        self.memory.swap(name, row, change, Instant::now()).await
+    }
+
     /// Applies the swap delayed by [`Fault::Late`], if it is due.
     async fn apply_late_swap(&self) {
         let late = self.script().late.take();
         let Some((calls, name, row, change)) = late else { return };
         if calls == 0 {
-            self.memory.swap(&name, &row, change, Instant::now()).await.unwrap();
+            self.apply(&name, &row, change).await.unwrap();
         } else {
             self.script().late = Some((calls - 1, name, row, change));
         }
@@ -257,6 +265,10 @@ impl Interceptor for FaultyStore {
 
     async fn insert(&self, name: &SequenceName, row: &Row, until: Instant) -> StoreResult<Swapped> {
         self.script().insert_error.map_or(Ok(()), injected)?;
+        if row.is_key() {
+            let absent = Row::unused(row.definition(), row.created.unwrap());
+            return self.swap(name, &absent, Change::Move { to: row.timestamp }, until).await;
+        }
         self.memory.insert(name, row, until).await
     }
 
@@ -265,7 +277,7 @@ impl Interceptor for FaultyStore {
         name: &SequenceName,
         row: &Row,
         change: Change,
-        deadline: Instant,
+        _: Instant,
     ) -> StoreResult<Swapped> {
         self.script().swap_count += 1;
         if let Change::Move { to } = change {
@@ -276,7 +288,7 @@ impl Interceptor for FaultyStore {
         self.check_available()?;
         self.apply_late_swap().await;
         let fault = self.script().swaps.pop_front().unwrap_or(Fault::None);
-        let apply = || self.memory.swap(name, row, change, deadline);
+        let apply = || self.apply(name, row, change);
         match fault {
             Fault::None => apply().await,
             Fault::ResponseLost => apply().await.and(injected(StoreErrorKind::Unknown)),
@@ -290,9 +302,9 @@ impl Interceptor for FaultyStore {
             Fault::Shadowed => Ok(Swapped::Applied),
             Fault::Denied => apply().await.and(Ok(Swapped::NotApplied { found: None })),
             Fault::Overtaken => {
-                let current = self.row(name).await.unwrap();
+                let current = self.row(name).await.unwrap_or(*row);
                 let to = LamportTimestamp::new(current.timestamp.value + 10, Uuid::from_u128(9));
-                self.memory.swap(name, &current, Change::Move { to }, deadline).await?;
+                self.apply(name, &current, Change::Move { to }).await?;
                 apply().await
             }
             Fault::Panic => panic!("injected panic"),

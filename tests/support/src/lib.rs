@@ -8,6 +8,7 @@
 
 pub mod faulty;
 mod interceptor;
+pub mod per_key;
 pub mod watermarks;
 
 use std::fmt::Debug;

@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 34] = [
+const ALL: [Action; 36] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -36,6 +36,8 @@ const ALL: [Action; 34] = [
     Action::ReadNotice,
     Action::WriteNotice,
     Action::ListNotices,
+    Action::ReadQuorum,
+    Action::ListNamed,
 ];
 
 #[test]

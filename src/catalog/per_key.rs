@@ -1,0 +1,140 @@
+//! Creation and restoration of a per-key sequence's parent row.
+
+use super::operation::Operation;
+use super::{Catalog, SequenceInfo};
+use crate::error::{Error, invalid};
+use crate::protocol::Retry;
+use crate::store::Row;
+use crate::values::{Definition, InvalidName, Key, SequenceName};
+
+impl Catalog {
+    /// Creates a [`PerKeySequence`](crate::PerKeySequence). Every key follows `definition` and is
+    /// strict, whether or not the definition says so.
+    ///
+    /// # Errors
+    ///
+    /// In addition to the errors of [`create`](Self::create):
+    ///
+    /// - [`Error::InvalidOption`] if the name contains a colon or exceeds 64 bytes.
+    /// - [`Error::NotAKey`] if the name of an ordinary sequence starts with `NAME:`.
+    pub async fn create_per_key<N>(
+        &self,
+        name: N,
+        definition: Definition,
+    ) -> Result<SequenceInfo, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        let sequence = name.try_into().map_err(Into::into)?;
+        match self.create_parent(&sequence, definition).await? {
+            (row, true) => Ok(SequenceInfo::new(sequence, &row)),
+            (_, false) => {
+                Err(Error::AlreadyExists { sequence, location: self.store.location_arc().clone() })
+            }
+        }
+    }
+
+    /// Creates a per-key sequence unless an identical one exists. Returns whether this call created
+    /// it.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotPerKey`] or [`Error::DefinitionMismatch`] if a different sequence has the name.
+    /// Otherwise see [`create_per_key`](Self::create_per_key).
+    pub async fn create_per_key_if_missing<N>(
+        &self,
+        name: N,
+        definition: Definition,
+    ) -> Result<bool, Error>
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        let sequence = name.try_into().map_err(Into::into)?;
+        let (row, is_new) = self.create_parent(&sequence, definition).await?;
+        let (expected, found) = (definition.to_strict(), row.definition().to_strict());
+        if !row.is_per_key() {
+            return Err(Error::NotPerKey { sequence });
+        }
+        if found != expected {
+            return Err(Error::DefinitionMismatch { sequence, expected, found });
+        }
+        Ok(is_new)
+    }
+
+    /// Returns the row named `name`, and whether this call created it.
+    async fn create_parent(
+        &self,
+        name: &SequenceName,
+        definition: Definition,
+    ) -> Result<(Row, bool), Error> {
+        check_name(name)?;
+        if matches!(self.get(name).await, Err(Error::NotFound { .. })) {
+            self.check_prefix_is_free(name).await?;
+        }
+        self.run(name, |operation| async move {
+            operation.create(Row::parent(definition, operation.protocol.rng.creation()?)).await
+        })
+        .await
+    }
+
+    /// Fails if an ordinary sequence has the name of one of `parent`'s keys. Uniqueness does not
+    /// depend on this check (S21), but that key would be unusable.
+    async fn check_prefix_is_free(&self, parent: &SequenceName) -> Result<(), Error> {
+        let has_prefix = |name: &SequenceName| name.key_of(parent).is_some();
+        // Creation records also cover a sequence that has lost its row (S6).
+        for name in self.created_names().await?.into_iter().filter(has_prefix) {
+            if !self.get(&name).await?.retired {
+                return Err(Error::NotAKey { name });
+            }
+        }
+        Ok(())
+    }
+}
+
+pub(super) fn check_name(name: &SequenceName) -> Result<(), Error> {
+    if name.as_str().len() <= Key::MAX_PARENT_BYTES && Key::split(name.as_str()).is_none() {
+        return Ok(());
+    }
+    Err(invalid(format!(
+        "`{name}` cannot name a per-key sequence; use at most {} bytes and no colon, which \
+         separates the name from the key",
+        Key::MAX_PARENT_BYTES
+    )))
+}
+
+impl Operation {
+    /// Writes the parent row with a new identity, whether it is missing, dropped or intact.
+    ///
+    /// S22: a client whose write predates the recovery must not find the identity it knows.
+    pub(super) async fn restore_parent(&self, definition: Definition) -> Result<(), Error> {
+        let mut retry = Retry::until(self.deadline);
+        loop {
+            let (old, record) = self.read_unchecked().await?;
+            self.check_restorable(old, definition)?;
+            let stored = old.map_or(definition, |old| old.definition());
+            let new = Row::parent(stored, self.protocol.rng.creation()?);
+            if self.replace(old, record, new).await? {
+                return Ok(());
+            }
+            self.back_off(&mut retry).await?;
+        }
+    }
+
+    /// Fails unless `row` can become the parent of keys that follow `expected`.
+    pub(super) fn check_restorable(
+        &self,
+        row: Option<Row>,
+        expected: Definition,
+    ) -> Result<(), Error> {
+        let Some(row) = row else { return Ok(()) };
+        let (sequence, found) = (self.protocol.name().clone(), row.definition().to_strict());
+        // An earlier release may have recreated the parent as an ordinary sequence.
+        if !row.is_per_key() && !row.retired {
+            return Err(Error::NotPerKey { sequence });
+        }
+        if !found.widens_to(&expected.to_strict().widest(&found)) {
+            return Err(Error::DefinitionMismatch { sequence, expected, found });
+        }
+        Ok(())
+    }
+}

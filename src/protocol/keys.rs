@@ -1,0 +1,222 @@
+//! The additions to the reservation protocol for the keys of a per-key sequence (S21 to S23).
+//!
+//! A key is a strict sequence without a creation record or durable watermarks. Its parent row has
+//! both, and is in the same table, so checking the parent reveals a truncated or replaced table.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+use std::time::Duration;
+
+use tokio::sync::Mutex;
+use tokio::time::{Instant, timeout};
+
+use super::{Protocol, Retry};
+use crate::error::{Error, Stop, StopCause};
+use crate::store::{Locations, Row};
+use crate::values::{Definition, Key, SequenceName};
+
+/// How long to wait for a quorum read, which one stalled replica can delay, before reading
+/// serially instead.
+const QUORUM_READ_TIMEOUT: Duration = Duration::from_millis(500);
+
+/// One client's view of a parent row, shared by the protocols of its keys.
+#[derive(Debug)]
+pub(crate) struct Parent {
+    pub(crate) protocol: Protocol,
+    /// Has no locations, because keys have no durable watermarks.
+    pub(super) key_locations: Arc<Locations>,
+    definition: Definition,
+    /// `false` during a recovery, which writes keys while the parent row is lost or dropped.
+    is_checked: bool,
+    /// Held by the caller that reads the row.
+    reading: Mutex<()>,
+    /// The number of the latest read that was sent.
+    sent: AtomicU64,
+    /// The number of the latest read that found the row intact.
+    confirmed: AtomicU64,
+}
+
+impl Parent {
+    /// Reads and validates the parent row that `protocol` names.
+    pub(crate) async fn open(protocol: Protocol, deadline: Instant) -> Result<Self, Error> {
+        protocol.watermark.check()?;
+        protocol.find_checked(deadline).await?;
+        Self::from_watermark(protocol)
+    }
+
+    /// Uses the parent row that the store handle has already validated.
+    pub(crate) fn from_watermark(protocol: Protocol) -> Result<Self, Error> {
+        let row = protocol.watermark.row().ok_or_else(|| protocol.not_found())?;
+        if !row.is_per_key() {
+            return Err(Error::NotPerKey { sequence: protocol.name().clone() });
+        }
+        Ok(Self { is_checked: true, ..Self::unchecked(protocol, row.definition()) })
+    }
+
+    /// Returns a parent whose row is never read. Its keys must not issue IDs (S22).
+    pub(crate) fn unchecked(protocol: Protocol, definition: Definition) -> Self {
+        Self {
+            key_locations: Arc::new(Locations::none(protocol.store.clone())),
+            protocol,
+            definition,
+            is_checked: false,
+            reading: Mutex::default(),
+            sent: AtomicU64::default(),
+            confirmed: AtomicU64::default(),
+        }
+    }
+
+    /// Returns the definition of every key, with the widest bounds seen so far.
+    pub(crate) fn definition(&self) -> Definition {
+        let latest = self.protocol.watermark.row().map_or(self.definition, |row| row.definition());
+        self.definition.widest(&latest).to_strict()
+    }
+
+    /// Validates a stored key row and applies the sequence's current bounds to it (S9, S10).
+    pub(crate) fn validate_key(&self, row: Row) -> Result<Row, String> {
+        let (stored, expected) = (row.definition(), self.definition());
+        let definition = expected.widest(&stored);
+        if !stored.widens_to(&definition) {
+            return Err(format!("it is defined as {stored}, but its sequence as {expected}"));
+        }
+        if row.is_absent_key() {
+            return Err("its node is the nil UUID".to_owned());
+        }
+        Row { definition: Some(definition), ..row }.checked()
+    }
+
+    /// S22: succeeds once a read sent after this call began has found the row intact. Concurrent
+    /// callers share a read.
+    async fn check(&self, mut retry: Retry) -> Result<(), Error> {
+        if !self.is_checked {
+            return Ok(());
+        }
+        let (needed, deadline) = (self.sent.load(Ordering::SeqCst) + 1, retry.deadline);
+        // S11: the holder's runtime may have stalled, so keep time for reading without the lock.
+        let lock_timeout = deadline.saturating_duration_since(Instant::now()) / 2;
+        let _guard = timeout(lock_timeout, self.reading.lock()).await;
+        self.protocol.watermark.check()?;
+        if self.confirmed.load(Ordering::SeqCst) < needed {
+            let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
+            // S4: only a serial read can stop the sequence or widen its bounds.
+            if !self.is_unchanged(deadline).await {
+                let row = self.protocol.read_row(&mut retry).await;
+                self.protocol.publishing(row, deadline).await?;
+            }
+            self.confirmed.fetch_max(number, Ordering::SeqCst);
+        }
+        Ok(self.protocol.watermark.check()?)
+    }
+
+    /// Returns whether a quorum read shows the known row. Serial reads from every client would
+    /// contend for this one row.
+    async fn is_unchanged(&self, deadline: Instant) -> bool {
+        let Protocol { store, watermark, .. } = &self.protocol;
+        let read = timeout(QUORUM_READ_TIMEOUT, store.read_quorum(&watermark.sequence, deadline));
+        let Ok(Ok(Some(found))) = read.await else { return false };
+        watermark.row().is_some_and(|known| Row { written: found.written, ..known } == found)
+    }
+
+    /// S23: stops the whole sequence if evicting the stopped key would lose the evidence. Returns
+    /// the error to report.
+    async fn escalate(&self, stop: Arc<Stop>, deadline: Instant) -> Error {
+        // If the whole table was lost, that is the cause to report and to recover from.
+        drop(self.check(Retry::until(deadline)).await);
+        match escalated(&stop) {
+            Some(cause) => self.protocol.watermark.stop(cause).into(),
+            None => stop.into(),
+        }
+    }
+}
+
+/// Returns the cause with which a key's stop also stops its sequence. Returns `None` if any client
+/// that reads the key's row finds the same problem again.
+pub(crate) fn escalated(stop: &Stop) -> Option<StopCause> {
+    let name = stop.sequence.clone();
+    match &stop.cause {
+        StopCause::Regressed { seen, found } | StopCause::Shadowed { written: seen, found } => {
+            let found = (!found.node.is_nil()).then_some(found.value);
+            Some(StopCause::KeyRolledBack { name, seen: seen.value, found })
+        }
+        StopCause::PlainWrite(times) => Some(StopCause::PlainWrite(format!("`{name}`: {times}"))),
+        _ => None,
+    }
+}
+
+impl Protocol {
+    /// Interprets a stored row. S21: a missing key reads as unused, and a row serves either a key
+    /// or an ordinary sequence, never both.
+    pub(super) fn interpret(&self, found: Option<Row>) -> Result<Option<Row>, Error> {
+        let name = || self.name().clone();
+        match (&self.parent, found) {
+            // If this handle has seen another row under the name, the caller stops instead (S4).
+            (None, Some(row)) if row.is_key() && self.watermark.row().is_none() => {
+                Err(Error::IsKey { name: name() })
+            }
+            (None, found) => Ok(found),
+            (Some(parent), None) => Ok(Some(Row::absent_key(parent.definition()))),
+            (Some(_), Some(row)) if !row.is_key() => {
+                // Stop an open generator, so that later lookups of the key fail instead.
+                if let Some(seen) = self.watermark.row().map(|seen| seen.created) {
+                    self.watermark.stop(StopCause::Recreated { seen, found: row.created });
+                }
+                Err(Error::NotAKey { name: name() })
+            }
+            (Some(parent), Some(row)) => match parent.validate_key(row) {
+                Ok(row) => Ok(Some(row)),
+                Err(problem) => Err(self.watermark.stop(StopCause::Corrupt(problem)).into()),
+            },
+        }
+    }
+
+    /// Reads a key's row, which is [absent](Row::absent_key) until its first reservation.
+    pub(crate) async fn read_key(&self, deadline: Instant) -> Result<Row, Error> {
+        self.check_stop()?;
+        self.read_row(&mut Retry::until(deadline)).await
+    }
+
+    /// Fails if this sequence, or the per-key sequence that it belongs to, has stopped (S5).
+    pub(crate) fn check_stop(&self) -> Result<(), Arc<Stop>> {
+        self.root().watermark.check().and_then(|()| self.watermark.check())
+    }
+
+    /// Rereads a key's parent row. Does nothing for an ordinary sequence.
+    pub(super) async fn check_parent(&self, retry: Retry) -> Result<(), Error> {
+        match &self.parent {
+            Some(parent) => Box::pin(parent.check(retry)).await,
+            None => Ok(()),
+        }
+    }
+
+    /// S22: checks the parent row once a key's write is known to have been applied.
+    pub(super) async fn confirm_parent(&self, deadline: Instant) -> Result<(), Error> {
+        let mut retry = Retry::until(deadline);
+        retry.note_doubt("the write was applied, but the sequence's own row could not be read");
+        self.check_parent(retry).await
+    }
+
+    /// Returns `result`, after reporting a stop to the other keys (S23) or clients (S19).
+    pub(super) async fn reporting<T>(
+        &self,
+        result: Result<T, Error>,
+        deadline: Instant,
+    ) -> Result<T, Error> {
+        match (&self.parent, result) {
+            (Some(parent), Err(Error::Stopped(stop))) => {
+                Err(Box::pin(parent.escalate(stop, deadline)).await)
+            }
+            (_, result) => self.publishing(result, deadline).await,
+        }
+    }
+
+    /// Fails if this name is reserved for a key of an existing per-key sequence.
+    pub(super) async fn check_not_key(&self, retry: &mut Retry) -> Result<(), Error> {
+        let prefix = Key::split(self.name().as_str()).map(|(prefix, _)| SequenceName::new(prefix));
+        let Some(Ok(parent)) = &prefix else { return Ok(()) };
+        let created = self.retry_read(retry, |p, until| p.store.read_birth(parent, until)).await?;
+        if created.is_some_and(Row::is_per_key_identity) {
+            return Err(Error::IsKey { name: self.name().clone() });
+        }
+        Ok(())
+    }
+}

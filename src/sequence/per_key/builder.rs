@@ -1,0 +1,106 @@
+//! Options for opening a per-key sequence.
+
+use std::future::{Future, IntoFuture};
+use std::pin::Pin;
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use super::cache::Cache;
+use super::{Inner, PerKeySequence};
+use crate::error::{Error, invalid};
+use crate::protocol::Parent;
+use crate::runtime::{self, deadline};
+use crate::sequence::{Sequence, SequenceBuilder};
+use crate::store::StoreHandle;
+use crate::values::{InvalidName, SequenceName};
+
+/// A builder that opens a [`PerKeySequence`] when awaited. Created by [`PerKeySequence::open`].
+#[derive(Clone)]
+#[must_use = "nothing is opened until it is awaited"]
+pub struct PerKeySequenceBuilder {
+    options: SequenceBuilder,
+    cache_size: usize,
+}
+
+impl PerKeySequence {
+    /// Returns a builder that opens the per-key sequence `name` in `store` when awaited.
+    pub fn open<N>(store: &StoreHandle, name: N) -> PerKeySequenceBuilder
+    where
+        N: TryInto<SequenceName, Error: Into<InvalidName>>,
+    {
+        let options = Sequence::open(store, name);
+        PerKeySequenceBuilder { options, cache_size: Self::DEFAULT_CACHE_SIZE }
+    }
+}
+
+impl PerKeySequenceBuilder {
+    /// Sets how many keys stay in memory, at least 1. Keys in use are kept even beyond this limit.
+    ///
+    /// A cached key saves one serial read, and a rollback of its row is detected.
+    pub fn cache_size(self, keys: usize) -> Self {
+        Self { cache_size: keys, ..self }
+    }
+
+    /// Sets the timeout of each call. See [`SequenceBuilder::timeout`].
+    pub fn timeout(self, timeout: Duration) -> Self {
+        Self { options: self.options.timeout(timeout), ..self }
+    }
+
+    /// Allows a single call to consume up to `ids` numbers. See [`SequenceBuilder::max_jump`].
+    pub fn max_jump(self, ids: u64) -> Self {
+        Self { options: self.options.max_jump(ids), ..self }
+    }
+
+    /// Records each key as a strict sequence named `NAME:KEY`. See [`SequenceBuilder::record`].
+    #[cfg(feature = "history")]
+    pub fn record(self, recorder: &crate::history::Recorder) -> Self {
+        Self { options: self.options.record(recorder), ..self }
+    }
+
+    /// Labels metrics with the sequence name. Keys never appear in metrics.
+    #[cfg(feature = "metrics")]
+    pub fn label_metrics(self) -> Self {
+        Self { options: self.options.label_metrics(), ..self }
+    }
+
+    /// Sets the source of attempt UUIDs (S2). Defaults to the operating system.
+    #[cfg(feature = "testing")]
+    pub fn entropy(self, entropy: Arc<dyn runtime::Entropy>) -> Self {
+        Self { options: self.options.entropy(entropy), ..self }
+    }
+
+    async fn open(self) -> Result<PerKeySequence, Error> {
+        let Self { options, cache_size } = self;
+        if cache_size == 0 {
+            return Err(invalid("the key cache must hold at least 1 key"));
+        }
+        let policy = options.policy()?;
+        let deadline = deadline(policy.timeout)?;
+        let opening = Parent::open(options.protocol(deadline).await?, deadline);
+        let parent = runtime::detached(options.store.location_arc(), deadline, opening).await?;
+        Ok(PerKeySequence(Arc::new(Inner {
+            store: options.store,
+            name: parent.protocol.name().clone(),
+            policy,
+            recorder: options.recorder,
+            parent: Mutex::new(Arc::new(parent)),
+            cache: Mutex::new(Cache::new(cache_size)),
+        })))
+    }
+}
+
+impl IntoFuture for PerKeySequenceBuilder {
+    type Output = Result<PerKeySequence, Error>;
+    type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
+
+    /// Opens the sequence with two serial reads.
+    ///
+    /// # Errors
+    ///
+    /// - [`Error::InvalidName`] or [`Error::InvalidOption`] for invalid arguments.
+    /// - [`Error::NotFound`], [`Error::NotPerKey`] or [`Error::Stopped`] if it is unusable.
+    /// - [`Error::Unavailable`] or [`Error::Refused`] if the store fails.
+    fn into_future(self) -> Self::IntoFuture {
+        Box::pin(self.open())
+    }
+}

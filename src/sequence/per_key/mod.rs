@@ -1,0 +1,191 @@
+//! [`PerKeySequence`], a bounded cache of strict generators with one for each key.
+
+mod builder;
+mod cache;
+
+use std::fmt;
+use std::sync::{Arc, Mutex};
+
+use tokio::time::{Instant, timeout_at};
+
+pub use self::builder::PerKeySequenceBuilder;
+use self::cache::Cache;
+use super::generator::{Generator, Policy};
+use super::{Sequence, State, Statistics};
+use crate::error::Error;
+use crate::protocol::{Parent, Protocol, Verify, escalated};
+use crate::recording::MaybeRecorder;
+use crate::runtime::{GRACE, lock};
+use crate::store::StoreHandle;
+use crate::values::{Definition, Key, SequenceName};
+
+/// A sequence with a separate counter for each key, such as a tenant, a conversation or a day.
+///
+/// [Create](crate::Catalog::create_per_key) the sequence once; a [`Key`] starts at its first use. A
+/// key's numbers are consecutive and ordered across all clients. Nothing is buffered, so only an
+/// unknown outcome or an abandoned call leaves a gap.
+///
+/// Clones are cheap and share one cache, which bounds memory however many keys exist.
+///
+/// Keys have less rollback protection than ordinary sequences: a truncated or replaced table is
+/// detected, but **a single lost row looks like a new key**. See `docs/per-key.md`.
+///
+/// # Examples
+///
+#[cfg_attr(feature = "testing", doc = "```")]
+#[cfg_attr(not(feature = "testing"), doc = "```ignore")]
+/// use lamport_seq::{Catalog, Definition, PerKeySequence, StoreHandle, testing::MemoryStore};
+///
+/// # #[tokio::main(flavor = "current_thread")]
+/// # async fn main() -> Result<(), lamport_seq::Error> {
+/// let store = StoreHandle::new(MemoryStore::new());
+/// Catalog::new(&store).create_per_key("tickets", Definition::default()).await?;
+///
+/// let tickets = PerKeySequence::open(&store, "tickets").await?;
+/// assert_eq!(tickets.next_id("acme").await?, 1);
+/// assert_eq!(tickets.next_id("acme").await?, 2);
+/// assert_eq!(tickets.next_id("globex").await?, 1);
+/// # Ok(())
+/// # }
+/// ```
+#[derive(Clone)]
+pub struct PerKeySequence(Arc<Inner>);
+
+struct Inner {
+    store: StoreHandle,
+    name: SequenceName,
+    policy: Policy,
+    recorder: MaybeRecorder,
+    parent: Mutex<Arc<Parent>>,
+    cache: Mutex<Cache>,
+}
+
+impl PerKeySequence {
+    /// The default for [`cache_size`](PerKeySequenceBuilder::cache_size).
+    pub const DEFAULT_CACHE_SIZE: usize = 10_000;
+
+    /// Returns the next number for `key`.
+    ///
+    /// This takes one conditional write and one serial read, which concurrent callers of the key
+    /// share, and one quorum read, which all keys share.
+    ///
+    /// # Errors
+    ///
+    /// See [`key`](Self::key) and [`Sequence::next_id`].
+    ///
+    /// # Cancel safety
+    ///
+    /// Dropping the future may burn one number. It never causes a duplicate.
+    pub async fn next_id(&self, key: &str) -> Result<i64, Error> {
+        let began = Instant::now();
+        self.key(key).await?.generator.next_strict_id(began).await
+    }
+
+    /// Returns the strict generator of one key, for example to [reserve](Sequence::reserve) a range.
+    ///
+    /// This writes nothing, and takes one serial read unless the key is cached. The key stays in
+    /// memory until the generator is dropped.
+    ///
+    /// # Errors
+    ///
+    /// - [`Error::InvalidKey`], or [`Error::NotAKey`] if an ordinary sequence is named `NAME:KEY`.
+    /// - [`Error::Stopped`] after a drop or a detected rollback. With a
+    ///   [`Follower`](crate::Follower), calls succeed again once the sequence is recovered.
+    /// - [`Error::Unavailable`] or [`Error::Refused`] if the store fails.
+    pub async fn key(&self, key: &str) -> Result<Sequence, Error> {
+        let key = Key::new(key)?;
+        let parent = self.parent();
+        parent.protocol.watermark.check()?;
+        let slot = lock(&self.0.cache).get(&key, |generator| is_current(generator, &parent));
+        let waited = self.0.policy.timeout;
+        let deadline = Instant::now() + waited;
+        let opening = slot
+            .generator
+            .get_or_try_init(|| Box::pin(self.open_key(&parent, &key, slot.floor, deadline)));
+        // S13: the caller that is opening this key may no longer be polled.
+        let Ok(generator) = timeout_at(deadline + GRACE, opening).await else {
+            return Err(Error::TimedOut { sequence: self.name().clone(), waited, source: None });
+        };
+        Ok(Sequence { generator: generator?.clone() })
+    }
+
+    /// Returns the sequence's name.
+    pub fn name(&self) -> &SequenceName {
+        &self.0.name
+    }
+
+    /// Returns the definition that every key follows, as of the last read.
+    pub fn definition(&self) -> Definition {
+        self.parent().definition()
+    }
+
+    /// Returns the sequence's health, for use in readiness probes. Performs no I/O.
+    pub fn state(&self) -> State {
+        let Protocol { watermark, outage, .. } = &self.parent().protocol;
+        if let Err(cause) = watermark.check() {
+            return State::Stopped { cause };
+        }
+        outage.current().map_or(State::Ready, |outage| State::Degraded {
+            since: outage.since.into_std(),
+            cause: outage.cause,
+        })
+    }
+
+    /// Returns the totals of all keys, including evicted ones. Performs no I/O.
+    pub fn statistics(&self) -> Statistics {
+        lock(&self.0.cache).statistics()
+    }
+
+    /// Returns the number of keys in memory.
+    pub fn cached_keys(&self) -> usize {
+        lock(&self.0.cache).len()
+    }
+
+    /// Returns the parent, replacing a stopped one that a follower has found recovered (S20).
+    fn parent(&self) -> Arc<Parent> {
+        let mut parent = lock(&self.0.parent);
+        if parent.protocol.watermark.is_superseded() {
+            let rng = parent.protocol.rng.clone();
+            let protocol = Protocol::new(&self.0.store, self.name(), rng, Verify::Always);
+            // If the name now belongs to an ordinary sequence, this one stays stopped.
+            if let Ok(recovered) = Parent::from_watermark(protocol) {
+                *parent = Arc::new(recovered);
+            }
+        }
+        parent.clone()
+    }
+
+    async fn open_key(
+        &self,
+        parent: &Arc<Parent>,
+        key: &Key,
+        floor: Option<i64>,
+        deadline: Instant,
+    ) -> Result<Arc<Generator>, Error> {
+        let began = self.0.recorder.now();
+        let mut protocol = Protocol::for_key(parent, key)?;
+        let row = protocol.read_key(deadline).await?;
+        protocol.record(&self.0.recorder, &row, began);
+        let generator = Generator::new(protocol, self.0.policy.clone(), &row);
+        // S23: a recovery may have missed numbers that this client remembers.
+        if let Some(floor) = floor {
+            generator.observe(floor.into(), began)?;
+        }
+        Ok(Arc::new(generator))
+    }
+}
+
+/// Returns `false` if a cached generator must be replaced: it predates a recovery, was closed, or
+/// stopped because of a row that must be read again.
+fn is_current(generator: &Generator, parent: &Arc<Parent>) -> bool {
+    let Protocol { parent: own, watermark, .. } = &generator.protocol;
+    own.as_ref().is_some_and(|own| Arc::ptr_eq(own, parent))
+        && !generator.is_closed()
+        && watermark.check().err().is_none_or(|stop| escalated(&stop).is_some())
+}
+
+impl fmt::Debug for PerKeySequence {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("PerKeySequence").field("name", self.name()).finish_non_exhaustive()
+    }
+}

@@ -1,0 +1,52 @@
+//! The rows of per-key sequences.
+//!
+//! Key `acme` of the sequence `tickets` is the row named `tickets:acme`, in the same table as
+//! ordinary sequences, so a name cannot have two counters (S21). The *parent row*, `tickets`, holds
+//! the definition. Both kinds are recognized by their identity, which every store preserves.
+
+use uuid::Uuid;
+
+use super::Row;
+use crate::values::{Definition, LamportTimestamp};
+
+/// The first bytes of a parent row's identity.
+const PARENT_TAG: &[u8; 6] = b"perkey";
+/// The identity of every key row. It starts with `keyrow` in ASCII.
+const KEY_IDENTITY: Uuid = Uuid::from_u128(0x6b65_7972_6f77_8000_8000_0000_0000_0000);
+
+impl Row {
+    /// Returns whether this row is the counter of one key of a per-key sequence.
+    pub fn is_key(&self) -> bool {
+        self.created == Some(KEY_IDENTITY)
+    }
+
+    /// Returns whether this row defines a per-key sequence. Its timestamp never changes.
+    pub fn is_per_key(&self) -> bool {
+        self.created.is_some_and(Self::is_per_key_identity)
+    }
+
+    /// Returns whether an identity, such as that in a creation record, is a per-key sequence's.
+    pub fn is_per_key_identity(created: Uuid) -> bool {
+        created.as_bytes().starts_with(PARENT_TAG)
+    }
+
+    /// Returns a parent row whose identity is derived from `random`.
+    ///
+    /// The row is exhausted for any bounds, so a client that predates keys cannot allocate from it.
+    pub(crate) fn parent(definition: Definition, random: Uuid) -> Self {
+        let mut identity = random.into_bytes();
+        identity[..PARENT_TAG.len()].copy_from_slice(PARENT_TAG);
+        let end = definition.furthest(i64::MIN, i64::MAX);
+        let unused = Self::unused(definition.to_strict(), Uuid::from_bytes(identity));
+        Self { timestamp: LamportTimestamp::from(end), ..unused }
+    }
+
+    /// Returns the row that stands in for a key that has none yet. It is never stored (S21).
+    pub(crate) fn absent_key(definition: Definition) -> Self {
+        Self::unused(definition, KEY_IDENTITY)
+    }
+
+    pub(crate) fn is_absent_key(&self) -> bool {
+        self.is_key() && self.timestamp.node.is_nil()
+    }
+}

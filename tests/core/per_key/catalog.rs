@@ -1,0 +1,88 @@
+//! Names and administration.
+
+use lamport_seq::store::{Row, Store};
+use lamport_seq::{Advance, Definition, Error, PerKeySequence, Sequence};
+use test_support::assert_matches;
+use tokio::time::Instant;
+use uuid::Uuid;
+
+use super::{operator, row, set_row, tickets};
+
+#[tokio::test(start_paused = true)]
+async fn each_kind_of_sequence_is_refused_as_the_other() {
+    let (store, _) = tickets().await;
+    let (handle, catalog, plain) = (store.handle(), operator(&store), Definition::default());
+    catalog.create("orders", plain).await.unwrap();
+    assert_matches!(PerKeySequence::open(&handle, "orders").await, Err(Error::NotPerKey { .. }));
+    assert_matches!(PerKeySequence::open(&handle, "typo").await, Err(Error::NotFound { .. }));
+    assert_matches!(
+        catalog.create_per_key_if_missing("orders", plain).await,
+        Err(Error::NotPerKey { .. })
+    );
+    assert_matches!(catalog.create_per_key_if_missing("tickets", plain).await, Ok(false));
+    for result in [
+        Sequence::open(&handle, "tickets").await.map(drop),
+        catalog.create_if_missing("tickets", plain).await.map(drop),
+        catalog.advance("tickets", Advance::above(5)).await.map(drop),
+    ] {
+        assert_matches!(result, Err(Error::KeyRequired { .. }));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s21_the_name_of_a_key_cannot_become_an_ordinary_sequence() {
+    let (store, tickets) = tickets().await;
+    let (catalog, plain) = (operator(&store), Definition::default());
+    tickets.next_id("used").await.unwrap();
+    for name in ["tickets:used", "tickets:unused"] {
+        for result in [
+            catalog.create(name, plain).await.map(drop),
+            catalog.advance(name, Advance::above(5).recreate(plain)).await.map(drop),
+            Sequence::open(&store.handle(), name).create_if_missing(plain).await.map(drop),
+        ] {
+            assert_matches!(result, Err(Error::IsKey { .. }));
+        }
+    }
+    assert_eq!(tickets.next_id("used").await.unwrap(), 2);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s21_a_sequence_that_an_earlier_release_creates_first_keeps_the_name() {
+    let (store, tickets) = tickets().await;
+    let acme = tickets.key("acme").await.unwrap();
+    let (name, created) = (acme.name(), Uuid::from_u128(7));
+    store.memory.write_birth(name, created, None, Instant::now()).await.unwrap();
+    set_row(&store, "tickets:acme", Some(Row::unused(Definition::default(), created)));
+    let ordinary = Sequence::open(&store.handle(), name).await.unwrap();
+    assert_eq!(ordinary.next_id().await.unwrap(), 1);
+    assert_matches!(acme.next_id().await, Err(Error::NotAKey { .. }));
+    assert_matches!(tickets.key("acme").await, Err(Error::NotAKey { .. }));
+    assert_eq!(tickets.next_id("globex").await.unwrap(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn creation_refuses_an_ambiguous_name() {
+    let (store, _) = tickets().await;
+    let (catalog, plain) = (operator(&store), Definition::default());
+    for name in ["a:b", &"n".repeat(65)] {
+        assert_matches!(catalog.create_per_key(name, plain).await, Err(Error::InvalidOption(_)));
+    }
+    catalog.create("orders:eu", plain).await.unwrap();
+    assert_matches!(catalog.create_per_key("orders", plain).await, Err(Error::NotAKey { .. }));
+    assert_eq!(row(&store, "orders").await, None);
+    catalog.create_per_key("order", plain).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn advancing_a_key_moves_it_only_forward() {
+    let (store, tickets) = tickets().await;
+    let keys = operator(&store).keys("tickets").await.unwrap();
+    let planned = keys.advance("acme", Advance::above(41).dry_run()).await.unwrap();
+    assert_eq!(keys.get("acme").await.unwrap(), None);
+    assert_eq!(keys.advance("acme", Advance::above(41)).await.unwrap(), planned);
+    assert_eq!((planned.before, planned.next), (None, Some(42)));
+    assert_eq!(tickets.next_id("acme").await.unwrap(), 42);
+    assert_eq!(keys.advance("acme", Advance::above(7)).await.unwrap().after, 42);
+    keys.advance("acme", Advance::above(99)).await.unwrap();
+    assert_eq!(tickets.next_id("acme").await.unwrap(), 100);
+}

@@ -1,0 +1,122 @@
+//! Lost tables and rows, and recovery from them.
+
+use std::time::Duration;
+
+use lamport_seq::store::Row;
+use lamport_seq::{
+    Advance, Definition, Error, Follower, PerKeySequence, State, StopCause, StoreHandle,
+};
+use test_support::faulty::{Fault, FaultyStore};
+use test_support::{assert_contains, assert_matches, stop_cause};
+use tokio::time::sleep;
+
+use super::{open, operator, row, set_row, tickets};
+
+fn truncate(store: &FaultyStore) {
+    for name in ["tickets", "tickets:acme", "tickets:globex"] {
+        set_row(store, name, None);
+    }
+}
+
+async fn recover(store: &FaultyStore, acme: i64) {
+    let keys = operator(store).keys_unchecked("tickets", Definition::default()).await.unwrap();
+    keys.advance("acme", Advance::above(acme)).await.unwrap();
+    keys.restore().await.unwrap();
+}
+
+/// Returns a client that has issued 1 to 3 for `acme`, and its follower.
+async fn followed() -> (FaultyStore, PerKeySequence, Follower) {
+    let (store, _) = tickets().await;
+    let handle = StoreHandle::new(store.memory.clone());
+    let (follower, tickets) = (Follower::new(&handle).await, open(&handle).await);
+    tickets.key("acme").await.unwrap().reserve(3).await.unwrap();
+    (store, tickets, follower)
+}
+
+#[tokio::test(start_paused = true)]
+async fn s22_no_client_issues_a_number_after_a_truncation() {
+    for fault in [Fault::None, Fault::ResponseLost] {
+        let (store, warm, _) = followed().await;
+        let (inserter, updater) = (open(&store.handle()).await, open(&store.handle()).await);
+        truncate(&store);
+        store.next_swaps([fault, fault]);
+        for client in [inserter, updater, warm] {
+            assert_eq!(stop_cause(client.next_id("acme").await), StopCause::Missing);
+        }
+        let error = PerKeySequence::open(&store.handle(), "tickets").await.unwrap_err();
+        assert_contains!(error.hint().unwrap(), "lseq recover tickets", "each key");
+        let recreate = Advance::above(9).recreate(Definition::default());
+        let recreated = operator(&store).advance("tickets", recreate).await;
+        assert_matches!(recreated, Err(Error::KeyRequired { .. }));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s22_a_write_that_precedes_a_recovery_is_not_issued_after_it() {
+    let (store, ..) = followed().await;
+    let acme = open(&store.handle()).await;
+    truncate(&store);
+    let acme = acme.key("acme").await.unwrap();
+    store.delay_reads(100);
+    let call = tokio::spawn(async move { acme.next_id().await });
+    sleep(Duration::from_millis(10)).await;
+    assert_eq!(row(&store, "tickets:acme").await.unwrap().timestamp.value, 1);
+    recover(&store, 3).await;
+    assert_matches!(stop_cause(call.await.unwrap()), StopCause::Recreated { .. });
+}
+
+#[tokio::test(start_paused = true)]
+async fn s22_a_drop_stops_every_key_and_a_restore_continues_them() {
+    let (store, tickets, mut follower) = followed().await;
+    operator(&store).drop("tickets").await.unwrap();
+    assert_eq!(stop_cause(tickets.next_id("globex").await), StopCause::Retired);
+    assert_eq!(stop_cause(tickets.next_id("acme").await), StopCause::Retired);
+    recover(&store, 0).await;
+    follower.poll().await;
+    assert_eq!(tickets.next_id("acme").await.unwrap(), 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s23_a_rolled_back_key_stops_all_keys_until_it_is_advanced() {
+    let (store, tickets, mut follower) = followed().await;
+    set_row(&store, "tickets:acme", None);
+    let cause = stop_cause(tickets.next_id("acme").await);
+    assert_matches!(cause, StopCause::KeyRolledBack { seen: 3, found: None, .. });
+    assert_eq!(stop_cause(tickets.next_id("globex").await), cause);
+    let keys = operator(&store).keys("tickets").await.unwrap();
+    for (value, is_ready) in [(2, false), (3, true)] {
+        keys.advance("acme", Advance::above(value)).await.unwrap();
+        keys.notify().await;
+        follower.poll().await;
+        assert_eq!(matches!(tickets.state(), State::Ready), is_ready, "at {value}");
+    }
+    assert_eq!(tickets.next_id("acme").await.unwrap(), 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s23_a_cached_key_skips_numbers_that_a_recovery_missed() {
+    let (store, tickets, mut follower) = followed().await;
+    truncate(&store);
+    recover(&store, 1).await;
+    follower.poll().await;
+    assert_eq!(tickets.next_id("acme").await.unwrap(), 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_corrupt_row_affects_only_its_own_key() {
+    let (store, tickets, _) = followed().await;
+    let intact = row(&store, "tickets:acme").await.unwrap();
+    let definition = Definition::builder().increment_by(2).build().ok();
+    set_row(&store, "tickets:acme", Some(Row { definition, ..intact }));
+    assert_matches!(stop_cause(tickets.next_id("acme").await), StopCause::Corrupt(_));
+    assert_eq!(tickets.next_id("globex").await.unwrap(), 1);
+    set_row(&store, "tickets:acme", Some(intact));
+    assert_eq!(tickets.next_id("acme").await.unwrap(), 5);
+}
+
+#[tokio::test(start_paused = true)]
+async fn documented_limit_a_lost_key_that_is_not_cached_starts_again() {
+    let (store, ..) = followed().await;
+    set_row(&store, "tickets:acme", None);
+    assert_eq!(open(&store.handle()).await.next_id("acme").await.unwrap(), 1);
+}
