@@ -61,6 +61,8 @@ mod protocol;
 mod recording;
 mod runtime;
 mod sequence;
+#[doc(hidden)]
+pub mod server;
 pub mod store;
 #[cfg(feature = "testing")]
 pub mod testing;
@@ -101,6 +103,7 @@ pub use self::values::{
 pub mod __private {
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, lock};
+    pub use crate::server;
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]
     pub use crate::store::cql::Login;

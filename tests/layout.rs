@@ -14,7 +14,7 @@ const LAYERS: [&str; 11] = [
     "history",
     "runtime",
     "error",
-    "values",
+    "values server",
     "text",
 ];
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::time::Duration;
 
+use lamport_seq::__private::server::{Distribution, Product, Server, Version};
 use lamport_seq::SequenceName;
 use lamport_seq::recovery::Source;
 use lamport_seq::store::cql::scan::{Column, ScanSummary};
@@ -127,7 +128,7 @@ pub(crate) struct Creation {
 
 #[derive(Clone, Debug)]
 pub(crate) struct Cluster {
-    pub(crate) is_scylladb: bool,
+    pub(crate) product: Product,
     pub(crate) nodes: Vec<Node>,
     pub(crate) keyspace: Keyspace,
     /// The total replication factor of `system_auth`, if that keyspace exists.
@@ -138,6 +139,8 @@ pub(crate) struct Cluster {
     pub(crate) role: Option<Role>,
     pub(crate) replicas: ReadResult<Replicas>,
     pub(crate) repairs: ReadResult<Vec<Repair>>,
+    /// The tables that may run on Accord, with the option that shows it. `None` without Accord.
+    pub(crate) accord_tables: Option<ReadResult<BTreeMap<String, String>>>,
 }
 
 impl Cluster {
@@ -164,28 +167,21 @@ pub(crate) struct Node {
     pub(crate) name: String,
     pub(crate) datacenter: String,
     pub(crate) is_connected: bool,
+    pub(crate) server: ReadResult<Server>,
+    /// The product's own version, which on ScyllaDB differs from [`Server::release`].
     pub(crate) version: ReadResult<Version>,
-    /// ScyllaDB's comma-separated `supported_features`.
-    pub(crate) features: String,
     pub(crate) settings: ReadResult<BTreeMap<String, String>>,
     /// How far the node's clock is ahead of the local clock, in microseconds.
     pub(crate) clock_offset_us: ReadResult<i64>,
 }
 
-/// A server version, ordered numerically.
-#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Version {
-    pub(crate) numbers: [u32; 3],
-    pub(crate) text: String,
-}
+impl Node {
+    pub(crate) fn server(&self) -> ReadResult<&Server> {
+        self.server.as_ref().map_err(Clone::clone)
+    }
 
-impl Version {
-    /// Parses a version such as `5.0.9`, `4.1-beta1` or `2025.4.0-0.20251201`.
-    pub(crate) fn parse(text: &str) -> Self {
-        let (release, _) = text.split_once(['-', '~']).unwrap_or((text, ""));
-        let mut numbers = release.split('.').map(|number| number.parse().unwrap_or(0));
-        let numbers = [(); 3].map(|()| numbers.next().unwrap_or(0));
-        Self { numbers, text: release.to_owned() }
+    pub(crate) fn settings(&self) -> ReadResult<&BTreeMap<String, String>> {
+        self.settings.as_ref().map_err(Clone::clone)
     }
 }
 
@@ -199,11 +195,15 @@ pub(crate) struct Keyspace {
     /// Replication factors by datacenter. `SimpleStrategy` has one entry for the whole cluster.
     pub(crate) replicas: BTreeMap<String, u32>,
     pub(crate) durable_writes: bool,
-    pub(crate) has_tablets: bool,
+    pub(crate) distribution: Distribution,
+    /// Whether the replication names racks instead of numbers, as ScyllaDB allows.
+    pub(crate) has_rack_lists: bool,
+    /// Whether the server keeps a history of the repairs of `counters`.
+    pub(crate) records_repairs: bool,
     /// The write timestamp of the replication settings, in microseconds.
     pub(crate) changed_us: Option<i64>,
-    /// `gc_grace_seconds` of `counters`.
-    pub(crate) gc_grace: Option<Duration>,
+    /// How long the Paxos state of `counters` is kept. `None` if that is the default.
+    pub(crate) paxos_grace: ReadResult<Option<Duration>>,
     /// The qualified CQL name of the `counters` table.
     pub(crate) counters: String,
     /// The qualified CQL name of the `sequences` table.
@@ -213,6 +213,10 @@ pub(crate) struct Keyspace {
 }
 
 impl Keyspace {
+    pub(crate) fn has_tablets(&self) -> bool {
+        self.distribution == Distribution::Tablets
+    }
+
     /// Returns the replication factor summed over all datacenters.
     pub(crate) fn total_replicas(&self) -> u32 {
         self.replicas.values().sum()
@@ -282,20 +286,4 @@ pub(crate) struct Repair {
     pub(crate) started_us: i64,
     /// The repaired `(start, end]` token ranges.
     pub(crate) ranges: Vec<(i64, i64)>,
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn versions_are_compared_by_their_numbers() {
-        let of = |text| Version::parse(text).numbers;
-        assert_eq!(of("5.0.9"), [5, 0, 9]);
-        assert_eq!(of("4.1-beta1"), [4, 1, 0]);
-        assert_eq!(of("2025.4.0-0.20251201.abc"), [2025, 4, 0]);
-        assert_eq!(of("5.2.0~rc1"), [5, 2, 0]);
-        assert_eq!(of("unknown"), [0; 3]);
-        assert!(of("3.11.9") < of("3.11.10"));
-    }
 }

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write as _};
 
+use lamport_seq::__private::server::{Distribution, Product};
 use serde::Serialize;
 
 use crate::facts::Unreadable;
@@ -81,7 +82,7 @@ impl Draft {
     /// Reports a failed read.
     pub(crate) fn unreadable(unreadable: &Unreadable) -> Self {
         let fix = unreadable.grant.clone().map_or_else(Fix::default, |grant| Fix::run([grant]));
-        Self { level: Some(Level::Unseen), ..Self::new(unreadable.reason.clone(), fix) }
+        Self::new(unreadable.reason.clone(), fix).unseen()
     }
 
     /// Reports failed reads, grouping the nodes that failed for the same reason.
@@ -111,6 +112,12 @@ impl Draft {
 
     pub(crate) fn sequences<T: ToString>(mut self, sequences: &[T]) -> Self {
         self.sequences = sequences.iter().map(T::to_string).collect();
+        self
+    }
+
+    /// Marks the problem as one that could be neither confirmed nor ruled out.
+    pub(crate) fn unseen(mut self) -> Self {
+        self.level = Some(Level::Unseen);
         self
     }
 
@@ -164,8 +171,18 @@ impl Fix {
         Self { how: format!("on {node}: {command}"), lines: vec![command], remove: Vec::new() }
     }
 
-    /// Creates a fix that sets `lines` and deletes the keys in `remove` in `cassandra.yaml`.
-    pub(crate) fn settings(nodes: &[String], lines: &[&str], remove: &[&str]) -> Self {
+    /// Creates a fix that fully repairs a keyspace.
+    pub(crate) fn repair(keyspace: &str, distribution: Distribution) -> Self {
+        Self::on(distribution.repair_nodes(), distribution.repair_command(keyspace))
+    }
+
+    /// Creates a fix that sets `lines` and deletes the keys in `remove` in the configuration file.
+    pub(crate) fn settings(
+        product: Product,
+        nodes: &[String],
+        lines: &[&str],
+        remove: &[&str],
+    ) -> Self {
         let quoted = |texts: &[&str]| texts.iter().map(|t| format!("`{t}`")).collect::<Vec<_>>();
         let mut steps = quoted(lines);
         if !remove.is_empty() {
@@ -173,7 +190,8 @@ impl Fix {
         }
         let restart = if nodes.len() == 1 { "it" } else { "them one at a time" };
         let (nodes, steps) = (join_names(nodes), steps.join(", "));
-        let how = format!("in cassandra.yaml of {nodes}: {steps}; then restart {restart}");
+        let file = product.config_file();
+        let how = format!("in {file} of {nodes}: {steps}; then restart {restart}");
         let own = |texts: &[&str]| texts.iter().map(|text| (*text).to_owned()).collect();
         Self { how, lines: own(lines), remove: own(remove) }
     }
@@ -197,9 +215,14 @@ impl Fix {
         self
     }
 
-    /// Appends a shell command to run on every node.
-    pub(crate) fn then_on_all_nodes(mut self, command: String) -> Self {
-        let _ = write!(self.how, "\non every node: {command}");
+    /// Appends a full repair of a keyspace.
+    pub(crate) fn then_repair(self, keyspace: &str, distribution: Distribution) -> Self {
+        self.then_on(distribution.repair_nodes(), distribution.repair_command(keyspace))
+    }
+
+    /// Appends a shell command to run on `node`.
+    pub(crate) fn then_on(mut self, node: &str, command: String) -> Self {
+        let _ = write!(self.how, "\non {node}: {command}");
         self.lines.push(command);
         self
     }

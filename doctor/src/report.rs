@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
+use lamport_seq::__private::server::Product;
 use lamport_seq::__private::text::visible_name;
 use lamport_seq::store::Listed;
 use serde::Serialize;
 
-use crate::checks::{CHECKS, DATA_AHEAD};
-use crate::facts::{Cluster, ColumnScan, Facts, Node};
+use crate::checks::{CHECKS, DATA_AHEAD, UNTESTED_SERVER};
+use crate::facts::{ColumnScan, Facts, Node};
 use crate::finding::{Finding, Level};
 use crate::format::{count, join_names};
 
@@ -80,8 +81,7 @@ impl Report {
         // The stable sort keeps the order of the checks within each level.
         findings.sort_by_key(|finding| finding.level);
         let nodes = facts.cluster.iter().flat_map(|cluster| {
-            let product = product(cluster);
-            cluster.nodes.iter().map(move |node| describe_node(product, node))
+            cluster.nodes.iter().map(|node| describe_node(cluster.product, node))
         });
         Self {
             subject: subject(facts),
@@ -122,10 +122,13 @@ impl Report {
     /// Summarizes the report.
     pub fn verdict(&self) -> Verdict {
         let count = |level| self.findings.iter().filter(|found| found.level == level).count();
-        let unseen = self.findings.iter().filter(|found| found.level == Level::Unseen);
+        // Accepting an untested server silences the finding, but does not make the store healthy.
+        let untested = self.accepted.iter().filter(|found| found.id == UNTESTED_SERVER);
+        let open = self.findings.iter().chain(untested);
+        let unseen = open.clone().filter(|found| found.level == Level::Unseen);
         let accepted: BTreeSet<_> = self.accepted.iter().map(|finding| finding.id).collect();
         Verdict {
-            verdict: self.findings.first().map_or("healthy", |worst| worst.level.as_str()),
+            verdict: open.map(|found| found.level).min().map_or("healthy", Level::as_str),
             danger: count(Level::Danger),
             outage: count(Level::Outage),
             unseen: unseen.map(|finding| finding.id).collect::<BTreeSet<_>>().len(),
@@ -162,10 +165,6 @@ fn describe_scan(ColumnScan { sequence, column, result }: &ColumnScan) -> Option
     Some(format!("{column} for {}: {summary}", visible_name(sequence.as_str())))
 }
 
-fn product(cluster: &Cluster) -> &'static str {
-    if cluster.is_scylladb { "ScyllaDB" } else { "Cassandra" }
-}
-
 fn subject(facts: &Facts) -> String {
     let sequences = facts.rows.as_ref().ok().map(|rows| {
         let used = rows.iter().filter(|listed| !listed.row.as_ref().is_ok_and(|row| row.retired));
@@ -178,14 +177,14 @@ fn subject(facts: &Facts) -> String {
         let datacenters: BTreeSet<_> =
             cluster.nodes.iter().map(|node| node.datacenter.as_str()).collect();
         let datacenters: Vec<_> = datacenters.into_iter().collect();
-        let (product, nodes) = (product(cluster), count(cluster.nodes.len(), "node"));
+        let (product, nodes) = (cluster.product, count(cluster.nodes.len(), "node"));
         let product = format!("{product} {}", join_names(&versions));
         format!("{}, {nodes} in {}", product.trim_end(), join_names(&datacenters))
     });
     cluster.into_iter().chain(sequences).collect::<Vec<_>>().join(", ")
 }
 
-fn describe_node(product: &str, node: &Node) -> String {
+fn describe_node(product: Product, node: &Node) -> String {
     let Node { name, datacenter, is_connected, version, clock_offset_us, .. } = node;
     if !is_connected {
         return format!("{name}: unreachable, in {datacenter}");

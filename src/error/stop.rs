@@ -5,6 +5,7 @@ use std::sync::Arc;
 use uuid::Uuid;
 
 use super::parent_of;
+use crate::server::repair_instruction;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// A safety stop: the store contradicts what this client has seen, so it issues no more IDs.
@@ -152,7 +153,8 @@ pub(crate) fn repair(location: &str) -> Option<String> {
     let (_, keyspace) =
         rest.split_once('/').filter(|_| matches!(scheme, "cassandra" | "scylla"))?;
     let keyspace = keyspace.split('?').next()?;
-    Some(format!("`nodetool repair --full {keyspace}` on every node"))
+    // Either scheme connects to either server, so the location does not rule out tablets.
+    Some(repair_instruction(keyspace, None))
 }
 
 /// The first step of any manual recovery. Clients that have not noticed the problem would otherwise
@@ -298,6 +300,7 @@ mod tests {
             let hint = hint(cluster, cause);
             let (before, _) = hint.split_once("Otherwise").unwrap();
             assert!(before.contains("`nodetool repair --full shop` on every node"), "{hint}");
+            assert!(before.contains("tablets, `nodetool cluster repair"), "{hint}");
         }
         assert!(!hint(cluster, StopCause::Retired).contains("repair"));
         assert!(!hint("sqlite:/var/ids.db", StopCause::Missing).contains("repair"));

@@ -28,6 +28,7 @@ mod released;
 mod sequences;
 #[cfg(all(unix, feature = "serve"))]
 mod serve;
+mod servers;
 mod settings;
 mod watermarks;
 #[cfg(feature = "migrate")]

@@ -3,16 +3,17 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::__private::server::{Distribution, Product, repair_instruction};
 use lamport_seq::store::cql::CqlStore;
 
-use super::{CheckResult, applicable};
+use super::{CheckResult, applicable, cluster_if};
 use crate::facts::{Cluster, Facts, Keyspace};
 use crate::finding::{Draft, Fix};
 use crate::format::{count, format_duration, join_names};
 
-const DEFAULT_GC_GRACE_SECONDS: u32 = 864_000;
-/// The shortest `gc_grace_seconds` that leaves time for a repair.
-const MIN_GC_GRACE: Duration = Duration::from_secs(86_400);
+const DEFAULT_GRACE_SECONDS: u32 = 864_000;
+/// The shortest lifetime of Paxos state that leaves time for a repair.
+const MIN_GRACE: Duration = Duration::from_secs(86_400);
 
 fn nodes_per_datacenter(cluster: &Cluster) -> BTreeMap<&str, u32> {
     let mut nodes = BTreeMap::new();
@@ -22,21 +23,56 @@ fn nodes_per_datacenter(cluster: &Cluster) -> BTreeMap<&str, u32> {
     nodes
 }
 
-/// Returns an `ALTER KEYSPACE` statement with a full repair before and after it.
+/// Returns an `ALTER KEYSPACE` statement for each step, with a full repair before and after each.
 ///
 /// A new replica starts empty, and not even a repair reads the old one, so data held only there
 /// would be lost. Leaving `SimpleStrategy` can move replicas even within one datacenter, if it has
 /// several racks.
-fn alter(keyspace: &str, replicas: &BTreeMap<&str, u32>) -> Fix {
-    let replicas =
-        replicas.iter().map(|(name, n)| format!(", '{}': {n}", name.replace('\'', "''")));
-    let statement = format!(
-        "ALTER KEYSPACE {} WITH replication = {{'class': 'NetworkTopologyStrategy'{}}};",
-        CqlStore::quoted(keyspace),
-        replicas.collect::<String>()
-    );
-    let repair = format!("nodetool repair --full {keyspace}");
-    Fix::on("every node", repair.clone()).then(statement).then_on_all_nodes(repair)
+fn alter(keyspace: &str, distribution: Distribution, steps: &[BTreeMap<&str, u32>]) -> Fix {
+    let mut fix = Fix::repair(keyspace, distribution);
+    for replicas in steps {
+        let replicas =
+            replicas.iter().map(|(name, n)| format!(", '{}': {n}", name.replace('\'', "''")));
+        let statement = format!(
+            "ALTER KEYSPACE {} WITH replication = {{'class': 'NetworkTopologyStrategy'{}}};",
+            CqlStore::quoted(keyspace),
+            replicas.collect::<String>()
+        );
+        fix = fix.then(statement).then_repair(keyspace, distribution);
+    }
+    fix
+}
+
+/// Returns the fix that changes the replication of the store's keyspace to `target`.
+fn change_replication(keyspace: &Keyspace, target: BTreeMap<&str, u32>) -> Fix {
+    let Keyspace { name, distribution, .. } = keyspace;
+    let fix = match distribution {
+        Distribution::Vnodes => alter(name, *distribution, &[target]),
+        Distribution::Tablets if keyspace.has_rack_lists => Fix::manual(format!(
+            "add racks to the replication of {name}, one per `ALTER KEYSPACE`, until each \
+             datacenter has three; run {} before and after each change",
+            repair_instruction(name, Some(*distribution))
+        )),
+        Distribution::Tablets => alter(name, *distribution, &single_steps(keyspace, &target)),
+    };
+    fix.after(STOP_CLIENTS)
+}
+
+/// Adds one replica in one datacenter at a time, which is all that tablets allow.
+fn single_steps<'a>(
+    keyspace: &'a Keyspace,
+    target: &BTreeMap<&'a str, u32>,
+) -> Vec<BTreeMap<&'a str, u32>> {
+    let mut replicas: BTreeMap<_, _> =
+        keyspace.replicas.iter().map(|(name, n)| (name.as_str(), *n)).collect();
+    let mut steps = Vec::new();
+    for (datacenter, wanted) in target {
+        for factor in replicas.get(datacenter).map_or(1, |n| n + 1)..=*wanted {
+            replicas.insert(datacenter, factor);
+            steps.push(replicas.clone());
+        }
+    }
+    steps
 }
 
 const STOP_CLIENTS: &str = "stop all clients until this is done";
@@ -58,7 +94,7 @@ fn use_three_replicas(cluster: &Cluster) -> Fix {
     if keyspace.is_planned {
         return Fix::run(["lseq init --rf 3".to_owned()]);
     }
-    alter(&keyspace.name, &replicas).after(STOP_CLIENTS)
+    change_replication(keyspace, replicas)
 }
 
 /// Names the scope of a replication factor: one datacenter, or the whole cluster.
@@ -126,15 +162,18 @@ pub(super) fn durable_writes(facts: &Facts) -> CheckResult {
 }
 
 pub(super) fn short_memory(facts: &Facts) -> CheckResult {
-    let Keyspace { gc_grace, counters, .. } = &applicable(facts.cluster.as_ref())?.keyspace;
-    let Some(gc_grace) = *gc_grace else { return Ok(Vec::new()) };
+    // YugabyteDB uses Raft.
+    let cluster = cluster_if(facts, |cluster| cluster.product != Product::YugabyteDb)?;
+    let Keyspace { paxos_grace, counters, .. } = &cluster.keyspace;
+    let Some(grace) = *paxos_grace.as_ref()? else { return Ok(Vec::new()) };
+    let option = cluster.product.paxos_grace_option();
     let problem = format!(
-        "Paxos state expires after {} (`gc_grace_seconds`): a replica that is down for longer can \
-         cause duplicate IDs",
-        format_duration(gc_grace)
+        "Paxos state expires after {} (`{option}`): a replica that is down for longer can cause \
+         duplicate IDs",
+        format_duration(grace)
     );
-    let fix = format!("ALTER TABLE {counters} WITH gc_grace_seconds = {DEFAULT_GC_GRACE_SECONDS};");
-    Ok(Draft::new(problem, Fix::run([fix])).when(gc_grace < MIN_GC_GRACE))
+    let fix = format!("ALTER TABLE {counters} WITH {option} = {DEFAULT_GRACE_SECONDS};");
+    Ok(Draft::new(problem, Fix::run([fix])).when(grace < MIN_GRACE))
 }
 
 pub(super) fn login_replicas(facts: &Facts) -> CheckResult {
@@ -149,28 +188,13 @@ pub(super) fn login_replicas(facts: &Facts) -> CheckResult {
         count(replicas as usize, "replica")
     );
     let wanted = nodes.iter().map(|(name, nodes)| (*name, *nodes.min(&3))).collect();
-    Ok(Draft::new(problem, alter("system_auth", &wanted)).when(replicas < enough))
-}
-
-pub(super) fn tablets(facts: &Facts) -> CheckResult {
-    let cluster = applicable(facts.cluster.as_ref().filter(|cluster| cluster.is_scylladb))?;
-    let supports_lwt =
-        |features: &String| features.split(',').any(|name| name == "LWT_WITH_TABLETS");
-    let is_unsupported =
-        cluster.nodes.iter().any(|node| node.is_connected && !supports_lwt(&node.features));
-    let problem = format!(
-        "keyspace {} uses tablets, on which this ScyllaDB version does not support lightweight \
-         transactions: allocation fails",
-        cluster.keyspace.name
-    );
-    let how = "create a keyspace with `AND tablets = {'enabled': false}`, as `lseq init` does, or \
-        upgrade to 2025.4 or later";
-    Ok(Draft::new(problem, Fix::manual(how)).when(cluster.keyspace.has_tablets && is_unsupported))
+    let fix = alter("system_auth", Distribution::Vnodes, &[wanted]);
+    Ok(Draft::new(problem, fix).when(replicas < enough))
 }
 
 pub(super) fn two_datacenters(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
-    let Keyspace { name, is_simple, .. } = &cluster.keyspace;
+    let Keyspace { name, is_simple, distribution, .. } = &cluster.keyspace;
     let names: Vec<_> = cluster.datacenters().into_iter().collect();
     let problem = format!(
         "the sequences are replicated to datacenters {}: losing either can stop allocation",
@@ -179,8 +203,8 @@ pub(super) fn two_datacenters(facts: &Facts) -> CheckResult {
     let how = format!(
         "replicate the keyspace to three datacenters, or to the one that the application already \
          depends on\n\
-         stop all clients first, and run `nodetool repair --full {name}` on every node before and \
-         after the change"
+         stop all clients first, and run {} before and after the change",
+        repair_instruction(name, Some(*distribution))
     );
     Ok(Draft::new(problem, Fix::manual(how)).when(names.len() == 2 && !is_simple))
 }
@@ -191,5 +215,5 @@ pub(super) fn simple_strategy(facts: &Facts) -> CheckResult {
     let name = &keyspace.name;
     let problem = format!("keyspace {name} uses SimpleStrategy, which ignores datacenters");
     let replicas = replicas_per_datacenter(cluster, keyspace.total_replicas().max(3));
-    Ok(Draft::new(problem, alter(name, &replicas).after(STOP_CLIENTS)).when(keyspace.is_simple))
+    Ok(Draft::new(problem, change_replication(keyspace, replicas)).when(keyspace.is_simple))
 }

@@ -7,14 +7,16 @@ mod repairs;
 mod replicas;
 mod rollbacks;
 mod rows;
+mod servers;
 mod settings;
 #[cfg(test)]
 mod tests;
 
 pub(crate) use self::replicas::lagging_replicas;
 pub(crate) use self::rollbacks::DATA_AHEAD;
+pub(crate) use self::servers::UNTESTED_SERVER;
 pub(crate) use self::settings::READ as SETTINGS;
-use crate::facts::{Facts, Unreadable};
+use crate::facts::{Cluster, Facts, Unreadable};
 use crate::finding::{Draft, Finding, Level};
 
 /// The findings of a check; empty if it passed.
@@ -37,6 +39,11 @@ impl From<&Unreadable> for SkipReason {
 /// Skips the check as not applicable if `input` is `None`.
 fn applicable<T>(input: Option<T>) -> Result<T, SkipReason> {
     input.ok_or(SkipReason::NotApplicable)
+}
+
+/// Skips the check as not applicable unless the store is a cluster that meets `condition`.
+fn cluster_if(facts: &Facts, condition: fn(&Cluster) -> bool) -> Result<&Cluster, SkipReason> {
+    applicable(facts.cluster.as_ref().filter(|cluster| condition(cluster)))
 }
 
 pub(crate) struct Check {
@@ -71,7 +78,8 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 39] = [
+pub(crate) const CHECKS: [Check; 44] = [
+    danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
     danger("rolled-back", rollbacks::rolled_back),
     danger(DATA_AHEAD, rollbacks::data_ahead),
@@ -100,9 +108,13 @@ pub(crate) const CHECKS: [Check; 39] = [
     outage("two-replicas", keyspace::two_replicas),
     outage("too-few-nodes", keyspace::too_few_nodes),
     outage("login-replicas", keyspace::login_replicas),
-    outage("tablets", keyspace::tablets),
+    outage("tablets", servers::tablets),
+    outage("accord-table", servers::accord_table),
     outage("consistency-refused", settings::consistency_refused),
     advice("repair-old", repairs::repair_old),
+    advice("vnode-topology", servers::vnode_topology),
+    advice("tablet-migration", servers::tablet_migration),
+    advice("read-balancing", servers::read_balancing),
     advice("two-datacenters", keyspace::two_datacenters),
     advice("simple-strategy", keyspace::simple_strategy),
     advice("mixed-versions", nodes::mixed_versions),
@@ -114,7 +126,7 @@ pub(crate) const CHECKS: [Check; 39] = [
 ];
 
 /// The checks that apply to a cluster that has no sequences yet.
-pub(crate) const BEFORE_USE: [&str; 8] = [
+pub(crate) const BEFORE_USE: [&str; 9] = [
     "commitlog-periodic",
     "paxos-v1",
     "paxos-lax-reads",
@@ -123,6 +135,7 @@ pub(crate) const BEFORE_USE: [&str; 8] = [
     "too-few-nodes",
     "durable-writes",
     "simple-strategy",
+    "vnode-topology",
 ];
 
 /// Returns the IDs of all checks, as used in [`Finding::id`].

@@ -3,13 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use super::settings::by_node;
+use lamport_seq::__private::server::Server;
+
+use super::settings::{by_node, is};
 use super::{CheckResult, applicable};
-use crate::facts::{Cluster, Facts, Node, Version};
+use crate::facts::{Cluster, Facts, Node};
 use crate::finding::{Draft, Fix};
 use crate::format::{count, join_names, verb};
 
-/// The clock skew at which nodes discard each other's messages as expired.
+/// The clock skew at which Cassandra nodes discard each other's messages as expired.
 const MAX_SKEW: Duration = Duration::from_secs(2);
 const WARN_SKEW: Duration = Duration::from_millis(500);
 
@@ -45,6 +47,8 @@ pub(super) fn clocks(facts: &Facts) -> CheckResult {
     let offsets =
         || nodes.iter().filter_map(|n| Some((n.name.as_str(), *n.clock_offset_us.as_ref().ok()?)));
     let median = median_offset(&offsets().map(|(_, ahead)| ahead).collect::<Vec<_>>());
+    let drops_messages =
+        nodes.iter().flat_map(|node| &node.server).any(Server::has_cross_node_timeout);
     let mut found = Vec::new();
     for (name, ahead) in offsets() {
         let skew = Duration::from_micros(ahead.abs_diff(median));
@@ -55,7 +59,9 @@ pub(super) fn clocks(facts: &Facts) -> CheckResult {
             "the clock of {name} is {:.1} s {} the others: {}",
             skew.as_secs_f64(),
             if ahead > median { "ahead of" } else { "behind" },
-            if skew < MAX_SKEW {
+            if !drops_messages {
+                "Paxos ballots are timestamps, so transactions can time out"
+            } else if skew < MAX_SKEW {
                 "at 2 s the node becomes unusable"
             } else {
                 "internode messages appear expired, so the node is unusable"
@@ -81,28 +87,14 @@ pub(super) fn median_offset(clock_offset_us: &[i64]) -> i64 {
     all.get(all.len() / 2).copied().unwrap_or(0)
 }
 
-/// Returns the first fixed release if `version` can lose committed transactions.
-fn fixed_version(cluster: &Cluster, node: &Node, version: &Version) -> Option<&'static str> {
-    if cluster.is_scylladb {
-        return (version.numbers < [4, 2, 1]).then_some("4.2.1");
-    }
-    let is_legacy = || {
-        let settings = node.settings.as_ref().ok()?;
-        settings.get("paxos_state_purging").map(|purging| purging.eq_ignore_ascii_case("legacy"))
-    };
-    match version.numbers {
-        numbers if numbers < [3, 0, 24] => Some("3.0.24"),
-        [3, minor, patch] if minor > 0 && [minor, patch] < [11, 10] => Some("3.11.10"),
-        [4, 1, 0..=5] if is_legacy() != Some(true) => Some("4.1.6"),
-        _ => None,
-    }
-}
-
 pub(super) fn faulty_version(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
     let affected = |node: &Node| {
         let version = node.version.clone()?;
-        Ok(fixed_version(cluster, node, &version).map(|fixed_in| (version.text, fixed_in)))
+        let is_legacy = |settings| is(settings, "paxos_state_purging", "legacy");
+        let fixed_in =
+            version.paxos_fix(cluster.product, node.settings.as_ref().is_ok_and(is_legacy));
+        Ok(fixed_in.map(|fixed_in| (version.text, fixed_in)))
     };
     Ok(by_node(cluster, affected, |(version, fixed_in), nodes| {
         let problem = format!(
@@ -111,7 +103,7 @@ pub(super) fn faulty_version(facts: &Facts) -> CheckResult {
             join_names(nodes),
             verb(nodes, "runs", "run")
         );
-        (problem, Fix::manual(format!("upgrade to {fixed_in} or later")))
+        Draft::new(problem, Fix::manual(format!("upgrade to {fixed_in} or later")))
     }))
 }
 

@@ -30,13 +30,23 @@ pub(super) fn repair_old(facts: &Facts) -> CheckResult {
     let ago = Duration::from_micros(u64::try_from(facts.now_us - since).unwrap_or(0));
     let reason = if changed > due { ", since its replication or tables changed" } else { "" };
     let keyspace = &cluster.keyspace.name;
+    if !cluster.keyspace.records_repairs {
+        let problem = format!(
+            "cannot tell whether keyspace {keyspace} had a full repair in the last {}: ScyllaDB \
+             records vnode repairs only with `tombstone_gc` in `repair` mode",
+            format_duration(ago)
+        );
+        let counters = &cluster.keyspace.counters;
+        let alter = format!("ALTER TABLE {counters} WITH tombstone_gc = {{'mode': 'repair'}};");
+        let fix = Fix::run([alter]).then_repair(keyspace, cluster.keyspace.distribution);
+        return Ok(vec![Draft::new(problem, fix).unseen()]);
+    }
     let problem = format!(
         "keyspace {keyspace} had no full repair in the last {}{reason}: replicas may be missing \
          reservations",
         format_duration(ago)
     );
-    let fix = Fix::on("every node", format!("nodetool repair --full {keyspace}"));
-    Ok(vec![Draft::new(problem, fix)])
+    Ok(vec![Draft::new(problem, Fix::repair(keyspace, cluster.keyspace.distribution))])
 }
 
 /// Returns whether the `(start, end]` token ranges cover the whole ring.

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lamport_seq::__private::server::{Product, Server};
 use lamport_seq::__private::text::visible_name;
 use lamport_seq::{SequenceName, store::Listed};
 use uuid::Uuid;
@@ -90,8 +91,7 @@ pub(super) fn replica_behind(facts: &Facts) -> CheckResult {
             join_names(&visible(&sequences))
         );
         let keyspace = &cluster.keyspace;
-        let repair = if keyspace.has_tablets { "cluster repair" } else { "repair --full" };
-        let mut fix = Fix::on(node, format!("nodetool {repair} {}", keyspace.name));
+        let mut fix = Fix::on(node, keyspace.distribution.repair_command(&keyspace.name));
         if is_majority {
             fix =
                 fix.after("a majority of replicas is behind: stop all clients until this is done");
@@ -127,7 +127,7 @@ pub(super) fn two_histories(facts: &Facts) -> CheckResult {
         );
         let name = SequenceName::new(sequence.as_str()).map(|name| name.shell_argument());
         let fix = Fix::manual("stop all clients, and search your data for duplicate IDs")
-            .then_on_all_nodes(format!("nodetool repair --full {}", cluster.keyspace.name));
+            .then_repair(&cluster.keyspace.name, cluster.keyspace.distribution);
         let advance = format!(
             "advance past every ID ever issued: `lseq recover --above N {}`",
             name.unwrap_or_default()
@@ -194,8 +194,8 @@ pub(super) fn plain_write(facts: &Facts) -> CheckResult {
 
 /// Since 4.1, Cassandra encodes the serial consistency level in a ballot's last timestamp digit.
 fn records_serial_level(cluster: &Cluster) -> bool {
-    let mut versions = cluster.nodes.iter().filter_map(|node| node.version.as_ref().ok());
-    !cluster.is_scylladb && versions.all(|version| version.numbers >= [4, 1, 0])
+    let mut servers = cluster.nodes.iter().flat_map(|node| &node.server);
+    cluster.product == Product::Cassandra && servers.all(Server::has_paxos_v2)
 }
 
 fn committed_at_local_serial(commits: &Commits) -> Vec<&str> {

@@ -31,7 +31,7 @@ const RESTORE: &str = "stop all clients, restore from a backup, and run `lseq re
 fn after_repair(facts: &Facts, otherwise: &str) -> Fix {
     let Some(cluster) = &facts.cluster else { return Fix::manual(otherwise) };
     Fix::manual("if replicas were added, replaced or restored, repair them")
-        .then_on_all_nodes(format!("nodetool repair --full {}", cluster.keyspace.name))
+        .then_repair(&cluster.keyspace.name, cluster.keyspace.distribution)
         .and(&format!("otherwise {otherwise}"))
 }
 

@@ -1,16 +1,15 @@
-//! Checks of Cassandra node settings.
-//!
-//! These do not apply to ScyllaDB, which syncs conditional writes in every commit log mode and has
-//! only one Paxos variant.
+//! Checks of node settings.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use lamport_seq::store::cql::node_settings::{
-    COMMIT_LOG, PAXOS, Settings, has_nonlinearizable_reads, has_periodic_commit_log, uses_paxos_v1,
+use lamport_seq::__private::server::settings::{
+    COMMIT_LOG, PAXOS, Settings, batch_commit_log, has_nonlinearizable_reads,
+    has_periodic_commit_log, uses_paxos_v1,
 };
+use lamport_seq::__private::server::{Product, Server};
 
-use super::{CheckResult, SkipReason, applicable};
+use super::{CheckResult, SkipReason, applicable, cluster_if};
 use crate::facts::{Cluster, Facts, Node, ReadResult};
 use crate::finding::{Draft, Fix};
 use crate::format::{format_duration, join_names, verb};
@@ -30,21 +29,22 @@ pub(crate) const READ: [&str; 14] = [
     "read_consistency_levels_disallowed",
     "write_request_timeout",
     "write_request_timeout_in_ms",
-    "cluster_name",
+    READ_BALANCING,
 ];
 
+pub(super) const READ_BALANCING: &str = "cache_hit_rate_read_balancing";
 const SKIP_REPAIR: &str = "skip_paxos_repair_on_topology_change";
 const SKIP_KEYSPACES: &str = "skip_paxos_repair_on_topology_change_keyspaces";
 
 fn cassandra_only(facts: &Facts) -> Result<&Cluster, SkipReason> {
-    applicable(facts.cluster.as_ref().filter(|cluster| !cluster.is_scylladb))
+    cluster_if(facts, |cluster| cluster.product.is_cassandra_based())
 }
 
 /// Runs `detect` on each node, and calls `describe` once per group of nodes with the same fault.
 pub(super) fn by_node<F: Ord>(
     cluster: &Cluster,
     detect: impl Fn(&Node) -> ReadResult<Option<F>>,
-    describe: impl Fn(&F, &[String]) -> (String, Fix),
+    describe: impl Fn(&F, &[String]) -> Draft,
 ) -> Vec<Draft> {
     let mut faults: BTreeMap<F, Vec<String>> = BTreeMap::new();
     let mut errors = Vec::new();
@@ -55,24 +55,33 @@ pub(super) fn by_node<F: Ord>(
             Err(error) => errors.push((node.name.as_str(), error)),
         }
     }
-    let found = faults.iter().map(|(fault, nodes)| {
-        let (problem, fix) = describe(fault, nodes);
-        Draft::new(problem, fix).nodes(nodes)
-    });
+    let found = faults.iter().map(|(fault, nodes)| describe(fault, nodes).nodes(nodes));
     let errors = errors.iter().map(|(node, error)| (*node, error));
     found.chain(Draft::unreadable_nodes(errors)).collect()
 }
 
 /// Like [`by_node`], for faults that depend only on a node's settings.
-fn by_settings<F: Ord>(
+pub(super) fn by_settings<F: Ord>(
     cluster: &Cluster,
     detect: impl Fn(&Settings) -> Option<F>,
-    describe: impl Fn(&F, &[String]) -> (String, Fix),
+    describe: impl Fn(&F, &[String]) -> Draft,
 ) -> Vec<Draft> {
-    by_node(cluster, |node| node.settings.as_ref().map(&detect).map_err(Clone::clone), describe)
+    by_settings_if(cluster, |_| true, detect, describe)
 }
 
-fn is(settings: &Settings, name: &str, value: &str) -> bool {
+/// Like [`by_settings`], but passes the nodes whose version lacks the feature being configured.
+fn by_settings_if<F: Ord>(
+    cluster: &Cluster,
+    has_feature: fn(&Server) -> bool,
+    detect: impl Fn(&Settings) -> Option<F>,
+    describe: impl Fn(&F, &[String]) -> Draft,
+) -> Vec<Draft> {
+    let detect =
+        |node: &Node| Ok(if has_feature(node.server()?) { detect(node.settings()?) } else { None });
+    by_node(cluster, detect, describe)
+}
+
+pub(super) fn is(settings: &Settings, name: &str, value: &str) -> bool {
     settings.get(name).is_some_and(|found| found.eq_ignore_ascii_case(value))
 }
 
@@ -86,22 +95,48 @@ fn duration(settings: &Settings, name: &str) -> Option<Duration> {
 }
 
 pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
-    let period = |settings: &Settings| {
-        let period = duration(settings, "commitlog_sync_period");
-        has_periodic_commit_log(settings)
-            .then(|| period.filter(|period| !period.is_zero()).unwrap_or(Duration::from_secs(10)))
+    // On vnodes, ScyllaDB syncs every step of a transaction in any mode.
+    let cluster = cluster_if(facts, |cluster| {
+        cluster.product.is_cassandra_based() || cluster.keyspace.has_tablets()
+    })?;
+    // The period is `None` if the node does not expose its settings.
+    let detect = |node: &Node| {
+        let server = node.server()?;
+        let edit = batch_commit_log(server);
+        if server.settings_table().is_none() {
+            return Ok(Some((None, edit)));
+        }
+        let settings = node.settings()?;
+        let period = duration(settings, "commitlog_sync_period").filter(|period| !period.is_zero());
+        let period = period.unwrap_or(Duration::from_secs(10));
+        Ok(has_periodic_commit_log(settings).then_some((Some(period), edit)))
     };
-    Ok(by_settings(cassandra_only(facts)?, period, |period, nodes| {
-        let problem = format!(
-            "{} {} writes up to {} before they are on disk; a process crash or a power failure \
-             can cause duplicate IDs",
-            join_names(nodes),
-            verb(nodes, "acknowledges", "acknowledge"),
-            format_duration(*period),
-        );
-        // Cassandra refuses to start if a period is set in any other mode.
-        let remove = ["commitlog_sync_period", "commitlog_sync_period_in_ms"];
-        (problem, Fix::settings(nodes, &["commitlog_sync: batch"], &remove))
+    Ok(by_node(cluster, detect, |(period, edit), nodes| {
+        let fix = Fix::settings(cluster.product, nodes, edit.set, edit.remove);
+        let (names, acknowledge) = (join_names(nodes), verb(nodes, "acknowledges", "acknowledge"));
+        match period.map(format_duration) {
+            None => {
+                let problem = format!(
+                    "`commitlog_sync` cannot be read from {names}; with the default, `periodic`, a \
+                     process crash or a power failure can cause duplicate IDs"
+                );
+                Draft::new(problem, fix).unseen()
+            }
+            Some(period) if cluster.keyspace.has_tablets() => {
+                let problem = format!(
+                    "on tablets, {names} {acknowledge} Paxos promises up to {period} before they \
+                     are on disk; committed rows are synced, but a crash is not proven safe"
+                );
+                Draft::new(problem, fix).advice_if(true)
+            }
+            Some(period) => {
+                let problem = format!(
+                    "{names} {acknowledge} writes up to {period} before they are on disk; a \
+                     process crash or a power failure can cause duplicate IDs"
+                );
+                Draft::new(problem, fix)
+            }
+        }
     }))
 }
 
@@ -114,22 +149,28 @@ pub(super) fn disk_errors_ignored(facts: &Facts) -> CheckResult {
             join_names(nodes),
             verb(nodes, "ignores", "ignore"),
         );
-        (problem, Fix::settings(nodes, &["commit_failure_policy: stop"], &[]))
+        Draft::new(
+            problem,
+            Fix::settings(Product::Cassandra, nodes, &["commit_failure_policy: stop"], &[]),
+        )
     }))
 }
 
 pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
-    // The setting was added in 4.1, so its presence shows whether v2 is available.
-    let is_v1 = |settings: &Settings| uses_paxos_v1(settings).then(|| settings.contains_key(PAXOS));
-    Ok(by_settings(cluster, is_v1, |has_v2, nodes| {
+    let is_v1 = |node: &Node| {
+        Ok((!node.server()?.has_paxos_v2() || uses_paxos_v1(node.settings()?)).then_some(()))
+    };
+    // Paxos v2 must not be enabled until every node supports it.
+    let has_v2 = cluster.nodes.iter().flat_map(|node| &node.server).all(Server::has_paxos_v2);
+    Ok(by_node(cluster, is_v1, |(), nodes| {
         let problem = format!(
             "{} {} Paxos v1: adding, removing or replacing a node can cause duplicate IDs, and \
              each reservation takes two extra round trips",
             join_names(nodes),
             verb(nodes, "runs", "run"),
         );
-        let fix = if *has_v2 {
+        let fix = if has_v2 {
             paxos_v2(cluster, nodes)
         } else {
             Fix::manual(
@@ -137,26 +178,27 @@ pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
                  Cassandra 4.1 or later and set `paxos_variant: v2`",
             )
         };
-        (problem, fix)
+        Draft::new(problem, fix)
     }))
 }
 
 fn paxos_v2(cluster: &Cluster, nodes: &[String]) -> Fix {
     let repair = format!("nodetool repair --paxos-only {}", cluster.keyspace.name);
-    Fix::settings(nodes, &["paxos_variant: v2"], &[]).then_on_all_nodes(repair)
+    Fix::settings(Product::Cassandra, nodes, &["paxos_variant: v2"], &[])
+        .then_on("every node", repair)
 }
 
 pub(super) fn paxos_lax_reads(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
     let is_lax =
         |settings: &Settings| has_nonlinearizable_reads(settings).then(|| settings[PAXOS].clone());
-    Ok(by_settings(cluster, is_lax, |variant, nodes| {
+    Ok(by_settings_if(cluster, Server::has_paxos_v2, is_lax, |variant, nodes| {
         let problem = format!(
             "on {}, reads may miss the last write (`paxos_variant: {variant}`), which can cause \
              duplicate IDs",
             join_names(nodes)
         );
-        (problem, paxos_v2(cluster, nodes))
+        Draft::new(problem, paxos_v2(cluster, nodes))
     }))
 }
 
@@ -174,7 +216,7 @@ pub(super) fn paxos_repair_off(facts: &Facts) -> CheckResult {
         let lines: Vec<_> = faults.map(|(_, line)| line).collect();
         (!lines.is_empty()).then_some(lines)
     };
-    Ok(by_settings(cluster, is_off, |lines, nodes| {
+    Ok(by_settings_if(cluster, Server::has_paxos_v2, is_off, |lines, nodes| {
         let problem = format!(
             "{} {} Paxos repair when nodes are added, removed or replaced, which can cause \
              duplicate IDs",
@@ -184,7 +226,7 @@ pub(super) fn paxos_repair_off(facts: &Facts) -> CheckResult {
         // The empty entry stands for the keyspace exclusion list, which must be deleted.
         let remove: &[&str] = if lines.contains(&"") { &[SKIP_KEYSPACES] } else { &[] };
         let lines: Vec<_> = lines.iter().copied().filter(|line| !line.is_empty()).collect();
-        (problem, Fix::settings(nodes, &lines, remove))
+        Draft::new(problem, Fix::settings(Product::Cassandra, nodes, &lines, remove))
     }))
 }
 
@@ -195,6 +237,7 @@ fn list_contains(list: &str, word: &str) -> bool {
 }
 
 pub(super) fn consistency_refused(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
     let refuses = |settings: &Settings| {
         let refused = |name: &str, levels: &[&str]| {
             let list = settings.get(name)?;
@@ -204,20 +247,20 @@ pub(super) fn consistency_refused(facts: &Facts) -> CheckResult {
         refused("write_consistency_levels_disallowed", &["QUORUM", "SERIAL"])
             .or_else(|| refused("read_consistency_levels_disallowed", &["SERIAL", "QUORUM", "ALL"]))
     };
-    Ok(by_settings(cassandra_only(facts)?, refuses, |level, nodes| {
+    Ok(by_settings_if(cluster, Server::has_guardrails, refuses, |level, nodes| {
         let problem = format!(
             "{} {} requests that reserve IDs or create sequences: {level}",
             join_names(nodes),
             verb(nodes, "rejects", "reject"),
         );
-        let how =
-            format!("in cassandra.yaml of {}: remove {level}; then restart", join_names(nodes));
-        (problem, Fix::manual(how))
+        let file = cluster.product.config_file();
+        let how = format!("in {file} of {}: remove {level}; then restart", join_names(nodes));
+        Draft::new(problem, Fix::manual(how))
     }))
 }
 
 pub(super) fn slow_server(facts: &Facts) -> CheckResult {
-    let cluster = cassandra_only(facts)?;
+    let cluster = applicable(facts.cluster.as_ref())?;
     let client_timeout = cluster.request_timeout;
     let server_timeout = |settings: &Settings| {
         duration(settings, "write_request_timeout")
@@ -232,6 +275,9 @@ pub(super) fn slow_server(facts: &Facts) -> CheckResult {
             format_duration(client_timeout),
         );
         let longer = server_timeout.as_secs() + 1;
-        (problem, Fix::manual(format!("set `request_timeout={longer}s` in every store URL")))
+        Draft::new(
+            problem,
+            Fix::manual(format!("set `request_timeout={longer}s` in every store URL")),
+        )
     }))
 }

@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::__private::server::settings::replication_factor;
+use lamport_seq::__private::server::{Distribution, Product, Server};
 use lamport_seq::Error;
 use lamport_seq::store::cql::scylla::statement::Consistency;
-use lamport_seq::store::cql::{CqlStore, Replication, node_settings};
+use lamport_seq::store::cql::{CqlStore, Replication};
 use lamport_seq::store::{Store as _, StoreError, StoreErrorKind};
 use uuid::Uuid;
 
 use super::{DeserializeRow, Options, any_node, unreadable};
-use crate::facts::{Keyspace, Node, ReadResult};
+use crate::facts::{Keyspace, Node, ReadResult, Unreadable};
 
 async fn ask<T>(
     store: &CqlStore,
@@ -32,6 +34,7 @@ const SELECT_KEYSPACE: &str = "SELECT replication, durable_writes, WRITETIME(rep
 /// Returns the keyspace and, if `counters` exists, the table ID that keys its Paxos state.
 pub(super) async fn read(
     store: &CqlStore,
+    server: &Server,
     options: Options,
 ) -> Result<(Keyspace, Option<Uuid>), Error> {
     let failed = |error| failed(store, error, options);
@@ -47,19 +50,21 @@ pub(super) async fn read(
     let counters = store.table_name("counters");
     let counters = tables.into_iter().find(|(table, ..)| *table == counters);
     let gc_grace = counters.as_ref().and_then(|(_, _, seconds)| u64::try_from((*seconds)?).ok());
-    let keyspace = Keyspace {
+    let mut keyspace = Keyspace {
         is_simple: is_simple(&replication),
         replicas: replicas(&replication),
         durable_writes: durable_writes.unwrap_or(true),
-        has_tablets: has_tablets(store, options).await,
         changed_us,
-        gc_grace: gc_grace.map(Duration::from_secs),
+        paxos_grace: Ok(gc_grace.map(Duration::from_secs)),
         ..empty(store)
     };
+    if server.product == Product::ScyllaDb {
+        add_scylladb_options(&mut keyspace, store, server, options).await.map_err(failed)?;
+    }
     Ok((keyspace, counters.map(|(_, counters, _)| counters)))
 }
 
-fn failed(store: &CqlStore, source: StoreError, options: Options) -> Error {
+pub(super) fn failed(store: &CqlStore, source: StoreError, options: Options) -> Error {
     let location = store.location().into();
     match source.kind() {
         StoreErrorKind::Refused | StoreErrorKind::Corrupt => Error::Refused { location, source },
@@ -81,9 +86,11 @@ fn empty(store: &CqlStore) -> Keyspace {
         is_simple: false,
         replicas: BTreeMap::new(),
         durable_writes: true,
-        has_tablets: false,
+        distribution: Distribution::Vnodes,
+        has_rack_lists: false,
+        records_repairs: true,
         changed_us: None,
-        gc_grace: None,
+        paxos_grace: Ok(None),
         counters: store.table("counters"),
         sequences: store.table("sequences"),
         watermarks: store.table("watermarks"),
@@ -91,14 +98,22 @@ fn empty(store: &CqlStore) -> Keyspace {
 }
 
 /// Describes a keyspace that has yet to be created.
-pub(super) fn planned(store: &CqlStore, replication: &Replication, nodes: &[Node]) -> Keyspace {
+pub(super) fn planned(
+    store: &CqlStore,
+    server: &Server,
+    replication: &Replication,
+    nodes: &[Node],
+) -> Keyspace {
     let replicas = match replication {
         Replication::PerDatacenter(replicas) => replicas.clone(),
         Replication::Everywhere(n) => {
             nodes.iter().map(|node| (node.datacenter.clone(), *n)).collect()
         }
     };
-    Keyspace { is_planned: true, replicas, ..empty(store) }
+    // Tablets are the default on every version that supports transactions on them.
+    let distribution =
+        if server.has_lwt_on_tablets() { Distribution::Tablets } else { Distribution::Vnodes };
+    Keyspace { is_planned: true, replicas, distribution, ..empty(store) }
 }
 
 fn is_simple(replication: &BTreeMap<String, String>) -> bool {
@@ -108,25 +123,80 @@ fn is_simple(replication: &BTreeMap<String, String>) -> bool {
 /// Returns the replication factor of each datacenter, or of the cluster for `SimpleStrategy`.
 fn replicas(replication: &BTreeMap<String, String>) -> BTreeMap<String, u32> {
     let options = replication.iter().filter(|(option, _)| *option != "class");
-    options.filter_map(|(option, value)| Some((option.clone(), parse_factor(value)?))).collect()
+    options
+        .filter_map(|(option, value)| Some((option.clone(), replication_factor(value.trim())?)))
+        .collect()
 }
 
-/// Parses a replication factor: `3`, `3/1` (one transient replica) or a rack list `[r1, r2, r3]`.
-fn parse_factor(value: &str) -> Option<u32> {
-    if let Some(racks) = value.strip_prefix('[') {
-        return u32::try_from(racks.split(',').count()).ok();
+/// Reads the keyspace and table options that only ScyllaDB has.
+async fn add_scylladb_options(
+    keyspace: &mut Keyspace,
+    store: &CqlStore,
+    server: &Server,
+    options: Options,
+) -> Result<(), StoreError> {
+    if server.has_tablets() && has_tablets(store, options).await? {
+        keyspace.distribution = Distribution::Tablets;
+        keyspace.has_rack_lists = has_rack_lists(store, options).await?;
     }
-    node_settings::replication_factor(value.trim())
+    let extensions = extensions(store, options).await?;
+    let grace = extensions.get(server.product.paxos_grace_option());
+    keyspace.paxos_grace = grace.map(|bytes| seconds(bytes)).transpose();
+    // The serialized `tombstone_gc` map has a little-endian length before each string.
+    let mode = b"mode\x06\0\0\0repair";
+    let is_repair_mode = |map: &Vec<u8>| map.windows(mode.len()).any(|entry| entry == mode);
+    keyspace.records_repairs =
+        keyspace.has_tablets() || extensions.get("tombstone_gc").is_some_and(is_repair_mode);
+    Ok(())
 }
 
-/// Returns whether the keyspace uses ScyllaDB tablets.
-async fn has_tablets(store: &CqlStore, options: Options) -> bool {
+async fn has_tablets(store: &CqlStore, options: Options) -> Result<bool, StoreError> {
     let cql = "SELECT initial_tablets FROM system_schema.scylla_keyspaces WHERE keyspace_name = ?";
-    if !store.is_scylladb() {
-        return false;
+    let rows = ask::<(Option<i32>,)>(store, cql, store.keyspace(), options).await?;
+    Ok(rows.iter().any(|(tablets,)| tablets.is_some()))
+}
+
+async fn has_rack_lists(store: &CqlStore, options: Options) -> Result<bool, StoreError> {
+    let cql = "SELECT replication_v2 FROM system_schema.keyspaces WHERE keyspace_name = ?";
+    match ask::<(Option<BTreeMap<String, String>>,)>(store, cql, store.keyspace(), options).await {
+        Ok(rows) => {
+            // A list is flattened to the keys `dc1:0`, `dc1:1` and so on.
+            let mut entries = rows.into_iter().filter_map(|(replication,)| replication).flatten();
+            Ok(entries.any(|(key, _)| key.ends_with(":0")))
+        }
+        // Versions without rack lists lack the column.
+        Err(error) if error.kind() == StoreErrorKind::Refused => Ok(false),
+        Err(error) => Err(error),
     }
-    let rows = ask::<(Option<i32>,)>(store, cql, store.keyspace(), options).await;
-    rows.is_ok_and(|rows| rows.iter().any(|(tablets,)| tablets.is_some()))
+}
+
+/// ScyllaDB's serialized table options, by name.
+type Extensions = BTreeMap<String, Vec<u8>>;
+
+/// Returns the extensions of `counters`.
+async fn extensions(store: &CqlStore, options: Options) -> Result<Extensions, StoreError> {
+    let cql = "SELECT table_name, extensions FROM system_schema.tables WHERE keyspace_name = ?";
+    let tables = ask::<(String, Option<Extensions>)>(store, cql, store.keyspace(), options).await?;
+    let counters = tables.into_iter().find(|(table, _)| *table == store.table_name("counters"));
+    Ok(counters.and_then(|(_, extensions)| extensions).unwrap_or_default())
+}
+
+fn seconds(bytes: &[u8]) -> ReadResult<Duration> {
+    let seconds = bytes.try_into().map(i32::from_le_bytes).ok().and_then(|n| n.try_into().ok());
+    seconds.map(Duration::from_secs).ok_or_else(|| Unreadable::new("cannot decode a table option"))
+}
+
+/// Returns the tables that may run on Accord, or `None` if the server does not have Accord.
+pub(super) async fn accord_tables(
+    store: &CqlStore,
+    server: &Server,
+    options: Options,
+) -> Option<ReadResult<BTreeMap<String, String>>> {
+    if !server.has_accord() {
+        return None;
+    }
+    let tables = any_node(options, |deadline| store.accord_tables(deadline)).await;
+    Some(tables.map_err(|error| Unreadable::because("cannot read the table options", &error)))
 }
 
 /// Returns the replication factor of `system_auth`. ScyllaDB 6.0 and later has no such keyspace and
@@ -136,17 +206,4 @@ pub(super) async fn login_replicas(store: &CqlStore, options: Options) -> ReadRe
     let privilege = "SELECT ON system_schema.keyspaces";
     let found = found.map_err(unreadable(store, "the keyspaces", privilege))?;
     Ok(found.first().map(|(replication, ..)| replicas(replication).values().sum()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn parses_every_replication_factor_format() {
-        assert_eq!(parse_factor("3"), Some(3));
-        assert_eq!(parse_factor("3/1"), Some(3));
-        assert_eq!(parse_factor("[r1, r2]"), Some(2));
-        assert_eq!(parse_factor("many"), None);
-    }
 }

@@ -9,17 +9,20 @@ mod privileges;
 mod repairs;
 mod replicas;
 mod sequences;
+mod tablets;
 
 use std::error::Error as _;
 use std::time::{Duration, SystemTime};
 
+use lamport_seq::__private::server::{Distribution, Product, Server};
 use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress};
 use lamport_seq::store::cql::scylla::deserialize::row::DeserializeRow;
 use lamport_seq::store::cql::{CqlStore, Replication};
 use lamport_seq::store::sqlite::SqliteStore;
-use lamport_seq::store::{Store as _, StoreError, StoreErrorKind};
+use lamport_seq::store::{StoreError, StoreErrorKind};
 use lamport_seq::{Error, SequenceName, StoreHandle};
 use tokio::time::Instant;
+use uuid::Uuid;
 
 use crate::checks::{BEFORE_USE, CHECKS};
 use crate::facts::{Cluster, ColumnScan, Facts, Keyspace, Node, ReadResult, Unreadable};
@@ -76,9 +79,9 @@ impl Options {
 ///
 /// # Errors
 ///
-/// Returns [`Error::Unavailable`] if no node responds, and [`Error::Refused`] if the keyspace or
-/// its tables do not exist. Any other failed read becomes a finding of level
-/// [`Level::Unseen`](crate::Level::Unseen).
+/// Returns [`Error::Unavailable`] if no node responds, and [`Error::Refused`] if the server is
+/// unsupported or the keyspace or its tables do not exist. Any other failed read becomes a finding
+/// of level [`Level::Unseen`](crate::Level::Unseen).
 pub fn examine(
     store: &StoreHandle,
     options: Options,
@@ -135,13 +138,14 @@ pub fn before_use<'a>(
 ) -> impl Future<Output = Result<Vec<Finding>, Error>> + Send + 'a {
     Box::pin(async move {
         let options = Options::default().timeout(timeout);
+        let server = identify(store, options).await?;
         let nodes = nodes::read(store, options).await;
         let keyspace = match planned {
-            Some(replication) => keyspace::planned(store, replication, &nodes),
-            None => keyspace::read(store, options).await?.0,
+            Some(replication) => keyspace::planned(store, &server, replication, &nodes),
+            None => keyspace::read(store, &server, options).await?.0,
         };
         let facts = Facts {
-            cluster: Some(cluster(store, nodes, keyspace)),
+            cluster: Some(cluster(store, server.product, nodes, keyspace)),
             ..Facts::new(now_us(), Err(Unreadable::new("no row was read")))
         };
         let checks = CHECKS.iter().filter(|check| BEFORE_USE.contains(&check.id));
@@ -149,9 +153,14 @@ pub fn before_use<'a>(
     })
 }
 
-fn cluster(store: &CqlStore, nodes: Vec<Node>, keyspace: Keyspace) -> Cluster {
+async fn identify(store: &CqlStore, options: Options) -> Result<Server, Error> {
+    let server = any_node(options, |deadline| store.identify(deadline)).await;
+    server.map_err(|error| keyspace::failed(store, error, options))
+}
+
+fn cluster(store: &CqlStore, product: Product, nodes: Vec<Node>, keyspace: Keyspace) -> Cluster {
     Cluster {
-        is_scylladb: store.is_scylladb(),
+        product,
         nodes,
         keyspace,
         login_replicas: Ok(None),
@@ -159,31 +168,44 @@ fn cluster(store: &CqlStore, nodes: Vec<Node>, keyspace: Keyspace) -> Cluster {
         role: None,
         replicas: Err(Unreadable::new("the replicas were not read")),
         repairs: Ok(Vec::new()),
+        accord_tables: None,
     }
 }
 
+/// The `counters` table, and what determines where its replicas and repairs are listed.
+#[derive(Clone, Copy)]
+struct Counters {
+    id: Uuid,
+    product: Product,
+    distribution: Distribution,
+}
+
 async fn read_cluster(store: &CqlStore, options: Options) -> Result<Facts, Error> {
-    let started = Instant::now();
+    let server = identify(store, options).await?;
     let (nodes, keyspace) =
-        tokio::join!(nodes::read(store, options), keyspace::read(store, options));
-    if let Some(unavailability) = unavailability(&nodes) {
-        let source = Some(StoreError::new(StoreErrorKind::NotApplied, unavailability));
-        let (location, waited) = (store.location().into(), started.elapsed());
-        return Err(Error::Unavailable { location, waited, source });
-    }
+        tokio::join!(nodes::read(store, options), keyspace::read(store, &server, options));
     let (keyspace, counters) = keyspace?;
     let table = format!("table {}", store.table("counters"));
     let counters = counters.ok_or_else(|| keyspace::missing(store, &table))?;
-    let (replicas, role, login_replicas, repairs) = tokio::join!(
-        replicas::read(store, counters, options),
+    let table =
+        Counters { id: counters, product: server.product, distribution: keyspace.distribution };
+    let (replicas, role, login_replicas, repairs, accord_tables) = tokio::join!(
+        replicas::read(store, table, options),
         privileges::read(store, options),
         keyspace::login_replicas(store, options),
-        repairs::read(store, counters, options),
+        repairs::read(store, table, options),
+        keyspace::accord_tables(store, &server, options),
     );
     // Quorum reads trigger read repair, so they must follow the replica comparison.
     let (rows, creations) = sequences::read(store, options).await;
-    let cluster =
-        Cluster { login_replicas, role, replicas, repairs, ..cluster(store, nodes, keyspace) };
+    let cluster = Cluster {
+        login_replicas,
+        role,
+        replicas,
+        repairs,
+        accord_tables,
+        ..cluster(store, server.product, nodes, keyspace)
+    };
     let (creations, cluster) = (Some(creations), Some(cluster));
     Ok(Facts { creations, cluster, ..Facts::new(now_us(), rows) })
 }
@@ -205,15 +227,6 @@ where
 
 fn is_transient(error: &StoreError) -> bool {
     matches!(error.kind(), StoreErrorKind::NotApplied | StoreErrorKind::Unknown)
-}
-
-/// Returns the reason if no node responded.
-fn unavailability(nodes: &[Node]) -> Option<String> {
-    let unavailability =
-        nodes.iter().map(|node| node.clock_offset_us.as_ref().err().map(|e| e.reason.clone()));
-    let unavailability: Option<Vec<_>> = unavailability.collect();
-    unavailability
-        .map(|reasons| reasons.into_iter().next().unwrap_or("no node is known".to_owned()))
 }
 
 /// Returns the Unix time in microseconds.

@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use lamport_seq::__private::server::settings::COMMIT_LOG;
+use lamport_seq::__private::server::{Product, Server, Version};
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::cql::node_settings::COMMIT_LOG;
 use lamport_seq::store::cql::scylla::cluster;
 use lamport_seq::store::cql::scylla::serialize::row::SerializeRow;
 use lamport_seq::store::cql::scylla::statement::Consistency;
@@ -14,24 +15,24 @@ use tokio::time::Instant;
 
 use super::{DeserializeRow, Options, now_us, unreadable};
 use crate::checks::SETTINGS;
-use crate::facts::{Node, ReadResult, Unreadable, Version};
+use crate::facts::{Node, ReadResult, Unreadable};
 
 /// The number of clock samples per node. The fastest round trip gives the best estimate.
 const CLOCK_READS: u32 = 5;
 
 /// Reads all nodes concurrently and returns them sorted by name.
 pub(super) async fn read(store: &CqlStore, options: Options) -> Vec<Node> {
-    let is_scylladb = store.is_scylladb();
     let mut tasks = JoinSet::new();
     for peer in Peer::all(store, options) {
-        tasks.spawn(async move { peer.read(is_scylladb).await });
+        tasks.spawn(async move { peer.read().await });
     }
     let mut nodes = tasks.join_all().await;
     nodes.sort_by(|a, b| a.name.cmp(&b.name));
     nodes
 }
 
-/// Queries one node at consistency `ONE`, so that it responds from its local data.
+/// Queries one node at consistency `ONE`, so that it responds from its local data. ScyllaDB may
+/// forward the read instead, which `read-balancing` reports.
 #[derive(Clone)]
 pub(super) struct Peer {
     pub(super) store: CqlStore,
@@ -62,35 +63,24 @@ impl Peer {
         self.store.ask(Some(&self.node), Consistency::One, cql, values, deadline).await
     }
 
-    async fn read(&self, is_scylladb: bool) -> Node {
-        let unreachable = || Unreadable::new("the node is unreachable");
-        let mut seen = Node {
-            name: CqlStore::name_of(&self.node),
-            datacenter: self.node.datacenter.clone().unwrap_or_default(),
-            is_connected: self.node.is_connected(),
-            version: Err(unreachable()),
-            features: String::new(),
-            settings: Err(unreachable()),
-            clock_offset_us: Err(unreachable()),
-        };
-        if !seen.is_connected {
-            return seen;
-        }
-        seen.clock_offset_us = self.ahead().await;
-        // The node is unresponsive, so further queries would only time out too.
-        if let Err(unreadable) = &seen.clock_offset_us {
-            (seen.version, seen.settings) = (Err(unreadable.clone()), Err(unreadable.clone()));
-            return seen;
-        }
-        seen.version = self.version(is_scylladb).await;
-        if is_scylladb {
-            seen.features =
-                self.text("supported_features", "system.local").await.unwrap_or_default();
-            seen.settings = Ok(BTreeMap::new());
+    async fn read(&self) -> Node {
+        let is_connected = self.node.is_connected();
+        let server = if is_connected {
+            let server = self.store.identify_node(&self.node, self.options.deadline()).await;
+            server.map_err(unreadable(&self.store, "the version", "SELECT ON system.local"))
         } else {
-            seen.settings = self.settings().await;
-        }
-        seen
+            Err(Unreadable::new("the node is unreachable"))
+        };
+        let (clock_offset_us, version, settings) = match &server {
+            Ok(server) => {
+                (self.ahead().await, self.version(server).await, self.settings(server).await)
+            }
+            // The node is unresponsive, so further queries would only time out too.
+            Err(error) => (Err(error.clone()), Err(error.clone()), Err(error.clone())),
+        };
+        let name = CqlStore::name_of(&self.node);
+        let datacenter = self.node.datacenter.clone().unwrap_or_default();
+        Node { name, datacenter, is_connected, server, version, settings, clock_offset_us }
     }
 
     /// Measures how far the node's clock is ahead of the local clock, in microseconds.
@@ -113,32 +103,34 @@ impl Peer {
             .ok_or_else(|| Unreadable::new("the node did not report its time"))
     }
 
-    async fn text(&self, column: &str, table: &str) -> Result<String, StoreError> {
-        let cql = format!("SELECT {column} FROM {table}");
-        let rows: Vec<(Option<String>,)> = self.ask(&cql, ()).await?;
-        Ok(rows.into_iter().next().and_then(|(text,)| text).unwrap_or_default())
+    async fn version(&self, server: &Server) -> ReadResult<Version> {
+        let unreported = || Unreadable::new("the node did not report its own version");
+        match server.product {
+            Product::Cassandra => Ok(server.release.clone()),
+            Product::ScyllaDb => {
+                let failed = unreadable(&self.store, "the version", "SELECT ON system.versions");
+                let rows: Vec<(String,)> =
+                    self.ask("SELECT version FROM system.versions", ()).await.map_err(failed)?;
+                rows.first().map(|(text,)| Version::parse(text)).ok_or_else(unreported)
+            }
+            _ => Err(unreported()),
+        }
     }
 
-    async fn version(&self, is_scylladb: bool) -> ReadResult<Version> {
-        // On ScyllaDB, `system.local` reports the compatible Cassandra version.
-        let (column, table) = if is_scylladb {
-            ("version", "system.versions")
-        } else {
-            ("release_version", "system.local")
+    async fn settings(&self, server: &Server) -> ReadResult<BTreeMap<String, String>> {
+        let Some(table) = server.settings_table() else {
+            let reason = "the settings of this server version can only be checked manually";
+            return Err(Unreadable::new(reason));
         };
-        let text = self.text(column, table).await;
-        let privilege = format!("SELECT ON {table}");
-        Ok(Version::parse(&text.map_err(unreadable(&self.store, "the version", &privilege))?))
-    }
-
-    async fn settings(&self) -> ReadResult<BTreeMap<String, String>> {
         let names = SETTINGS.map(|name| format!("'{name}'")).join(", ");
-        let cql = format!("SELECT name, value FROM system_views.settings WHERE name IN ({names})");
-        let privilege = "SELECT ON system_views.settings";
-        let rows: Vec<(String, Option<String>)> =
-            self.ask(&cql, ()).await.map_err(unreadable(&self.store, "the settings", privilege))?;
+        let cql = format!("SELECT name, value FROM {table} WHERE name IN ({names})");
+        let privilege = format!("SELECT ON {table}");
+        let failed = unreadable(&self.store, "the settings", &privilege);
+        let rows: Vec<(String, Option<String>)> = self.ask(&cql, ()).await.map_err(failed)?;
+        // ScyllaDB reports the values as JSON.
+        let unquoted = |value: String| value.trim_matches('"').to_owned();
         let settings: BTreeMap<_, _> =
-            rows.into_iter().filter_map(|(name, value)| Some((name, value?))).collect();
+            rows.into_iter().filter_map(|(name, value)| Some((name, unquoted(value?)))).collect();
         if settings.contains_key(COMMIT_LOG) {
             Ok(settings)
         } else {

@@ -2,22 +2,26 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use lamport_seq::__private::server::{Distribution, Product};
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::value::CqlTimestamp;
 use uuid::Uuid;
 
 use super::nodes::Peer;
-use super::{Options, successes, unreadable};
+use super::{Counters, Options, successes, tablets, unreadable};
 use crate::facts::{ReadResult, Repair};
 
 /// Returns the full repairs of `counters`. Queries every node, since their histories may differ.
 pub(super) async fn read(
     store: &CqlStore,
-    counters: Uuid,
+    counters: Counters,
     options: Options,
 ) -> ReadResult<Vec<Repair>> {
-    let is_scylladb = store.is_scylladb();
+    if counters.distribution == Distribution::Tablets {
+        return tablets::repairs(store, counters.id, options).await;
+    }
+    let is_scylladb = counters.product == Product::ScyllaDb;
     let table = if is_scylladb {
         "system.repair_history"
     } else {
@@ -27,7 +31,7 @@ pub(super) async fn read(
     let mut responses = Vec::new();
     for peer in Peer::connected(store, options) {
         let response =
-            if is_scylladb { scylladb(&peer, counters).await } else { cassandra(&peer).await };
+            if is_scylladb { scylladb(&peer, counters.id).await } else { cassandra(&peer).await };
         responses.push(response.map_err(unreadable(store, "the repair history", &privilege)));
     }
     Ok(successes(responses)?.into_iter().flatten().collect())

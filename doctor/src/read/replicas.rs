@@ -2,18 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
+use std::sync::Arc;
 use std::time::Duration;
 
 use fastrand::Rng;
+use lamport_seq::__private::server::Distribution;
 use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::CqlStore;
+use lamport_seq::store::cql::scylla::cluster::Node;
 use lamport_seq::store::cql::scylla::value::CqlTimeuuid;
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::nodes::Peer;
 use super::sequences::PAGE_SIZE;
-use super::{Options, successes, unreadable};
+use super::tablets::TabletReplicas;
+use super::{Counters, Options, successes, unreadable};
 use crate::checks::lagging_replicas;
 use crate::facts::{Commits, ReadResult, ReplicaRow, Replicas, Snapshot, Unreadable};
 
@@ -31,14 +35,19 @@ type Placement = BTreeMap<String, (Peer, Vec<String>)>;
 
 pub(super) async fn read(
     store: &CqlStore,
-    counters: Uuid,
+    counters: Counters,
     options: Options,
 ) -> ReadResult<Replicas> {
     let mut skipped = names(store, options).await?;
     let total = skipped.len();
     let batch = if options.all { 0..total } else { random_batch(total, &mut Rng::new()) };
     let names: Vec<_> = skipped.drain(batch).collect();
-    let mut placement = placement(store, &names, options)?;
+    let tablets = match counters.distribution {
+        Distribution::Tablets => Some(TabletReplicas::read(store, counters.id, options).await?),
+        Distribution::Vnodes => None,
+    };
+    let all_replicas = placement(store, tablets.as_ref(), &names, options)?;
+    let mut placement = all_replicas.clone();
     let mut unreadable = BTreeMap::new();
     let first = snapshot(&mut placement, &mut unreadable).await;
     tokio::time::sleep(REPLICATION_DELAY).await;
@@ -51,10 +60,10 @@ pub(super) async fn read(
         }
         last.extend(snapshot(&mut placement, &mut unreadable).await);
     }
-    let commits = if store.is_scylladb() {
-        Ok(Commits::new())
+    let commits = if counters.product.is_cassandra_based() {
+        commits(counters.id, all_replicas).await
     } else {
-        commits(counters, self::placement(store, &names, options)?).await
+        Ok(Commits::new())
     };
     Ok(Replicas { first, last, unreadable, skipped, commits })
 }
@@ -100,17 +109,39 @@ async fn names_on(peer: &Peer) -> Result<Vec<String>, StoreError> {
     }
 }
 
-/// Groups the sequences by replica, using the driver's token map.
-fn placement(store: &CqlStore, names: &[String], options: Options) -> ReadResult<Placement> {
+/// Returns the replicas of a sequence, or `None` unless all of them are known.
+fn replicas_of(
+    store: &CqlStore,
+    tablets: Option<&TabletReplicas>,
+    name: &str,
+) -> Option<Vec<Arc<Node>>> {
     let cluster = store.session().get_cluster_state();
     let (keyspace, table) = (store.keyspace(), store.table_name("counters"));
+    let token = cluster.compute_token(keyspace, &table, &(name,)).ok()?;
+    let replicas: Vec<_> = match tablets {
+        Some(tablets) => {
+            let hosts = tablets.hosts(token.value());
+            hosts.map(|host| cluster.get_node_by_host_id(host).cloned()).collect::<Option<_>>()?
+        }
+        None => {
+            let endpoints = cluster.get_token_endpoints(keyspace, &table, token);
+            endpoints.into_iter().map(|(node, _)| node).collect()
+        }
+    };
+    (!replicas.is_empty()).then_some(replicas)
+}
+
+/// Groups the sequences by replica.
+fn placement(
+    store: &CqlStore,
+    tablets: Option<&TabletReplicas>,
+    names: &[String],
+    options: Options,
+) -> ReadResult<Placement> {
+    let unknown = || Unreadable::new("the cluster metadata lacks the replicas of a sequence");
     let mut placement = Placement::new();
     for name in names {
-        let replicas = cluster.get_endpoints(keyspace, &table, &(name,));
-        let replicas = replicas.map_err(|error| {
-            Unreadable::new(format!("cannot determine the replicas of a sequence: {error}"))
-        })?;
-        for (node, _) in replicas {
+        for node in replicas_of(store, tablets, name).ok_or_else(unknown)? {
             let place = placement.entry(CqlStore::name_of(&node));
             let peer = || Peer { store: store.clone(), node, options };
             place.or_insert_with(|| (peer(), Vec::new())).1.push(name.clone());

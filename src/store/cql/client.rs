@@ -22,6 +22,7 @@ use super::routing::{Route, Suspects};
 use super::rows::LwtResult;
 use super::statements::{Action, apply_safe_defaults};
 use super::tables::Tables;
+use crate::server::{Distribution, Product};
 use crate::store::{StoreError, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::SequenceName;
 
@@ -38,6 +39,8 @@ pub(super) struct Client {
     pub(super) leases_checked: AtomicBool,
     /// The ID of the `counters` table at the last schema check.
     pub(super) counters_id: Mutex<Option<Uuid>>,
+    /// The product, once it has been identified and accepted.
+    pub(super) product: Mutex<Option<Product>>,
 }
 
 #[derive(Default)]
@@ -59,12 +62,15 @@ impl Client {
             prepared: RwLock::default(),
             leases_checked: AtomicBool::new(false),
             counters_id: Mutex::default(),
+            product: Mutex::default(),
         }
     }
 
-    pub(super) fn is_scylladb(&self) -> bool {
+    /// Returns how the keyspace is distributed, if the driver has its metadata.
+    pub(super) fn distribution(&self) -> Option<Distribution> {
         let cluster = self.session.get_cluster_state();
-        cluster.get_nodes_info().iter().any(|node| node.sharder().is_some())
+        let keyspace = cluster.get_keyspace(&self.tables.keyspace)?;
+        Some(if keyspace.tablet_based { Distribution::Tablets } else { Distribution::Vnodes })
     }
 
     /// Sends a read. `key` is the partition key used for routing, if there is one.

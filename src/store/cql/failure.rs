@@ -173,6 +173,12 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
              `tablets_mode_for_new_keyspaces: enabled`",
         );
     }
+    if reason.contains("rf-rack-valid") {
+        return Some(
+            "this cluster requires one replica per rack (`rf_rack_valid_keyspaces`); spread the \
+             nodes over three racks, or set the replication factor to the number of racks",
+        );
+    }
     match error {
         DbError::Unauthorized => Some("ask a superuser to grant the privileges in cql/grants.cql"),
         DbError::Invalid if reason.contains("unconfigured table") => Some(

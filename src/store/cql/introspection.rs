@@ -1,5 +1,6 @@
 //! Cluster introspection for `lseq doctor` and other workspace crates. Not part of the public API.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
@@ -13,7 +14,9 @@ use super::connection::host::Host;
 use super::connection::options::CqlOptions;
 use super::schema::query::Query;
 use super::tables::quoted;
-use super::{CqlStore, StoreError};
+use super::{CqlStore, StoreError, identify, schema};
+use crate::runtime::lock;
+use crate::server::{Product, Server};
 
 /// The user and transport that a store authenticated with.
 #[doc(hidden)]
@@ -58,9 +61,33 @@ impl CqlStore {
         Host { name, port }.to_string()
     }
 
-    /// Returns whether the cluster is ScyllaDB, which is detected by its sharding information.
+    /// Identifies the first node that responds. Fails if its product is unsupported.
+    pub async fn identify(&self, deadline: Instant) -> Result<Server, StoreError> {
+        identify::cluster(&self.client, deadline).await
+    }
+
+    /// Identifies one node.
+    pub async fn identify_node(
+        &self,
+        node: &Arc<Node>,
+        deadline: Instant,
+    ) -> Result<Server, StoreError> {
+        identify::node(Query::new(&self.client, deadline).on_node(node)).await
+    }
+
+    /// Returns the store's tables that may run on Accord, each with the option that shows it.
+    pub async fn accord_tables(
+        &self,
+        deadline: Instant,
+    ) -> Result<BTreeMap<String, String>, StoreError> {
+        schema::accord::tables(&self.client, deadline).await
+    }
+
+    /// Returns whether the cluster is known to be ScyllaDB. Prefer [`identify`](Self::identify).
     pub fn is_scylladb(&self) -> bool {
-        self.client.is_scylladb()
+        let cluster = self.session().get_cluster_state();
+        *lock(&self.client.product) == Some(Product::ScyllaDb)
+            || cluster.get_nodes_info().iter().any(|node| node.sharder().is_some())
     }
 
     /// Returns the unquoted table name, including the prefix.

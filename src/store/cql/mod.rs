@@ -8,10 +8,9 @@ mod cause;
 mod client;
 mod connection;
 mod failure;
+mod identify;
 mod introspection;
 mod list;
-#[doc(hidden)]
-pub mod node_settings;
 mod notices;
 mod records;
 mod routing;
@@ -80,7 +79,8 @@ impl CqlStore {
     ///
     /// - [`Error::InvalidOption`]: an option is invalid, or a certificate or password file cannot
     ///   be read.
-    /// - [`Error::Refused`]: authentication or the TLS handshake failed.
+    /// - [`Error::Refused`]: authentication or the TLS handshake failed, or the server is an
+    ///   unsupported service such as Amazon Keyspaces.
     /// - [`Error::Unavailable`]: no node responded.
     ///
     /// # Cancel safety
@@ -91,14 +91,21 @@ impl CqlStore {
     }
 
     async fn open(options: CqlOptions) -> Result<Self, Error> {
+        let started = Instant::now();
+        let failed =
+            |source| Error::from_read_error(options.location().into(), started.elapsed(), source);
+        identify::check_hosts(&options).map_err(failed)?;
         let session = connection::session(&options).await?;
         let tables = Tables::new(options.keyspace.clone(), options.prefix.clone());
-        let client = Client::new(Arc::new(session), tables, options.request_timeout);
+        let client = Arc::new(Client::new(Arc::new(session), tables, options.request_timeout));
+        let deadline = started + options.connect_timeout;
+        identify::check_cluster_name(&client, deadline).await.map_err(failed)?;
         let login = Login::of(&options);
-        Ok(Self { client: Arc::new(client), location: options.location().into(), login })
+        Ok(Self { client, location: options.location().into(), login })
     }
 
-    /// Creates a store on an existing session. Sends no request.
+    /// Creates a store on an existing session. Sends no request, so an unsupported server is
+    /// refused on first use.
     ///
     /// The store sets consistency levels, retry policy, timeouts and routing on its own statements
     /// only, and follows the session's preferred datacenter. A session without schema metadata

@@ -79,8 +79,8 @@ impl Route {
         }
     }
 
-    /// Returns the replicas in ring order, then all other nodes. The preferred datacenter comes
-    /// first in each group.
+    /// Returns the replicas, then all other nodes. The preferred datacenter comes first in each
+    /// group. Vnode replicas are in ring order, and all other nodes are [ranked](rank).
     fn candidates<'a>(
         &'a self,
         request: &'a RoutingInfo<'_>,
@@ -88,7 +88,7 @@ impl Route {
     ) -> Vec<Target<'a>> {
         let preferred = request.node_location_preference.datacenter();
         let mut found: Vec<Target<'a>> = Vec::new();
-        let mut add = |targets: &mut dyn Iterator<Item = Target<'a>>| {
+        let mut add = |targets: Vec<Target<'a>>| {
             for (node, shard) in targets {
                 if node.is_enabled() && !found.iter().any(|(known, _)| *known == node) {
                     found.push((node, shard));
@@ -96,28 +96,48 @@ impl Route {
             }
         };
         let partition = self.partition.as_ref().map(|(table, token)| (table, *token));
-        if let Some((table, token)) = request.table.zip(request.token).or(partition)
+        let partition = request.table.zip(request.token).or(partition);
+        if let Some((table, token)) = partition
             && let Some(keyspace) = cluster.get_keyspace(table.ks_name())
         {
             let locator = cluster.replica_locator();
             let replicas = |datacenter| {
-                locator
+                let replicas = locator
                     .replicas_for_token(token, &keyspace.strategy, datacenter, table)
-                    .into_replicas_ordered()
-                    .into_iter()
-                    .map(|(node, shard)| (node, Some(shard)))
+                    .into_replicas_ordered();
+                let mut replicas: Vec<_> =
+                    replicas.into_iter().map(|(node, shard)| (node, Some(shard))).collect();
+                if keyspace.tablet_based {
+                    rank(&mut replicas, token);
+                }
+                replicas
             };
             if preferred.is_some() {
-                add(&mut replicas(preferred));
+                add(replicas(preferred));
             }
-            add(&mut replicas(None));
+            add(replicas(None));
         }
-        let nodes = || cluster.get_nodes_info().iter().map(|node| (node, None));
-        add(&mut nodes()
-            .filter(|(node, _)| preferred.is_some() && node.datacenter.as_deref() == preferred));
-        add(&mut nodes());
+        let mut nodes: Vec<_> = cluster.get_nodes_info().iter().map(|node| (node, None)).collect();
+        if let Some((_, token)) = partition {
+            rank(&mut nodes, token);
+        }
+        if preferred.is_some() {
+            nodes.sort_by_key(|(node, _)| node.datacenter.as_deref() != preferred);
+        }
+        add(nodes);
         found
     }
+}
+
+/// Sorts nodes in an order that depends only on the token, and so is the same in every process.
+///
+/// The driver learns a tablet's replicas only from a misrouted request. A client that has not
+/// learned them thus either picks the same node as one that has, or misses and learns them.
+fn rank(targets: &mut [Target<'_>], token: Token) {
+    targets.sort_by_key(|(node, _)| {
+        let (_, low) = node.host_id.as_u64_pair();
+        (low ^ token.value().cast_unsigned(), node.host_id)
+    });
 }
 
 impl LoadBalancingPolicy for Route {

@@ -57,12 +57,12 @@ pub(super) fn quoted(name: &str) -> String {
 }
 
 /// The reserved words of all CQL versions. Extra entries are harmless.
-const RESERVED: &str = "add allow alter and any apply asc authorize batch begin by cast \
-    columnfamily create default delete desc describe distinct drop each_quorum entries execute \
-    false from full grant if in index inet infinity insert into is json keyspace keyspaces limit \
-    local_one local_quorum materialized mbean mbeans modify nan norecursive not null of on one or \
-    order password primary quorum rename replace revoke schema select set table three to token \
-    true truncate two unlogged unset update use using view where with";
+const RESERVED: &str = "add allow alter and ann any apply asc authorize batch begin between by \
+    cast columnfamily concurrency create default delete desc describe distinct drop each_quorum \
+    entries execute false from full grant if in index inet infinity insert into is json keyspace \
+    keyspaces limit local_one local_quorum materialized mbean mbeans modify nan norecursive not \
+    null of on one or order password primary quorum rename replace revoke schema select set table \
+    three to token true truncate two unlogged unset update use using view where with";
 
 #[cfg(test)]
 mod tests {

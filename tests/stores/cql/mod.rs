@@ -1,7 +1,7 @@
 //! Tests the CQL store against a mock cluster.
 
-mod cluster;
-mod frames;
+mod scylladb;
+mod servers;
 
 use std::time::Duration;
 
@@ -9,10 +9,12 @@ use lamport_seq::Error;
 use lamport_seq::store::cql::Schema;
 use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq::store::{Store, StoreErrorKind};
+use test_support::assert_contains;
+use test_support::mock_cql::{Cluster, MockNode, Running, SAFE};
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use self::cluster::{Cluster, MockNode, Running, SAFE};
+const TIMEOUT: Duration = Duration::from_secs(5);
 
 fn within(millis: u64) -> Instant {
     Instant::now() + Duration::from_millis(millis)
@@ -21,7 +23,7 @@ fn within(millis: u64) -> Instant {
 /// Returns the statements and warnings of a plan with replication factor 3.
 async fn plan(running: &Running) -> (Vec<String>, Vec<String>) {
     let store = running.connect().await.unwrap();
-    let schema = Schema::inspect(&store, Duration::from_secs(5)).await.unwrap();
+    let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
     let plan = schema.plan(Some(&"3".parse().unwrap()), false).unwrap();
     (plan.statements().map(str::to_owned).collect(), plan.warnings().to_vec())
 }
@@ -46,19 +48,19 @@ async fn a_client_starts_in_the_middle_of_a_rolling_upgrade() {
 async fn the_schema_is_not_changed_in_the_middle_of_a_rolling_upgrade() {
     let running = upgrading(Cluster::new()).start().await;
     let store = running.connect().await.unwrap();
-    let schema = Schema::inspect(&store, Duration::from_secs(5)).await.unwrap();
+    let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
     let plan = schema.plan(Some(&"3".parse().unwrap()), false).unwrap();
     let error = schema.apply(&plan, Duration::from_secs(1), |_| ()).await.unwrap_err();
     assert!(matches!(error, Error::Unavailable { .. }), "{error:?}");
     assert!(error.hint().unwrap().contains("rolling upgrade"), "{error:?}");
-    assert_eq!(running.changes(), 0);
+    assert!(running.requests("CREATE").is_empty());
 }
 
 #[tokio::test]
 async fn s13_unbounded_timeout_is_rejected() {
     let running = Cluster::with_tables().start().await;
     let store = running.connect().await.unwrap();
-    let schema = Schema::inspect(&store, Duration::from_secs(5)).await.unwrap();
+    let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
     let plan = schema.plan(None, false).unwrap();
     for error in [
         Schema::inspect(&store, Duration::MAX).await.unwrap_err(),
@@ -81,9 +83,7 @@ async fn s9_mismatched_table_ids_are_rejected() {
 }
 
 async fn warnings(change: impl Fn(&mut MockNode)) -> Vec<String> {
-    let mut cluster = Cluster::new();
-    cluster.nodes.iter_mut().for_each(change);
-    plan(&cluster.start().await).await.1
+    plan(&Cluster::new().each(change).start().await).await.1
 }
 
 #[tokio::test]
@@ -103,21 +103,17 @@ async fn unreadable_settings_are_reported_as_unchecked() {
     assert!(unreported[0].contains("not checked"), "{unreported:?}");
 }
 
-async fn keyspace_on_scylladb(features: &str) -> String {
-    let mut cluster = Cluster::new();
-    cluster.nodes.iter_mut().for_each(|node| node.scylladb(features));
-    let (statements, warnings) = plan(&cluster.start().await).await;
-    assert!(warnings.is_empty(), "Cassandra's checks do not apply to ScyllaDB: {warnings:?}");
-    statements[0].clone()
-}
-
-/// With `tablets_mode_for_new_keyspaces: enforced`, a keyspace that declines tablets is refused.
 #[tokio::test]
-async fn tablets_are_disabled_only_without_lwt_support() {
-    let old = keyspace_on_scylladb("LWT,TABLETS").await;
-    assert!(old.ends_with("AND tablets = {'enabled': false}"), "{old}");
-    let new = keyspace_on_scylladb("LWT,LWT_WITH_TABLETS,TABLETS").await;
-    assert!(!new.contains("tablets"), "{new}");
+async fn s9_unsupported_format_is_reported() {
+    let refusal = async |change: fn(&mut MockNode)| {
+        let running = Cluster::with_tables().each(change).start().await;
+        running.connect().await.unwrap().check(within(5000)).await.unwrap_err()
+    };
+    let newer = refusal(|node| node.change("shop.lseq_meta", "value", b"7")).await;
+    assert_eq!(newer.kind(), StoreErrorKind::Refused);
+    assert_contains!(newer, "`7`", "`1`");
+    let missing = refusal(|node| node.clear("shop.lseq_meta")).await;
+    assert_contains!(missing.hint().unwrap(), "run `nodetool repair --full shop` on every node.");
 }
 
 /// Uses the message of Cassandra 5.0 with two of three nodes paused.

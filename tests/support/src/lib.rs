@@ -8,6 +8,7 @@
 
 pub mod faulty;
 mod interceptor;
+pub mod mock_cql;
 pub mod per_key;
 pub mod watermarks;
 

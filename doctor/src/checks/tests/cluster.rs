@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::__private::server::Version;
 use lamport_seq::Definition;
 
 use super::{DAY, NOW, SECOND, denied, healthy, node};
-use crate::facts::{Facts, Permission, Repair, Unreadable, Version};
+use crate::facts::{Facts, Permission, Repair, Unreadable};
 use crate::finding::Level::{Advice, Danger, Outage, Unseen};
 
 #[test]
@@ -59,7 +60,7 @@ fn non_durable_writes_and_short_gc_grace() {
     let fix = "ALTER KEYSPACE shop WITH durable_writes = true;";
     facts.assert_finding("durable-writes", Danger, "a crash can roll back its sequences", fix);
     let mut facts = healthy();
-    facts.keyspace().gc_grace = Some(Duration::from_secs(3600));
+    facts.keyspace().paxos_grace = Ok(Some(Duration::from_secs(3600)));
     let fix = "ALTER TABLE shop.counters WITH gc_grace_seconds = 864000;";
     facts.assert_finding("short-memory", Danger, "after 60 min", fix);
 }
@@ -149,17 +150,6 @@ fn under_replicated_system_auth() {
 }
 
 #[test]
-fn scylladb_without_transactions_on_tablets() {
-    let mut facts = healthy();
-    facts.scylladb("6.2.0", "LWT,TABLETS");
-    assert_eq!(facts.findings(), []);
-    facts.keyspace().has_tablets = true;
-    facts.assert_finding("tablets", Outage, "uses tablets", "tablets = {'enabled': false}");
-    facts.scylladb("2025.4.1", "LWT,LWT_WITH_TABLETS,TABLETS");
-    assert_eq!(facts.findings(), []);
-}
-
-#[test]
 fn versions_with_paxos_bugs() {
     for (version, fixed_in) in
         [("3.0.23", "3.0.24"), ("3.11.9", "3.11.10"), ("2.2.19", "3.0.24"), ("4.1.3", "4.1.6")]
@@ -182,8 +172,9 @@ fn versions_with_paxos_bugs() {
         assert!(facts.findings().iter().all(|found| found.id != "faulty-version"), "{version}");
     }
     let mut facts = healthy();
-    facts.scylladb("4.2.0", "LWT");
+    facts.scylladb("4.2.0");
     facts.assert_finding("faulty-version", Danger, "version 4.2.0", "upgrade to 4.2.1");
+    let mut facts = healthy();
     for node in &mut facts.cluster().nodes {
         node.version = Err(denied("the version", "SELECT ON system.versions"));
     }

@@ -10,6 +10,7 @@ mod settings;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lamport_seq::__private::server::{Distribution, Product, Server, Version};
 use lamport_seq::store::{Listed, Row, WriteTimes};
 use lamport_seq::{Definition, LamportTimestamp};
 use uuid::{Builder, Uuid};
@@ -17,7 +18,6 @@ use uuid::{Builder, Uuid};
 use super::CHECKS;
 use crate::facts::{
     Cluster, Creation, Creations, Facts, Keyspace, Node, ReplicaRow, Replicas, Role, Unreadable,
-    Version,
 };
 use crate::finding::{Finding, Level};
 use crate::report::Report;
@@ -52,7 +52,11 @@ fn node(number: u8) -> Node {
         datacenter: "dc1".to_owned(),
         is_connected: true,
         version: Ok(Version::parse("5.0.9")),
-        features: String::new(),
+        server: Ok(Server {
+            product: Product::Cassandra,
+            release: Version::parse("5.0.9"),
+            features: String::new(),
+        }),
         settings: Ok(settings.map(|(name, value)| (name.to_owned(), value.to_owned())).into()),
         clock_offset_us: Ok(300),
     }
@@ -66,9 +70,11 @@ fn healthy() -> Facts {
         is_simple: false,
         replicas: BTreeMap::from([("dc1".to_owned(), 3)]),
         durable_writes: true,
-        has_tablets: false,
+        distribution: Distribution::Vnodes,
+        has_rack_lists: false,
+        records_repairs: true,
         changed_us: Some(NOW - 5 * DAY),
-        gc_grace: Some(Duration::from_secs(864_000)),
+        paxos_grace: Ok(Some(Duration::from_secs(864_000))),
         counters: "shop.counters".to_owned(),
         sequences: "shop.sequences".to_owned(),
         watermarks: "shop.watermarks".to_owned(),
@@ -89,7 +95,7 @@ fn healthy() -> Facts {
         commits: Ok(BTreeMap::new()),
     };
     let cluster = Cluster {
-        is_scylladb: false,
+        product: Product::Cassandra,
         nodes: vec![node(1), node(2), node(3)],
         keyspace,
         login_replicas: Ok(Some(3)),
@@ -97,6 +103,7 @@ fn healthy() -> Facts {
         role: Some(role),
         replicas: Ok(replicas),
         repairs: Ok(Vec::new()),
+        accord_tables: None,
     };
     Facts {
         creations: Some(Ok(Creations::default())),
@@ -136,16 +143,21 @@ impl Facts {
 
     /// Sets the version of all nodes.
     fn version(&mut self, text: &str) {
-        self.cluster().nodes.iter_mut().for_each(|node| node.version = Ok(Version::parse(text)));
+        for node in &mut self.cluster().nodes {
+            node.version = Ok(Version::parse(text));
+            node.server.as_mut().unwrap().release = Version::parse(text);
+        }
     }
 
-    /// Turns the cluster into a ScyllaDB cluster.
-    fn scylladb(&mut self, version: &str, features: &str) {
+    /// Turns the cluster into a correctly configured ScyllaDB cluster with tablets.
+    fn scylladb(&mut self, version: &str) {
         self.version(version);
-        let cluster = self.cluster();
-        cluster.is_scylladb = true;
-        for node in &mut cluster.nodes {
-            (node.features, node.settings) = (features.to_owned(), Ok(BTreeMap::new()));
+        self.keyspace().distribution = Distribution::Tablets;
+        self.cluster().product = Product::ScyllaDb;
+        for number in 1..=3 {
+            self.set(number, "cache_hit_rate_read_balancing", "false");
+            let server = self.cluster().nodes[number - 1].server.as_mut().unwrap();
+            (server.product, server.features) = (Product::ScyllaDb, "LWT_WITH_TABLETS".to_owned());
         }
     }
 

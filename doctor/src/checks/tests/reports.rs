@@ -120,7 +120,7 @@ fn usage_metrics_are_limited_to_ten_series() {
 #[test]
 fn node_without_ntp_is_reported() {
     let mut facts = healthy();
-    facts.scylladb("5.4.0", "LWT");
+    facts.scylladb("2026.1.11");
     facts.cluster().nodes[0].clock_offset_us = Ok(-30 * super::SECOND);
     facts.assert_finding(
         "clocks",
@@ -134,7 +134,7 @@ fn node_without_ntp_is_reported() {
 #[test]
 fn unrepaired_new_replicas_are_reported() {
     let mut facts = healthy();
-    facts.scylladb("5.4.0", "LWT");
+    facts.scylladb("2026.1.11");
     facts.sequence("orders", Definition::default(), 100);
     for node in [2, 3] {
         facts.on_replica("orders", node, |row| *row = None);

@@ -3,12 +3,16 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
+use futures_util::future::join;
 use tokio::time::Instant;
 
+use super::accord::require_paxos;
 use super::agreement::{Scope, await_agreement};
 use super::layout::{LEASES, Layout, SEQUENCE_TABLES, TableStatus};
 use crate::runtime::lock;
+use crate::server::{Server, repair_instruction};
 use crate::store::cql::client::Client;
+use crate::store::cql::identify;
 use crate::store::cql::statements::{Action, RowOrigin};
 use crate::store::cql::tables::{FORMAT, Tables, quoted};
 use crate::store::{StoreError, StoreErrorKind};
@@ -28,15 +32,17 @@ const LEASE_STATEMENTS: [Action; 6] = [
 ];
 
 pub(crate) async fn check(client: &Arc<Client>, deadline: Instant) -> Result<(), StoreError> {
-    let layout = await_agreement(client, Scope::Sequences, deadline).await?;
+    let (server, layout) = server_and_layout(client, Scope::Sequences, deadline).await?;
     keyspace(client, &layout)?;
     for expected in &SEQUENCE_TABLES {
         require_valid(&client.tables, expected.table, expected.validate(&layout, &client.tables))?;
     }
     let counters = layout.tables.get(&client.tables.name(Tables::COUNTERS));
     *lock(&client.counters_id) = counters.and_then(|table| table.id);
-    let format = format(client, deadline).await?;
-    require_supported(&client.tables, format.as_deref())?;
+    let (paxos, format) =
+        join(require_paxos(client, &server, deadline), format(client, deadline)).await;
+    paxos?;
+    require_supported(client, format?.as_deref())?;
     prepare(client, &SEQUENCE_STATEMENTS, deadline).await
 }
 
@@ -48,11 +54,23 @@ pub(crate) async fn check_leases(
     if client.leases_checked.load(Ordering::Acquire) {
         return Ok(());
     }
-    let layout = await_agreement(client, Scope::Leases, deadline).await?;
+    let (server, layout) = server_and_layout(client, Scope::Leases, deadline).await?;
     require_valid(&client.tables, LEASES.table, LEASES.validate(&layout, &client.tables))?;
+    require_paxos(client, &server, deadline).await?;
     prepare(client, &LEASE_STATEMENTS, deadline).await?;
     client.leases_checked.store(true, Ordering::Release);
     Ok(())
+}
+
+/// Identifies the server while reading the schema. An unsupported server is reported first.
+pub(super) async fn server_and_layout(
+    client: &Arc<Client>,
+    scope: Scope,
+    deadline: Instant,
+) -> Result<(Server, Layout), StoreError> {
+    let (server, layout) =
+        join(identify::cluster(client, deadline), await_agreement(client, scope, deadline)).await;
+    Ok((server?, layout?))
 }
 
 /// Prepares statements early, so that a node that stalls later cannot delay callers (S13).
@@ -116,35 +134,19 @@ pub(super) async fn format(
 }
 
 /// Fails unless this version supports the stored format (S9).
-pub(super) fn require_supported(tables: &Tables, format: Option<&str>) -> Result<(), StoreError> {
+pub(super) fn require_supported(client: &Client, format: Option<&str>) -> Result<(), StoreError> {
     match format {
         Some(FORMAT) => Ok(()),
         // A majority lacks the row: it was never written, or new replicas have not been repaired.
         None => Err(refused("the tables have no format version").with_hint(format!(
-            "if replicas were added, replaced or restored, first run `nodetool repair --full {}` \
-             on every node. Otherwise `lseq init` did not finish; run it again",
-            tables.keyspace
+            "if replicas were added, replaced or restored, first run {}. Otherwise `lseq init` \
+             did not finish; run it again",
+            repair_instruction(&client.tables.keyspace, client.distribution())
         ))),
         Some(other) => Err(refused(format!(
             "the tables have format `{}`, but this version supports only `{FORMAT}`",
             other.escape_debug()
         ))
         .with_hint("use a version of lamport-seq that supports this format")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn s9_unsupported_format_is_reported() {
-        let require_supported = |format| require_supported(&Tables::new("shop", ""), format);
-        assert!(require_supported(Some("1")).is_ok());
-        let error = require_supported(Some("7")).unwrap_err();
-        assert_eq!(error.kind(), StoreErrorKind::Refused);
-        assert!(error.to_string().contains("`7`") && error.to_string().contains("`1`"));
-        let error = require_supported(None).unwrap_err();
-        assert!(error.hint().unwrap().contains("first run `nodetool repair --full shop`"));
     }
 }

@@ -92,11 +92,12 @@ pub(super) fn keyspace(
     )
 }
 
-/// Returns the `CREATE TABLE` statement for `table`.
-pub(super) fn table(tables: &Tables, table: &str) -> Option<String> {
+/// Returns the `CREATE TABLE` statement for `table`, with additional `options`.
+pub(super) fn table(tables: &Tables, table: &str, options: &[String]) -> Option<String> {
     let begin = format!("CREATE TABLE IF NOT EXISTS lseq.{table} ");
     let statement = statements(TABLES).find(|text| text.starts_with(&begin))?;
-    Some(statement.replace(&format!("lseq.{table}"), &tables.cql(table)))
+    let statement = statement.replace(&format!("lseq.{table}"), &tables.cql(table));
+    Some([&[statement], options].concat().join("\n    AND "))
 }
 
 /// Returns the statement that adds the missing columns to an adopted table.
@@ -142,7 +143,7 @@ mod tests {
         assert_eq!(adopt(&lseq, &missing), only(include_str!("../../../../cql/adopt.cql")));
         let mut file = statements(TABLES);
         for expected in all() {
-            assert_eq!(table(&lseq, expected.table), file.next());
+            assert_eq!(table(&lseq, expected.table, &[]), file.next());
         }
         assert_eq!(file.next().unwrap(), Action::WriteFormat.text(&lseq));
         assert_eq!(file.next(), None);
@@ -151,7 +152,7 @@ mod tests {
     #[test]
     fn cql_files_have_the_expected_columns() {
         for expected in all() {
-            let statement = table(&Tables::new("shop", "x_"), expected.table).unwrap();
+            let statement = table(&Tables::new("shop", "x_"), expected.table, &[]).unwrap();
             let name = format!("shop.x_{}", expected.table);
             assert!(statement.contains(&name), "{statement}");
             for (column, column_type) in expected.columns {

@@ -1,5 +1,6 @@
 //! Schema inspection and creation, as used by `lseq init`.
 
+pub(super) mod accord;
 mod agreement;
 pub(super) mod check;
 mod ddl;
@@ -18,13 +19,15 @@ use self::agreement::{Scope, await_agreement};
 pub use self::ddl::Replication;
 use self::layout::{Layout, SEQUENCE_TABLES, TableStatus, all};
 use self::query::Query;
-use self::tablets::must_avoid_tablets;
 use super::CqlStore;
 use super::rows::Counter;
 use super::statements::Action;
 use super::tables::Tables;
 use crate::error::{Error, invalid};
 use crate::runtime::{ClientRng, OsEntropy, end_of};
+use crate::server::accord::PAXOS_OPTION;
+use crate::server::settings::DETERMINISTIC_TABLE_IDS;
+use crate::server::{Server, repair_instruction};
 use crate::store::{StoreError, StoreErrorKind, Swapped};
 
 /// A snapshot of a [`CqlStore`]'s schema, used to plan and create the missing parts.
@@ -47,6 +50,7 @@ use crate::store::{StoreError, StoreErrorKind, Swapped};
 #[derive(Clone, Debug)]
 pub struct Schema {
     store: CqlStore,
+    server: Server,
     datacenters: BTreeMap<String, u32>,
     without_tablets: bool,
     layout: Arc<Layout>,
@@ -102,7 +106,8 @@ impl Schema {
     /// # Errors
     ///
     /// Returns [`Error::Unavailable`] if the nodes do not respond or agree within `timeout`, and
-    /// [`Error::Refused`] if the system tables cannot be read.
+    /// [`Error::Refused`] if the system tables cannot be read, the server is unsupported or a
+    /// table runs on Accord.
     pub async fn inspect(store: &CqlStore, timeout: Duration) -> Result<Self, Error> {
         let (started, deadline) = (Instant::now(), end_of(timeout)?);
         Self::read(store, deadline).await.map_err(|error| store.error(error, started))
@@ -110,7 +115,10 @@ impl Schema {
 
     async fn read(store: &CqlStore, deadline: Instant) -> Result<Self, StoreError> {
         let client = &store.client;
-        let layout = await_agreement(client, Scope::Tables, deadline).await?;
+        let (server, layout) = check::server_and_layout(client, Scope::Tables, deadline).await?;
+        if layout.keyspace.is_some() {
+            accord::require_paxos(client, &server, deadline).await?;
+        }
         let meta = SEQUENCE_TABLES[2].validate(&layout, &client.tables);
         let format = match meta {
             TableStatus::Valid => check::format(client, deadline).await?,
@@ -119,8 +127,10 @@ impl Schema {
         Ok(Self {
             store: store.clone(),
             datacenters: datacenters(&Query::new(client, deadline)).await?,
-            without_tablets: must_avoid_tablets(client, deadline).await,
-            settings: warnings::settings(client, deadline).await.into(),
+            // Otherwise the choice is left to the cluster, which may enforce tablets.
+            without_tablets: server.has_tablets() && !tablets::supports_lwt(client, deadline).await,
+            settings: warnings::settings(client, &server, deadline).await.into(),
+            server,
             layout: Arc::new(layout),
             format,
         })
@@ -151,7 +161,9 @@ impl Schema {
         let tables = self.tables();
         let replicas = match &self.layout.keyspace {
             Some(keyspace) => {
-                plan.warnings = warnings::for_keyspace(keyspace, tables, &self.datacenters);
+                let repair = repair_instruction(&tables.keyspace, self.store.client.distribution());
+                plan.warnings =
+                    warnings::for_keyspace(keyspace, tables, &self.datacenters, &repair);
                 if replication.is_some() {
                     plan.notes.push(format!(
                         "keyspace {} already exists; its replication is unchanged",
@@ -167,6 +179,7 @@ impl Schema {
             let statement = ddl::keyspace(tables, &replicas, self.without_tablets);
             plan.steps.push(Step::Ddl(statement));
         }
+        plan.warnings.extend(warnings::for_server(&self.server));
         plan.warnings.extend(warnings::for_settings(&self.settings));
         for expected in all() {
             let status = expected.validate(&self.layout, tables);
@@ -189,7 +202,7 @@ impl Schema {
     ) -> Result<Option<Step>, Error> {
         let tables = self.tables();
         let statement = match status {
-            TableStatus::Missing => ddl::table(tables, table),
+            TableStatus::Missing => ddl::table(tables, table, &self.table_options(table)?),
             TableStatus::MissingColumns(columns) if adopt => Some(ddl::adopt(tables, &columns)),
             status => {
                 let require_valid = check::require_valid(tables, table, status);
@@ -200,6 +213,27 @@ impl Schema {
         Ok(statement.map(Step::Ddl))
     }
 
+    /// Returns the options that this server needs in addition to those in cql/tables.cql.
+    fn table_options(&self, table: &str) -> Result<Vec<String>, Error> {
+        let mut options = Vec::new();
+        if self.server.has_accord() {
+            options.push(PAXOS_OPTION.to_owned());
+        }
+        // S17: this ID tells a recreated cluster from one that lost its rows.
+        if table == Tables::COUNTERS && self.repeats_table_ids() {
+            let id = ClientRng::draw(Arc::new(OsEntropy))?.creation()?;
+            options.push(format!("ID = {id}"));
+        }
+        Ok(options)
+    }
+
+    /// Returns whether a recreated cluster would assign the same table IDs.
+    fn repeats_table_ids(&self) -> bool {
+        let mut nodes = self.settings.iter().flat_map(|(_, settings)| settings);
+        self.server.has_sequential_table_ids()
+            || nodes.any(|node| node.get(DETERMINISTIC_TABLE_IDS).is_some_and(|is| is == "true"))
+    }
+
     /// Adds the steps that write the format version and the creation records.
     fn plan_rows(&self, plan: &mut SchemaPlan, adopt: bool) -> Result<(), Error> {
         match self.format.as_deref() {
@@ -208,7 +242,7 @@ impl Schema {
                 plan.steps.push(Step::WriteFormat(text));
             }
             some => {
-                let require_supported = check::require_supported(self.tables(), some);
+                let require_supported = check::require_supported(&self.store.client, some);
                 require_supported.map_err(|error| self.store.error(error, Instant::now()))?;
             }
         }
@@ -287,6 +321,9 @@ impl Schema {
             let done = self.execute(step, deadline).await;
             records += done.map_err(|error| self.store.error(error, started))?;
         }
+        if self.server.has_lwt_on_tablets() && !plan.steps.is_empty() {
+            tablets::create_paxos_tables(&self.store.client, deadline).await;
+        }
         Ok(records)
     }
 
@@ -304,7 +341,7 @@ impl Schema {
                 if written != Swapped::Applied {
                     // A concurrent `init` wrote the format first.
                     let format = check::format(client, deadline).await?;
-                    check::require_supported(&client.tables, format.as_deref())?;
+                    check::require_supported(client, format.as_deref())?;
                 }
                 Ok(0)
             }

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use futures_util::future::select_ok;
 use scylla::client::session::Session;
 use scylla::cluster::Node;
 use scylla::deserialize::row::DeserializeRow;
@@ -56,7 +57,7 @@ impl Query {
     }
 
     /// Runs a query without bind values. `cql` must be built from validated names only.
-    pub(super) async fn rows<T>(&self, cql: &str) -> Result<Vec<T>, StoreError>
+    pub(in crate::store::cql) async fn rows<T>(&self, cql: &str) -> Result<Vec<T>, StoreError>
     where
         T: for<'frame, 'metadata> DeserializeRow<'frame, 'metadata>,
     {
@@ -108,4 +109,25 @@ impl Query {
             failure::failed(QUERY_LABEL, &error, self.timeout)
         })
     }
+}
+
+/// Sends a request to every node and returns the first success or the last failure, so that a
+/// stalled node causes no delay (S13).
+pub(in crate::store::cql) async fn first_response<T, F>(
+    client: &Arc<Client>,
+    deadline: Instant,
+    request: impl Fn(Query) -> F,
+) -> Result<T, StoreError>
+where
+    F: Future<Output = Result<T, StoreError>>,
+{
+    let mut requests = Vec::new();
+    for node in client.session.get_cluster_state().get_nodes_info() {
+        requests.push(Box::pin(request(Query::new(client, deadline).on_node(node))));
+    }
+    if requests.is_empty() {
+        let message = format!("{QUERY_LABEL}: no node is known");
+        return Err(StoreError::new(StoreErrorKind::NotApplied, message));
+    }
+    Ok(select_ok(requests).await?.0)
 }

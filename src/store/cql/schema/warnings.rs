@@ -9,19 +9,23 @@ use tokio::time::Instant;
 
 use super::layout::Keyspace;
 use super::query::Query;
+use crate::server::settings::{self, COMMIT_LOG, DETERMINISTIC_TABLE_IDS, PAXOS, Settings};
+use crate::server::{Product, Server, Support};
 use crate::store::cql::CqlStore;
 use crate::store::cql::client::Client;
-use crate::store::cql::node_settings::{self, COMMIT_LOG, PAXOS, Settings};
 use crate::store::cql::tables::{Tables, quoted};
 use crate::store::{StoreError, StoreErrorKind};
 
 /// A node's name, and its settings or the error from reading them.
 pub(super) type NodeSettings = (String, Result<Settings, StoreError>);
 
-/// Reads the settings that affect uniqueness from every node. Returns none for ScyllaDB, which has
-/// one Paxos variant and always syncs its commit log for conditional writes.
-pub(super) async fn settings(client: &Arc<Client>, deadline: Instant) -> Vec<NodeSettings> {
-    if client.is_scylladb() {
+/// Reads the relevant settings from every Cassandra node, if its version exposes them.
+pub(super) async fn settings(
+    client: &Arc<Client>,
+    server: &Server,
+    deadline: Instant,
+) -> Vec<NodeSettings> {
+    if server.product != Product::Cassandra || server.settings_table().is_none() {
         return Vec::new();
     }
     let mut requests = JoinSet::new();
@@ -37,7 +41,8 @@ pub(super) async fn settings(client: &Arc<Client>, deadline: Instant) -> Vec<Nod
 async fn settings_of(node: &Query) -> Result<Settings, StoreError> {
     // A setting that the node does not have yields no row.
     let cql = format!(
-        "SELECT name, value FROM system_views.settings WHERE name IN ('{COMMIT_LOG}', '{PAXOS}')"
+        "SELECT name, value FROM system_views.settings \
+         WHERE name IN ('{COMMIT_LOG}', '{PAXOS}', '{DETERMINISTIC_TABLE_IDS}')"
     );
     let rows: Vec<(String, Option<String>)> = node.rows(&cql).await?;
     let settings: Settings =
@@ -49,31 +54,49 @@ async fn settings_of(node: &Query) -> Result<Settings, StoreError> {
     Ok(settings)
 }
 
+const ONLY_PAXOS_V1: &str = "this version of Cassandra only has Paxos v1, so adding, removing or \
+    replacing nodes can cause duplicate IDs; stop all clients during such changes, or upgrade to \
+    4.1 or later and set `paxos_variant: v2`";
+
+/// Returns warnings for a server that is untested or does not expose its settings.
+pub(super) fn for_server(server: &Server) -> Vec<String> {
+    if let Support::Untested(warning) = server.product.support() {
+        return vec![warning];
+    }
+    if server.settings_table().is_some() {
+        return Vec::new();
+    }
+    let edit = settings::batch_commit_log(server);
+    let commit_log = format!(
+        "this version of Cassandra does not report `commitlog_sync`, and with the default, \
+         `periodic`, a process crash can cause duplicate IDs; in cassandra.yaml, set `{}`, and \
+         delete the line `{}`",
+        edit.set.join("` and `"),
+        edit.remove.join("` or `")
+    );
+    vec![ONLY_PAXOS_V1.to_owned(), commit_log]
+}
+
 /// A predicate for an unsafe setting, and its warning.
 type SettingCheck = (fn(&Settings) -> bool, &'static str);
 
 const SETTING_CHECKS: [SettingCheck; 4] = [
+    (|settings| !settings.contains_key(PAXOS), ONLY_PAXOS_V1),
     (
-        |settings| !settings.contains_key(PAXOS),
-        "this version of Cassandra only has Paxos v1, so adding, removing or replacing nodes can \
-         cause duplicate IDs; stop all clients during such changes, or upgrade to 4.1 or later and \
-         set `paxos_variant: v2`",
-    ),
-    (
-        |settings| settings.contains_key(PAXOS) && node_settings::uses_paxos_v1(settings),
+        |settings| settings.contains_key(PAXOS) && settings::uses_paxos_v1(settings),
         "`paxos_variant` is `v1`, so adding, removing or replacing nodes can cause duplicate IDs, \
          and each reservation takes two extra round trips; set `paxos_variant: v2` in every node's \
          cassandra.yaml, restart the nodes one by one, then run `nodetool repair --paxos-only`",
     ),
     (
-        node_settings::has_nonlinearizable_reads,
+        settings::has_nonlinearizable_reads,
         "reads may miss the last write (`paxos_variant: ..._without_linearizable_...`), which can \
          cause duplicate IDs; set `paxos_variant: v2` in cassandra.yaml and restart the nodes one \
          by one",
     ),
     // Cassandra rejects a sync period in any other mode (`DatabaseDescriptor.applySimpleConfig`).
     (
-        node_settings::has_periodic_commit_log,
+        settings::has_periodic_commit_log,
         "`commitlog_sync` is `periodic`, so a process crash or power failure can lose up to 10 s \
          of acknowledged writes and cause duplicate IDs; in cassandra.yaml, set `commitlog_sync: \
          batch` and delete the line `commitlog_sync_period` (older files: \
@@ -125,12 +148,12 @@ pub(super) fn for_keyspace(
     keyspace: &Keyspace,
     tables: &Tables,
     datacenters: &BTreeMap<String, u32>,
+    repair: &str,
 ) -> Vec<String> {
     let mut warnings = Vec::new();
     let name = &tables.keyspace;
     let fix = format!(
-        "stop all clients, and change it with `ALTER KEYSPACE` between two runs of `nodetool \
-         repair --full {name}` on every node"
+        "stop all clients, and change it with `ALTER KEYSPACE` between two runs of {repair}"
     );
     let class = keyspace.replication.get("class").map_or("", String::as_str);
     let is_simple = class.ends_with("SimpleStrategy");
@@ -143,7 +166,7 @@ pub(super) fn for_keyspace(
     let mut replicas = BTreeMap::new();
     for (option, value) in keyspace.replication.iter().filter(|(option, _)| *option != "class") {
         let datacenter = if is_simple { datacenters.keys().next() } else { Some(option) };
-        match node_settings::replication_factor(value) {
+        match settings::replication_factor(value) {
             Some(number) => {
                 replicas.insert(datacenter.unwrap_or(option).clone(), number);
             }
@@ -236,14 +259,14 @@ mod tests {
         let datacenters = BTreeMap::from([("dc1".to_owned(), 3)]);
         let of = |durable_writes, options: &[(&str, &str)]| {
             let keyspace = Keyspace { replication: map(options), durable_writes };
-            for_keyspace(&keyspace, &Tables::new("shop", ""), &datacenters)
+            for_keyspace(&keyspace, &Tables::new("shop", ""), &datacenters, "a repair")
         };
         let class = ("class", "org.apache.cassandra.locator.NetworkTopologyStrategy");
         assert_eq!(of(true, &[class, ("dc1", "3")]), [""; 0]);
         let few = of(true, &[class, ("dc1", "3"), ("dc2", "2")]);
         assert_eq!(few.len(), 1);
         assert!(few[0].contains("2 replicas in datacenter dc2"), "{few:?}");
-        assert!(few[0].contains("between two runs of `nodetool repair --full shop`"), "{few:?}");
+        assert!(few[0].contains("between two runs of a repair"), "{few:?}");
         let class = ("class", "org.apache.cassandra.locator.SimpleStrategy");
         let simple = of(true, &[class, ("replication_factor", "1")]);
         assert_eq!(simple.len(), 2, "{simple:?}");

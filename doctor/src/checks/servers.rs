@@ -1,0 +1,103 @@
+//! Checks that are specific to one product: Accord, ScyllaDB and untested servers.
+
+use lamport_seq::__private::server::accord::{PAXOS_OPTION, migration_commands};
+use lamport_seq::__private::server::{Product, Support};
+use lamport_seq::store::cql::CqlStore;
+
+use super::settings::{READ_BALANCING, by_node, by_settings, is};
+use super::{CheckResult, SkipReason, applicable, cluster_if};
+use crate::facts::{Cluster, Facts, Node};
+use crate::finding::{Draft, Fix};
+use crate::format::{join_names, verb};
+
+pub(crate) const UNTESTED_SERVER: &str = "untested-server";
+
+pub(super) fn untested_server(facts: &Facts) -> CheckResult {
+    let Support::Untested(problem) = applicable(facts.cluster.as_ref())?.product.support() else {
+        return Err(SkipReason::NotApplicable);
+    };
+    let fix = Fix::manual("use Apache Cassandra or ScyllaDB; see docs/compatibility.md");
+    Ok(vec![Draft::new(problem, fix).unseen()])
+}
+
+pub(super) fn accord_table(facts: &Facts) -> CheckResult {
+    let cluster = applicable(facts.cluster.as_ref())?;
+    let found = applicable(cluster.accord_tables.as_ref())?.as_ref()?;
+    let each: Vec<_> = found.iter().map(|(table, why)| format!("{table} has {why}")).collect();
+    let problem =
+        format!("{}: Accord is not supported, so clients refuse to start", join_names(&each));
+    let keyspace = &cluster.keyspace.name;
+    let tables: Vec<_> = found.keys().map(String::as_str).collect();
+    let mut fix = Fix::manual("stop all clients until this is done");
+    for table in &tables {
+        let (keyspace, table) = (CqlStore::quoted(keyspace), CqlStore::quoted(table));
+        fix = fix.then(format!("ALTER TABLE {keyspace}.{table} WITH {PAXOS_OPTION};"));
+    }
+    let [begin, finish] = migration_commands(keyspace, &tables);
+    let fix = fix.then_on("one node", begin).then_on("every node", finish);
+    Ok(Draft::new(problem, fix).when(!tables.is_empty()))
+}
+
+fn scylladb_only(facts: &Facts) -> Result<&Cluster, SkipReason> {
+    cluster_if(facts, |cluster| cluster.product == Product::ScyllaDb)
+}
+
+pub(super) fn tablets(facts: &Facts) -> CheckResult {
+    let cluster = scylladb_only(facts)?;
+    let mut servers = cluster.nodes.iter().flat_map(|node| &node.server);
+    let is_unsupported = servers.any(|server| !server.has_lwt_on_tablets());
+    let problem = format!(
+        "keyspace {} uses tablets, on which this ScyllaDB version does not support lightweight \
+         transactions: allocation fails",
+        cluster.keyspace.name
+    );
+    let how = "create a keyspace with `AND tablets = {'enabled': false}`, as `lseq init` does, or \
+        upgrade to 2025.4 or later";
+    Ok(Draft::new(problem, Fix::manual(how)).when(cluster.keyspace.has_tablets() && is_unsupported))
+}
+
+pub(super) fn tablet_migration(facts: &Facts) -> CheckResult {
+    let cluster = cluster_if(facts, |cluster| cluster.keyspace.has_tablets())?;
+    let fixed_in = |node: &Node| Ok(node.version.clone()?.tablet_migration_fix());
+    Ok(by_node(cluster, fixed_in, |fixed_in, nodes| {
+        let problem = format!(
+            "{} {} a version on which transactions can fail if a tablet moves after a schema \
+             change, which stops allocation",
+            join_names(nodes),
+            verb(nodes, "runs", "run")
+        );
+        Draft::new(problem, Fix::manual(format!("upgrade to {fixed_in}")))
+    }))
+}
+
+/// Reports scylladb/scylladb#5251.
+pub(super) fn vnode_topology(facts: &Facts) -> CheckResult {
+    let keyspace = &scylladb_only(facts)?.keyspace;
+    let problem = format!(
+        "keyspace {} uses vnodes, whose Paxos state ScyllaDB does not move with the data: adding, \
+         removing or replacing a node can cause duplicate IDs",
+        keyspace.name
+    );
+    let how = "stop all clients while nodes are added, removed or replaced, or move the sequences \
+        to a keyspace with tablets";
+    Ok(Draft::new(problem, Fix::manual(how)).when(!keyspace.has_tablets()))
+}
+
+/// Has its own ID, so that accepting it does not hide what the replica comparison does find.
+pub(super) fn read_balancing(facts: &Facts) -> CheckResult {
+    let cluster = scylladb_only(facts)?;
+    let is_replicated = cluster.keyspace.total_replicas() > 1;
+    let balances =
+        |settings: &_| (is_replicated && !is(settings, READ_BALANCING, "false")).then_some(());
+    Ok(by_settings(cluster, balances, |(), nodes| {
+        let problem = format!(
+            "{} may forward reads to a replica with a warmer cache, so the replica comparison can \
+             miss a restored node or name the wrong one",
+            join_names(nodes)
+        );
+        let fix =
+            Fix::settings(cluster.product, nodes, &[&format!("{READ_BALANCING}: false")], &[]);
+        let fix = fix.and("or repair after every restore, and pass `--accept read-balancing`");
+        Draft::new(problem, fix).unseen()
+    }))
+}

@@ -1,0 +1,53 @@
+//! The advice for each Cassandra version.
+
+use lamport_seq_doctor::Level::{Danger, Outage, Unseen};
+use test_support::assert_contains;
+use test_support::mock_cql::{Cluster, SAFE};
+
+use crate::{cluster, examine, finding, ids};
+
+fn cassandra(version: &str) -> Cluster {
+    cluster().each(|node| {
+        node.local("release_version", version);
+        node.clear("system.paxos");
+        node.clear("system_distributed.parent_repair_history");
+    })
+}
+
+#[tokio::test]
+async fn version_3_11_gets_warnings_without_a_settings_table() {
+    let report = examine(cassandra("3.11.19")).await;
+    let expected = ["commitlog-periodic", "disk-errors-ignored", "paxos-v1", "slow-server"];
+    assert_eq!(ids(&report), expected);
+    assert_contains!(finding(&report, "paxos-v1", Danger).how, "upgrade to Cassandra 4.1");
+    let commit_log = finding(&report, "commitlog-periodic", Unseen);
+    assert_eq!(commit_log.mend, ["commitlog_sync: batch", "commitlog_sync_batch_window_in_ms: 2"]);
+    assert_eq!(commit_log.remove, ["commitlog_sync_period_in_ms"]);
+}
+
+#[tokio::test]
+async fn paxos_v2_is_not_advised_until_every_node_has_it() {
+    let mut cluster =
+        cassandra("4.0.18").each(|node| node.settings(&[("commitlog_sync", "batch")]));
+    cluster.nodes[0].local("release_version", "4.1.10");
+    cluster.nodes[0].settings(&[("paxos_variant", "v1")]);
+    let report = examine(cluster).await;
+    assert_eq!(ids(&report), ["mixed-versions", "paxos-v1"]);
+    assert_eq!(finding(&report, "paxos-v1", Danger).mend, [""; 0]);
+}
+
+#[tokio::test]
+async fn accord_tables_are_reported() {
+    let tuned = || cassandra("6.0-alpha2").each(|node| node.settings(&SAFE));
+    let with_mode = |mode| tuned().each(|node| node.transactional_mode("counters", mode, "none"));
+    assert_eq!(examine(with_mode("off")).await.findings, []);
+    finding(&examine(tuned()).await, "accord-table", Unseen);
+    assert_eq!(
+        finding(&examine(with_mode("full")).await, "accord-table", Outage).mend,
+        [
+            "ALTER TABLE shop.counters WITH transactional_mode = 'off';",
+            "nodetool consensus_admin begin-migration shop counters",
+            "nodetool consensus_admin finish-migration shop counters",
+        ]
+    );
+}

@@ -1,0 +1,62 @@
+//! Node settings: their names, their unsafe values and how to change them.
+
+use std::collections::BTreeMap;
+
+use super::{Product, Server};
+
+/// One node's rows of its [settings table](Server::settings_table).
+pub type Settings = BTreeMap<String, String>;
+
+/// Every server has this setting, so a response without it is incomplete.
+pub const COMMIT_LOG: &str = "commitlog_sync";
+
+/// Added in Cassandra 4.1, together with Paxos v2.
+pub const PAXOS: &str = "paxos_variant";
+
+/// Makes Cassandra 4.1 and 5.0 derive table IDs from table names.
+pub const DETERMINISTIC_TABLE_IDS: &str = "use_deterministic_table_id";
+
+/// An edit of a node's configuration file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Edit {
+    /// The lines to set.
+    pub set: &'static [&'static str],
+    /// The keys to delete.
+    pub remove: &'static [&'static str],
+}
+
+/// Returns the edit that makes a node sync its commit log before it acknowledges a write.
+///
+/// In `batch` mode, Cassandra does not start with a sync period, nor before 4.0 without a window.
+pub fn batch_commit_log(server: &Server) -> Edit {
+    const BATCH: &str = "commitlog_sync: batch";
+    const PERIOD_IN_MS: &str = "commitlog_sync_period_in_ms";
+    match server.release.numbers {
+        _ if server.product == Product::ScyllaDb => Edit { set: &[BATCH], remove: &[] },
+        [..4, ..] => {
+            Edit { set: &[BATCH, "commitlog_sync_batch_window_in_ms: 2"], remove: &[PERIOD_IN_MS] }
+        }
+        [4, 0, _] => Edit { set: &[BATCH], remove: &[PERIOD_IN_MS] },
+        _ => Edit { set: &[BATCH], remove: &["commitlog_sync_period", PERIOD_IN_MS] },
+    }
+}
+
+/// Returns whether the node acknowledges writes before syncing them to disk.
+pub fn has_periodic_commit_log(settings: &Settings) -> bool {
+    settings.get(COMMIT_LOG).is_some_and(|mode| mode.eq_ignore_ascii_case("periodic"))
+}
+
+/// Returns whether the node runs Paxos v1, by configuration or because it predates v2.
+pub fn uses_paxos_v1(settings: &Settings) -> bool {
+    settings.get(PAXOS).is_none_or(|variant| variant.starts_with("v1"))
+}
+
+/// Returns whether serial reads on the node can miss the latest write.
+pub fn has_nonlinearizable_reads(settings: &Settings) -> bool {
+    settings.get(PAXOS).is_some_and(|variant| variant.contains("without_linearizable"))
+}
+
+/// Parses a replication option. `3/1` means three replicas, one of which is transient.
+pub fn replication_factor(option: &str) -> Option<u32> {
+    option.split('/').next()?.parse().ok()
+}

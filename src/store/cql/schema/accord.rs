@@ -1,0 +1,48 @@
+//! Finds and rejects tables that run on Accord instead of Paxos.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use tokio::time::Instant;
+
+use super::layout::all;
+use super::query::{Query, first_response};
+use crate::server::Server;
+use crate::server::accord::{PAXOS_OPTION, unsupported_option};
+use crate::store::cql::client::Client;
+use crate::store::cql::tables::quoted;
+use crate::store::{StoreError, StoreErrorKind};
+
+/// Returns the store's tables that may run on Accord, each with the option that shows it.
+pub(in crate::store::cql) async fn tables(
+    client: &Arc<Client>,
+    deadline: Instant,
+) -> Result<BTreeMap<String, String>, StoreError> {
+    // `system_schema.tables` does not have the mode. `DESCRIBE` requires no privilege.
+    let cql = &format!("DESCRIBE KEYSPACE {}", quoted(&client.tables.keyspace));
+    let describe = |query: Query| async move { query.rows(cql).await };
+    let rows: Vec<(String, String, String, String)> =
+        first_response(client, deadline, describe).await?;
+    let found = rows.into_iter().filter_map(|(_, kind, name, statement)| {
+        let mut ours = all().map(|expected| client.tables.name(expected.table));
+        let table = ours.find(|table| kind == "table" && table == name.trim_matches('"'))?;
+        Some((table, unsupported_option(&statement)?))
+    });
+    Ok(found.collect())
+}
+
+/// Fails unless all existing tables of the store run on Paxos (S9). The keyspace must exist.
+pub(super) async fn require_paxos(
+    client: &Arc<Client>,
+    server: &Server,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    if !server.has_accord() {
+        return Ok(());
+    }
+    let Some((table, option)) = tables(client, deadline).await?.pop_first() else { return Ok(()) };
+    let keyspace = &client.tables.keyspace;
+    let message = format!("table {keyspace}.{table} has {option}, but Accord is not supported");
+    let hint = format!("migrate it to `{PAXOS_OPTION}`; `lseq doctor` prints the commands");
+    Err(StoreError::new(StoreErrorKind::Refused, message).with_hint(hint))
+}

@@ -1,0 +1,195 @@
+//! A mock cluster that returns documented responses, for setups that the live tests lack: other
+//! versions, ScyllaDB and rolling upgrades.
+
+mod frames;
+mod node;
+
+use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::sync::{Arc, Mutex};
+use std::time::Duration;
+
+use lamport_seq::Error;
+use lamport_seq::store::cql::scylla::statement::Consistency;
+use lamport_seq::store::cql::{CqlOptions, CqlStore};
+use scylla_proxy::{
+    Condition, Node, Proxy, Reaction, RequestFrame, RequestReaction, RequestRule, RunningProxy,
+    get_exclusive_local_address,
+};
+use uuid::Uuid;
+
+pub use self::frames::{Cell, bigint, collection, tablet_replicas};
+pub use self::node::{MockNode, now_ms};
+
+/// Cassandra settings that produce no warnings.
+pub const SAFE: [(&str, &str); 2] = [("commitlog_sync", "batch"), ("paxos_variant", "v2")];
+
+/// The relevant features of ScyllaDB 2025.4 and later.
+pub const LWT_ON_TABLETS: &str = "LWT,LWT_WITH_TABLETS,TABLETS";
+
+/// Three nodes in one datacenter, each on its own loopback address.
+#[must_use]
+pub struct Cluster {
+    /// The nodes, which run Cassandra 5.0 unless changed.
+    pub nodes: [MockNode; 3],
+    addresses: [IpAddr; 3],
+}
+
+/// A started cluster, which stops when dropped.
+#[must_use]
+pub struct Running {
+    /// The address of the first node.
+    pub contact_point: SocketAddr,
+    requests: Arc<Mutex<Vec<Request>>>,
+    _proxy: RunningProxy,
+    /// Reserves the port number, because other test processes use the same addresses.
+    _port: TcpListener,
+}
+
+/// A statement that a node was asked to execute.
+#[derive(Clone, Debug)]
+pub struct Request {
+    /// The index of the node.
+    pub node: usize,
+    /// The requested consistency level.
+    pub consistency: Consistency,
+    cql: String,
+}
+
+impl Cluster {
+    /// Creates a cluster with only the system keyspaces.
+    #[expect(clippy::new_without_default, reason = "each call takes new addresses")]
+    pub fn new() -> Self {
+        let addresses = [(); 3].map(|()| get_exclusive_local_address());
+        let nodes = addresses.map(|own| {
+            let mut node = MockNode::default();
+            for (index, address) in addresses.into_iter().enumerate() {
+                let table = if address == own { "system.local" } else { "system.peers" };
+                node.row(table, topology_row(index, address));
+            }
+            for table in ["keyspaces", "tables", "columns", "types", "views"] {
+                node.clear(&format!("system_schema.{table}"));
+            }
+            node
+        });
+        Self { nodes, addresses }
+    }
+
+    /// Creates a cluster with an initialized keyspace, `shop`.
+    pub fn with_tables() -> Self {
+        Self::new().each(add_shop_keyspace)
+    }
+
+    /// Applies `change` to every node.
+    pub fn each(mut self, change: impl Fn(&mut MockNode)) -> Self {
+        self.nodes.iter_mut().for_each(change);
+        self
+    }
+
+    /// Starts the nodes on the current runtime.
+    pub async fn start(self) -> Running {
+        let port = TcpListener::bind("127.0.0.1:0").unwrap();
+        let addresses = self.addresses.map(|ip| (ip, port.local_addr().unwrap().port()).into());
+        let requests = Arc::<Mutex<Vec<_>>>::default();
+        let nodes = self.nodes.into_iter().enumerate().map(|(index, node)| {
+            let requests = requests.clone();
+            let response = RequestReaction::forge_response(Arc::new(move |frame: RequestFrame| {
+                if let Some((cql, [high, low, ..])) = frames::statement(&frame) {
+                    let consistency = u16::from_be_bytes([*high, *low]).try_into().unwrap();
+                    let request = Request { node: index, consistency, cql: cql.to_owned() };
+                    requests.lock().unwrap().push(request);
+                }
+                node.response(&frame)
+            }));
+            let rules = vec![RequestRule(Condition::True, response)];
+            Node::builder().proxy_address(addresses[index]).request_rules(rules).build_dry_mode()
+        });
+        let proxy = Proxy::new(nodes).run().await.unwrap();
+        Running { contact_point: addresses[0], requests, _proxy: proxy, _port: port }
+    }
+}
+
+impl Running {
+    /// Returns the received statements that contain `text`, oldest first.
+    pub fn requests(&self, text: &str) -> Vec<Request> {
+        let requests = self.requests.lock().unwrap();
+        requests.iter().filter(|request| request.cql.contains(text)).cloned().collect()
+    }
+
+    /// Returns the store URL, without a user.
+    pub fn url(&self) -> String {
+        format!("cassandra://{}/shop", self.contact_point)
+    }
+
+    /// Connects as the user `app`.
+    pub async fn connect(&self) -> Result<CqlStore, Error> {
+        let options = CqlOptions::from_url(&self.url())?.user("app").password("s3cret");
+        CqlStore::connect(options.connect_timeout(Duration::from_secs(5))).await
+    }
+}
+
+/// Returns the host ID of the node with this index.
+pub fn host_id(index: usize) -> Uuid {
+    Uuid::from_u128(index as u128 + 1)
+}
+
+/// Returns a node's row in `system.local` or `system.peers`.
+fn topology_row(index: usize, address: IpAddr) -> [(&'static str, Cell); 8] {
+    let IpAddr::V4(ip) = address else { unreachable!("the proxy gives out loopback addresses") };
+    [
+        ("host_id", host_id(index).into_bytes().to_vec()),
+        ("rpc_address", ip.octets().to_vec()),
+        ("data_center", b"dc1".to_vec()),
+        ("rack", b"rack1".to_vec()),
+        ("tokens", collection(1, &[&index.to_string()])),
+        ("cluster_name", b"simulated".to_vec()),
+        ("release_version", b"5.0.9".to_vec()),
+        ("schema_version", Uuid::from_u128(1).into_bytes().to_vec()),
+    ]
+}
+
+/// Adds the system table rows that describe cql/tables.cql.
+fn add_shop_keyspace(node: &mut MockNode) {
+    let text = |text: &str| text.as_bytes().to_vec();
+    let replication = ["class", "org.apache.cassandra.locator.NetworkTopologyStrategy", "dc1", "3"];
+    node.row(
+        "system_schema.keyspaces",
+        [
+            ("keyspace_name", text("shop")),
+            ("replication", collection(2, &replication)),
+            ("durable_writes", vec![1]),
+        ],
+    );
+    let mut table = "";
+    for (number, line) in (0..).zip(include_str!("../../../../cql/tables.cql").lines()) {
+        if let Some(rest) = line.strip_prefix("CREATE TABLE IF NOT EXISTS lseq.") {
+            table = rest.trim_end_matches(" (");
+            node.clear(&format!("shop.{table}"));
+            node.row(
+                "system_schema.tables",
+                [
+                    ("keyspace_name", text("shop")),
+                    ("table_name", text(table)),
+                    ("id", Uuid::from_u128(number).into_bytes().to_vec()),
+                ],
+            );
+        } else if let Some((name, column_type)) =
+            line.strip_prefix("    ").and_then(|l| l.split_once(' '))
+            && !name.chars().any(char::is_uppercase)
+        {
+            let is_key = column_type.contains("PRIMARY KEY");
+            let column_type = column_type.split([' ', ',']).next().unwrap();
+            node.row(
+                "system_schema.columns",
+                [
+                    ("keyspace_name", text("shop")),
+                    ("table_name", text(table)),
+                    ("column_name", text(name)),
+                    ("kind", text(if is_key { "partition_key" } else { "regular" })),
+                    ("position", (if is_key { 0_i32 } else { -1 }).to_be_bytes().to_vec()),
+                    ("type", text(column_type)),
+                ],
+            );
+        }
+    }
+    node.row("shop.lseq_meta", [("value", text("1"))]);
+}

@@ -1,0 +1,172 @@
+//! The tables of one mock node, and its responses.
+
+use std::collections::{BTreeMap, HashMap};
+use std::time::SystemTime;
+
+use lamport_seq::store::cql::scylla::errors::DbError;
+use scylla_proxy::{RequestFrame, RequestOpcode, ResponseFrame, ResponseOpcode};
+use uuid::Uuid;
+
+use super::frames::{self, CLOCK, Cell, DESCRIBE, Select};
+
+type Row = BTreeMap<&'static str, Cell>;
+
+/// The canned responses of one node. Queries return every row of a table, and writes are ignored.
+#[derive(Clone, Default)]
+pub struct MockNode {
+    rows: HashMap<String, Vec<Row>>,
+    /// The errors returned for statements that contain a given text.
+    refusals: Vec<(String, DbError, &'static str)>,
+    /// If set, the node requires authentication and rejects every login with this message.
+    login_error: Option<&'static str>,
+    /// The response to an OPTIONS request.
+    pub supported: HashMap<String, Vec<String>>,
+    /// Appended to prepared statement IDs, to imitate another server version.
+    pub id_suffix: &'static str,
+    /// How far the node's clock is ahead, in milliseconds.
+    pub clock_offset_ms: i64,
+    /// If set, responses for `counters` announce a single tablet with these replicas.
+    pub tablet_hint: Option<Vec<Uuid>>,
+}
+
+impl MockNode {
+    /// Creates `table`, or deletes all its rows.
+    pub fn clear(&mut self, table: &str) {
+        self.rows.insert(table.to_owned(), Vec::new());
+    }
+
+    /// Appends a row to `table`.
+    pub fn row(&mut self, table: &str, columns: impl IntoIterator<Item = (&'static str, Cell)>) {
+        self.rows.entry(table.to_owned()).or_default().push(columns.into_iter().collect());
+    }
+
+    /// Sets `column` in every row of `table`.
+    pub fn change(&mut self, table: &str, column: &'static str, cell: &[u8]) {
+        for row in self.rows.get_mut(table).unwrap() {
+            row.insert(column, cell.to_vec());
+        }
+    }
+
+    /// Sets a text column of `system.local`.
+    pub fn local(&mut self, column: &'static str, text: &str) {
+        self.change("system.local", column, text.as_bytes());
+    }
+
+    /// Rejects every statement that contains `text`.
+    pub fn refuse(&mut self, text: &str, error: DbError, reason: &'static str) {
+        self.refusals.push((text.to_owned(), error, reason));
+    }
+
+    /// Rejects every login.
+    pub fn refuse_login(&mut self, reason: &'static str) {
+        self.login_error = Some(reason);
+    }
+
+    /// Adds rows to the settings table, creating it if necessary. Later rows take precedence.
+    pub fn settings(&mut self, settings: &[(&str, &str)]) {
+        let is_scylladb = self.rows.contains_key("system.config");
+        let table = if is_scylladb { "system.config" } else { "system_views.settings" };
+        self.rows.entry(table.to_owned()).or_default();
+        for &(name, value) in settings {
+            self.row(table, [("name", name.into()), ("value", value.into())]);
+        }
+    }
+
+    /// Makes the node identify itself as a single-shard ScyllaDB.
+    pub fn scylladb(&mut self, features: &str) {
+        for (name, value) in
+            [("SCYLLA_SHARD", "0"), ("SCYLLA_NR_SHARDS", "1"), ("SCYLLA_SHARDING_IGNORE_MSB", "12")]
+        {
+            self.supported.insert(name.to_owned(), vec![value.to_owned()]);
+        }
+        self.local("release_version", "3.0.8");
+        self.local("supported_features", features);
+        self.row("system.versions", [("version", "2026.1.11-0.20260801.1".into())]);
+        self.clear("system.config");
+        self.clear("system_schema.scylla_tables");
+        self.clear("system_schema.scylla_keyspaces");
+    }
+
+    /// Makes the keyspace use tablets.
+    pub fn use_tablets(&mut self) {
+        let row = [("keyspace_name", "shop".into()), ("initial_tablets", vec![0; 4])];
+        self.row("system_schema.scylla_keyspaces", row);
+    }
+
+    /// Makes the node a Cassandra 6.0 that describes `table` with these transactional options.
+    pub fn transactional_mode(&mut self, table: &str, mode: &str, migration_from: &str) {
+        self.local("release_version", "6.0-alpha2");
+        let statement = format!(
+            "CREATE TABLE shop.{table} (...) WITH comment = ''\n    \
+             AND transactional_mode = '{mode}'\n    \
+             AND transactional_migration_from = '{migration_from}';"
+        );
+        let cells = ["shop", "table", table, &statement].map(Cell::from);
+        self.row("DESCRIBE", DESCRIBE.into_iter().zip(cells));
+    }
+
+    pub(super) fn response(&self, frame: &RequestFrame) -> ResponseFrame {
+        let RequestFrame { params, opcode, .. } = frame;
+        let response =
+            |kind, body: Vec<u8>| ResponseFrame::new(params.for_response(), kind, body.into());
+        let error = |error, reason| ResponseFrame::forged_error(*params, error, reason).unwrap();
+        let Some((cql, _)) = frames::statement(frame) else {
+            return match opcode {
+                RequestOpcode::Options => {
+                    ResponseFrame::forged_supported(*params, &self.supported).unwrap()
+                }
+                RequestOpcode::Startup if self.login_error.is_some() => {
+                    let class = frames::string("org.apache.cassandra.auth.PasswordAuthenticator");
+                    response(ResponseOpcode::Authenticate, class)
+                }
+                RequestOpcode::AuthResponse => {
+                    error(DbError::AuthenticationError, self.login_error)
+                }
+                _ => ResponseFrame::forged_ready(*params),
+            };
+        };
+        if *opcode == RequestOpcode::Prepare {
+            return response(ResponseOpcode::Result, frames::prepared(cql, self.id_suffix));
+        }
+        match (self.execute(cql), &self.tablet_hint) {
+            (Err((kind, reason)), _) => error(kind, Some(reason)),
+            (Ok(rows), Some(hosts)) if cql.contains("shop.counters") => {
+                let body = [frames::tablet_payload(hosts), rows].concat();
+                let mut response = response(ResponseOpcode::Result, body);
+                response.params.flags |= frames::CUSTOM_PAYLOAD;
+                response
+            }
+            (Ok(rows), _) => response(ResponseOpcode::Result, rows),
+        }
+    }
+
+    fn execute(&self, cql: &str) -> Result<Vec<u8>, (DbError, &'static str)> {
+        if let Some((_, error, why)) = self.refusals.iter().find(|(text, ..)| cql.contains(text)) {
+            return Err((error.clone(), why));
+        }
+        let Some(mut select) = Select::parse(cql) else {
+            let applied = Select { table: "", columns: vec!["[applied]"] };
+            return Ok(frames::rows(&applied, &[vec![Some(vec![1])]]));
+        };
+        let rows = self.rows.get(select.table).ok_or((DbError::Invalid, "unconfigured table"))?;
+        if select.columns == ["*"] {
+            select.columns = rows[0].keys().copied().collect();
+        }
+        // Every table fits in the first page.
+        let rows = rows.iter().filter(|_| !cql.contains("> token("));
+        let cells = |row| select.columns.iter().map(|column| self.cell(row, column)).collect();
+        Ok(frames::rows(&select, &rows.map(cells).collect::<Vec<_>>()))
+    }
+
+    fn cell(&self, row: &Row, column: &str) -> Option<Cell> {
+        if column == CLOCK {
+            return Some(frames::bigint(now_ms() + self.clock_offset_ms));
+        }
+        row.get(column.split(" AS ").next()?).cloned()
+    }
+}
+
+/// Returns the Unix time in milliseconds.
+pub fn now_ms() -> i64 {
+    SystemTime::UNIX_EPOCH.elapsed().unwrap().as_millis().try_into().unwrap()
+}
