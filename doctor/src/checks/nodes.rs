@@ -20,7 +20,11 @@ pub(super) fn node_away(facts: &Facts) -> CheckResult {
     let down: Vec<_> = cluster.nodes.iter().filter(|node| !node.is_connected).collect();
     let names: Vec<_> = down.iter().map(|node| node.name.as_str()).collect();
     let problem = format!("cannot reach {}: {}", join_names(&names), tolerance(cluster));
-    let fix = format!("start or replace {}", verb(&names, "it", "them"));
+    let fix = format!(
+        "start or replace {}; if a node is running, check its certificate, and add `map=` to the \
+         store URL if its ports are forwarded",
+        verb(&names, "it", "them")
+    );
     Ok(Draft::new(problem, Fix::manual(fix)).nodes(&names).when(!down.is_empty()))
 }
 
