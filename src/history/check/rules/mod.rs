@@ -4,13 +4,13 @@ mod attempts;
 mod bounds;
 mod cause;
 mod explained;
-mod marks;
 mod observe;
 mod order;
 mod ranges;
 mod realtime;
 mod stop;
 mod unique;
+mod watermarks;
 
 use super::step::Checker;
 
@@ -25,7 +25,7 @@ pub(super) fn all(explained_stops: bool) -> Vec<Box<dyn Checker>> {
         Box::<order::Order>::default(),
         Box::<realtime::RealTime>::default(),
         Box::<observe::Observations>::default(),
-        Box::<marks::Marks>::default(),
+        Box::<watermarks::Marks>::default(),
         Box::<stop::Stops>::default(),
     ];
     if explained_stops {
