@@ -9,7 +9,9 @@
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU32, Ordering};
 
-use lamport_seq::store::{Change, Listed, Row, Store, StoreFuture, Swapped};
+use lamport_seq::store::{
+    Change, Listed, Notices, Row, Store, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+};
 use lamport_seq::{Definition, Sequence, SequenceName, StoreHandle, testing::MemoryStore};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -19,8 +21,6 @@ struct CountingStore {
     swaps: Arc<AtomicU32>,
 }
 
-// This example implements only the basic methods. A production wrapper must also forward
-// `watermarks`, `identity` and `notices`, or it disables the inner store's rollback protection.
 impl Store for CountingStore {
     fn location(&self) -> String {
         "counting:".to_owned()
@@ -91,6 +91,20 @@ impl Store for CountingStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Listed>> {
         self.inner.list(after, limit, deadline)
+    }
+
+    // The remaining methods have defaults, which would disable the store's rollback protection.
+
+    fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
+        self.inner.watermarks()
+    }
+
+    fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
+        self.inner.identity(deadline)
+    }
+
+    fn notices(&self) -> Option<&dyn Notices> {
+        self.inner.notices()
     }
 }
 
