@@ -2,7 +2,8 @@
 -- cql/keyspace.cql and then this file with `cqlsh -f`.
 -- Only lightweight transactions may write `counters`, `sequences`, `lseq_meta` and `leases`.
 
--- One row per sequence. `value` is the last reserved ID, and `node` the attempt that reserved it.
+-- One row per sequence or key. `value` is the last reserved ID, and `node` the attempt that
+-- reserved it.
 CREATE TABLE IF NOT EXISTS lseq.counters (
     name text PRIMARY KEY,
     node uuid,

@@ -196,10 +196,10 @@ pub trait Store: Any + Send + Sync {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<Listed>>;
 
-    /// Like [`list`](Self::list), but omits keys, and may omit other rows that have no creation
-    /// record. Called only after `list` has returned a key.
+    /// Like [`list`](Self::list), but omits keys. Called only after `list` has returned a key.
     ///
-    /// The default reads every key. A store can avoid that by starting from the creation records.
+    /// The default reads every key. To avoid that, a store may instead list the rows that have a
+    /// creation record.
     fn list_without_keys<'a>(
         &'a self,
         after: Option<&'a SequenceName>,
