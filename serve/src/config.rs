@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lamport_seq::SequenceName;
+use lamport_seq::{PerKeySequence, SequenceName};
 
 use crate::error::Error;
 use crate::options::{Options, invalid, within};
@@ -13,6 +13,7 @@ use crate::options::{Options, invalid, within};
 const MIB: usize = 1024 * 1024;
 /// The block sizes that a generator accepts.
 const BLOCK_SIZES: RangeInclusive<u64> = 1..=1 << 30;
+const KEY_CACHE_SIZES: RangeInclusive<usize> = 1..=10_000_000;
 
 /// The configuration for [`Server::bind_with`](crate::Server::bind_with): [`Options`] plus further
 /// settings.
@@ -26,6 +27,7 @@ pub struct Config {
     pub(crate) client_memory: usize,
     /// Block size limits by sequence. The key `None` applies to all other sequences.
     pub(crate) block_sizes: HashMap<Option<SequenceName>, RangeInclusive<u64>>,
+    pub(crate) key_cache: usize,
     pub(crate) install_recorder: bool,
 }
 
@@ -39,6 +41,7 @@ impl Config {
             idle_timeout: None,
             client_memory: 64 * MIB,
             block_sizes: HashMap::new(),
+            key_cache: PerKeySequence::DEFAULT_CACHE_SIZE,
             install_recorder: false,
         }
     }
@@ -85,6 +88,13 @@ impl Config {
         self
     }
 
+    /// Sets how many keys of each per-key sequence stay in memory, 1 to 10,000,000. The default is
+    /// 10,000. Evicting a key burns no IDs, but its next request needs one more read.
+    pub fn key_cache(mut self, keys: usize) -> Self {
+        self.key_cache = keys;
+        self
+    }
+
     /// Installs a process-wide [`metrics`] recorder that backs `/metrics`, unless one exists.
     ///
     /// This is off by default so that the application can install its own recorder. `/metrics` then
@@ -114,6 +124,7 @@ impl Config {
         if self.idle_timeout.is_some_and(|timeout| !timeouts.contains(&timeout)) {
             return Err(invalid("the idle timeout must be between 1ms and 24h"));
         }
+        within("key cache size", &self.key_cache, &KEY_CACHE_SIZES)?;
         for (name, sizes) in &self.block_sizes {
             within("maximum block size", sizes.end(), &BLOCK_SIZES)?;
             within("minimum block size", sizes.start(), &(1..=*sizes.end()))?;

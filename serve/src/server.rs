@@ -2,11 +2,13 @@
 
 use std::net::SocketAddr;
 use std::sync::Arc;
+use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
 use lamport_seq::{Follower, StoreHandle};
 use tokio::net::TcpListener;
 use tokio::task::JoinSet;
+use tokio::time::sleep;
 
 use crate::config::Config;
 use crate::credentials::{ReloadHandle, Reloader};
@@ -19,6 +21,11 @@ use crate::options::Options;
 use crate::postgres::Postgres;
 use crate::redis::Redis;
 use crate::shared::Shared;
+
+/// How long connections may keep allocating from keys after the listeners close.
+const DRAIN_TIMEOUT: Duration = Duration::from_secs(5);
+/// How long connections then have to send their last responses.
+const RESPONSE_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// A server whose sockets are bound. Call [`run`](Self::run) to start serving.
 pub struct Server {
@@ -82,7 +89,8 @@ impl Server {
 
     /// Serves until `stop` completes, then shuts down gracefully: the server reports not ready for
     /// [`linger`](Options::linger), stops accepting, and closes each connection after its current
-    /// request or after ten seconds.
+    /// request or after ten seconds. A key's write in progress extends that by up to
+    /// [`wait`](Options::wait).
     ///
     /// IDs that are still buffered are burned and logged.
     pub fn run<'a>(self, stop: impl Future<Output = ()> + Send + 'a) -> BoxFuture<'a, ()> {
@@ -127,8 +135,16 @@ impl Server {
         }
         tracing::info!(after = ?config.options.linger, "stopping");
         stage.send_replace(Stage::Draining);
-        tokio::time::sleep(config.options.linger).await;
+        sleep(config.options.linger).await;
         stage.send_replace(Stage::Closing);
+        let ids = shared.ids.clone();
+        background.spawn(async move {
+            sleep(DRAIN_TIMEOUT).await;
+            // Aborting a request whose write was sent would leave a gap in the key's numbers.
+            ids.finish_key_writes().await;
+            sleep(RESPONSE_TIMEOUT).await;
+            stage.send_replace(Stage::Aborting);
+        });
         while listeners.join_next().await.is_some() {}
         background.shutdown().await;
         shared.ids.close().await;

@@ -26,7 +26,7 @@ pub(super) async fn allocate(
     // Charge first, so that a request over the budget burns no IDs.
     let bytes = usize::try_from(requested.count * BYTES_PER_ID).unwrap_or(usize::MAX);
     let charge = budget.charge(bytes, ALLOWANCE)?;
-    let ranges = ranges(ids, name, requested.count).await?;
+    let ranges = ranges(ids, name, requested).await?;
     let single = ranges.iter().copied().flatten();
     if requested.as_text {
         let mut lines = String::new();
@@ -42,10 +42,13 @@ pub(super) async fn allocate(
     Ok(response(StatusCode::OK, JSON, guarded(format!("{body}\n"), charge)))
 }
 
-async fn ranges(ids: &Ids, name: &str, count: u64) -> Result<Vec<IdRange>, AllocError> {
-    let sequence = ids.sequence(name).await?;
-    if count > 1 {
-        return ids.many(&sequence, count).await;
+async fn ranges(ids: &Ids, name: &str, requested: &IdRequest) -> Result<Vec<IdRange>, AllocError> {
+    let sequence = match &requested.key {
+        Some(key) => Box::pin(ids.key(name, key)).await?,
+        None => ids.sequence(name).await?,
+    };
+    if requested.count > 1 {
+        return ids.many(&sequence, requested.count).await;
     }
     // `next` lets concurrent requests to a strict sequence share one reservation.
     let id = ids.next(&sequence).await?;
@@ -62,9 +65,17 @@ fn range(range: &IdRange) -> Value {
     })
 }
 
-/// Returns the stored state of a sequence without allocating an ID.
-pub(super) async fn lookup(ids: &Ids, name: &str) -> Result<Response, HttpError> {
-    Ok(json(&describe(&ids.lookup(name).await?)))
+/// Returns the stored state of a sequence or key without allocating an ID.
+pub(super) async fn lookup(
+    ids: &Ids,
+    name: &str,
+    key: Option<&str>,
+) -> Result<Response, HttpError> {
+    let info = match key {
+        Some(key) => Box::pin(ids.lookup_key(name, key)).await?,
+        None => ids.lookup(name).await?,
+    };
+    Ok(json(&describe(&info)))
 }
 
 pub(super) fn describe(info: &SequenceInfo) -> Value {
@@ -76,6 +87,7 @@ pub(super) fn describe(info: &SequenceInfo) -> Value {
         "full_percent": info.full_percent(),
         "dropped": info.retired,
         "definition": definition(&info.definition),
+        "per_key": info.per_key,
     })
 }
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use lamport_seq::{Sequence, State};
+use lamport_seq::State;
 use lamport_seq_doctor::prometheus::gauge;
 
 use super::recorder;
-use crate::ids::Ids;
+use crate::ids::{Generator, Ids};
 use crate::memory::Budget;
 
 pub(super) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
@@ -27,21 +27,28 @@ pub(super) fn render(ids: &Ids, budget: &Budget, is_ready: bool) -> String {
         [([], budget.available())],
     );
     let opened = ids.opened();
-    let fullness = opened.iter().map(|open| {
+    let cached = opened
+        .iter()
+        .filter_map(|open| Some(([("sequence", open.name().as_str())], open.cached_keys()?)));
+    gauge(&mut text, "lamport_seq_cached_keys", "Keys of a per-key sequence in memory.", cached);
+    let ordinary = opened.iter().filter(|open| matches!(open, Generator::Ordinary(_)));
+    let fullness = ordinary.map(|open| {
         let percent = open.definition().full_percent(open.remaining());
         ([("sequence", open.name().as_str())], percent / 100.0)
     });
     let help = "The used share of the ID range, including values before the start.";
     gauge(&mut text, "lamport_seq_full_ratio", help, fullness);
-    let mut per_sequence = |name, help, value: fn(&Sequence) -> u64| {
+    let mut per_sequence = |name, help, value: fn(&Generator) -> u64| {
         let samples = opened.iter().map(|open| ([("sequence", open.name().as_str())], value(open)));
         gauge(&mut text, name, help, samples);
     };
-    per_sequence("lamport_seq_buffered_ids", "IDs buffered in memory.", Sequence::buffered);
+    per_sequence("lamport_seq_buffered_ids", "IDs buffered in memory.", |sequence| {
+        sequence.statistics().buffered
+    });
     per_sequence("lamport_seq_degraded", "Whether reservations are failing.", |sequence| {
         matches!(sequence.state(), State::Degraded { .. }).into()
     });
-    let has_stopped = |open: &Sequence| matches!(open.state(), State::Stopped { .. });
+    let has_stopped = |open: &Generator| matches!(open.state(), State::Stopped { .. });
     let mut stopped: BTreeMap<_, _> = ids.refused().into_keys().map(|name| (name, true)).collect();
     stopped.extend(opened.iter().map(|open| (open.name().clone(), has_stopped(open))));
     let samples =

@@ -122,7 +122,10 @@ impl Http {
                 let requested = request::IdRequest::parse(request).await?;
                 context.timed(ids::allocate(ids, &name, &requested, &context.budget)).await
             }
-            Route::Sequence(name) => context.timed(ids::lookup(ids, &name)).await,
+            Route::Sequence(name) => {
+                let key = request::key(request.uri().query().unwrap_or_default())?;
+                context.timed(ids::lookup(ids, &name, key.as_deref())).await
+            }
             Route::Sequences => {
                 let status = self.status.render(ids, stage).await;
                 let charge = context.budget.charge(status.len(), ALLOWANCE)?;
@@ -193,7 +196,10 @@ impl Protocol for Http {
 #[cfg(fuzzing)]
 pub(crate) fn parse(path: &str, query: &str, authorization: &[u8]) -> bool {
     let password = auth::credentials(authorization).is_some();
-    Route::parse(path).is_ok() | request::count(query).is_ok() | password
+    Route::parse(path).is_ok()
+        | request::count(query).is_ok()
+        | request::key(query).is_ok()
+        | password
 }
 
 fn server() -> http1::Builder {

@@ -1,10 +1,10 @@
 //! Liveness and readiness probes.
 
 use hyper::StatusCode;
-use lamport_seq::{Sequence, State, StopCause};
+use lamport_seq::State;
 
 use super::response::{HttpError, Response, TEXT, response};
-use crate::ids::Ids;
+use crate::ids::{Generator, Ids, is_dropped};
 use crate::net::Stage;
 
 pub(super) fn alive() -> Response {
@@ -19,15 +19,13 @@ pub(super) fn ready(ids: &Ids, stage: Stage) -> Result<Response, HttpError> {
             return Err(HttpError::unavailable("the server is opening its sequences"));
         }
         Stage::Serving => {}
-        Stage::Draining | Stage::Closing => {
+        Stage::Draining | Stage::Closing | Stage::Aborting => {
             return Err(HttpError::unavailable("the server is stopping"));
         }
     }
-    let mut states: Vec<_> = ids.opened().iter().map(Sequence::state).collect();
+    let mut states: Vec<_> = ids.opened().iter().map(Generator::state).collect();
     // A drop reaches all servers at once, and must not take them out of the load balancer.
-    states.retain(
-        |state| !matches!(state, State::Stopped { cause } if cause.cause == StopCause::Retired),
-    );
+    states.retain(|state| !is_dropped(state));
     if !states.is_empty() && states.iter().all(|state| matches!(state, State::Stopped { .. })) {
         return Err(HttpError::unavailable("all sequences have stopped")
             .hint("see the status page at `/` for the cause and the fix"));

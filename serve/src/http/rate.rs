@@ -5,8 +5,10 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use lamport_seq::__private::lock;
-use lamport_seq::{Sequence, SequenceName};
+use lamport_seq::SequenceName;
 use tokio::time::Instant;
+
+use crate::ids::Generator;
 
 pub(super) const SAMPLE_INTERVAL: Duration = Duration::from_secs(10);
 /// Rates are averaged over one to two windows, so that a short pause or burst does not distort the
@@ -37,7 +39,7 @@ pub(super) struct Rate {
 
 impl Rates {
     /// Samples all sequences. Call this every [`SAMPLE_INTERVAL`].
-    pub(super) fn sample(&self, sequences: &[Sequence]) {
+    pub(super) fn sample(&self, sequences: &[Generator]) {
         let mut rates = lock(&self.0);
         for sequence in sequences {
             let now = Sample::of(sequence);
@@ -49,14 +51,14 @@ impl Rates {
     }
 
     /// Returns the rate of a sequence, or `None` if it has not been observed for long enough.
-    pub(super) fn of(&self, sequence: &Sequence) -> Option<Rate> {
+    pub(super) fn of(&self, sequence: &Generator) -> Option<Rate> {
         let [before, _] = *lock(&self.0).get(sequence.name())?;
         Sample::of(sequence).since(before)
     }
 }
 
 impl Sample {
-    fn of(sequence: &Sequence) -> Self {
+    fn of(sequence: &Generator) -> Self {
         let issued = sequence.statistics().given;
         Self { at: Instant::now(), issued, left: sequence.remaining() }
     }
@@ -76,7 +78,7 @@ impl Sample {
 #[cfg(test)]
 mod tests {
     use lamport_seq::testing::MemoryStore;
-    use lamport_seq::{Definition, StoreHandle};
+    use lamport_seq::{Definition, Sequence, StoreHandle};
 
     use super::*;
 
@@ -84,7 +86,8 @@ mod tests {
     async fn rate_reflects_only_recent_minutes() {
         let store = StoreHandle::new(MemoryStore::new());
         let opening = Sequence::open(&store, "orders").create_if_missing(Definition::default());
-        let orders = opening.await.unwrap();
+        let sequence = opening.await.unwrap();
+        let orders = Generator::Ordinary(sequence.clone());
         let rates = Rates::default();
         assert_eq!(rates.of(&orders), None);
         for (ids, expected) in [(100, 10.0), (100, 10.0), (0, 0.0)] {
@@ -93,7 +96,7 @@ mod tests {
                 rates.sample(std::slice::from_ref(&orders));
                 tokio::time::sleep(SAMPLE_INTERVAL).await;
                 if ids > 0 {
-                    orders.next_ids(ids).await.unwrap();
+                    sequence.next_ids(ids).await.unwrap();
                 }
             }
             let rate = rates.of(&orders).unwrap();

@@ -7,6 +7,7 @@ use http_body_util::BodyExt as _;
 use hyper::body::{Body, Bytes};
 use hyper::header::{ACCEPT, HeaderMap, HeaderName, HeaderValue};
 use hyper::{Request, StatusCode};
+use percent_encoding::percent_decode_str;
 use tokio::time::timeout;
 
 use super::response::HttpError;
@@ -32,6 +33,7 @@ pub(super) fn id(headers: &HeaderMap) -> HeaderValue {
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct IdRequest {
     pub(super) count: u64,
+    pub(super) key: Option<String>,
     /// Whether to respond with one ID per line instead of JSON.
     pub(super) as_text: bool,
 }
@@ -43,11 +45,12 @@ impl IdRequest {
     where
         B: Body<Data = Bytes> + Unpin,
     {
-        let count = count(request.uri().query().unwrap_or_default())?;
+        let query = request.uri().query().unwrap_or_default();
+        let (count, key) = (count(query)?, key(query)?);
         let as_text = request.headers().get(ACCEPT).is_some_and(wants_text);
         let empty = timeout(LOGIN_TIMEOUT, is_empty(request.into_body())).await;
         match empty {
-            Ok(true) => Ok(Self { count, as_text }),
+            Ok(true) => Ok(Self { count, key, as_text }),
             Ok(false) => Err(HttpError::new(StatusCode::BAD_REQUEST, "the request has a body")
                 .hint("send an empty body, and put the count in the URL: `/ids?count=5`")),
             Err(_) => {
@@ -71,9 +74,10 @@ async fn is_empty(mut body: impl Body<Data = Bytes> + Unpin) -> bool {
 /// Parses the `count` query parameter, which defaults to 1.
 pub(super) fn count(query: &str) -> Result<u64, HttpError> {
     let bad_request = |detail| HttpError::new(StatusCode::BAD_REQUEST, detail);
-    let usage = "use `?count=5` for 5 IDs, or no query for one";
+    let usage = "use `?count=5` for 5 IDs, or no query for one; `?key=acme` selects a key";
     let mut requested = None;
-    for (name, count) in form_urlencoded::parse(query.as_bytes()) {
+    for (name, count) in form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| name != "key")
+    {
         if name != "count" {
             let detail = format!("unknown query parameter `{name}`");
             return Err(bad_request(detail).hint(usage));
@@ -87,6 +91,21 @@ pub(super) fn count(query: &str) -> Result<u64, HttpError> {
     let is_number = !count.is_empty() && count.bytes().all(|byte| byte.is_ascii_digit());
     let number = count.parse().ok().filter(|_| is_number);
     number.ok_or_else(|| bad_request(format!("`{count}` is not a number of IDs")))
+}
+
+/// Parses the `key` query parameter.
+pub(super) fn key(query: &str) -> Result<Option<String>, HttpError> {
+    let mut keys = form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| name == "key");
+    let Some((_, key)) = keys.next() else { return Ok(None) };
+    let bad_request = |detail| Err(HttpError::new(StatusCode::BAD_REQUEST, detail));
+    if keys.next().is_some() {
+        return bad_request("the query has more than one `key`");
+    }
+    // The parser replaces invalid bytes, which would give different keys the same counter.
+    if percent_decode_str(query).decode_utf8().is_err() {
+        return bad_request("the query is not valid percent-encoded UTF-8");
+    }
+    Ok(Some(key.into_owned()))
 }
 
 /// Returns whether the `Accept` header lists plain text before JSON.
@@ -145,6 +164,13 @@ mod tests {
                 let is_none = query.bytes().all(|byte| byte == b'&');
                 prop_assert!(is_none && count == 1 || says.is_some(), "{query}: {count}");
             }
+        }
+
+        #[test]
+        fn key_round_trips(text in "([&=+% ]|.){0,20}") {
+            let encoded: String = form_urlencoded::byte_serialize(text.as_bytes()).collect();
+            let query = format!("key={encoded}&count=2");
+            prop_assert_eq!((key(&query).ok(), count(&query).ok()), (Some(Some(text)), Some(2)));
         }
 
         #[test]

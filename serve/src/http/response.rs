@@ -117,7 +117,7 @@ impl From<AllocError> for HttpError {
         let detail = error_chain(&error);
         let problem = match error.kind() {
             ErrorKind::NotFound => Self::new(StatusCode::NOT_FOUND, detail),
-            ErrorKind::Count => Self::new(StatusCode::BAD_REQUEST, detail),
+            ErrorKind::Count | ErrorKind::Key => Self::new(StatusCode::BAD_REQUEST, detail),
             ErrorKind::Exhausted => Self::new(StatusCode::GONE, detail),
             ErrorKind::Unavailable => Self::unavailable(detail),
             ErrorKind::Stopped => Self::new(StatusCode::INTERNAL_SERVER_ERROR, detail),

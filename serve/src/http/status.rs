@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use lamport_seq::{Error, Sequence, SequenceInfo, SequenceName, State, Stop};
+use lamport_seq::{Error, SequenceInfo, SequenceName, State, Stop};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
 
@@ -11,7 +11,7 @@ use super::diagnostics::Diagnostics;
 use super::ids::describe;
 use super::listing::ListingCache;
 use super::rate::{Rates, SAMPLE_INTERVAL};
-use crate::ids::Ids;
+use crate::ids::{Generator, Ids};
 use crate::net::Stage;
 
 /// The data behind the status page. A background task samples rates until this is dropped.
@@ -84,14 +84,14 @@ impl Status {
     }
 
     /// Returns this server's statistics for a sequence.
-    fn local_statistics(&self, sequence: &Sequence) -> Value {
+    fn local_statistics(&self, sequence: &Generator) -> Value {
         let (statistics, rate) = (sequence.statistics(), self.rates.of(sequence));
         let left = sequence.remaining();
         #[expect(clippy::cast_precision_loss, reason = "the time is an estimate")]
         let end = rate.filter(|rate| rate.used > 0.0).map(|rate| left as f64 / rate.used);
         json!({
             "state": state(&sequence.state()),
-            "last_given": sequence.timestamp().value.to_string(),
+            "last_given": sequence.position().to_string(),
             "left": left.to_string(),
             "used_percent": sequence.definition().used_percent(left),
             "full_percent": sequence.definition().full_percent(left),
@@ -101,6 +101,7 @@ impl Status {
             "given_per_second": rate.map(|rate| rate.issued),
             "used_per_second": rate.map(|rate| rate.used),
             "exhausted_in_seconds": end.map(f64::round),
+            "cached_keys": sequence.cached_keys(),
         })
     }
 }
@@ -109,7 +110,7 @@ fn stage_name(stage: Stage) -> &'static str {
     match stage {
         Stage::Starting => "starting",
         Stage::Serving => "serving",
-        Stage::Draining | Stage::Closing => "stopping",
+        Stage::Draining | Stage::Closing | Stage::Aborting => "stopping",
     }
 }
 
@@ -126,11 +127,11 @@ fn state(state: &State) -> &'static str {
 /// Describes a stopped, degraded or exhausted sequence and the suggested fix.
 fn problem(
     stored: Option<&SequenceInfo>,
-    open: Option<&Sequence>,
+    open: Option<&Generator>,
     refused: Option<&Arc<Stop>>,
 ) -> Option<Value> {
     let refused = refused.map(|stop| State::Stopped { cause: stop.clone() });
-    let (kind, detail, hint, since) = match open.map(Sequence::state).or(refused) {
+    let (kind, detail, hint, since) = match open.map(Generator::state).or(refused) {
         Some(State::Stopped { cause }) => ("stopped", cause.to_string(), Some(cause.hint()), None),
         Some(State::Degraded { since, cause }) => {
             let hint = cause.hint().map(str::to_owned);
@@ -145,7 +146,7 @@ fn problem(
 }
 
 /// Returns the error that the next request would get if the sequence is exhausted.
-fn exhausted(stored: Option<&SequenceInfo>, open: Option<&Sequence>) -> Option<Error> {
+fn exhausted(stored: Option<&SequenceInfo>, open: Option<&Generator>) -> Option<Error> {
     // Prefer the generator's count, which includes IDs that are reserved but still buffered.
     let (sequence, definition, left) = match open {
         Some(open) => (open.name(), open.definition(), open.remaining()),

@@ -16,6 +16,13 @@ pub(crate) enum AllocError {
     /// A view has the name of a sequence, whose clients would receive duplicate IDs.
     #[error("`{name}` is a sequence and cannot also be a view of `{sequence}`; rename the view")]
     NameTaken { name: SequenceName, sequence: SequenceName },
+    #[error("`{name}` is a key of `{parent}` and cannot also be a view; rename the view")]
+    ViewIsKey { name: SequenceName, parent: SequenceName },
+    /// A lookup found no row for a key, which will count up from `initial`.
+    #[error("key `{key}` of `{sequence}` has not been used")]
+    UnusedKey { sequence: SequenceName, key: String, initial: i64 },
+    #[error("the server is shutting down and allocated nothing; reconnect and retry")]
+    ShuttingDown,
     #[error("too many clients are listing sequences; retry, or filter by name")]
     Busy,
     #[error(transparent)]
@@ -29,6 +36,8 @@ pub(crate) enum ErrorKind {
     NotFound,
     /// The request is for zero or too many IDs.
     Count,
+    /// The key is invalid or missing, or the sequence has no keys.
+    Key,
     /// Fewer IDs remain than were requested.
     Exhausted,
     /// A temporary failure, such as a store outage with no IDs buffered. A retry may succeed.
@@ -44,13 +53,22 @@ impl AllocError {
             Self::Count(_) | Self::Ids(Error::JumpTooFar { .. }) => ErrorKind::Count,
             Self::NotServed(_)
             | Self::View { .. }
-            | Self::Ids(Error::InvalidName(_) | Error::NotFound { .. }) => ErrorKind::NotFound,
+            | Self::UnusedKey { .. }
+            | Self::Ids(Error::InvalidName(_) | Error::NotFound { .. } | Error::IsKey { .. }) => {
+                ErrorKind::NotFound
+            }
+            Self::Ids(
+                Error::InvalidKey(_)
+                | Error::KeyRequired { .. }
+                | Error::NotPerKey { .. }
+                | Error::NotAKey { .. },
+            ) => ErrorKind::Key,
             Self::Ids(error) if error.is_exhausted() => ErrorKind::Exhausted,
             Self::Ids(error) if error.is_retryable() || error.is_unknown() => {
                 ErrorKind::Unavailable
             }
-            Self::Busy => ErrorKind::Unavailable,
-            Self::NameTaken { .. } | Self::Ids(_) => ErrorKind::Stopped,
+            Self::Busy | Self::ShuttingDown => ErrorKind::Unavailable,
+            Self::NameTaken { .. } | Self::ViewIsKey { .. } | Self::Ids(_) => ErrorKind::Stopped,
         }
     }
 

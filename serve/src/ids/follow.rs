@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lamport_seq::__private::lock;
-use lamport_seq::{Error, Follower, Sequence, SequenceName, Stop, StopCause};
+use lamport_seq::{Error, Follower, SequenceName, Stop, StopCause};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -17,7 +17,7 @@ impl Ids {
         loop {
             sleep(Follower::INTERVAL).await;
             for name in follower.poll().await {
-                let has_resumed = self.get_any(name.as_str()).is_some_and(|old| old.can_reopen());
+                let has_resumed = self.open.get(name.as_str()).is_some_and(|old| old.can_reopen());
                 if has_resumed || lock(&self.refused).contains_key(&name) {
                     reopening.spawn(self.clone().reopen(name));
                 }
@@ -28,7 +28,7 @@ impl Ids {
 
     /// Opens a sequence without waiting for a request, so that its status and metrics recover too.
     async fn reopen(self: Arc<Self>, name: SequenceName) {
-        while let Err(error) = self.sequence(name.as_str()).await
+        while let Err(error) = self.preload(&name).await
             && error.kind() == ErrorKind::Unavailable
         {
             sleep(Follower::INTERVAL).await;
@@ -41,14 +41,14 @@ impl Ids {
     }
 
     /// Updates the [refused](Self::refused) sequences with the result of opening one.
-    pub(super) fn record_open(&self, name: &SequenceName, result: &Result<Sequence, Error>) {
+    pub(super) fn record_open(&self, name: &SequenceName, error: Option<&Error>) {
         let mut refused = lock(&self.refused);
-        match result {
-            Err(Error::Stopped(stop)) if stop.cause != StopCause::Retired => {
+        match error {
+            Some(Error::Stopped(stop)) if stop.cause != StopCause::Retired => {
                 refused.insert(name.clone(), stop.clone());
             }
-            Ok(_) | Err(Error::Stopped(_) | Error::NotFound { .. }) => drop(refused.remove(name)),
-            Err(_) => {}
+            None | Some(Error::Stopped(_) | Error::NotFound { .. }) => drop(refused.remove(name)),
+            Some(_) => {}
         }
     }
 }

@@ -2,21 +2,27 @@
 
 mod error;
 mod follow;
+mod generator;
+mod keys;
+mod open_map;
 
-use std::collections::{BTreeMap, HashMap};
+use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::RangeInclusive;
-use std::sync::{Arc, Mutex, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
 use lamport_seq::history::Recorder;
 use lamport_seq::{
-    Catalog, Error, IdRange, Sequence, SequenceInfo, SequenceName, State, Stop, StoreHandle,
+    Catalog, Error, IdRange, Key, KeyCatalog, PerKeySequence, Sequence, SequenceInfo, SequenceName,
+    State, Stop, StopCause, StoreHandle,
 };
 use tokio::sync::{OnceCell, Semaphore};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, timeout};
 
 pub(crate) use self::error::{AllocError, ErrorKind};
+pub(crate) use self::generator::Generator;
+use self::open_map::OpenMap;
 use crate::config::Config;
 use crate::options::View;
 
@@ -31,9 +37,6 @@ const READ_BATCH: usize = 16;
 /// The limit on concurrent full scans, each of which holds every sequence in memory.
 const MAX_SCANS: usize = 4;
 
-/// A generator that is open or being opened.
-type Opened = Arc<OnceCell<Sequence>>;
-
 /// The server's generators and allocation limits.
 pub(crate) struct Ids {
     store: StoreHandle,
@@ -47,8 +50,15 @@ pub(crate) struct Ids {
     history: Option<Recorder>,
     block_sizes: HashMap<Option<SequenceName>, RangeInclusive<u64>>,
     scans: Semaphore,
-    /// Generators by name. Names that fail to open are removed, so typos do not accumulate.
-    open: RwLock<HashMap<Box<str>, Opened>>,
+    open: OpenMap<Sequence>,
+    per_key: OpenMap<PerKeySequence>,
+    /// Cached because opening one reads the parent row serially, for which all keys would contend.
+    key_catalogs: OpenMap<KeyCatalog>,
+    key_cache: usize,
+    /// Counts the allocations from keys that are in progress.
+    key_writes: Semaphore,
+    /// The open sequences and views for which [`means_key`](Self::means_key) returned `false`.
+    folded_names: RwLock<HashSet<Box<str>>>,
     refused: Mutex<BTreeMap<SequenceName, Arc<Stop>>>,
 }
 
@@ -65,68 +75,81 @@ impl Ids {
             history: options.history.clone(),
             block_sizes: config.block_sizes.clone(),
             scans: Semaphore::new(MAX_SCANS),
-            open: RwLock::default(),
+            open: OpenMap::new(),
+            per_key: OpenMap::new(),
+            key_catalogs: OpenMap::new(),
+            key_cache: config.key_cache,
+            key_writes: Semaphore::new(keys::WRITE_PERMITS as usize),
+            folded_names: RwLock::default(),
             refused: Mutex::default(),
         }
     }
 
-    /// Returns the generator of a sequence, opening it once even under concurrent calls.
-    ///
-    /// A connection may cache the result until [`Sequence::can_reopen`] returns `true`.
+    /// Returns the generator of a sequence, or of the [key](Self::key) with this combined name.
     pub(crate) async fn sequence(&self, name: &str) -> Result<Sequence, AllocError> {
         if let Some(sequence) = self.get_open(name) {
             return Ok(sequence);
         }
+        // Boxed to keep the future of the open case small.
+        let ordinary = Box::pin(self.ordinary(name));
+        let Some((prefix, key)) = self.split(name) else { return ordinary.await };
+        self.ordinary_or_key(prefix, ordinary, Box::pin(self.key(prefix, key))).await
+    }
+
+    /// Splits a name that could be a combined name into its sequence and key.
+    fn split<'a>(&self, name: &'a str) -> Option<(&'a str, &'a str)> {
+        Key::split(name).filter(|_| self.view_named(name).is_none())
+    }
+
+    /// Returns the generator of an ordinary sequence, opening it once even under concurrent calls.
+    ///
+    /// A connection may cache the result until [`Sequence::can_reopen`] returns `true`.
+    pub(crate) async fn ordinary(&self, name: &str) -> Result<Sequence, AllocError> {
+        if let Some(sequence) = self.get_open(name) {
+            return Ok(sequence);
+        }
         let sequence = self.allowed(name)?;
-        let opened = {
-            let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
-            let opened = open.entry(name.into()).or_default();
-            if opened.get().is_some_and(Sequence::can_reopen) {
-                *opened = Opened::default();
-            }
-            opened.clone()
-        };
-        let sizes = self.block_sizes.get(&Some(sequence.clone())).or(self.block_sizes.get(&None));
-        let opening = || async {
-            // S6: never create a sequence here; an unknown name is an error.
-            let mut open = Sequence::open(&self.store, &sequence)
-                .timeout(self.wait)
-                .ahead(self.ahead)
-                .label_metrics();
-            if let Some(sizes) = sizes {
-                open = open.block_sizes(sizes.clone());
-            }
-            if let Some(history) = &self.history {
-                open = open.record(history);
-            }
-            let result = open.await;
-            self.record_open(&sequence, &result);
-            result
-        };
-        let outcome = opened.get_or_try_init(opening).await.cloned();
-        if outcome.is_err() {
-            self.forget(name, &opened);
+        if self.per_key.get(name).is_some() {
+            return Err(Error::KeyRequired { sequence }.into());
         }
-        Ok(outcome?)
+        let opening = Box::pin(self.open_ordinary(&sequence));
+        Ok(self.open.get_or_open(name, Sequence::can_reopen, opening).await?)
     }
 
-    /// Returns the generator of a sequence if it is open and does not need reopening.
+    async fn open_ordinary(&self, name: &SequenceName) -> Result<Sequence, Error> {
+        // S6: never create a sequence here; an unknown name is an error.
+        let mut open =
+            Sequence::open(&self.store, name).timeout(self.wait).ahead(self.ahead).label_metrics();
+        if let Some(history) = &self.history {
+            open = open.record(history);
+        }
+        let result = match (self.block_sizes.get(&Some(name.clone())), self.block_sizes.get(&None))
+        {
+            (Some(own), _) => open.block_sizes(own.clone()).await,
+            (None, Some(default)) => match open.clone().block_sizes(default.clone()).await {
+                // The default applies only to sequences that have blocks.
+                Err(Error::Strict { .. }) => open.await,
+                result => result,
+            },
+            (None, None) => open.await,
+        };
+        self.record_open(name, result.as_ref().err());
+        result
+    }
+
+    /// Opens a sequence of either kind ahead of any request. Returns `None` for a per-key one.
+    async fn preload(&self, name: &SequenceName) -> Result<Option<Sequence>, AllocError> {
+        match self.sequence(name.as_str()).await {
+            Err(AllocError::Ids(Error::KeyRequired { .. })) => {
+                self.open_per_key(name).await.map(|_| None)
+            }
+            result => result.map(Some),
+        }
+    }
+
+    /// Returns the generator of an ordinary sequence if it is open and does not need reopening.
     pub(crate) fn get_open(&self, name: &str) -> Option<Sequence> {
-        self.get_any(name).filter(|sequence| !sequence.can_reopen())
-    }
-
-    fn get_any(&self, name: &str) -> Option<Sequence> {
-        let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
-        open.get(name).and_then(|opened| opened.get().cloned())
-    }
-
-    /// Removes an entry that failed to open, unless another caller is using it.
-    fn forget(&self, name: &str, opened: &Opened) {
-        let mut open = self.open.write().unwrap_or_else(PoisonError::into_inner);
-        // The map and this caller hold one reference each.
-        if opened.get().is_none() && Arc::strong_count(opened) <= 2 {
-            open.remove(name);
-        }
+        self.open.get(name).filter(|sequence| !sequence.can_reopen())
     }
 
     /// Returns the block view with this name, if any.
@@ -136,16 +159,26 @@ impl Ids {
         Ok(Some(view))
     }
 
-    pub(crate) fn is_view(&self, name: &str) -> bool {
-        self.view_named(name).is_some()
-    }
-
     fn view_named(&self, name: &str) -> Option<&(View, OnceCell<()>)> {
         self.views.iter().find(|(view, _)| view.name.as_str() == name)
     }
 
-    /// Rejects a view with the name of a sequence, whose clients would receive duplicate IDs.
+    /// Rejects a view with the name of a sequence or key, whose clients would receive duplicates.
     async fn check_view(&self, view: &View) -> Result<(), AllocError> {
+        if let Some((prefix, _)) = Key::split(view.name.as_str())
+            && let Ok(prefix) = SequenceName::new(prefix)
+        {
+            match self.catalog().get(prefix).await {
+                Ok(info) if info.per_key && !info.retired => {
+                    return Err(AllocError::ViewIsKey {
+                        name: view.name.clone(),
+                        parent: info.name,
+                    });
+                }
+                Err(error) if !is_unusable(&error) => return Err(error.into()),
+                _ => {}
+            }
+        }
         match self.catalog().get(&view.name).await {
             Ok(info) if !info.retired => {
                 Err(AllocError::NameTaken { name: info.name, sequence: view.sequence.clone() })
@@ -161,7 +194,9 @@ impl Ids {
         for (view, _) in &self.views {
             match self.check_view(view).await {
                 Ok(()) => {}
-                Err(taken @ AllocError::NameTaken { .. }) => return Some(taken),
+                Err(taken @ (AllocError::NameTaken { .. } | AllocError::ViewIsKey { .. })) => {
+                    return Some(taken);
+                }
                 Err(_) => return None,
             }
         }
@@ -182,6 +217,7 @@ impl Ids {
 
     /// Allocates one ID.
     pub(crate) async fn next(&self, sequence: &Sequence) -> Result<i64, AllocError> {
+        let _permit = self.admit(sequence)?;
         Ok(sequence.next_id().await?)
     }
 
@@ -192,6 +228,7 @@ impl Ids {
         count: u64,
     ) -> Result<Vec<IdRange>, AllocError> {
         self.check(count)?;
+        let _permit = self.admit(sequence)?;
         Ok(sequence.next_ids(count).await?)
     }
 
@@ -210,6 +247,7 @@ impl Ids {
                 sequence.name()
             )));
         }
+        let _permit = self.admit(sequence)?;
         Ok(sequence.next_range(count).await?)
     }
 
@@ -226,9 +264,11 @@ impl Ids {
         }
     }
 
-    /// Reads the stored state of a sequence without allocating an ID.
+    /// Reads the stored state of a sequence or key without allocating an ID.
     pub(crate) async fn lookup(&self, name: &str) -> Result<SequenceInfo, AllocError> {
-        Ok(self.catalog().get(self.allowed(name)?).await?)
+        let ordinary = Box::pin(async { Ok(self.catalog().get(self.allowed(name)?).await?) });
+        let Some((prefix, key)) = self.split(name) else { return ordinary.await };
+        self.ordinary_or_key(prefix, ordinary, Box::pin(self.lookup_key(prefix, key))).await
     }
 
     /// Checks that a sequence exists. Skips the store if its generator is running.
@@ -294,11 +334,10 @@ impl Ids {
     }
 
     /// Returns the open generators, sorted by name.
-    pub(crate) fn opened(&self) -> Vec<Sequence> {
-        let open = self.open.read().unwrap_or_else(PoisonError::into_inner);
-        let mut sequences: Vec<Sequence> =
-            open.values().filter_map(|opened| opened.get().cloned()).collect();
-        drop(open);
+    pub(crate) fn opened(&self) -> Vec<Generator> {
+        let mut sequences: Vec<_> =
+            self.open.values().into_iter().map(Generator::Ordinary).collect();
+        sequences.extend(self.per_key.values().into_iter().map(Generator::PerKey));
         sequences.sort_unstable_by(|a, b| a.name().cmp(b.name()));
         sequences
     }
@@ -313,7 +352,7 @@ impl Ids {
     pub(crate) async fn warm_up(&self) {
         for name in &self.only {
             let warm = async {
-                let sequence = self.sequence(name.as_str()).await?;
+                let Some(sequence) = self.preload(name).await? else { return Ok(()) };
                 Ok::<_, AllocError>(sequence.warm_up().await?)
             };
             if let Err(error) = warm.await {
@@ -326,7 +365,8 @@ impl Ids {
     pub(crate) async fn close(&self) {
         let end = Instant::now() + FLUSH_TIMEOUT;
         for batch in self.opened().chunks(CLOSE_BATCH) {
-            for sequence in batch {
+            for generator in batch {
+                let Generator::Ordinary(sequence) = generator else { continue };
                 let left = sequence.buffered();
                 sequence.close();
                 tracing::info!(sequence = %sequence.name(), burned = left, "burned unused IDs");
@@ -336,9 +376,17 @@ impl Ids {
     }
 }
 
+/// Returns whether a sequence has stopped because it was dropped.
+pub(crate) fn is_dropped(state: &State) -> bool {
+    matches!(state, State::Stopped { cause } if cause.cause == StopCause::Retired)
+}
+
 /// Returns whether an error concerns one sequence rather than the store as a whole.
 fn is_unusable(error: &Error) -> bool {
-    matches!(error, Error::NotFound { .. } | Error::NotAdopted { .. } | Error::Stopped(_))
+    matches!(
+        error,
+        Error::NotFound { .. } | Error::NotAdopted { .. } | Error::IsKey { .. } | Error::Stopped(_)
+    )
 }
 
 #[cfg(test)]
@@ -381,7 +429,7 @@ mod tests {
             let error = ids.sequence(name).await.unwrap_err();
             assert_eq!(error.kind(), ErrorKind::NotFound, "{error}");
         }
-        assert!(ids.open.read().unwrap().is_empty());
+        assert!(ids.opened().is_empty());
         assert_eq!(ids.lookup("ordres").await.unwrap_err().kind(), ErrorKind::NotFound);
     }
 

@@ -20,8 +20,6 @@ use super::wire::Stream;
 use crate::memory::Budget;
 
 const TCP_KEEPALIVE: Duration = Duration::from_secs(60);
-/// How long connections have to finish after the listener closes.
-const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(10);
 const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// How long an overflow connection is protected from eviction.
 const OVERFLOW_GRACE: Duration = Duration::from_millis(100);
@@ -99,8 +97,12 @@ impl Listener {
         }
         drop(socket);
         let drained = async { while connections.join_next().await.is_some() {} };
-        if timeout(SHUTDOWN_TIMEOUT, drained).await.is_err() {
-            tracing::info!(protocol = P::NAME, count = connections.len(), "aborted connections");
+        tokio::select! {
+            () = drained => {}
+            () = self.stages.reached(Stage::Aborting) => {
+                let count = connections.len();
+                tracing::info!(protocol = P::NAME, count, "aborted connections");
+            }
         }
     }
 }

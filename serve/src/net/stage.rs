@@ -14,6 +14,8 @@ pub(crate) enum Stage {
     Draining,
     /// Listeners are closed, and each connection closes after its current request.
     Closing,
+    /// The connections that are still open are dropped.
+    Aborting,
 }
 
 /// A handle for observing the server's stage.

@@ -32,9 +32,9 @@ impl PgError {
     /// Returns the error for unsupported SQL. Avoids 0A000, which makes pools close the connection.
     pub(crate) fn syntax(message: impl Into<Cow<'static, str>>) -> Self {
         Self::new("42601", message).hint(
-            "this server has no tables; it supports SELECT nextval('name'), optionally FROM \
-             generate_series(1, n), currval, lastval, information_schema.sequences, and the \
-             setup queries of drivers and pools",
+            "this server has no tables; it supports SELECT nextval('name') and nextval('name', \
+             'key'), optionally FROM generate_series(1, n), currval, lastval, \
+             information_schema.sequences, and the setup queries of drivers and pools",
         )
     }
 
@@ -65,6 +65,7 @@ impl PgError {
                 }
                 return Self::no_relation(name).hint(hint);
             }
+            ErrorKind::Key => "22023",
             ErrorKind::Count => "54000",
             ErrorKind::Exhausted => "2200H",
             // Not 08xxx or 57Pxx: a pool would drop every connection in an outage.

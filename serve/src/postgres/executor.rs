@@ -8,7 +8,7 @@ use super::cancel::Key;
 use super::catalog;
 use super::error::{PgError, RequestError};
 use super::message::MAX_MESSAGE_BYTES;
-use super::rows::{Cells, Rows};
+use super::rows::{Cells, Fetch, Rows};
 use super::sequences::SessionSequences;
 use super::statement::{Argument, CatalogQuery, Column, Expression, Query, Source, Table};
 use super::value::{Type, Value};
@@ -42,11 +42,12 @@ impl Executor {
         key: &Key,
         query: &Query,
         parameters: &[Value],
+        fetch: Fetch,
     ) -> Result<Rows, RequestError> {
         let rows = async {
             tokio::select! {
                 biased;
-                rows = self.execute(query, parameters) => rows,
+                rows = self.execute(query, parameters, fetch) => rows,
                 () = key.cancelled() => {
                     Err(PgError::new("57014", "canceling statement due to user request"))
                 }
@@ -55,12 +56,18 @@ impl Executor {
         Ok(wire.wait(rows).await??)
     }
 
-    async fn execute(&mut self, query: &Query, parameters: &[Value]) -> Result<Rows, PgError> {
+    async fn execute(
+        &mut self,
+        query: &Query,
+        parameters: &[Value],
+        fetch: Fetch,
+    ) -> Result<Rows, PgError> {
         match &query.source {
             Source::Expressions { items, series } => {
                 let count =
                     series.as_ref().map_or(Ok(1), |series| series_length(series, parameters))?;
-                self.expressions(&query.columns, items, count, parameters).await
+                let count = fetch.deferred.unwrap_or(count);
+                self.expressions(&query.columns, items, count, fetch.max_rows, parameters).await
             }
             Source::CatalogQuery(catalog) => self.catalog(catalog, parameters).await,
         }
@@ -71,6 +78,7 @@ impl Executor {
         columns: &[Column],
         items: &[Expression],
         count: u64,
+        max_rows: u64,
         parameters: &[Value],
     ) -> Result<Rows, PgError> {
         if count > 1 {
@@ -78,7 +86,7 @@ impl Executor {
             let checked = self.shared.ids.check(cells);
             checked.map_err(|error| PgError::limit(error.to_string()))?;
         }
-        let (mut row_bytes, mut view_results) = (0, 0);
+        let (mut row_bytes, mut view_results, mut deferred) = (0, 0, 0);
         // Resolve every name first, so that an unknown one fails before any ID is allocated.
         for (column, expression) in columns.iter().zip(items) {
             if let Expression::Argument(argument) = expression
@@ -87,13 +95,18 @@ impl Executor {
                 row_bytes += text.len();
             }
             if let Expression::Next(name) = expression {
-                let name = name.resolve(parameters)?;
-                self.sequences.open(&self.shared, &name).await?;
-                if count > 1 && self.shared.ids.is_view(&name) {
+                let target = name.resolve(parameters)?;
+                let handle = self.sequences.open(&self.shared.ids, &target).await?;
+                let source = self.sequences.source(&handle);
+                if source.is_key() {
+                    // Rows that the client never fetches would be a gap in the key's numbers.
+                    deferred = count.saturating_sub(max_rows);
+                }
+                if count > 1 && source.is_view() {
                     view_results += count;
                 }
                 if column.kind == Type::Int4 {
-                    self.sequences.position(&name).map_or(Ok(()), |id| fits(column.kind, id))?;
+                    fits(column.kind, source.position())?;
                 }
             }
         }
@@ -103,11 +116,12 @@ impl Executor {
         // IDs from a sequence are held as a few ranges, but each result of a view is its own range.
         let ranges = usize::try_from(view_results).unwrap_or(usize::MAX);
         let charge = self.budget.charge(ranges.saturating_mul(size_of::<IdRange>()), 0)?;
+        let count = count - deferred;
         let mut cells = Vec::with_capacity(items.len());
         for (column, expression) in columns.iter().zip(items) {
             cells.push(self.cells(column.kind, expression, count, parameters).await?);
         }
-        Ok(Rows { left: count, cells, _charge: charge })
+        Ok(Rows { left: count, deferred, cells, _charge: charge })
     }
 
     async fn cells(
@@ -117,21 +131,21 @@ impl Executor {
         count: u64,
         parameters: &[Value],
     ) -> Result<Cells, PgError> {
+        let ids = &self.shared.ids;
         let value = match expression {
             Expression::Next(_) if count == 0 => Value::Null,
             Expression::Next(name) if count == 1 => {
-                Value::Integer(self.sequences.next(&self.shared, &name.resolve(parameters)?).await?)
+                Value::Integer(self.sequences.next(ids, &*name.resolve(parameters)?).await?)
             }
             Expression::Next(name) => {
-                let ranges =
-                    self.sequences.many(&self.shared, &name.resolve(parameters)?, count).await?;
+                let ranges = self.sequences.many(ids, &*name.resolve(parameters)?, count).await?;
                 let ends = ranges.iter().flat_map(|range| [range.first(), range.last()]);
                 ends.into_iter().try_for_each(|id| fits(kind, id))?;
                 return Ok(Cells::ids(ranges));
             }
-            Expression::Current(name) => Value::Integer(
-                self.sequences.current(&self.shared, &name.resolve(parameters)?).await?,
-            ),
+            Expression::Current(name) => {
+                Value::Integer(self.sequences.current(ids, &*name.resolve(parameters)?).await?)
+            }
             Expression::Last => Value::Integer(self.sequences.last()?),
             Expression::Argument(argument) => argument.resolve(parameters).clone(),
             Expression::Database => Value::Text(self.database.clone()),

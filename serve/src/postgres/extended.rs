@@ -6,6 +6,7 @@ use super::error::{PgError, RequestError};
 use super::message::{Bind, Object};
 use super::prepared::{Portal, Prepared};
 use super::reply::{Done, Formats};
+use super::rows::Fetch;
 use super::session::{Session, send};
 use super::statement::{Query, Statement};
 use super::value::Value;
@@ -88,7 +89,7 @@ impl Session {
         Ok(())
     }
 
-    /// Sends up to `max_rows` rows of a portal, executing its query on the first call.
+    /// Sends up to `max_rows` rows of a portal, executing its query if no rows are ready.
     async fn fetch(
         &mut self,
         query: &Query,
@@ -97,12 +98,16 @@ impl Session {
     ) -> Result<(), RequestError> {
         let Self { wire, executor, portals, key, .. } = self;
         let portal = portals.get_mut(name).ok_or_else(|| no_portal(name))?;
-        let rows = match &mut portal.rows {
-            Some(rows) => rows,
-            none => none.insert(executor.rows(wire, key, query, &portal.parameters).await?),
+        let rows = match portal.rows {
+            Some(ref mut rows) if rows.deferred == 0 => rows,
+            ref mut previous => {
+                let fetch =
+                    Fetch { deferred: previous.as_ref().map(|rows| rows.deferred), max_rows };
+                previous.insert(executor.rows(wire, key, query, &portal.parameters, fetch).await?)
+            }
         };
         let sent = send(wire, &query.columns, &portal.formats, rows, max_rows).await?;
-        if rows.left > 0 {
+        if rows.left > 0 || rows.deferred > 0 {
             self.reply().done(Done::PortalSuspended);
         } else {
             self.selected(sent);

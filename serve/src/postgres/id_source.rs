@@ -1,11 +1,13 @@
-//! Resolves the argument of `nextval` to a sequence or a block view.
+//! Resolves the argument of `nextval` to a sequence, a key or a block view.
 
 use lamport_seq::{IdRange, Sequence};
 
+use super::error::PgError;
+use super::name::Target;
 use crate::ids::{AllocError, Ids};
 use crate::options::{Answers, View};
 
-/// A sequence, optionally accessed through a block view.
+/// A sequence or key, optionally accessed through a block view.
 #[derive(Clone)]
 pub(crate) struct IdSource {
     sequence: Sequence,
@@ -13,11 +15,54 @@ pub(crate) struct IdSource {
 }
 
 impl IdSource {
-    /// Opens the block view `name`, or else the sequence.
-    pub(crate) async fn open(ids: &Ids, name: &str) -> Result<Self, AllocError> {
-        let view = ids.view(name).await?.cloned();
-        let name = view.as_ref().map_or(name, |view| view.sequence.as_str());
-        Ok(Self { sequence: ids.sequence(name).await?, view })
+    pub(crate) async fn open(ids: &Ids, target: &Target) -> Result<Self, PgError> {
+        let (name, opened) = match target {
+            Target::Ordinary(name) => (name, Self::view_or(ids, name, ids.ordinary(name)).await),
+            Target::Exact(name) => (name, Self::view_or(ids, name, ids.sequence(name)).await),
+            Target::Key { sequence, key } => {
+                (sequence, ids.key(sequence, key).await.map(Self::direct))
+            }
+            Target::Ambiguous { prefix, key, folded } => {
+                match ids.means_key(prefix, key, folded.as_deref().ok()).await {
+                    Ok(true) => {
+                        (prefix, ids.sequence(&format!("{prefix}:{key}")).await.map(Self::direct))
+                    }
+                    Ok(false) => {
+                        let name = folded.as_ref().map_err(|error| PgError::clone(error))?;
+                        (name, Self::view_or(ids, name, ids.ordinary(name)).await)
+                    }
+                    Err(error) => (prefix, Err(error)),
+                }
+            }
+        };
+        opened.map_err(|error| PgError::from_allocation(name, &error))
+    }
+
+    /// Opens the block view `name`, or else awaits `sequence`.
+    async fn view_or(
+        ids: &Ids,
+        name: &str,
+        sequence: impl Future<Output = Result<Sequence, AllocError>>,
+    ) -> Result<Self, AllocError> {
+        let Some(view) = ids.view(name).await? else { return sequence.await.map(Self::direct) };
+        Ok(Self { sequence: ids.sequence(view.sequence.as_str()).await?, view: Some(view.clone()) })
+    }
+
+    fn direct(sequence: Sequence) -> Self {
+        Self { sequence, view: None }
+    }
+
+    /// Returns the name of the view or sequence, or the combined name of the key.
+    pub(crate) fn name(&self) -> &str {
+        self.view.as_ref().map_or(self.sequence.name(), |view| &view.name).as_str()
+    }
+
+    pub(crate) fn is_view(&self) -> bool {
+        self.view.is_some()
+    }
+
+    pub(crate) fn is_key(&self) -> bool {
+        self.sequence.is_key()
     }
 
     /// Returns whether the sequence was recovered after this source stopped.

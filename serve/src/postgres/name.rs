@@ -1,33 +1,107 @@
-//! Sequence name resolution, following PostgreSQL's identifier rules.
+//! The arguments of `nextval`. Sequence names follow PostgreSQL's identifier rules, and keys are
+//! taken as written.
 
 use std::borrow::Cow;
 
 use super::error::PgError;
+use super::statement::Argument;
 use super::value::Value;
 
-/// A sequence name, written as a literal or a parameter.
+/// The limit on a concatenation, which can repeat a large parameter many times.
+const MAX_ARGUMENT_BYTES: usize = 4096;
+
+/// The arguments of `nextval` or `currval`.
 #[derive(Debug)]
 pub(crate) enum Name {
-    Known(Box<str>),
-    /// A zero-based parameter index.
-    Parameter(usize),
+    Known(Box<Target>),
+    /// Arguments that depend on parameters. Each is the concatenation of its parts.
+    Bound {
+        sequence: Vec<Argument>,
+        key: Option<Vec<Argument>>,
+    },
+}
+
+/// The counter that evaluated arguments refer to.
+#[derive(Clone, Debug)]
+pub(crate) enum Target {
+    /// An ordinary sequence or a view, never a key.
+    Ordinary(Box<str>),
+    /// A name that means what it does over Redis and HTTP, or a view.
+    Exact(Box<str>),
+    /// A key given as a separate argument.
+    Key { sequence: Box<str>, key: String },
+    /// A name such as `tickets:Acme`, whose key identifier rules would alter. They apply only if
+    /// `prefix` is not a per-key sequence.
+    Ambiguous { prefix: Box<str>, key: String, folded: Result<Box<str>, Box<PgError>> },
 }
 
 impl Name {
-    pub(crate) fn resolve<'a>(&'a self, parameters: &[Value]) -> Result<Cow<'a, str>, PgError> {
-        match self {
-            Self::Known(name) => Ok((&**name).into()),
-            Self::Parameter(index) => match parameters.get(*index) {
-                Some(Value::Text(text)) => Ok(String::from(read(text)?).into()),
-                Some(Value::Integer(oid)) => Err(PgError::no_relation(&oid.to_string())),
-                _ => Err(PgError::new("22004", "sequence name is null")),
-            },
+    /// Evaluates the arguments now unless they have parameters.
+    pub(crate) fn new(
+        sequence: Vec<Argument>,
+        key: Option<Vec<Argument>>,
+    ) -> Result<Self, PgError> {
+        let mut parts = sequence.iter().chain(key.iter().flatten());
+        let is_constant = parts.all(|part| matches!(part, Argument::Value(_)));
+        let name = Self::Bound { sequence, key };
+        Ok(if is_constant { Self::Known(Box::new(name.resolve(&[])?.into_owned())) } else { name })
+    }
+
+    pub(crate) fn resolve(&self, parameters: &[Value]) -> Result<Cow<'_, Target>, PgError> {
+        let (sequence, key) = match self {
+            Self::Known(target) => return Ok(Cow::Borrowed(target)),
+            Self::Bound { sequence, key } => (sequence, key),
+        };
+        if let [only] = &sequence[..]
+            && let Value::Integer(oid) = only.resolve(parameters)
+        {
+            return Err(PgError::no_relation(&oid.to_string()));
         }
+        let text = concatenate("sequence name", sequence, parameters)?;
+        let Some(key) = key else { return Target::parse(&text).map(Cow::Owned) };
+        let key = concatenate("key", key, parameters)?.into_owned();
+        Ok(Cow::Owned(Target::Key { sequence: read(&text)?, key }))
+    }
+}
+
+fn concatenate<'a>(
+    what: &str,
+    parts: &'a [Argument],
+    parameters: &'a [Value],
+) -> Result<Cow<'a, str>, PgError> {
+    let mut text = Cow::Borrowed("");
+    for part in parts {
+        match part.resolve(parameters) {
+            Value::Text(part) => text += &**part,
+            Value::Integer(number) => text.to_mut().push_str(itoa::Buffer::new().format(*number)),
+            _ => return Err(PgError::new("22004", format!("{what} is null"))),
+        }
+        if parts.len() > 1 && text.len() > MAX_ARGUMENT_BYTES {
+            return Err(PgError::limit(format!("{what} exceeds {MAX_ARGUMENT_BYTES} bytes")));
+        }
+    }
+    Ok(text)
+}
+
+impl Target {
+    /// Parses the single argument of `nextval`.
+    fn parse(text: &str) -> Result<Self, PgError> {
+        let folded = read(text);
+        let Some((prefix, key)) = text.split_once(':') else { return folded.map(Self::Ordinary) };
+        let Ok(prefix) = read(prefix) else {
+            // The colon is inside quotes, or does not follow a sequence name.
+            let is_quoted = text.trim_ascii_end().ends_with('"');
+            return folded.map(if is_quoted { Self::Exact } else { Self::Ordinary });
+        };
+        Ok(match folded {
+            Ok(name) if name.split_once(':') == Some((&prefix, key)) => Self::Exact(name),
+            folded => Self::Ambiguous { prefix, key: key.into(), folded: folded.map_err(Box::new) },
+        })
     }
 }
 
 /// Parses a name such as `orders`, `public.orders` or `"Orders"`. Unquoted parts are lowercased.
-pub(crate) fn read(text: &str) -> Result<Box<str>, PgError> {
+fn read(text: &str) -> Result<Box<str>, PgError> {
     let parts = parts(text).ok_or_else(|| {
         PgError::new("42602", format!("invalid sequence name `{text}`"))
             .hint("double-quote names that contain whitespace, dots or double quotes")
@@ -123,8 +197,21 @@ mod tests {
         }
 
         #[test]
-        fn arbitrary_names_do_not_panic(text in r#"(["\. ]|.){0,20}"#) {
-            drop(read(&text));
+        fn arbitrary_names_do_not_panic(text in r#"(["\.: ]|.){0,20}"#) {
+            drop(Target::parse(&text));
+        }
+
+        #[test]
+        fn keys_are_never_altered(
+            prefix in r#"(public\.)?(tickets|Tickets|"tickets")"#,
+            key in r#"(["\.: aA]|\.public\.|.){0,8}"#,
+        ) {
+            let name = match Target::parse(&format!("{prefix}:{key}")).unwrap() {
+                Target::Exact(name) => name.into(),
+                Target::Ambiguous { prefix, key, .. } => format!("{prefix}:{key}"),
+                other => panic!("{other:?}"),
+            };
+            prop_assert_eq!(name, format!("tickets:{key}"));
         }
     }
 }

@@ -72,7 +72,7 @@ mod tests {
     use proptest::prelude::*;
 
     use super::*;
-    use crate::postgres::name::Name;
+    use crate::postgres::name::{Name, Target};
     use crate::postgres::statement::{Expression, Source};
 
     /// Fragments for generating random statements.
@@ -80,33 +80,34 @@ mod tests {
         in order by * = + - , ; :: . ( ) () 'orders' 'public.\"A\"' \"a\" $1 $2 1 0 text \
         regclass regtype a generate_series pg_type pg_enum typname to_regtype pg_get_keywords \
         pg_catalog information_schema sequences sequence_name begin rollback to deallocate \
-        prepare discard all";
+        prepare discard all || concat 'tickets:'";
 
     fn pieces() -> Vec<&'static str> {
         PIECES.split_whitespace().collect()
     }
 
     proptest! {
-        #[test]
-        fn arbitrary_statements_do_not_panic(
-            pieces in prop::collection::vec(prop::sample::select(pieces()), 0..14),
-        ) {
-            drop(parse(&format!("select {}", pieces.join(" "))));
-            drop(parse(&pieces.concat()));
-        }
+            #[test]
+            fn arbitrary_statements_do_not_panic(
+                pieces in prop::collection::vec(prop::sample::select(pieces()), 0..14),
+            ) {
+                drop(parse(&format!("select {}", pieces.join(" "))));
+                drop(parse(&pieces.concat()));
+            }
 
-        #[test]
-        fn quoted_names_round_trip(name in "[^\0]{1,20}") {
-            let name = name.replace(char::is_control, "x");
-            let quoted = format!("\"{}\"", name.replace('"', "\"\"")).replace('\'', "''");
-            let parsed = parse(&format!("SELECT nextval('{quoted}')")).unwrap();
-            let Statement::Query(Query { source: Source::Expressions { items, .. }, .. }) =
-                &parsed[0].statement
-            else {
-                panic!("{parsed:?}")
-            };
-            let [Expression::Next(Name::Known(found))] = &items[..] else { panic!("{items:?}") };
-            prop_assert_eq!(&**found, name);
+            #[test]
+            fn quoted_names_round_trip(name in "[^\0]{1,20}") {
+                let name = name.replace(char::is_control, "x");
+                let quoted = format!("\"{}\"", name.replace('"', "\"\"")).replace('\'', "''");
+                let parsed = parse(&format!("SELECT nextval('{quoted}')")).unwrap();
+                let Statement::Query(Query { source: Source::Expressions { items, .. }, .. }) =
+                    &parsed[0].statement
+                else {
+                    panic!("{parsed:?}")
+                };
+                let [Expression::Next(Name::Known(found))] = &items[..] else { panic!("{items:?}") };
+    let (Target::Ordinary(found) | Target::Exact(found)) = &**found else { panic!("{found:?}") };
+                prop_assert_eq!(&**found, name);
+            }
         }
-    }
 }

@@ -10,8 +10,22 @@ use crate::memory::Charge;
 /// The unsent rows of a result. Their IDs are already allocated.
 pub(crate) struct Rows {
     pub(crate) left: u64,
+    /// The number of further rows, whose IDs are allocated only if the client fetches them.
+    pub(crate) deferred: u64,
     pub(crate) cells: Vec<Cells>,
     pub(crate) _charge: Option<Charge>,
+}
+
+/// The part of a result that a client requests.
+#[derive(Clone, Copy)]
+pub(crate) struct Fetch {
+    /// The [`Rows::deferred`] of the previous fetch, if there was one.
+    pub(crate) deferred: Option<u64>,
+    pub(crate) max_rows: u64,
+}
+
+impl Fetch {
+    pub(crate) const ALL: Self = Self { deferred: None, max_rows: u64::MAX };
 }
 
 /// The values of one column.
@@ -44,7 +58,7 @@ impl Rows {
             columns.iter_mut().zip(row).for_each(|(column, value)| column.push(value));
         }
         let cells = columns.into_iter().map(|column| Cells::Each(column.into_iter()));
-        Self { left, cells: cells.collect(), _charge: charge }
+        Self { left, deferred: 0, cells: cells.collect(), _charge: charge }
     }
 
     /// Writes the next row. Returns `false` if none remain.

@@ -1,7 +1,7 @@
 //! Parsing of `SHOW`, and of `SELECT` statements that read no table.
 
 use super::error::PgError;
-use super::name::{self, Name};
+use super::name::Name;
 use super::setting::{VERSION, setting};
 use super::statement::{
     Argument, Column, Expression, Parameters, Query, Source, list, split, unsupported,
@@ -151,13 +151,46 @@ fn call(
     })
 }
 
-/// Parses a sequence name argument, ignoring casts.
-fn sequence(argument: &[Token<'_>], parameters: &mut Parameters) -> Result<Name, PgError> {
-    match text(argument, parameters)? {
-        Argument::Value(Value::Text(text)) => name::read(&text).map(Name::Known),
-        Argument::Parameter(index) => Ok(Name::Parameter(index)),
-        Argument::Value(_) => Err(unsupported()),
+/// Parses a sequence name and an optional key, ignoring casts.
+fn sequence(arguments: &[Token<'_>], parameters: &mut Parameters) -> Result<Name, PgError> {
+    let mut arguments = list(arguments).map(|argument| concatenation(argument, parameters));
+    match (arguments.next(), arguments.next(), arguments.next()) {
+        (Some(sequence), key, None) => Name::new(sequence?, key.transpose()?),
+        _ => Err(unsupported()),
     }
+}
+
+/// Parses `a`, `a || b`, `(a || b)` or `concat(a, b)`, with any number of operands.
+fn concatenation(
+    tokens: &[Token<'_>],
+    parameters: &mut Parameters,
+) -> Result<Vec<Argument>, PgError> {
+    let mut rest = match uncast(tokens) {
+        [Word("concat"), Symbol('('), operands @ .., Symbol(')')] => {
+            return list(operands).map(|tokens| operand(tokens, parameters)).collect();
+        }
+        [Symbol('('), inner @ .., Symbol(')')] if !inner.contains(&Symbol(')')) => inner,
+        _ => tokens,
+    };
+    let mut operands = Vec::new();
+    while let Some(at) = rest.windows(2).position(|pair| pair == [Symbol('|'), Symbol('|')]) {
+        operands.push(operand(&rest[..at], parameters)?);
+        rest = &rest[at + 2..];
+    }
+    operands.push(operand(rest, parameters)?);
+    Ok(operands)
+}
+
+/// Parses a string, an integer, `NULL` or a parameter.
+fn operand(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result<Argument, PgError> {
+    let number = match uncast(tokens) {
+        [Number(number)] => number.parse(),
+        [Symbol('-'), Number(number)] => format!("-{number}").parse(),
+        [Word("null")] => return Ok(Argument::Value(Value::Null)),
+        [Symbol('('), inner @ .., Symbol(')')] => return text(inner, parameters),
+        _ => return text(tokens, parameters),
+    };
+    Ok(Argument::Value(Value::Integer(number.map_err(|_| unsupported())?)))
 }
 
 /// Parses a string literal or a text parameter.

@@ -1,17 +1,25 @@
 //! Per-session state of `nextval`, `currval` and `lastval`.
 
-use std::collections::HashMap;
+use std::collections::{HashMap, VecDeque};
 
 use lamport_seq::IdRange;
 
 use super::error::PgError;
 use super::id_source::IdSource;
+use super::name::Target;
+use crate::ids::Ids;
 use crate::memory::{ALLOWANCE, Budget, Charge};
-use crate::shared::Shared;
+
+/// The number of keys whose `currval` a session remembers.
+const RECENT_KEYS: usize = 32;
 
 /// The sequences that a session has opened, and the last ID it received from each.
 pub(crate) struct SessionSequences {
-    by_name: HashMap<Box<str>, OpenSequence>,
+    open: Vec<OpenSequence>,
+    /// Indexes into `open`.
+    by_name: HashMap<Box<str>, usize>,
+    /// The combined name and last ID of the most recently used keys, newest first.
+    recent_keys: VecDeque<(Box<str>, i64)>,
     last: Option<i64>,
     memory: usize,
     charge: Charge,
@@ -22,63 +30,118 @@ struct OpenSequence {
     last: Option<i64>,
 }
 
+/// A resolved argument of `nextval`, valid for one statement.
+pub(crate) enum Handle {
+    /// The index of a sequence that the session keeps open.
+    Cached(usize),
+    /// A key. Sessions do not keep keys open, because that would prevent their eviction.
+    Key(Box<IdSource>),
+}
+
 impl SessionSequences {
     pub(crate) fn new(budget: &Budget) -> Self {
-        Self { by_name: HashMap::new(), last: None, memory: 0, charge: budget.account(ALLOWANCE) }
-    }
-
-    /// Opens a sequence if necessary, without allocating an ID.
-    pub(crate) async fn open(&mut self, shared: &Shared, name: &str) -> Result<(), PgError> {
-        if self.by_name.get(name).is_some_and(|open| !open.source.can_reopen()) {
-            return Ok(());
+        Self {
+            open: Vec::new(),
+            by_name: HashMap::new(),
+            recent_keys: VecDeque::new(),
+            last: None,
+            memory: 0,
+            charge: budget.account(ALLOWANCE),
         }
-        let opened = IdSource::open(&shared.ids, name).await;
-        let source = opened.map_err(|error| PgError::from_allocation(name, &error))?;
-        if let Some(open) = self.by_name.get_mut(name) {
-            open.source = source;
-        } else {
-            let memory = self.memory + name.len() + size_of::<(Box<str>, OpenSequence)>();
-            self.charge.resize(memory)?;
-            self.memory = memory;
-            self.by_name.insert(name.into(), OpenSequence { source, last: None });
+    }
+
+    /// Opens a sequence or key if necessary, without allocating an ID.
+    pub(crate) async fn open(&mut self, ids: &Ids, target: &Target) -> Result<Handle, PgError> {
+        if let Target::Ordinary(name) | Target::Exact(name) = target
+            && let Some(&index) = self.by_name.get(name)
+            && !self.open[index].source.can_reopen()
+        {
+            return Ok(Handle::Cached(index));
         }
-        Ok(())
+        // Boxed to keep the future of the cached case small.
+        let source = Box::pin(IdSource::open(ids, target)).await?;
+        if source.is_key() {
+            return Ok(Handle::Key(Box::new(source)));
+        }
+        self.cache(source).map(Handle::Cached)
     }
 
-    /// Returns the current position of an open sequence.
-    pub(crate) fn position(&self, name: &str) -> Option<i64> {
-        self.by_name.get(name).map(|open| open.source.position())
+    fn cache(&mut self, source: IdSource) -> Result<usize, PgError> {
+        let name = source.name();
+        if let Some(&index) = self.by_name.get(name) {
+            self.open[index].source = source;
+            return Ok(index);
+        }
+        let memory = self.memory + name.len() + size_of::<(Box<str>, usize, OpenSequence)>();
+        self.charge.resize(memory)?;
+        self.memory = memory;
+        let index = self.open.len();
+        self.by_name.insert(name.into(), index);
+        self.open.push(OpenSequence { source, last: None });
+        Ok(index)
     }
 
-    /// Allocates one ID from an open sequence.
-    pub(crate) async fn next(&mut self, shared: &Shared, name: &str) -> Result<i64, PgError> {
-        let open = self.by_name.get_mut(name).ok_or_else(|| PgError::no_relation(name))?;
-        let next = open.source.next(&shared.ids).await;
-        let id = next.map_err(|error| PgError::from_allocation(name, &error))?;
-        (open.last, self.last) = (Some(id), Some(id));
+    pub(crate) fn source<'a>(&'a self, handle: &'a Handle) -> &'a IdSource {
+        match handle {
+            Handle::Cached(index) => &self.open[*index].source,
+            Handle::Key(source) => source,
+        }
+    }
+
+    /// Allocates one ID.
+    pub(crate) async fn next(&mut self, ids: &Ids, target: &Target) -> Result<i64, PgError> {
+        let handle = self.open(ids, target).await?;
+        let source = self.source(&handle);
+        let next = source.next(ids).await;
+        let id = next.map_err(|error| PgError::from_allocation(source.name(), &error))?;
+        self.remember(&handle, id);
         Ok(id)
     }
 
-    /// Allocates all `count` IDs or none from an open sequence.
+    /// Allocates all `count` IDs or none.
     pub(crate) async fn many(
         &mut self,
-        shared: &Shared,
-        name: &str,
+        ids: &Ids,
+        target: &Target,
         count: u64,
     ) -> Result<Vec<IdRange>, PgError> {
-        let open = self.by_name.get_mut(name).ok_or_else(|| PgError::no_relation(name))?;
-        let taken = open.source.many(&shared.ids, count).await;
-        let taken = taken.map_err(|error| PgError::from_allocation(name, &error))?;
-        open.last = taken.last().map(IdRange::last);
-        self.last = open.last;
+        let handle = self.open(ids, target).await?;
+        let source = self.source(&handle);
+        let taken = source.many(ids, count).await;
+        let taken = taken.map_err(|error| PgError::from_allocation(source.name(), &error))?;
+        if let Some(range) = taken.last() {
+            self.remember(&handle, range.last());
+        }
         Ok(taken)
     }
 
+    fn remember(&mut self, handle: &Handle, id: i64) {
+        self.last = Some(id);
+        match handle {
+            Handle::Cached(index) => self.open[*index].last = Some(id),
+            Handle::Key(source) => {
+                self.recent_keys.retain(|(name, _)| **name != *source.name());
+                self.recent_keys.truncate(RECENT_KEYS - 1);
+                self.recent_keys.push_front((source.name().into(), id));
+            }
+        }
+    }
+
     /// Implements `currval`.
-    pub(crate) async fn current(&mut self, shared: &Shared, name: &str) -> Result<i64, PgError> {
-        self.open(shared, name).await?;
-        self.by_name.get(name).and_then(|open| open.last).ok_or_else(|| {
+    pub(crate) async fn current(&mut self, ids: &Ids, target: &Target) -> Result<i64, PgError> {
+        let handle = self.open(ids, target).await?;
+        let name = self.source(&handle).name();
+        let error = || {
             undefined(format!("currval of sequence \"{name}\" is not yet defined in this session"))
+        };
+        if let Handle::Cached(index) = handle {
+            return self.open[index].last.ok_or_else(error);
+        }
+        let recent = self.recent_keys.iter().find(|(recent, _)| **recent == *name);
+        recent.map(|(_, id)| *id).ok_or_else(|| {
+            error().hint(format!(
+                "call nextval on this connection first; it remembers its last {RECENT_KEYS} keys"
+            ))
         })
     }
 

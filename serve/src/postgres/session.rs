@@ -12,7 +12,7 @@ use super::parser::parse;
 use super::prepared::{Portal, Prepared};
 use super::registry::Registry;
 use super::reply::{Done, Formats, Reply, Transaction};
-use super::rows::Rows;
+use super::rows::{Fetch, Rows};
 use super::statement::{Column, Statement, Statements};
 use crate::memory::ALLOWANCE;
 use crate::net::{FLUSH_THRESHOLD, Wire};
@@ -140,8 +140,8 @@ impl Session {
                 Statement::Empty => self.reply().done(Done::EmptyQuery),
                 Statement::Command(command) => self.command(command),
                 Statement::Query(query) => {
-                    let mut rows =
-                        self.executor.rows(&mut self.wire, &self.key, query, &[]).await?;
+                    let Self { executor, wire, key, .. } = self;
+                    let mut rows = executor.rows(wire, key, query, &[], Fetch::ALL).await?;
                     let formats = Formats::default();
                     self.reply().columns(&query.columns, &formats);
                     let sent =

@@ -3,6 +3,8 @@
 use std::io::Write as _;
 use std::sync::Arc;
 
+use uuid::Uuid;
+
 use super::error::PgError;
 
 /// The result types that this server produces.
@@ -101,11 +103,15 @@ impl Value {
             (_, 20) => bytes.try_into().map(i64::from_be_bytes).ok(),
             (_, 23) => bytes.try_into().map(|bytes| i32::from_be_bytes(bytes).into()).ok(),
             (_, 21) => bytes.try_into().map(|bytes| i16::from_be_bytes(bytes).into()).ok(),
+            (_, 2950) => match Uuid::from_slice(bytes) {
+                Ok(uuid) => return Ok(uuid.to_string().as_str().into()),
+                Err(_) => None,
+            },
             _ => None,
         };
         number.map(Self::Integer).ok_or_else(|| {
             PgError::new("22P03", format!("cannot decode a binary parameter of type {oid}"))
-                .hint("send it as text, or in binary as text, int2, int4 or int8")
+                .hint("send it as text, or in binary as text, int2, int4, int8 or uuid")
         })
     }
 
@@ -116,5 +122,17 @@ impl Value {
             Self::Text(text) => text.trim().parse().ok(),
             Self::Null | Self::Bool(_) => None,
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn binary_uuid_is_read_in_its_canonical_form() {
+        let read = |bytes: &[u8]| Value::read(Some(bytes), 2950, Format::Binary);
+        assert_eq!(read(&[0xAB; 16]).unwrap(), "abababab-abab-abab-abab-abababababab".into());
+        assert_eq!(read(&[0xAB; 15]).unwrap_err().code, "22P03");
     }
 }

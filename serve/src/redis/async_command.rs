@@ -15,7 +15,7 @@ pub(super) enum AsyncCommand<'a> {
     Lookup { kind: LookupKind, names: Arguments<'a> },
     /// SETNX (which replies 0) or SET NX (nil). Neither changes an existing sequence, and a missing
     /// sequence is an error (S6).
-    SetIfAbsent { name: &'a [u8], integer_reply: bool },
+    SetIfAbsent { name: &'a [u8], value: &'a [u8], integer_reply: bool },
 }
 
 /// The read-only commands.
@@ -38,8 +38,8 @@ impl AsyncCommand<'_> {
                 reply::integer(&mut output, allocate(ids, name, count).await?);
             }
             Self::Lookup { kind, names } => kind.run(ids, names, version, &mut output).await?,
-            Self::SetIfAbsent { name, integer_reply } => {
-                ids.check_exists(text(name)?).await.map_err(with_hint)?;
+            Self::SetIfAbsent { name, value, integer_reply } => {
+                check_initialized(ids, name, value).await?;
                 if integer_reply {
                     reply::integer(&mut output, 0);
                 } else {
@@ -59,6 +59,20 @@ async fn allocate(ids: &Ids, name: &[u8], count: u64) -> Result<i64, String> {
     Ok(ids.range(&sequence, count).await.map_err(with_hint)?.last())
 }
 
+/// Checks that a set-if-absent can be ignored. An unused key must start from `value` anyway, or it
+/// would issue numbers that the client meant to skip.
+async fn check_initialized(ids: &Ids, name: &[u8], value: &[u8]) -> Result<(), String> {
+    match ids.check_exists(text(name)?).await {
+        Err(AllocError::UnusedKey { initial, .. }) if value == initial.to_string().as_bytes() => {
+            Ok(())
+        }
+        Err(AllocError::UnusedKey { initial, .. }) => Err(format!(
+            "cannot set a key: an unused key counts from {initial}; hint: use `lseq advance --key`"
+        )),
+        result => result.map_err(with_hint),
+    }
+}
+
 impl LookupKind {
     async fn run(
         self,
@@ -74,6 +88,11 @@ impl LookupKind {
                 }
                 for name in names {
                     match found(ids.lookup(text(name)?).await)? {
+                        Some(info) if info.per_key => {
+                            return Err(with_hint(
+                                Error::KeyRequired { sequence: info.name }.into(),
+                            ));
+                        }
                         Some(info) => {
                             reply::bulk(output, info.timestamp.value.to_string().as_bytes());
                         }
@@ -105,17 +124,17 @@ async fn count_existing(ids: &Ids, names: Arguments<'_>) -> Result<usize, String
     Ok(count)
 }
 
-/// Maps a missing sequence to `None`. Other failures must stay errors, because clients start
-/// counting from zero when they see nil.
+/// Maps a missing sequence or unused key to `None`. Other failures must stay errors, because
+/// clients start counting from zero when they see nil.
 fn found<T>(result: Result<T, AllocError>) -> Result<Option<T>, String> {
     match result {
-        Err(AllocError::Ids(Error::NotFound { .. })) => Ok(None),
+        Err(AllocError::Ids(Error::NotFound { .. }) | AllocError::UnusedKey { .. }) => Ok(None),
         result => result.map(Some).map_err(with_hint),
     }
 }
 
 fn text(name: &[u8]) -> Result<&str, String> {
-    str::from_utf8(name).map_err(|_| "sequence name is not valid UTF-8".to_owned())
+    str::from_utf8(name).map_err(|_| "sequence name or key is not valid UTF-8".to_owned())
 }
 
 /// Formats an error with its hint.

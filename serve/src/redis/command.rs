@@ -35,7 +35,7 @@ const CANNOT_SET: &str = "cannot set a sequence: IDs only move forward; hint: us
 const CANNOT_DELETE: &str =
     "cannot delete or rename a sequence; hint: `lseq drop` retires one permanently";
 const CANNOT_EXPIRE: &str =
-    "a sequence never expires; hint: use `lseq create` to make one per day or month";
+    "a sequence never expires; hint: use `lseq create --per-key`, with the date as the key";
 const INVALID_INCREMENT: &str =
     "the increment must be a positive integer; hint: use INCR or INCRBY";
 const INVALID_DATABASE: &str = "only database 0 exists; hint: omit the database, and use \
@@ -56,8 +56,8 @@ impl<'a> Command<'a> {
                 Self::Async(AsyncCommand::Allocate { name, count: read_count(count)? })
             }
             b"SETNX" => {
-                let [name, _value] = exactly(word, request)?;
-                Self::Async(AsyncCommand::SetIfAbsent { name, integer_reply: true })
+                let [name, value] = exactly(word, request)?;
+                Self::Async(AsyncCommand::SetIfAbsent { name, value, integer_reply: true })
             }
             b"SET" => Self::Async(set_if_absent(request).ok_or_else(|| unsupported(b"SET", word))?),
             b"GET" if request.clone().eq([b"__Booksleeve_TieBreak"]) => Self::TieBreaker,
@@ -100,7 +100,7 @@ impl<'a> Command<'a> {
 /// Parses the arguments of `SET name value NX`. An expiry is ignored, as Redis ignores it for an
 /// existing key. Returns `None` for any other form of SET.
 fn set_if_absent(mut request: Arguments<'_>) -> Option<AsyncCommand<'_>> {
-    let (name, _value) = (request.next()?, request.next()?);
+    let (name, value) = (request.next()?, request.next()?);
     let mut has_nx = false;
     while let Some(option) = request.next() {
         match uppercase(option, &mut [0; 16]) {
@@ -112,7 +112,7 @@ fn set_if_absent(mut request: Arguments<'_>) -> Option<AsyncCommand<'_>> {
             _ => return None,
         }
     }
-    has_nx.then_some(AsyncCommand::SetIfAbsent { name, integer_reply: false })
+    has_nx.then_some(AsyncCommand::SetIfAbsent { name, value, integer_reply: false })
 }
 
 fn hello(mut request: Arguments<'_>) -> Result<Command<'_>, String> {

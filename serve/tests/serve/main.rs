@@ -2,6 +2,7 @@
 #![expect(clippy::unwrap_used, reason = "test helpers panic on failure")]
 
 mod http;
+mod keys;
 mod lifecycle;
 mod postgres;
 mod redis;

@@ -66,7 +66,7 @@ pub(crate) struct Args {
     /// require it
     #[arg(long)]
     require_tls: bool,
-    /// Serve only this sequence; can be repeated [default: all]
+    /// Serve only this sequence, including its keys; can be repeated [default: all]
     #[arg(long, value_name = "NAME", value_parser = sequence)]
     only: Vec<SequenceName>,
     /// Make nextval('NAME') allocate a block of IDS IDs from SEQUENCE, for ORMs such as Hibernate
@@ -93,6 +93,9 @@ pub(crate) struct Args {
     /// restart; can be repeated [default: 100..1048576]
     #[arg(long, value_name = "[NAME=]MIN..MAX", value_parser = block_size)]
     block_size: Vec<BlockSize>,
+    /// Keys of each per-key sequence to keep in memory; eviction burns no IDs [default: 10000]
+    #[arg(long, value_name = "N", value_parser = count)]
+    key_cache: Option<u64>,
     /// How long a request waits for the store when no IDs are buffered [default: 5s]
     #[arg(long, value_name = "TIME", value_parser = duration::parse)]
     wait: Option<Duration>,
@@ -157,6 +160,7 @@ impl Args {
             "idle_timeout" => self.idle_timeout = Some(duration::of_any_length(value)?),
             "client_memory" => self.client_memory = Some(count(value)?),
             "block_size" => self.block_size.push(block_size(value)?),
+            "key_cache" => self.key_cache = Some(count(value)?),
             "wait" => self.wait = Some(duration::parse(value)?),
             "ahead" => self.ahead = Some(duration::of_any_length(value)?),
             "linger" => self.linger = Some(duration::of_any_length(value)?),
@@ -215,6 +219,9 @@ impl Args {
         if let Some(mib) = self.client_memory.or(file.client_memory) {
             config =
                 config.client_memory(mib.saturating_mul(1 << 20).try_into().unwrap_or(usize::MAX));
+        }
+        if let Some(keys) = self.key_cache.or(file.key_cache) {
+            config = config.key_cache(keys.try_into().unwrap_or(usize::MAX));
         }
         for (name, sizes) in flags_or_file(&self.block_size, &file.block_size).iter().cloned() {
             config = match name {

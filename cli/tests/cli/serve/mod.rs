@@ -4,6 +4,7 @@ mod deployment;
 mod docs;
 mod follow;
 mod hints;
+mod keys;
 mod lifecycle;
 mod limits;
 mod metrics;

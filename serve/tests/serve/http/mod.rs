@@ -14,11 +14,11 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 
 #[derive(Debug)]
-struct Response {
-    status: u16,
+pub(crate) struct Response {
+    pub(crate) status: u16,
     /// The status line and headers, lowercased.
     head: String,
-    body: String,
+    pub(crate) body: String,
 }
 
 impl Response {
@@ -33,12 +33,12 @@ impl Response {
         lines.find(|(found, _)| *found == name).map(|(_, value)| value)
     }
 
-    fn json(&self) -> Value {
+    pub(crate) fn json(&self) -> Value {
         serde_json::from_str(&self.body).unwrap_or_else(|error| panic!("{error}: {self:?}"))
     }
 
     /// Asserts that this is an error response, and returns its detail and hint.
-    fn problem(&self) -> String {
+    pub(crate) fn problem(&self) -> String {
         assert_eq!(self.header("content-type"), Some("application/problem+json"), "{self:?}");
         let problem = self.json();
         assert_eq!(problem["status"], self.status);
@@ -47,7 +47,7 @@ impl Response {
 }
 
 /// Sends one request and reads the response. Each line of `headers` must end with `\r\n`.
-async fn fetch(server: SocketAddr, request: &str, headers: &str) -> Response {
+pub(crate) async fn fetch(server: SocketAddr, request: &str, headers: &str) -> Response {
     let request =
         format!("{request} HTTP/1.1\r\nHost: {server}\r\nConnection: close\r\n{headers}\r\n");
     Response::parse(&send(server, request.as_bytes()).await)

@@ -11,7 +11,7 @@ use tokio::time::{sleep, timeout};
 
 use crate::TestServer;
 
-async fn pool(running: &TestServer, password: &str) -> Result<PgPool, sqlx::Error> {
+pub(crate) async fn pool(running: &TestServer, password: &str) -> Result<PgPool, sqlx::Error> {
     let options = PgConnectOptions::new_without_pgpass()
         .host("127.0.0.1")
         .port(running.postgres.port())

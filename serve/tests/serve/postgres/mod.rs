@@ -1,8 +1,8 @@
 //! PostgreSQL tests, using raw messages and a real driver.
 
-mod client;
+pub(crate) mod client;
 mod compatibility;
-mod driver;
+pub(crate) mod driver;
 mod extended;
 mod limits;
 mod login;

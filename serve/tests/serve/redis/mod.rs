@@ -19,19 +19,19 @@ use crate::TestServer;
 const READ_TIMEOUT: Duration = Duration::from_secs(60);
 
 /// A client that sends and compares raw bytes.
-struct Client(TcpStream);
+pub(crate) struct Client(TcpStream);
 
 impl Client {
-    async fn new(server: &TestServer) -> Self {
+    pub(crate) async fn new(server: &TestServer) -> Self {
         Self(TcpStream::connect(server.redis).await.unwrap())
     }
 
-    async fn send(&mut self, bytes: impl AsRef<[u8]>) {
+    pub(crate) async fn send(&mut self, bytes: impl AsRef<[u8]>) {
         self.0.write_all(bytes.as_ref()).await.unwrap();
     }
 
     /// Asserts that exactly these bytes arrive next.
-    async fn expect(&mut self, response: &str) {
+    pub(crate) async fn expect(&mut self, response: &str) {
         let mut read = vec![0; response.len()];
         let mut length = 0;
         // Stop at the first mismatch instead of waiting for the full length.
@@ -46,13 +46,13 @@ impl Client {
     }
 
     /// Sends an inline command and asserts its reply.
-    async fn exchange(&mut self, line: &str, response: &str) {
+    pub(crate) async fn exchange(&mut self, line: &str, response: &str) {
         self.send(format!("{line}\r\n")).await;
         self.expect(response).await;
     }
 
     /// Sends a pipeline while concurrently reading its replies.
-    async fn pipeline(&mut self, requests: &str, replies: &str) {
+    pub(crate) async fn pipeline(&mut self, requests: &str, replies: &str) {
         let (mut reader, mut writer) = self.0.split();
         let mut read = vec![0; replies.len()];
         let both = async {
@@ -63,7 +63,7 @@ impl Client {
     }
 
     /// Reads one line.
-    async fn line(&mut self) -> String {
+    pub(crate) async fn line(&mut self) -> String {
         let mut line = Vec::new();
         while !line.ends_with(b"\r\n") {
             line.push(timeout(READ_TIMEOUT, self.0.read_u8()).await.unwrap().unwrap());
@@ -72,14 +72,14 @@ impl Client {
     }
 
     /// Sends an inline command and asserts that it fails with a message containing `message`.
-    async fn expect_error(&mut self, line: &str, message: &str) {
+    pub(crate) async fn expect_error(&mut self, line: &str, message: &str) {
         self.send(format!("{line}\r\n")).await;
         let response = self.line().await;
         assert!(response.starts_with('-') && response.contains(message), "{line}: {response}");
     }
 
     /// Reads until the server closes the connection.
-    async fn read_until_closed(&mut self) -> String {
+    pub(crate) async fn read_until_closed(&mut self) -> String {
         let mut last = Vec::new();
         // Closing with unread input resets the connection, so ignore read errors.
         let _ = timeout(READ_TIMEOUT, self.0.read_to_end(&mut last))
@@ -97,7 +97,7 @@ async fn start(options: Options) -> (TestServer, Client) {
 }
 
 /// Encodes a request as a RESP array.
-fn array(words: &[&str]) -> String {
+pub(crate) fn array(words: &[&str]) -> String {
     let strings = words.iter().map(|word| format!("${}\r\n{word}\r\n", word.len()));
     format!("*{}\r\n{}", words.len(), strings.collect::<String>())
 }

@@ -1,0 +1,193 @@
+//! Per-key sequences, and the resolution of combined names such as `tickets:acme`.
+
+use std::sync::PoisonError;
+
+use lamport_seq::{Error, Key, PerKeySequence, Sequence, SequenceInfo, SequenceName, StopCause};
+use tokio::sync::SemaphorePermit;
+
+use super::generator::initial_value;
+use super::{AllocError, ErrorKind, Ids};
+
+/// More than the connection limit, so that only shutdown exhausts the permits.
+pub(super) const WRITE_PERMITS: u32 = 1 << 20;
+
+impl Ids {
+    /// Returns the generator of a key. It cannot be evicted, so hold it only for one request.
+    pub(crate) async fn key(&self, sequence: &str, key: &str) -> Result<Sequence, AllocError> {
+        Ok(self.parent(sequence, key).await?.key(key).await?)
+    }
+
+    /// Reads the stored state of a key without allocating an ID.
+    pub(crate) async fn lookup_key(
+        &self,
+        sequence: &str,
+        key: &str,
+    ) -> Result<SequenceInfo, AllocError> {
+        let parent = self.parent(sequence, key).await?;
+        let catalog = self.catalog();
+        let open = |is_stale| {
+            self.key_catalogs.get_or_open(sequence, is_stale, catalog.keys(parent.name()))
+        };
+        let found = match open(|_| false).await?.get(key).await {
+            // The cached catalog may predate a recovery.
+            Err(Error::Stopped(_)) => open(|_| true).await?.get(key).await,
+            found => found,
+        };
+        found?.ok_or_else(|| AllocError::UnusedKey {
+            sequence: parent.name().clone(),
+            key: key.to_owned(),
+            initial: initial_value(&parent.definition()),
+        })
+    }
+
+    /// Resolves a name that is either an ordinary sequence or a key of the sequence `prefix`.
+    ///
+    /// The name has one row (S21), so at most one of the futures succeeds. The order only saves
+    /// reads.
+    pub(super) async fn ordinary_or_key<T>(
+        &self,
+        prefix: &str,
+        ordinary: impl Future<Output = Result<T, AllocError>>,
+        key: impl Future<Output = Result<T, AllocError>>,
+    ) -> Result<T, AllocError> {
+        let (ordinary_error, key_error) = if self.per_key.get(prefix).is_some() {
+            match key.await {
+                Err(key_error) if key_error.may_be_ordinary() => match ordinary.await {
+                    Err(error) if error.may_be_key() => (error, key_error),
+                    result => return result,
+                },
+                result => return result,
+            }
+        } else {
+            match ordinary.await {
+                Err(error) if error.may_be_key() => match key.await {
+                    Err(key_error) => (error, key_error),
+                    result => return result,
+                },
+                result => return result,
+            }
+        };
+        let is_ordinary =
+            key_error.has_no_keys() || matches!(key_error, AllocError::Ids(Error::NotAKey { .. }));
+        Err(if is_ordinary { ordinary_error } else { key_error })
+    }
+
+    /// Returns whether a PostgreSQL name means a key of `prefix`, as written, rather than the
+    /// ordinary sequence `folded` that identifier rules make of it.
+    pub(crate) async fn means_key(
+        &self,
+        prefix: &str,
+        key: &str,
+        folded: Option<&str>,
+    ) -> Result<bool, AllocError> {
+        let is_known =
+            |name| self.folded_names.read().unwrap_or_else(PoisonError::into_inner).contains(name);
+        if folded.is_some_and(is_known) && self.per_key.get(prefix).is_none() {
+            return Ok(false);
+        }
+        let is_dropped = match self.parent(prefix, key).await {
+            Ok(parent) if super::is_dropped(&parent.state()) => true,
+            Ok(_) => return Ok(true),
+            Err(AllocError::Ids(Error::Stopped(stop))) if stop.cause == StopCause::Retired => true,
+            Err(error) if error.has_no_keys() => false,
+            Err(error) => return Err(error),
+        };
+        let Some(folded) = folded else { return Ok(is_dropped) };
+        match self.ordinary(folded).await {
+            Ok(_) | Err(AllocError::View { .. }) => {
+                let mut names = self.folded_names.write().unwrap_or_else(PoisonError::into_inner);
+                names.insert(folded.into());
+                Ok(false)
+            }
+            Err(error) if error.may_be_key() => Ok(is_dropped),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Opens the sequence that a key belongs to. `--only` may list either of them.
+    async fn parent(&self, sequence: &str, key: &str) -> Result<PerKeySequence, AllocError> {
+        let is_key = |name: &SequenceName| Key::split(name.as_str()) == Some((sequence, key));
+        let name = match self.allowed(sequence) {
+            Err(AllocError::NotServed(name)) if self.only.iter().any(is_key) => name,
+            Err(AllocError::View { name, .. }) => {
+                return Err(Error::NotPerKey { sequence: name }.into());
+            }
+            allowed => allowed?,
+        };
+        self.open_per_key(&name).await
+    }
+
+    /// Opens a per-key sequence. It resumes by itself after a recovery, so it is never reopened.
+    pub(super) async fn open_per_key(
+        &self,
+        name: &SequenceName,
+    ) -> Result<PerKeySequence, AllocError> {
+        if let Some(sequence) = self.per_key.get(name.as_str()) {
+            return Ok(sequence);
+        }
+        if self.open.get(name.as_str()).is_some() {
+            return Err(Error::NotPerKey { sequence: name.clone() }.into());
+        }
+        let opening = async {
+            let mut open = PerKeySequence::open(&self.store, name)
+                .timeout(self.wait)
+                .cache_size(self.key_cache)
+                .label_metrics();
+            if let Some(history) = &self.history {
+                open = open.record(history);
+            }
+            let result = open.await;
+            if self.is_served(name) {
+                self.record_open(name, result.as_ref().err());
+            }
+            result
+        };
+        Ok(self.per_key.get_or_open(name.as_str(), |_| false, Box::pin(opening)).await?)
+    }
+
+    /// Admits an allocation. For a key, shutdown waits until the returned permit is dropped.
+    pub(super) fn admit(
+        &self,
+        sequence: &Sequence,
+    ) -> Result<Option<SemaphorePermit<'_>>, AllocError> {
+        let permit = sequence.is_key().then(|| self.key_writes.try_acquire());
+        permit.transpose().map_err(|_| AllocError::ShuttingDown)
+    }
+
+    /// Refuses further allocations from keys, and waits for those in progress.
+    pub(crate) async fn finish_key_writes(&self) {
+        if let Ok(permits) = self.key_writes.acquire_many(WRITE_PERMITS).await {
+            permits.forget();
+        }
+    }
+}
+
+impl AllocError {
+    /// Returns whether a name that failed as an ordinary sequence may still be a key.
+    fn may_be_key(&self) -> bool {
+        self.kind() == ErrorKind::NotFound
+    }
+
+    /// Returns whether a name that failed as a key may still be an ordinary sequence.
+    fn may_be_ordinary(&self) -> bool {
+        matches!(
+            self,
+            Self::NotServed(_)
+                | Self::Ids(Error::NotAKey { .. } | Error::InvalidKey(_) | Error::Stopped(_))
+        )
+    }
+
+    /// Returns whether a key failed because this server has no such per-key sequence.
+    fn has_no_keys(&self) -> bool {
+        matches!(
+            self,
+            Self::NotServed(_)
+                | Self::Ids(
+                    Error::NotFound { .. }
+                        | Error::NotPerKey { .. }
+                        | Error::NotAdopted { .. }
+                        | Error::InvalidName(_)
+                )
+        )
+    }
+}
