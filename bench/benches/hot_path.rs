@@ -16,7 +16,8 @@ use divan::counter::ItemsCount;
 use ferroid::generator::AtomicSnowflakeGenerator;
 use ferroid::time::MonotonicClock;
 use lamport_seq::testing::MemoryStore;
-use lamport_seq::{Definition, Sequence, StoreHandle};
+use lamport_seq::{Definition, Error, Sequence, StoreHandle};
+use tokio::runtime::Builder;
 use uuid::{NoContext, Timestamp, Uuid};
 
 /// IDs per thread and sample. A sample must span several scheduler time slices, or the threads may
@@ -60,6 +61,22 @@ fn bench<T>(bencher: Bencher<'_, '_>, ids: usize, next: impl Fn() -> T + Sync) {
     });
 }
 
+/// Awaits `next` `calls` times per sample, which must yield [`IDS`] IDs in total.
+fn bench_async<T, F>(bencher: Bencher<'_, '_>, calls: usize, next: impl Fn() -> F + Sync)
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    let runtime =
+        || Builder::new_current_thread().enable_time().build().expect("cannot start a runtime");
+    bencher.counter(ItemsCount::new(IDS)).with_inputs(runtime).bench_refs(|runtime| {
+        runtime.block_on(async {
+            for _ in 0..calls {
+                black_box(next().await.expect("the in-memory store cannot fail"));
+            }
+        });
+    });
+}
+
 #[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn a_fetch_add(bencher: Bencher<'_, '_>) {
     let counter = AtomicU64::new(0);
@@ -76,20 +93,7 @@ fn b_try_next_id(bencher: Bencher<'_, '_>) {
 #[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn c_next_id(bencher: Bencher<'_, '_>) {
     let sequence = sequence();
-    bencher
-        .counter(ItemsCount::new(IDS))
-        .with_inputs(|| tokio::runtime::Builder::new_current_thread().enable_time().build())
-        .bench_refs(|runtime| {
-            let Ok(runtime) = runtime else { return };
-            runtime.block_on(async {
-                for _ in 0..IDS {
-                    match sequence.next_id().await {
-                        Ok(id) => drop(black_box(id)),
-                        Err(error) => unreachable!("{error}"),
-                    }
-                }
-            });
-        });
+    bench_async(bencher, IDS, || sequence.next_id());
 }
 
 /// Increments a counter that the compiler cannot keep in a register.
@@ -113,7 +117,7 @@ fn e_local(bencher: Bencher<'_, '_>) {
     };
     bencher.counter(ItemsCount::new(IDS)).with_inputs(used).bench_refs(|local| {
         for _ in 0..IDS {
-            black_box(local.try_next_id().unwrap_or_default());
+            black_box(local.try_next_id().unwrap_or_else(|_| wait_for_id(&sequence)));
         }
     });
 }
@@ -122,17 +126,7 @@ fn e_local(bencher: Bencher<'_, '_>) {
 #[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
 fn f_next_ids(bencher: Bencher<'_, '_>) {
     let sequence = sequence();
-    bencher
-        .counter(ItemsCount::new(IDS))
-        .with_inputs(|| tokio::runtime::Builder::new_current_thread().enable_time().build())
-        .bench_refs(|runtime| {
-            let Ok(runtime) = runtime else { return };
-            runtime.block_on(async {
-                for _ in 0..IDS / 1000 {
-                    black_box(sequence.next_ids(1000).await.unwrap_or_default());
-                }
-            });
-        });
+    bench_async(bencher, IDS / 1000, || sequence.next_ids(1000));
 }
 
 #[divan::bench(threads = [1, 2, 4], sample_count = 20, sample_size = 1)]
