@@ -8,6 +8,7 @@ mod daemon;
 mod databases;
 mod exec;
 mod interrupt;
+mod key_bench;
 mod lock;
 mod maven;
 mod mutations;
@@ -50,6 +51,8 @@ enum Command {
     Regions(regions::Options),
     /// Compare the data scan of `lseq doctor` with `SELECT max(id)`; requires GNU time
     ScanBench(scan_bench::Options),
+    /// Measure the memory, speed and metrics of a server under many keys; requires Linux
+    KeyBench(key_bench::Options),
     /// Apply each mutation in turn and check that the tests catch it
     #[command(alias = "planted-bugs")]
     Mutations(mutations::Options),
@@ -75,6 +78,7 @@ fn main() -> ExitCode {
         Command::Test(options) => test::run(&options),
         Command::Regions(options) => regions::run(&options),
         Command::ScanBench(options) => scan_bench::run(&options),
+        Command::KeyBench(options) => key_bench::run(&options),
         Command::Mutations(options) => mutations::run(&options),
         Command::Soak(options) => soak::run(&options),
         Command::SoakWork(work) => return soak::work::exit_code(&work),

@@ -15,7 +15,7 @@ use crate::exec::Group;
 pub(crate) struct Server {
     /// The Redis, PostgreSQL and HTTP ports.
     pub(crate) ports: [u16; 3],
-    _group: Group,
+    group: Group,
     _stdout: BufReader<ChildStdout>,
 }
 
@@ -38,7 +38,12 @@ impl Server {
             *port = next_port(&mut stdout)
                 .with_context(|| format!("the server did not start: see {}", log.display()))?;
         }
-        Ok(Self { ports, _group: group, _stdout: stdout })
+        Ok(Self { ports, group, _stdout: stdout })
+    }
+
+    /// Returns the process ID.
+    pub(crate) fn id(&mut self) -> u32 {
+        self.group.child().id()
     }
 }
 
