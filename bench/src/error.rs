@@ -15,6 +15,9 @@ pub enum Error {
     /// A store or sequence operation failed.
     #[error(transparent)]
     Sequence(#[from] lamport_seq::Error),
+    /// A statement of the per-key baseline failed.
+    #[error("cannot create or use the baseline's temporary table")]
+    Baseline(#[source] Box<dyn std::error::Error + Send + Sync>),
     /// A count or the duration in the plan is zero. Nothing was started.
     #[error("invalid plan: a count or the duration is zero")]
     Empty,

@@ -4,6 +4,7 @@
 //!
 //! A [`Plan`] runs one trial per round for each [`Mode`] and client count. Trials run in child
 //! processes, usually the same program started with a flag that makes it run a [`Worker`].
+//! A [`KeyPlan`] measures per-key sequences.
 //!
 //! ```no_run
 //! use std::process::Command;
@@ -39,6 +40,7 @@
 mod environment;
 mod error;
 mod mode;
+mod per_key;
 mod plan;
 mod process;
 mod results;
@@ -48,6 +50,7 @@ mod workload;
 pub use self::environment::{Fact, cluster, machine};
 pub use self::error::Error;
 pub use self::mode::Mode;
+pub use self::per_key::{KeyOutcome, KeyPlan};
 pub use self::plan::{Outcome, Plan, Progress};
 pub use self::process::{Target, Worker};
 pub use self::results::{Row, page, table};

@@ -118,7 +118,7 @@ fn named(trial: &Trial) -> Map<String, Value> {
 }
 
 /// Rounds to an integer from 1000 up, and to four significant digits below that.
-fn number(value: f64) -> Value {
+pub(crate) fn number(value: f64) -> Value {
     if value >= 1000.0 || value.fract() == 0.0 {
         #[expect(clippy::cast_possible_truncation, reason = "values are far below i64::MAX")]
         return json!(value.round() as i64);
@@ -127,7 +127,7 @@ fn number(value: f64) -> Value {
     json!((value * scale).round() / scale)
 }
 
-fn median(values: impl Iterator<Item = f64>) -> f64 {
+pub(crate) fn median(values: impl Iterator<Item = f64>) -> f64 {
     let mut values: Vec<f64> = values.collect();
     values.sort_by(f64::total_cmp);
     match values.len() {

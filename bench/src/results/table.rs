@@ -36,7 +36,7 @@ pub(crate) fn columns(rows: &[Row]) -> Vec<Column> {
     columns
 }
 
-fn column(heading: &str, rows: &[Row], cell: impl Fn(&Row) -> String) -> Column {
+pub(crate) fn column<R>(heading: &str, rows: &[R], cell: impl Fn(&R) -> String) -> Column {
     std::iter::once(heading.to_owned()).chain(rows.iter().map(cell)).collect()
 }
 
@@ -45,7 +45,7 @@ fn metric(metric: &Metric, rows: &[Row]) -> Column {
 }
 
 /// Aligns the first column left and the others right.
-fn lines(columns: &[Column]) -> String {
+pub(crate) fn lines(columns: &[Column]) -> String {
     let height = columns.first().map_or(0, Vec::len);
     let line = |index: usize| {
         let cells = columns.iter().enumerate().map(|(number, column)| {

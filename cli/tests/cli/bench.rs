@@ -236,3 +236,28 @@ fn workers_exit_with_their_parent() {
     finish(child);
     assert!(began.elapsed() < Duration::from_secs(60));
 }
+
+#[test]
+fn per_key_runs_each_workload_without_a_baseline_on_sqlite() {
+    let env = TestEnv::embedded();
+    let rows = bench(&env, &["--per-key", "--keys=4", "--callers=2"]);
+    assert_eq!(rows.iter().map(|row| &row["workload"]).collect::<Vec<_>>(), ["warm", "new", "hot"]);
+    for row in rows {
+        assert!(figure(&row, "ids_per_second") > 0.0 && row["ratio"].is_null(), "{row}");
+    }
+    env.fails(2, "cannot be used with", &["bench", "--per-key", "--mode=naive"]);
+    env.fails(2, "--per-key", &["bench", "--keys=4"]);
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_per_key_bench_compares_with_the_baseline() {
+    let live = crate::live::Live::ready();
+    let flags = "--per-key --keys=4 --callers=2 --warm-up=100ms --duration=2s --repeat=1";
+    let rows = measure(&live.env, &flags.split(' ').collect::<Vec<_>>());
+    assert_eq!(rows.len(), 3);
+    for row in rows {
+        let expected = figure(&row, "ids_per_second") / figure(&row, "baseline_ids_per_second");
+        assert!((figure(&row, "ratio") / expected - 1.0).abs() < 0.01, "{row}");
+    }
+}

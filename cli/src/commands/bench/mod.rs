@@ -1,6 +1,7 @@
 //! `lseq bench`
 
 mod page;
+mod per_key;
 mod worker;
 
 use std::path::PathBuf;
@@ -9,7 +10,8 @@ use std::time::Duration;
 
 use clap::ArgAction;
 use lamport_seq::SequenceName;
-use lamport_seq_bench::{Error, Mode, Outcome, Plan, Subjects, table};
+use lamport_seq_bench::{Error, Mode, Outcome, Plan, Row, Subjects, table};
+use serde_json::Value;
 
 use self::page::{Page, facts};
 use crate::client::Client;
@@ -24,6 +26,7 @@ use crate::settings;
 
 /// The largest block size that the library accepts.
 const MAX_BLOCK: u64 = 1 << 30;
+const PROGRESS: &str = "{bar:32} {msg}, {eta} left";
 
 /// Measure ID throughput, latency and store load
 ///
@@ -32,6 +35,7 @@ const MAX_BLOCK: u64 = 1 << 30;
 /// docs/benchmarking.md explains the results.
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
+#[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
 pub(crate) struct Args {
     /// Name of the sequence to create [default: bench- with a random suffix]
     name: Option<String>,
@@ -47,6 +51,7 @@ pub(crate) struct Args {
     /// Numbers of tasks per client to measure
     #[arg(long, value_name = "N,...", value_delimiter = ',', action = ArgAction::Set)]
     #[arg(default_value = "1", value_parser = at_most(Plan::CALLERS))]
+    #[arg(default_value_if("per_key", "true", "64"))]
     callers: Vec<u64>,
     /// Run each client in its own process
     #[arg(long)]
@@ -75,6 +80,15 @@ pub(crate) struct Args {
     /// Also write a self-contained HTML report with plots
     #[arg(long, value_name = "FILE")]
     html: Option<PathBuf>,
+    /// Compare a per-key sequence with a hand-written counter on warm keys, new keys and one hot
+    /// key; --callers then defaults to 64
+    #[arg(long, conflicts_with_all = ["name", "mode", "clients", "processes", "rate"])]
+    #[arg(conflicts_with_all = ["block", "ceiling", "existing", "html"])]
+    per_key: bool,
+    /// Number of warm keys
+    #[arg(long, value_name = "N", default_value = "1000", requires = "per_key")]
+    #[arg(value_parser = at_most(100_000))]
+    keys: u64,
     /// Run as a worker process
     #[arg(long, hide = true)]
     measure: bool,
@@ -87,12 +101,18 @@ With --json: one object for each mode and number of clients:
 \"p50_ns\":..,\"p99_ns\":..,\"p999_ns\":..,\"max_ns\":..,\"ratio_to_first_mode\":..,
 \"ratio_to_first_size\":..,\"turns\":[{..}]}. `turns` holds the same metrics for each round.
 
+With --per-key --json: {\"workload\":..,\"callers\":..,\"ids_per_second\":..,\"failed\":..,
+\"baseline_ids_per_second\":..,\"baseline_failed\":..,\"ratio\":..,\"ratios\":[..]}.
+
 An interrupted run leaves its sequence behind; find it with `lseq list --prefix bench-`.";
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         if self.measure {
             return worker::measure(context);
+        }
+        if self.per_key {
+            return per_key::run(context, self.plan(), self.keys);
         }
         let name = self.name.as_deref().map(super::name).transpose()?;
         let mut plan = self.plan();
@@ -110,8 +130,9 @@ impl Args {
             finish(subjects, client, context.printer);
         }
         let outcome = outcome?;
-        let printed = print(context.printer, &outcome);
-        check_ids(&outcome)?;
+        let printed =
+            print(context.printer, &table(&outcome.rows), outcome.rows.iter().map(Row::object));
+        check_ids(outcome.twice, outcome.backwards)?;
         page.map_or(Ok(()), |page| page.write(&outcome, &facts.unwrap_or_default()))?;
         // Handle output errors last: a closed pipe must not hide duplicates or skip the report.
         printed?;
@@ -168,7 +189,7 @@ fn measure(plan: &Plan, subjects: &mut Subjects, context: &Context) -> anyhow::R
         command.args(["bench", "--measure"]).args(&arguments);
         command
     };
-    let mut bar = Progress::new(context.printer, "{bar:32} {msg}, {eta} left");
+    let mut bar = Progress::new(context.printer, PROGRESS);
     let mut watch = |at: lamport_seq_bench::Progress| {
         let (done, all) = (at.measured.as_secs(), plan.length().as_secs());
         let trial = format!("round {} of {}: {} x {}", at.round, plan.rounds, at.mode, at.clients);
@@ -192,22 +213,24 @@ fn finish(subjects: Subjects, client: &Client, printer: Printer) {
     }
 }
 
-fn print(printer: Printer, outcome: &Outcome) -> Result<(), OutputError> {
+fn print(
+    printer: Printer,
+    table: &str,
+    objects: impl Iterator<Item = Value>,
+) -> Result<(), OutputError> {
     if printer.is_json() {
-        let objects = outcome.rows.iter().map(|row| format!("{}\n", row.object()));
+        let objects = objects.map(|object| format!("{object}\n"));
         return Printer::lines(&objects.collect::<String>());
     }
-    let table = table(&outcome.rows);
-    let (heading, rows) = table.split_once('\n').unwrap_or((&table, ""));
+    let (heading, rows) = table.split_once('\n').unwrap_or((table, ""));
     Printer::lines(&format!("{}\n{rows}\n", Printer::heading(heading)))
 }
 
-fn check_ids(outcome: &Outcome) -> Result<(), Failure> {
-    let Outcome { twice, backwards, .. } = outcome;
-    if (*twice, *backwards) == (0, 0) {
+fn check_ids(duplicates: u64, out_of_order: u64) -> Result<(), Failure> {
+    if (duplicates, out_of_order) == (0, 0) {
         return Ok(());
     }
-    let message = format!("{twice} IDs were duplicated, and {backwards} were out of order");
+    let message = format!("{duplicates} IDs were duplicated, and {out_of_order} were out of order");
     let hint = "please report this as a bug, with the command line and the store's version";
     Err(Failure::refused(message).hint(hint))
 }
@@ -239,6 +262,11 @@ fn explain(error: Error) -> anyhow::Error {
         error => return error.into(),
     };
     failure.into()
+}
+
+/// Returns the number of runtime threads: at least two, so a busy caller cannot starve the driver.
+fn threads() -> usize {
+    std::thread::available_parallelism().map_or(2, |cores| cores.get().max(2))
 }
 
 fn at_most(max: u64) -> impl Fn(&str) -> Result<u64, String> + Clone {

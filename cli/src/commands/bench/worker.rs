@@ -1,7 +1,5 @@
 //! `lseq bench --measure`: a worker process.
 
-use std::thread;
-
 use lamport_seq_bench::{Mode, Target, Worker};
 
 use crate::client;
@@ -21,9 +19,7 @@ pub(super) fn measure(context: &Context) -> anyhow::Result<Exit> {
 }
 
 fn run(context: &Context, worker: &Worker) -> anyhow::Result<()> {
-    // Use at least two threads, so that a busy caller does not starve the driver.
-    let threads = thread::available_parallelism().map_or(2, |cores| cores.get().max(2));
-    let runner = context.threaded_runner(worker.timeout(), threads)?;
+    let runner = context.threaded_runner(worker.timeout(), super::threads())?;
     let target = match worker.mode() {
         Mode::Naive => Target::Cluster(client::cluster(&runner, &context.silent_settings()?)?),
         mode if mode.is_shared() => {
