@@ -8,6 +8,7 @@ pub mod atomic_write;
 mod duration;
 mod encoding;
 mod file;
+pub mod table;
 mod value;
 mod visible;
 

@@ -3,6 +3,9 @@
 use std::collections::BTreeMap;
 
 use ::csv::ReaderBuilder;
+use lamport_seq::__private::text::table::{
+    SEPARATORS, is_decoration, normalize, number, separator,
+};
 use lamport_seq::__private::text::{is_hidden, visible_name};
 
 use crate::source::bounds_of;
@@ -19,9 +22,6 @@ pub(super) struct Entry {
 }
 
 const COLUMNS: [&str; 5] = ["table", "column", "type", "max_id", "counter"];
-
-/// The separators to try, unless the file declares one with a first line such as `sep=;`.
-const SEPARATORS: [u8; 4] = *b",;\t|";
 
 /// Parses a CSV source, skipping titles, blank rows, table borders and extra columns. Errors
 /// include the line number.
@@ -62,16 +62,6 @@ pub(super) fn parse(text: &str) -> Result<Vec<Entry>, String> {
     Ok(entries)
 }
 
-/// Parses a spreadsheet's separator declaration, such as `sep=;`.
-fn separator(line: &str) -> Option<u8> {
-    let line = line.trim_matches('"');
-    let (name, sign) = line.split_at_checked(4)?;
-    match sign.as_bytes() {
-        [sign] if name.eq_ignore_ascii_case("sep=") && sign.is_ascii() => Some(*sign),
-        _ => None,
-    }
-}
-
 struct Row {
     /// The 1-based line on which the row ends.
     number: u64,
@@ -100,20 +90,6 @@ fn read_rows(text: &str, separator: u8) -> impl Iterator<Item = Row> {
         Some(Row { number: records.reader().position().line().saturating_sub(1).max(1), cells })
     });
     rows.filter(|row| !is_decoration(&row.cells))
-}
-
-/// Returns whether a row is blank, a table border, or a footer such as `(2 rows)`.
-fn is_decoration(cells: &[String]) -> bool {
-    let mut content = cells.iter().filter(|cell| !cell.chars().all(|c| "-+=: ".contains(c)));
-    let Some(first) = content.next() else { return true };
-    let mut words = first.trim_matches(['(', ')']).split(' ');
-    content.next().is_none()
-        && words.next().is_some_and(|count| count.parse::<u64>().is_ok())
-        && matches!(words.next(), Some("row" | "rows"))
-}
-
-fn normalize(cell: &str) -> String {
-    cell.to_ascii_lowercase().replace([' ', '-'], "_")
 }
 
 /// The header row, with the position of each known column.
@@ -201,25 +177,6 @@ impl<'r> Header<'r> {
 fn looks_like_entry(text: &str) -> bool {
     let mut cells = text.split(|c: char| c.is_ascii_punctuation() || c == '\t');
     cells.any(|cell| bounds_of(&normalize(cell.trim())).is_some())
-}
-
-/// An `f64` represents every integer up to this magnitude exactly.
-const MAX_EXACT_FLOAT: u64 = 1 << 53;
-
-/// Parses an ID or a NULL marker. Scientific notation and digit grouping are rejected, because a
-/// misread value would cause duplicate IDs.
-fn number(cell: &str) -> Result<Option<i64>, String> {
-    if cell.is_empty() || cell == r"\N" || cell.eq_ignore_ascii_case("null") {
-        return Ok(None);
-    }
-    // Tools such as pandas write nullable integer columns as floats.
-    let integer = cell.strip_suffix(".0").and_then(|integer| integer.parse::<i64>().ok());
-    let number =
-        integer.filter(|integer| integer.unsigned_abs() <= MAX_EXACT_FLOAT).or(cell.parse().ok());
-    number.map(Some).ok_or_else(|| {
-        let cell = visible_name(cell);
-        format!("`{cell}` is not a bigint: write all its digits, without separators")
-    })
 }
 
 #[cfg(test)]
