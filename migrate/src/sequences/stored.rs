@@ -11,8 +11,10 @@ pub(crate) struct StoredSequence {
 }
 
 impl StoredSequence {
+    /// Reads a sequence. A per-key sequence is an error, because it cannot supply a column.
     pub(crate) async fn get(catalog: &Catalog, name: &SequenceName) -> Result<Self, Error> {
-        catalog.get(name).await.map(Self::from)
+        let info = catalog.get(name).await?;
+        if info.per_key { Err(Error::KeyRequired { sequence: info.name }) } else { Ok(info.into()) }
     }
 
     /// Returns whether the sequence may have issued IDs that the source can still issue.
