@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use lamport_seq::__private::server::{Distribution, Product, Server, Version};
 use lamport_seq::SequenceName;
-use lamport_seq::recovery::Source;
+use lamport_seq::recovery::{KeyReport, Source};
 use lamport_seq::store::cql::scan::{Column, ScanSummary};
 use lamport_seq::store::{Listed, Row};
 use uuid::Uuid;
@@ -108,8 +108,14 @@ pub(crate) struct UnavailableLocation {
 pub(crate) struct ColumnScan {
     pub(crate) sequence: SequenceName,
     pub(crate) column: Column,
-    /// The IDs in the column, and the sequence's row as read afterward.
-    pub(crate) result: ReadResult<(ScanSummary, Option<Row>)>,
+    pub(crate) result: ReadResult<(ScanSummary, Counters)>,
+}
+
+/// The state of a sequence as read after scanning its column.
+#[derive(Clone, Debug)]
+pub(crate) enum Counters {
+    Row(Option<Row>),
+    Keys(KeyReport),
 }
 
 /// Creation records by name, read before and after the rows to allow for concurrent creation.

@@ -8,7 +8,7 @@ use lamport_seq::store::Listed;
 use serde::Serialize;
 
 use crate::checks::{CHECKS, DATA_AHEAD, UNTESTED_SERVER};
-use crate::facts::{ColumnScan, Facts, Node};
+use crate::facts::{ColumnScan, Counters, Facts, Node};
 use crate::finding::{Finding, Level};
 use crate::format::{count, join_names};
 
@@ -161,8 +161,12 @@ fn is_incomplete_scan(finding: &Finding) -> bool {
 }
 
 fn describe_scan(ColumnScan { sequence, column, result }: &ColumnScan) -> Option<String> {
-    let (summary, _) = result.as_ref().ok()?;
-    Some(format!("{column} for {}: {summary}", visible_name(sequence.as_str())))
+    let (summary, counters) = result.as_ref().ok()?;
+    let keys = match counters {
+        Counters::Keys(keys) => format!("; keys: {keys}"),
+        Counters::Row(_) => String::new(),
+    };
+    Some(format!("{column} for {}: {summary}{keys}", visible_name(sequence.as_str())))
 }
 
 fn subject(facts: &Facts) -> String {

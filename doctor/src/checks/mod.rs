@@ -1,5 +1,6 @@
 //! The checks: pure functions from [`Facts`] to findings.
 
+mod key_data;
 mod keyspace;
 mod nodes;
 mod privileges;

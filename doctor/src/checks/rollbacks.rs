@@ -4,8 +4,8 @@ use lamport_seq::__private::text::{shell_word, visible_name};
 
 use super::privileges::missing_watermark_grants;
 use super::rows::missing_rows;
-use super::{CheckResult, applicable};
-use crate::facts::{ColumnScan, Facts, Rollback, UnavailableLocation, Unreadable};
+use super::{CheckResult, applicable, key_data};
+use crate::facts::{ColumnScan, Counters, Facts, Rollback, UnavailableLocation, Unreadable};
 use crate::finding::{Draft, Fix};
 use crate::format::{count, join_names};
 
@@ -72,24 +72,28 @@ pub(super) fn watermark_unavailable(facts: &Facts) -> CheckResult {
 
 pub(super) fn data_ahead(facts: &Facts) -> CheckResult {
     applicable(facts.scans.first())?;
-    let found =
-        facts.scans.iter().filter_map(|scan| Some(compare(scan)?.sequences(&[&scan.sequence])));
+    let found = facts.scans.iter().flat_map(|scan| {
+        let drafts = compare(scan).into_iter().chain(key_data::failed_keys(scan));
+        drafts.map(|draft| draft.sequences(&[&scan.sequence]))
+    });
     Ok(found.collect())
 }
 
-fn compare(ColumnScan { sequence, column, result }: &ColumnScan) -> Option<Draft> {
+fn compare(scan: &ColumnScan) -> Option<Draft> {
+    let ColumnScan { sequence, column, result } = scan;
     let name = visible_name(sequence.as_str());
     let incomplete = |cause: &Unreadable| {
         let reason = format!("{column} was not checked: {}", cause.reason);
         Some(Draft::unreadable(&Unreadable { reason, ..cause.clone() }))
     };
     let (id, value) = match result {
-        Ok((summary, Some(row))) => {
+        Ok((_, Counters::Keys(keys))) => return key_data::outdated_keys(scan, keys),
+        Ok((summary, Counters::Row(Some(row)))) => {
             let (value, is_ascending) = (row.timestamp.value, row.definition().increment_by() > 0);
             let is_ahead = |id: &i64| if is_ascending { *id > value } else { *id < value };
             (summary.furthest(is_ascending).filter(is_ahead)?, Some(value))
         }
-        Ok((summary, None)) => match summary.max {
+        Ok((summary, Counters::Row(None))) => match summary.max {
             Some(id) => (id, None),
             None => return incomplete(&Unreadable::new(format!("sequence {name} does not exist"))),
         },
@@ -99,7 +103,11 @@ fn compare(ColumnScan { sequence, column, result }: &ColumnScan) -> Option<Draft
         "{name} {}, but {column} contains ID {id}; new IDs can overwrite existing rows",
         position(value)
     );
+    Some(Draft::new(problem, recover_from_column(scan)))
+}
+
+pub(super) fn recover_from_column(ColumnScan { sequence, column, .. }: &ColumnScan) -> Fix {
     // Joined with `=`, because a sequence name may start with a hyphen.
     let column = shell_word(&format!("{}={column}", sequence.as_str()));
-    Some(Draft::new(problem, recover(&format!("--column={column} {}", sequence.shell_argument()))))
+    recover(&format!("--column={column} {}", sequence.shell_argument()))
 }

@@ -1,38 +1,67 @@
 //! Scans the application columns that store IDs.
 
+use lamport_seq::recovery::{KeyAdvance, KeyValues};
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::cql::scan::{Column, ScanProgress, ScanSummary, scan};
-use lamport_seq::store::{Row, Store as _};
-use lamport_seq::{SequenceName, StoreHandle};
+use lamport_seq::store::cql::scan::{Column, ScanProgress, ScanSummary, scan, scan_keys};
+use lamport_seq::store::{Row, Store as _, StoreError};
+use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
 
 use super::{Options, any_node, unreadable};
-use crate::facts::{ReadResult, Unreadable};
+use crate::facts::{Counters, ReadResult, Unreadable};
 
-/// Scans `column`, and returns the result with the row of its sequence.
+/// Scans `column`, and returns the result with the state of its sequence.
 pub(super) async fn read(
     store: &StoreHandle,
     sequence: &SequenceName,
     column: &Column,
     options: Options,
     on_progress: &mut (dyn FnMut(ScanProgress<'_>) + Send),
-) -> ReadResult<(ScanSummary, Option<Row>)> {
+) -> ReadResult<(ScanSummary, Counters)> {
+    let catalog = Catalog::new(store).timeout(options.timeout);
     let store = store
         .downcast::<CqlStore>()
         .ok_or_else(|| Unreadable::new("the store is not a Cassandra or ScyllaDB cluster"))?;
     let before = row(store, sequence, options).await?;
+    if column.has_keys() || before.is_some_and(|row| row.is_per_key()) {
+        return read_keys(store, &catalog, sequence, column, options, on_progress).await;
+    }
     let scan_options = before.map_or(options.scan, |row| options.scan.definition(row.definition()));
-    let summary =
-        scan(store.session(), column, scan_options, on_progress).await.map_err(|error| {
-            let privilege = format!("SELECT ON {}", column.table());
-            let cause = unreadable(store, "the table", &privilege)(error.clone());
-            if cause.grant.is_some() { cause } else { cause.hint(error.hint()) }
-        })?;
+    let summary = scan(store.session(), column, scan_options, on_progress).await;
+    let summary = summary.map_err(|error| scan_failed(store, column, &error))?;
     // Read the row last, so that it covers the IDs issued during the scan.
     let after = row(store, sequence, options).await?;
     if before.map(|row| row.definition) != after.map(|row| row.definition) {
         return Err(Unreadable::new("the sequence's definition changed during the scan"));
     }
-    Ok((summary, after))
+    Ok((summary, Counters::Row(after)))
+}
+
+/// Scans a column of a per-key sequence, whose parent row may be lost, and then reads its keys.
+async fn read_keys(
+    store: &CqlStore,
+    catalog: &Catalog,
+    sequence: &SequenceName,
+    column: &Column,
+    options: Options,
+    on_progress: &mut (dyn FnMut(ScanProgress<'_>) + Send),
+) -> ReadResult<(ScanSummary, Counters)> {
+    let failed = |error: Error| Unreadable::because("cannot read the keys", &error);
+    let evidence = catalog.evidence(sequence).await.map_err(failed)?;
+    let definition = evidence.definition.filter(|_| evidence.is_per_key);
+    let definition = definition
+        .ok_or_else(|| Unreadable::new(format!("found no per-key sequence `{sequence}`")))?;
+    let mut values = KeyValues::new(definition).map_err(failed)?;
+    let summary = scan_keys(store.session(), column, options.scan, &mut values, on_progress).await;
+    let summary = summary.map_err(|error| scan_failed(store, column, &error))?;
+    let keys = catalog.keys_unchecked(sequence, definition).await.map_err(failed)?;
+    let report = values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await;
+    Ok((summary, Counters::Keys(report.map_err(failed)?)))
+}
+
+fn scan_failed(store: &CqlStore, column: &Column, error: &StoreError) -> Unreadable {
+    let privilege = format!("SELECT ON {}", column.table());
+    let cause = unreadable(store, "the table", &privilege)(error.clone());
+    if cause.grant.is_some() { cause } else { cause.hint(error.hint()) }
 }
 
 async fn row(store: &CqlStore, name: &SequenceName, options: Options) -> ReadResult<Option<Row>> {

@@ -55,6 +55,32 @@ pub enum Concern {
              replaces that one, pass --all-watermarks"
     )]
     ForeignWatermark(i64),
+    /// The sequence is per-key, but a source has an ID without a key.
+    #[error(
+        "the sequence is per-key, but a source has an ID without a key; pass --keys, or a column \
+         with its key columns, such as shop.tickets.number:tenant"
+    )]
+    KeyRequired,
+    /// The sequence is an ordinary one, but a source describes a per-key sequence.
+    #[error(
+        "the sequence is not per-key, but a source says that it is; check the name and the store"
+    )]
+    NotPerKey,
+    /// A per-key sequence would return to service without evidence about any key.
+    #[error(
+        "no source shows which IDs the keys issued, and a lost key would restart; pass --keys, \
+         --column or --scan, or --without-keys if no key was lost"
+    )]
+    NoKeyEvidence,
+    /// There is no evidence about any key.
+    #[error("no key was checked, so a lost key goes unnoticed; pass --keys, --column or --scan")]
+    KeysNotChecked,
+    /// This many stored keys do not appear in the evidence.
+    #[error("the evidence lacks {0} of the stored keys; check that it spells keys as clients do")]
+    KeysWithoutEvidence(u64),
+    /// This many keys cannot be compared or advanced.
+    #[error("{0} of the keys cannot be advanced; fix them, or skip them with --ignore-unreadable")]
+    KeysFailed(u64),
 }
 
 impl Concern {
@@ -72,6 +98,12 @@ impl Concern {
             Self::DroppedInList => "dropped-in-list",
             Self::MayBeDropped => "may-be-dropped",
             Self::ForeignWatermark(_) => "foreign-watermark",
+            Self::KeyRequired => "key-required",
+            Self::NotPerKey => "not-per-key",
+            Self::NoKeyEvidence => "no-key-evidence",
+            Self::KeysNotChecked => "keys-not-checked",
+            Self::KeysWithoutEvidence(_) => "keys-without-evidence",
+            Self::KeysFailed(_) => "keys-failed",
         }
     }
 }

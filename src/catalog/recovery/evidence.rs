@@ -22,6 +22,9 @@ pub struct Evidence {
     /// The definition from the row, a watermark or a saved list, including any lost widening of its
     /// bounds.
     pub definition: Option<Definition>,
+    /// Whether this is a per-key sequence. Its row and observations then only show that it exists:
+    /// their values are not IDs, and say nothing about its keys.
+    pub is_per_key: bool,
     /// Every watermark under this name, including those of unrelated stores.
     pub watermarks: WatermarkReport,
     /// The furthest record of a confirmed write.
@@ -45,6 +48,9 @@ impl Evidence {
     /// Returns whether `observation` shows the row to be lost or rolled back.
     pub fn is_contradiction(&self, observation: &Observation) -> bool {
         let Some(row) = &self.row else { return true };
+        if self.is_per_key {
+            return false;
+        }
         if let Source::Watermark(origin) = &observation.source {
             return self.applicable.iter().any(|found| {
                 found.origin == *origin
@@ -60,9 +66,11 @@ impl Evidence {
 
     /// Returns whether other hosts may have reserved IDs that no source shows.
     ///
-    /// Only an independent watermark rules that out, provided that every client uses it.
+    /// Only an independent watermark rules that out, provided that every client uses it. Keys
+    /// have no watermarks.
     pub fn may_be_incomplete(&self) -> bool {
-        !self.unreadable.is_empty()
+        self.is_per_key
+            || !self.unreadable.is_empty()
             || !self.applicable.iter().any(|found| found.origin.kind == WatermarkKind::Independent)
     }
 }
@@ -117,17 +125,23 @@ impl Catalog {
             .map(|(source, value)| Observation { source, value })
             .chain(options.observations.iter().cloned())
             .collect();
-        Ok(Evidence {
+        let mut evidence = Evidence {
             name,
             row,
             definition,
+            is_per_key: false,
             watermarks,
             record,
             observations,
             unreadable,
             creation,
             applicable,
-        })
+        };
+        evidence.is_per_key = evidence.shows_per_key(options);
+        if evidence.is_per_key && row.is_none() {
+            evidence.definition = evidence.lost_parent_definition(options);
+        }
+        Ok(evidence)
     }
 
     /// Reads the row and the identity in the creation record. Either may be missing.
@@ -188,7 +202,7 @@ fn lost_definition(watermarks: &[FoundWatermark], options: &RecoveryOptions) -> 
     furthest.map(|(_, definition)| definition).or(options.definition)
 }
 
-fn widen(definition: Definition, other: Definition) -> Definition {
+pub(super) fn widen(definition: Definition, other: Definition) -> Definition {
     if definition.widens_to(&other) { other } else { definition }
 }
 

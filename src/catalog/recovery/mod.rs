@@ -2,7 +2,7 @@
 //!
 //! [`Catalog::plan_recovery`] compares a row with the surviving evidence of reserved IDs, and
 //! [`Catalog::recover`] moves the row past that evidence. See `docs/recovery.md` for the
-//! procedures.
+//! procedures. The keys of a per-key sequence need `Catalog::plan_key_recovery`.
 //!
 //! # Examples
 //!
@@ -20,7 +20,11 @@
 mod concern;
 mod evidence;
 mod inventory;
+mod key_report;
+#[cfg(feature = "sqlite")]
+mod keys;
 mod options;
+mod parent;
 mod plan;
 mod records;
 mod source;
@@ -28,6 +32,9 @@ mod source;
 pub use self::concern::Concern;
 pub use self::evidence::Evidence;
 pub use self::inventory::Inventory;
+pub use self::key_report::{KeyChange, KeyReport};
+#[cfg(feature = "sqlite")]
+pub use self::keys::{KeyAdvance, KeyRecovery, KeyValues};
 pub use self::options::{RecoveryOptions, SavedSequence};
 pub use self::plan::{Action, Plan, Target};
 pub use self::source::{Observation, Source, Unreadable};
@@ -67,11 +74,14 @@ impl Catalog {
     {
         let name = name.try_into().map_err(Into::into)?;
         let evidence = self.gather(name, options).await?;
+        if evidence.row.is_some_and(|row| row.is_key()) {
+            return Err(Error::IsKey { name: evidence.name });
+        }
         if evidence.row.is_some() && evidence.creation.is_none() {
             let location = self.store.location_arc().clone();
             return Err(Error::NotAdopted { sequence: evidence.name, location });
         }
-        Ok(Plan::new(evidence, options))
+        Ok(Plan::new(evidence, None, options))
     }
 
     /// Carries out a plan, raises the watermarks and notifies clients that follow the store (S20).
@@ -88,15 +98,15 @@ impl Catalog {
     /// future is dropped, the recovery may be partial: plan and recover again.
     pub async fn recover(&self, plan: &Plan) -> Result<(), Error> {
         let name = &plan.evidence.name;
-        if let Some(blocker) = plan.blockers.first() {
-            return Err(Error::RecoveryBlocked {
-                sequence: name.clone(),
-                reason: blocker.to_string(),
-            });
-        }
-        let Some(Target { value, definition, .. }) = plan.target else { return Ok(()) };
+        let Some(Target { value, definition, .. }) = plan.approved_target()? else { return Ok(()) };
         // S5: the sequence may have stopped on the caller's handle.
         let catalog = Self { store: self.store.fresh(), ..self.clone() };
+        if plan.keys.as_ref().is_some_and(|keys| keys.outdated() > 0) {
+            return Err(plan.blocked("its keys must be advanced by `KeyRecovery::execute`"));
+        }
+        if plan.evidence.is_per_key {
+            return catalog.recover_parent(plan, definition).await;
+        }
         let (row, _) = catalog.read_row(name).await?;
         let stored = row.map_or(definition, |row| row.definition());
         // S12: planning has already checked the jump.

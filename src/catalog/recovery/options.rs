@@ -18,18 +18,21 @@ pub struct SavedSequence {
     pub definition: Definition,
     /// Whether the sequence was dropped.
     pub is_dropped: bool,
+    /// Whether this is a per-key sequence, whose `value` has no meaning.
+    pub is_per_key: bool,
 }
 
 impl SavedSequence {
     /// Creates a saved state.
     pub fn new(value: i64, definition: Definition, is_dropped: bool) -> Self {
-        Self { value, definition, is_dropped }
+        Self { value, definition, is_dropped, is_per_key: false }
     }
 }
 
 /// Options and additional evidence for [`Catalog::plan_recovery`](crate::Catalog::plan_recovery).
 #[derive(Clone, Debug, Default)]
 #[must_use]
+#[expect(clippy::struct_excessive_bools, reason = "independent options")]
 pub struct RecoveryOptions {
     pub(super) observations: Vec<Observation>,
     pub(super) saved: Vec<SavedSequence>,
@@ -41,6 +44,8 @@ pub struct RecoveryOptions {
     pub(super) revive: bool,
     pub(super) all_watermarks: bool,
     pub(super) ignore_unreadable: bool,
+    pub(super) per_key: bool,
+    pub(super) without_keys: bool,
 }
 
 impl RecoveryOptions {
@@ -84,7 +89,8 @@ impl RecoveryOptions {
     /// Sets the number of IDs to skip beyond the evidence.
     ///
     /// The default is a million IDs or ten times the last recorded block, whichever is larger, but
-    /// at most 1% of the remaining IDs.
+    /// at most 1% of the remaining IDs. For each key of a per-key sequence it is 100 IDs, but at most
+    /// 1% of the capacity.
     pub fn margin(mut self, ids: u64) -> Self {
         self.margin = Some(ids);
         self
@@ -99,6 +105,19 @@ impl RecoveryOptions {
     /// Sets whether to bring a dropped sequence back into service.
     pub fn revive(mut self, enabled: bool) -> Self {
         self.revive = enabled;
+        self
+    }
+
+    /// Declares the sequence to be per-key, which is needed only if no source knows it.
+    pub fn per_key(mut self, enabled: bool) -> Self {
+        self.per_key = enabled;
+        self
+    }
+
+    /// Sets whether to restore or revive a per-key sequence without evidence about its keys. Any
+    /// lost key then restarts and reissues its IDs.
+    pub fn without_keys(mut self, enabled: bool) -> Self {
+        self.without_keys = enabled;
         self
     }
 

@@ -2,8 +2,10 @@
 
 use super::concern::Concern;
 use super::evidence::{Evidence, same_direction};
+use super::key_report::KeyReport;
 use super::options::RecoveryOptions;
 use super::source::Source;
+use crate::error::Error;
 use crate::store::RecordKind;
 use crate::values::Definition;
 
@@ -41,7 +43,7 @@ impl Action {
         }
     }
 
-    /// Returns whether the action writes the sequence's row.
+    /// Returns whether the action writes the row of the sequence or of a key.
     pub fn is_change(self) -> bool {
         matches!(self, Self::Advance | Self::Restore | Self::Revive)
     }
@@ -51,7 +53,7 @@ impl Action {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Target {
-    /// The row's value.
+    /// The row's value. For a per-key sequence, the value of an unused key.
     pub value: i64,
     /// The number of IDs skipped beyond the evidence.
     pub margin: u64,
@@ -76,6 +78,8 @@ pub struct Plan {
     pub action: Action,
     /// The resulting state, or `None` if the sequence is skipped or no value can be proposed.
     pub target: Option<Target>,
+    /// The state of the keys of a per-key sequence, if they were checked.
+    pub keys: Option<KeyReport>,
     /// Conditions that prevent the recovery.
     pub blockers: Vec<Concern>,
     /// Conditions to review before the recovery.
@@ -83,7 +87,11 @@ pub struct Plan {
 }
 
 impl Plan {
-    pub(super) fn new(evidence: Evidence, options: &RecoveryOptions) -> Self {
+    pub(super) fn new(
+        evidence: Evidence,
+        keys: Option<KeyReport>,
+        options: &RecoveryOptions,
+    ) -> Self {
         let unreadable =
             evidence.unreadable.iter().cloned().map(Box::new).map(Concern::Unreadable).collect();
         let (blockers, warnings) = if options.ignore_unreadable {
@@ -91,7 +99,8 @@ impl Plan {
         } else {
             (unreadable, Vec::new())
         };
-        let mut plan = Self { evidence, action: Action::Blocked, target: None, blockers, warnings };
+        let mut plan =
+            Self { evidence, action: Action::Blocked, target: None, keys, blockers, warnings };
         match plan.decide(options) {
             Ok(action) if plan.blockers.is_empty() => plan.action = action,
             Ok(_) => {}
@@ -100,9 +109,19 @@ impl Plan {
         plan
     }
 
+    /// Returns the target, or an error if the plan has a blocker.
+    pub(super) fn approved_target(&self) -> Result<Option<Target>, Error> {
+        self.blockers.first().map_or(Ok(self.target), |blocker| Err(self.blocked(blocker)))
+    }
+
+    pub(super) fn blocked(&self, reason: impl std::fmt::Display) -> Error {
+        Error::RecoveryBlocked { sequence: self.evidence.name.clone(), reason: reason.to_string() }
+    }
+
     fn decide(&mut self, options: &RecoveryOptions) -> Result<Action, Concern> {
-        let Evidence { row, creation, definition, .. } = self.evidence;
-        let is_unknown = row.is_none() && self.evidence.observations.is_empty();
+        let Evidence { row, creation, definition, is_per_key, .. } = self.evidence;
+        self.evidence.check_kind(options)?;
+        let is_unknown = row.is_none() && self.evidence.observations.is_empty() && !is_per_key;
         if let Some(value) = self.foreign_watermark() {
             self.warnings.push(Concern::ForeignWatermark(value));
             if is_unknown && creation.is_none() {
@@ -116,6 +135,9 @@ impl Plan {
         self.compare_definitions(definition, options)?;
         if !options.revive && self.stays_dropped(definition, options)? {
             return Ok(Action::Skip);
+        }
+        if is_per_key {
+            return Ok(self.decide_per_key(definition, options));
         }
         let target = self.propose(definition, options)?;
         self.target = Some(target);
@@ -151,10 +173,13 @@ impl Plan {
         options: &RecoveryOptions,
     ) -> Result<(), Concern> {
         let watermarks = self.evidence.applicable.iter().map(|found| found.watermark.row);
+        let is_per_key = self.evidence.is_per_key;
+        let given =
+            options.definition.map(|given| if is_per_key { given.to_strict() } else { given });
         let different: Vec<_> = watermarks
             .filter_map(|row| row.definition)
             .chain(options.saved.iter().map(|saved| saved.definition))
-            .chain(options.definition)
+            .chain(given)
             .filter(|other| !other.widens_to(&definition))
             .collect();
         if let Some(opposite) = different.iter().find(|other| !same_direction(other, &definition)) {
@@ -176,6 +201,8 @@ impl Plan {
         let (warning, is_dropped) = match (self.evidence.row, dropped_at) {
             (Some(row), _) if row.retired => (Concern::Dropped, true),
             (Some(_), None) => return Ok(false),
+            // A parent row never moves, so it cannot show a later revival.
+            (Some(row), Some(_)) if row.is_per_key() => return Err(Concern::DroppedInList),
             // The sequence was probably revived after the list was saved.
             (Some(row), Some(value)) if definition.is_beyond(row.timestamp.value, value) => {
                 (Concern::DroppedInList, false)

@@ -7,7 +7,8 @@ use crate::store::cql::tables::quoted;
 
 /// A column of an application table, written as `KEYSPACE.TABLE.COLUMN`.
 ///
-/// As in CQL, a name is converted to lowercase unless it is in double quotes.
+/// As in CQL, a name is converted to lowercase unless it is in double quotes. For a per-key
+/// sequence, the key columns follow after colons, as in `shop.invoices.number:tenant:year`.
 ///
 /// ```
 /// use lamport_seq::store::cql::scan::Column;
@@ -19,6 +20,7 @@ pub struct Column {
     pub(super) keyspace: String,
     pub(super) table: String,
     pub(super) name: String,
+    pub(super) keys: Vec<String>,
 }
 
 /// The error returned when parsing a [`Column`] fails.
@@ -34,7 +36,19 @@ impl Column {
         table: impl Into<String>,
         name: impl Into<String>,
     ) -> Self {
-        Self { keyspace: keyspace.into(), table: table.into(), name: name.into() }
+        Self { keyspace: keyspace.into(), table: table.into(), name: name.into(), keys: Vec::new() }
+    }
+
+    /// Sets the columns whose values, joined with colons, form the key of each row.
+    #[must_use]
+    pub fn keyed_by(mut self, columns: impl IntoIterator<Item: Into<String>>) -> Self {
+        self.keys = columns.into_iter().map(Into::into).collect();
+        self
+    }
+
+    /// Returns whether the column has key columns.
+    pub fn has_keys(&self) -> bool {
+        !self.keys.is_empty()
     }
 
     /// Returns the keyspace-qualified table name for use in CQL.
@@ -45,7 +59,8 @@ impl Column {
 
 impl fmt::Display for Column {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "{}.{}", self.table(), quoted(&self.name))
+        write!(f, "{}.{}", self.table(), quoted(&self.name))?;
+        self.keys.iter().try_for_each(|key| write!(f, ":{}", quoted(key)))
     }
 }
 
@@ -53,17 +68,26 @@ impl FromStr for Column {
     type Err = InvalidColumn;
 
     fn from_str(text: &str) -> Result<Self, InvalidColumn> {
-        let mut is_quoted = false;
-        let parts = text.trim().split(|c| {
-            is_quoted ^= c == '"';
-            c == '.' && !is_quoted
-        });
-        let names: Option<Vec<_>> = parts.map(identifier).collect();
-        match names.as_deref() {
-            Some([keyspace, table, name]) => Ok(Self::new(keyspace, table, name)),
+        let mut parts = split(text.trim(), ':');
+        let path = split(parts.next().unwrap_or_default(), '.');
+        let names: Option<Vec<_>> = path.map(identifier).collect();
+        let keys: Option<Vec<_>> = parts.map(identifier).collect();
+        match (names.as_deref(), keys) {
+            (Some([keyspace, table, name]), Some(keys)) => {
+                Ok(Self::new(keyspace, table, name).keyed_by(keys))
+            }
             _ => Err(InvalidColumn),
         }
     }
+}
+
+/// Splits `text` at each `separator` outside quotes.
+fn split(text: &str, separator: char) -> impl Iterator<Item = &str> {
+    let mut is_quoted = false;
+    text.split(move |c| {
+        is_quoted ^= c == '"';
+        c == separator && !is_quoted
+    })
 }
 
 /// Parses one identifier. Within quotes, `""` stands for a quote character.
@@ -89,7 +113,18 @@ mod tests {
 
     #[test]
     fn malformed_names_are_rejected() {
-        let unquoted = ["", "a.b", "a.b.c.d", "a..c", "a.b.", "a.b.c d", "a.b.c;"];
+        let unquoted = [
+            "",
+            "a.b",
+            "a.b.c.d",
+            "a..c",
+            "a.b.",
+            "a.b.c d",
+            "a.b.c;",
+            "a.b.c:",
+            "a.b:c",
+            "a.b.c:d.e",
+        ];
         let quoted = ["a.b.\"", "a.b.\"\"", "a.b.\"c", "a.b.\"c\"d\"", "a.b.\"\n\""];
         for text in unquoted.into_iter().chain(quoted) {
             assert_eq!(text.parse::<Column>(), Err(InvalidColumn), "{text}");
@@ -103,9 +138,8 @@ mod tests {
         })]
 
         #[test]
-        fn names_round_trip(names in proptest::array::uniform3("[aB1_é .\"=;']{1,5}")) {
-            let [keyspace, table, name] = names;
-            let column = Column::new(keyspace, table, name);
+        fn names_round_trip(names in proptest::collection::vec("[aB1_é .:\"=;']{1,5}", 3..6)) {
+            let column = Column::new(&names[0], &names[1], &names[2]).keyed_by(&names[3..]);
             proptest::prop_assert_eq!(column.to_string().parse(), Ok(column));
         }
     }

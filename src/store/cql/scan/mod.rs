@@ -17,6 +17,8 @@
 //! ```
 
 mod column;
+#[cfg(feature = "sqlite")]
+mod keys;
 mod options;
 mod reader;
 mod summary;
@@ -26,12 +28,15 @@ use std::time::Duration;
 
 use scylla::client::session::Session;
 use scylla::response::PagingState;
+use scylla::value::Row;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 pub use self::column::{Column, InvalidColumn};
+#[cfg(feature = "sqlite")]
+pub use self::keys::scan_keys;
 pub use self::options::ScanOptions;
-use self::reader::{Cursor, Reader};
+use self::reader::{Cursor, Reader, refused};
 pub use self::summary::ScanSummary;
 use crate::store::{StoreError, StoreErrorKind};
 
@@ -68,33 +73,56 @@ pub fn scan<'a>(
     on_progress: &'a mut (dyn FnMut(ScanProgress<'_>) + Send),
 ) -> impl Future<Output = Result<ScanSummary, StoreError>> + Send + 'a {
     Box::pin(async move {
-        let reader = Arc::new(Reader::new(session.clone(), column, options).await?);
-        let read = |cursor| {
-            let reader = reader.clone();
-            async move { reader.read(cursor).await }
-        };
-        let mut ranges = (0..TOKEN_RANGES).map(token_range);
-        let mut pages: JoinSet<_> =
-            ranges.by_ref().take(options.concurrency.into()).map(read).collect();
-        let mut throttle = Throttle::new(options.rate);
-        let (mut summary, mut done) = (ScanSummary::default(), 0);
-        while let Some(page) = pages.join_next().await {
-            let (rows, next) = page.map_err(|error| {
-                StoreError::new(StoreErrorKind::NotApplied, "the scan was interrupted")
-                    .with_source(error)
-            })??;
-            for row in &rows {
+        if column.has_keys() {
+            return Err(refused("only a per-key sequence has key columns"));
+        }
+        let mut summary = ScanSummary::default();
+        let mut on_page = |rows: &[Row]| {
+            for row in rows {
                 summary.add_row(row.columns.first().and_then(Option::as_ref), options.definition);
             }
-            done += u64::from(next.is_none());
-            on_progress(ScanProgress { column, done, total: TOKEN_RANGES, rows: summary.rows });
-            if let Some(cursor) = next.or_else(|| ranges.next()) {
-                throttle.wait(rows.len()).await;
-                pages.spawn(read(cursor));
-            }
-        }
+            Ok(())
+        };
+        for_each_page(session, column, options, on_progress, &mut on_page).await?;
         Ok(summary)
     })
+}
+
+type OnPage<'a> = dyn FnMut(&[Row]) -> Result<(), StoreError> + Send + 'a;
+
+/// Reads all token ranges. Each row starts with the ID, followed by any key columns.
+async fn for_each_page(
+    session: &Arc<Session>,
+    column: &Column,
+    options: ScanOptions,
+    on_progress: &mut (dyn FnMut(ScanProgress<'_>) + Send),
+    on_page: &mut OnPage<'_>,
+) -> Result<(), StoreError> {
+    let reader = Arc::new(Reader::new(session.clone(), column, options).await?);
+    let read = |cursor| {
+        let reader = reader.clone();
+        async move { reader.read(cursor).await }
+    };
+    let mut ranges = (0..TOKEN_RANGES).map(token_range);
+    let mut pages: JoinSet<_> =
+        ranges.by_ref().take(options.concurrency.into()).map(read).collect();
+    let mut throttle = Throttle::new(options.rate);
+    let (mut rows_read, mut done) = (0, 0);
+    while let Some(page) = pages.join_next().await {
+        let (rows, next) = page.map_err(|error| {
+            StoreError::new(StoreErrorKind::NotApplied, "the scan was interrupted")
+                .with_source(error)
+        })??;
+        on_page(&rows)?;
+        rows_read += rows.len() as u64;
+        done += u64::from(next.is_none());
+        on_progress(ScanProgress { column, done, total: TOKEN_RANGES, rows: rows_read });
+        if let Some(cursor) = next.or_else(|| ranges.next()) {
+            throttle.wait(rows.len()).await;
+            pages.spawn(read(cursor));
+        }
+    }
+    Ok(())
 }
 
 /// Returns a cursor at the start of a token range. Murmur3 never yields `i64::MIN`, so excluding

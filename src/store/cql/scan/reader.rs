@@ -22,6 +22,9 @@ use crate::store::{StoreError, StoreErrorKind};
 const LABEL: &str = "scanning the table";
 /// Smaller than the driver's default, because a server may load whole rows to return one column.
 const PAGE_SIZE: i32 = 1000;
+/// The CQL types of key columns, which have one conventional text form.
+const KEY_TYPES: [&str; 9] =
+    ["text", "ascii", "uuid", "timeuuid", "date", "tinyint", "smallint", "int", "bigint"];
 const RETRY_DELAY: Duration = Duration::from_millis(200);
 
 /// A position in the token range `(start, end]`.
@@ -53,15 +56,22 @@ impl Reader {
                    WHERE keyspace_name = ? AND table_name = ?";
         let mut columns: Vec<(i32, String, String, String)> =
             system_rows(&session, cql, &(&column.keyspace, &column.table), options.timeout).await?;
-        let Some((.., cql_type)) = columns.iter().find(|(_, name, ..)| *name == column.name) else {
-            return Err(refused(format!("column {column} does not exist"))
-                .with_hint("check the spelling; names with uppercase letters need double quotes"));
+        let check = |name: &str, types: &[&str], problem: &str| {
+            let column = Column::new(&column.keyspace, &column.table, name);
+            match columns.iter().find(|(_, found, ..)| found == name) {
+                Some((.., cql_type)) if types.contains(&cql_type.as_str()) => Ok(()),
+                Some((.., cql_type)) => {
+                    Err(refused(format!("column {column} {problem}: its type is {cql_type}"))
+                        .with_hint(format!("supported types: {}", types.join(", "))))
+                }
+                None => Err(refused(format!("column {column} does not exist")).with_hint(
+                    "check the spelling; names with uppercase letters need double quotes",
+                )),
+            }
         };
-        if !INTEGER_TYPES.contains(&cql_type.as_str()) {
-            return Err(refused(format!(
-                "column {column} is not an integer: its type is {cql_type}"
-            ))
-            .with_hint(format!("supported types: {}", INTEGER_TYPES.join(", "))));
+        check(&column.name, &INTEGER_TYPES, "is not an integer")?;
+        for key in &column.keys {
+            check(key, &KEY_TYPES, "cannot be part of a key")?;
         }
 
         columns.retain(|(_, _, kind, _)| kind == "partition_key");
@@ -70,6 +80,9 @@ impl Reader {
         let key = key_columns.join(", ");
         let name = quoted(&column.name);
         let selection = match key_columns.iter().position(|part| *part == name) {
+            _ if column.has_keys() => {
+                column.keys.iter().fold(name, |names, key| format!("{names}, {}", quoted(key)))
+            }
             // DISTINCT reads one row per partition, but must select the whole partition key.
             Some(index) => {
                 key_columns.swap(0, index);
@@ -171,6 +184,6 @@ where
     Ok((rows, paging.into_paging_control_flow().continue_value()))
 }
 
-fn refused(message: impl Into<String>) -> StoreError {
+pub(super) fn refused(message: impl Into<String>) -> StoreError {
     StoreError::new(StoreErrorKind::Refused, message)
 }

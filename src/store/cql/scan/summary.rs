@@ -30,13 +30,17 @@ impl ScanSummary {
         if is_ascending { self.max } else { self.min }
     }
 
+    pub(super) fn add_id(&mut self, id: i64) {
+        self.min = Some(self.min.map_or(id, |min| min.min(id)));
+        self.max = self.max.max(Some(id));
+    }
+
     pub(super) fn add_row(&mut self, cell: Option<&CqlValue>, definition: Option<Definition>) {
         self.rows += 1;
         let Some(value) = cell.filter(|value| !matches!(value, CqlValue::Empty)) else { return };
         match integer(value) {
             Some(id) if definition.is_none_or(|definition| fits(id, &definition)) => {
-                self.min = Some(self.min.map_or(id, |min| min.min(id)));
-                self.max = self.max.max(Some(id));
+                self.add_id(id);
             }
             _ => self.ignored += 1,
         }
@@ -63,7 +67,7 @@ fn fits(id: i64, definition: &Definition) -> bool {
 }
 
 /// Decodes an integer that fits in an `i64`.
-fn integer(value: &CqlValue) -> Option<i64> {
+pub(super) fn integer(value: &CqlValue) -> Option<i64> {
     match value {
         CqlValue::TinyInt(id) => Some((*id).into()),
         CqlValue::SmallInt(id) => Some((*id).into()),

@@ -1,0 +1,129 @@
+//! Advances one key of many past its evidence.
+
+use crate::catalog::recovery::{KeyChange, KeyReport};
+use crate::catalog::{Advance, KeyCatalog};
+use crate::error::{Error, StopCause};
+use crate::values::{Definition, Key};
+
+/// Options for [`KeyValues::advance`](super::KeyValues::advance).
+#[derive(Clone, Copy, Debug)]
+#[must_use]
+pub struct KeyAdvance {
+    pub(super) concurrency: u8,
+    margin: u64,
+    max_jump: u64,
+    dry_run: bool,
+}
+
+impl Default for KeyAdvance {
+    fn default() -> Self {
+        Self { concurrency: Self::DEFAULT_CONCURRENCY, margin: 0, max_jump: 0, dry_run: false }
+    }
+}
+
+impl KeyAdvance {
+    /// The default number of keys in flight.
+    pub const DEFAULT_CONCURRENCY: u8 = 32;
+
+    /// Sets the number of keys in flight, which is at least 1.
+    pub fn concurrency(mut self, keys: u8) -> Self {
+        self.concurrency = keys.max(1);
+        self
+    }
+
+    /// Skips this many further IDs of each key that is missing or behind. The default is 0.
+    pub fn margin(mut self, ids: u64) -> Self {
+        self.margin = ids;
+        self
+    }
+
+    /// Allows each key to skip up to `ids` IDs (S12).
+    pub fn max_jump(mut self, ids: u64) -> Self {
+        self.max_jump = ids;
+        self
+    }
+
+    /// Sets whether to report the result without changing any key.
+    pub fn dry_run(mut self, enabled: bool) -> Self {
+        self.dry_run = enabled;
+        self
+    }
+
+    /// Returns the number of IDs between two values if it needs confirmation (S12).
+    pub(super) fn large_jump(self, definition: &Definition, from: i64, to: i64) -> Option<u64> {
+        let to = definition.furthest(from, to);
+        let ids = definition.remaining(from).saturating_sub(definition.remaining(to));
+        (ids > definition.max_unconfirmed_jump(from).max(self.max_jump)).then_some(ids)
+    }
+
+    /// Advances `key` if it is behind `id`. Fails only if other keys are affected too.
+    pub(super) async fn apply(
+        self,
+        keys: &KeyCatalog,
+        key: Key,
+        id: i64,
+    ) -> Result<Outcome, Error> {
+        match self.try_apply(keys, key, id).await {
+            Err(error) if affects_one_key(&error) => Ok(Outcome::Failed(error.to_string())),
+            outcome => outcome,
+        }
+    }
+
+    async fn try_apply(self, keys: &KeyCatalog, key: Key, evidence: i64) -> Result<Outcome, Error> {
+        let definition = keys.definition();
+        let before = keys.get(key.as_str()).await?.map(|row| row.timestamp.value);
+        let from = before.unwrap_or(definition.initial_value());
+        // Adding the margin only to a key that is behind makes this idempotent.
+        let Some(id) = definition.align(evidence).filter(|id| definition.is_beyond(*id, from))
+        else {
+            return Ok(Outcome::Current);
+        };
+        let mut after = definition.ids_after(id, self.margin).map_or(id, |ids| ids.last());
+        if let Some(ids) = self.large_jump(&definition, from, after) {
+            return Ok(Outcome::LargeJump(key, ids));
+        }
+        if !self.dry_run {
+            let advance = Advance::above(after).max_jump(u64::MAX);
+            after = keys.advance(key.as_str(), advance).await?.after;
+        }
+        Ok(Outcome::Changed(KeyChange { key, before, evidence, after }))
+    }
+}
+
+fn affects_one_key(error: &Error) -> bool {
+    match error {
+        Error::Stopped(stop) => matches!(stop.cause, StopCause::Corrupt(_)),
+        error => matches!(error, Error::NotAKey { .. }),
+    }
+}
+
+/// The result for one key.
+pub(super) enum Outcome {
+    Current,
+    Changed(KeyChange),
+    LargeJump(Key, u64),
+    Failed(String),
+}
+
+impl Outcome {
+    pub(super) fn add_to(self, report: &mut KeyReport) {
+        match self {
+            Self::Current => {}
+            Self::Changed(change) => {
+                report.missing += u64::from(change.before.is_none());
+                report.behind += u64::from(change.before.is_some());
+                report.examples.push(change);
+                report.examples.truncate(KeyReport::MAX_EXAMPLES);
+            }
+            Self::LargeJump(key, ids) => {
+                report.large_jump = report.large_jump.max(Some(ids));
+                Self::Failed(format!("key `{key}` would skip {ids} IDs")).add_to(report);
+            }
+            Self::Failed(problem) => {
+                report.failed += 1;
+                report.errors.push(problem);
+                report.errors.truncate(KeyReport::MAX_EXAMPLES);
+            }
+        }
+    }
+}

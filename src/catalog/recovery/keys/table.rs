@@ -1,0 +1,66 @@
+//! A map from keys to values that spills to a temporary file.
+
+use rusqlite::types::Type;
+use rusqlite::{Connection, OptionalExtension as _, Params, Row};
+
+use crate::error::Error;
+use crate::store::{StoreError, StoreErrorKind};
+use crate::values::Key;
+
+/// A 16 MiB cache, and one transaction that is never committed.
+const SETUP: &str = "PRAGMA cache_size = -16384; PRAGMA journal_mode = OFF; BEGIN; \
+    CREATE TABLE keys (key TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID";
+
+#[derive(Debug)]
+pub(super) struct KeyTable(Connection);
+
+impl KeyTable {
+    pub(super) fn new() -> Result<Self, Error> {
+        // An empty path opens a private database, whose file disappears with the process.
+        let connection = Connection::open("").map_err(failed)?;
+        connection.execute_batch(SETUP).map_err(failed)?;
+        Ok(Self(connection))
+    }
+
+    pub(super) fn get(&self, key: &Key) -> Result<Option<i64>, Error> {
+        let select = self.0.prepare_cached("SELECT value FROM keys WHERE key = ?");
+        let value =
+            select.and_then(|mut select| select.query_row([key.as_str()], |row| row.get(0)));
+        value.optional().map_err(failed)
+    }
+
+    pub(super) fn set(&self, key: &Key, value: i64) -> Result<(), Error> {
+        self.execute("REPLACE INTO keys VALUES (?, ?)", (key.as_str(), value))
+    }
+
+    pub(super) fn remove(&self, key: &Key) -> Result<(), Error> {
+        self.execute("DELETE FROM keys WHERE key = ?", [key.as_str()])
+    }
+
+    /// Returns the next entries in key order, or none at the end.
+    pub(super) fn page(&self, after: Option<&Key>) -> Result<Vec<(Key, i64)>, Error> {
+        let sql = "SELECT key, value FROM keys WHERE key > ? ORDER BY key LIMIT 1000";
+        let mut select = self.0.prepare_cached(sql).map_err(failed)?;
+        let entries = select.query_map([after.map_or("", Key::as_str)], entry);
+        entries.and_then(Iterator::collect).map_err(failed)
+    }
+
+    fn execute(&self, sql: &str, values: impl Params) -> Result<(), Error> {
+        let mut statement = self.0.prepare_cached(sql).map_err(failed)?;
+        statement.execute(values).map(drop).map_err(failed)
+    }
+}
+
+fn entry(row: &Row<'_>) -> rusqlite::Result<(Key, i64)> {
+    let key = Key::new(row.get_ref(0)?.as_str()?)
+        .map_err(|error| rusqlite::Error::FromSqlConversionFailure(0, Type::Text, error.into()))?;
+    Ok((key, row.get(1)?))
+}
+
+fn failed(error: rusqlite::Error) -> Error {
+    let source =
+        StoreError::new(StoreErrorKind::Refused, "cannot use a temporary file for the keys")
+            .with_source(error)
+            .with_hint("set TMPDIR to a writable directory with free space");
+    Error::Refused { location: "the temporary directory".into(), source }
+}

@@ -1,0 +1,140 @@
+//! Finds the furthest ID of each key of a per-key sequence.
+
+use std::collections::HashMap;
+use std::sync::Arc;
+
+use scylla::client::session::Session;
+use scylla::value::{CqlDate, CqlValue, Row};
+
+use super::reader::refused;
+use super::summary::integer;
+use super::{Column, ScanOptions, ScanProgress, ScanSummary, for_each_page};
+use crate::recovery::KeyValues;
+use crate::store::StoreError;
+use crate::values::{Definition, Key};
+
+/// Reads a column [with key columns](Column::keyed_by), and adds each key's IDs to `values`.
+///
+/// Rows are [ignored](ScanSummary::ignored) if the sequence cannot have issued their ID: the key is
+/// null or invalid, or the ID lies before the start or between two increments. Requires the
+/// `sqlite` feature.
+///
+/// # Errors
+///
+/// Fails like [`scan()`](super::scan()), if a key column is missing or has an unsupported type, or
+/// if an ID lies past the end of the sequence. `values` is then incomplete.
+pub fn scan_keys<'a>(
+    session: &'a Arc<Session>,
+    column: &'a Column,
+    options: ScanOptions,
+    values: &'a mut KeyValues,
+    on_progress: &'a mut (dyn FnMut(ScanProgress<'_>) + Send),
+) -> impl Future<Output = Result<ScanSummary, StoreError>> + Send + 'a {
+    Box::pin(async move {
+        if !column.has_keys() {
+            return Err(refused("a per-key sequence needs key columns")
+                .with_hint(format!("append them with colons, as in {column}:tenant:year")));
+        }
+        let mut summary = ScanSummary::default();
+        let mut on_page = |rows: &[Row]| {
+            let ids = furthest_ids(rows, &values.definition(), &mut summary);
+            ids.iter().try_for_each(|(key, id)| values.add(key, *id)).map_err(|error| {
+                let hint = error.hint().unwrap_or("check the column and the bounds".to_owned());
+                refused(error.to_string()).with_hint(hint)
+            })
+        };
+        for_each_page(session, column, options, on_progress, &mut on_page).await?;
+        Ok(summary)
+    })
+}
+
+/// Returns the furthest ID of each key on a page, which often has many rows of the same key.
+fn furthest_ids(
+    rows: &[Row],
+    definition: &Definition,
+    summary: &mut ScanSummary,
+) -> HashMap<Key, i64> {
+    let fits = |id: &i64| {
+        definition.align(*id) == Some(*id) && definition.is_beyond(*id, definition.initial_value())
+    };
+    let mut ids = HashMap::new();
+    for row in rows {
+        summary.rows += 1;
+        let [Some(id), parts @ ..] = &row.columns[..] else { continue };
+        let Some((key, id)) = key(parts).zip(integer(id).filter(fits)) else {
+            summary.ignored += 1;
+            continue;
+        };
+        summary.add_id(id);
+        let furthest = ids.entry(key).or_insert(id);
+        *furthest = definition.furthest(*furthest, id);
+    }
+    ids
+}
+
+/// Joins the key columns with colons.
+fn key(cells: &[Option<CqlValue>]) -> Option<Key> {
+    let parts = cells.iter().map(|cell| match cell.as_ref()? {
+        CqlValue::Ascii(text) | CqlValue::Text(text) => Some(text.clone()),
+        CqlValue::Uuid(uuid) => Some(uuid.to_string()),
+        CqlValue::Timeuuid(uuid) => Some(uuid.to_string()),
+        CqlValue::Date(day) => Some(date(*day)),
+        other => integer(other).map(|number| number.to_string()),
+    });
+    Key::new(parts.collect::<Option<Vec<_>>>()?.join(":").as_str()).ok()
+}
+
+/// Formats a date as `YYYY-MM-DD`. CQL counts days, with 1970-01-01 at 2^31.
+fn date(CqlDate(days): CqlDate) -> String {
+    // The Gregorian calendar repeats every 400 years.
+    const CYCLE_DAYS: i64 = 146_097;
+    let leap_days = |year: i64| i64::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0));
+    let days = i64::from(days) - (1 << 31);
+    let mut year = 1970 + 400 * days.div_euclid(CYCLE_DAYS);
+    let mut day = days.rem_euclid(CYCLE_DAYS);
+    while day >= 365 + leap_days(year) {
+        day -= 365 + leap_days(year);
+        year += 1;
+    }
+    let lengths = [31, 28 + leap_days(year), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
+    let mut month = 0;
+    while day >= lengths[month] {
+        day -= lengths[month];
+        month += 1;
+    }
+    format!("{year:04}-{:02}-{:02}", month + 1, day + 1)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dates_follow_the_gregorian_calendar() {
+        for (days, expected) in [
+            (0, "1970-01-01"),
+            (-1, "1969-12-31"),
+            (11_016, "2000-02-29"),
+            (21_549, "2028-12-31"),
+            (47_541, "2100-03-01"),
+            (-719_162, "0001-01-01"),
+        ] {
+            assert_eq!(date(CqlDate((1_u32 << 31).wrapping_add_signed(days))), expected);
+        }
+    }
+
+    #[test]
+    fn only_ids_that_the_sequence_can_issue_count() {
+        let row = |(key, id): (Option<&str>, _)| Row {
+            columns: vec![Some(CqlValue::Int(id)), key.map(|key| CqlValue::Text(key.into()))],
+        };
+        let a = Some("a");
+        let rows =
+            [(a, -3), (a, -7), (a, -5), (a, -8), (a, 1), (None, -9), (Some(""), -9)].map(row);
+        let definition = Definition::builder().increment_by(-2).build().unwrap();
+        let mut summary = ScanSummary::default();
+        let ids = furthest_ids(&rows, &definition, &mut summary);
+        assert_eq!(ids, [(Key::new("a").unwrap(), -7)].into());
+        assert_eq!((summary.rows, summary.ignored), (7, 4));
+    }
+}
