@@ -117,3 +117,7 @@ struct Readme;
 #[cfg(doctest)]
 #[doc = include_str!("../docs/leases.md")]
 struct LeasesPage;
+
+#[cfg(doctest)]
+#[doc = include_str!("../docs/per-key.md")]
+struct PerKeyPage;

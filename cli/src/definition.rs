@@ -64,6 +64,26 @@ impl DefinitionArgs {
         *self != Self::default()
     }
 
+    /// Returns these flags with `--strict` set if `is_strict`.
+    pub(crate) fn strict_if(self, is_strict: bool) -> Self {
+        Self { strict: self.strict || is_strict, ..self }
+    }
+
+    /// Returns the given flags that differ from `stored`.
+    pub(crate) fn differences(&self, stored: &Definition) -> Vec<&'static str> {
+        let differs = |given: Option<i64>, value| given.is_some_and(|given| given != value);
+        let end = |(min, max)| if stored.increment_by() > 0 { max } else { min };
+        let flags = [
+            ("--start", differs(self.start, stored.start_value())),
+            ("--increment", differs(self.increment, stored.increment_by())),
+            ("--min", differs(self.min, stored.min_value())),
+            ("--max", differs(self.max, stored.max_value())),
+            ("--type", differs(self.column.map(Column::bounds).map(end), stored.end())),
+            ("--strict", self.strict && !stored.is_strict()),
+        ];
+        flags.into_iter().filter_map(|(flag, differs)| differs.then_some(flag)).collect()
+    }
+
     pub(crate) fn build(&self) -> Result<Definition, Error> {
         let mut builder = Definition::builder().strict(self.strict);
         builder = match self.column {
@@ -96,6 +116,11 @@ pub(crate) fn object(definition: &Definition) -> Value {
         "max_value": definition.max_value(),
         "strict": definition.is_strict(),
     })
+}
+
+/// Returns the JSON member that marks a per-key sequence, or no member for an ordinary one.
+pub(crate) fn kind(is_per_key: bool) -> Value {
+    if is_per_key { json!({ "per_key": true }) } else { json!({}) }
 }
 
 /// Merges JSON objects, preserving key order.

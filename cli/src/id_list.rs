@@ -60,7 +60,8 @@ fn strip_pair<'a>(text: &'a str, delimiters: &[char]) -> &'a str {
     text.strip_prefix(delimiters).and_then(|text| text.strip_suffix(delimiters)).unwrap_or(text)
 }
 
-fn is_header(line: &str) -> bool {
+/// Returns whether `line` has neither a digit nor a placeholder for a missing value.
+pub(crate) fn is_header(line: &str) -> bool {
     let is_null = |cell: &str| NULLS.iter().any(|null| cell.eq_ignore_ascii_case(null));
     !line.contains(char::is_numeric) && !cells(line).any(is_null)
 }

@@ -14,6 +14,8 @@ mod history;
 mod id_list;
 mod ids;
 mod input;
+mod key_list;
+mod key_report;
 mod listing;
 mod logging;
 mod printer;
@@ -25,6 +27,7 @@ mod secret;
 mod settings;
 #[cfg(unix)]
 mod signals;
+mod target;
 mod usage;
 mod watermarks;
 
@@ -51,6 +54,13 @@ pub fn fuzz_id_list(text: &str) {
 #[cfg(fuzzing)]
 pub fn fuzz_saved_list(bytes: &[u8]) {
     drop(lamport_seq::__private::text::saved(bytes).map(|text| saved_list::parse(&text)));
+}
+
+/// Decodes and parses a list for `lseq import`, and discards the result.
+#[cfg(fuzzing)]
+pub fn fuzz_key_list(bytes: &[u8]) {
+    let mut parser = key_list::Parser::new(bytes);
+    while let Ok(Some(_)) = parser.next_batch() {}
 }
 
 /// Runs `lseq` with the arguments of the current process.

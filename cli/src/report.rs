@@ -91,9 +91,12 @@ fn exit_of(error: &anyhow::Error) -> Exit {
     match error.downcast_ref::<Error>() {
         Some(error) if error.is_unknown() => Exit::Unknown,
         Some(error) if error.is_retryable() => Exit::Unavailable,
-        Some(Error::InvalidName(_) | Error::InvalidDefinition(_) | Error::InvalidOption(_)) => {
-            Exit::Usage
-        }
+        Some(
+            Error::InvalidName(_)
+            | Error::InvalidKey(_)
+            | Error::InvalidDefinition(_)
+            | Error::InvalidOption(_),
+        ) => Exit::Usage,
         _ => Exit::Refused,
     }
 }

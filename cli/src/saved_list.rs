@@ -1,9 +1,13 @@
 //! Parses the saved output of `lseq --json list` or `lseq --json status`.
 
+use std::collections::BTreeMap;
+
 use lamport_seq::__private::text::line_at;
 use lamport_seq::recovery::SavedSequence;
-use lamport_seq::{Definition, SequenceName};
+use lamport_seq::{Definition, Key, SequenceName};
 use serde_json::{Deserializer, Value};
+
+const NIL_NODE: &str = "00000000-0000-0000-0000-000000000000";
 
 /// A name, and either its state or the reason why it was listed as corrupt.
 pub(crate) type Entry = (SequenceName, Result<SavedSequence, String>);
@@ -27,6 +31,34 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, String> {
     if entries.is_empty() { Err("the list contains no sequences".to_owned()) } else { Ok(entries) }
 }
 
+/// Removes and returns the keys in a list from a release without per-key sequences, which shows
+/// each key as an ordinary sequence.
+pub(crate) fn take_keys(entries: &mut Vec<Entry>) -> Vec<(SequenceName, Key, i64)> {
+    let parents: BTreeMap<_, _> = entries
+        .iter()
+        .filter_map(|(name, state)| Some((name.clone(), *state.as_ref().ok()?)))
+        .filter(|(_, saved)| saved.is_per_key && has_parent_value(saved))
+        .collect();
+    let grid = |saved: &SavedSequence| {
+        let definition = saved.definition;
+        (definition.start_value(), definition.increment_by(), definition.is_strict())
+    };
+    let as_key = |(name, state): &Entry| {
+        let (prefix, key) = Key::split(name.as_str())?;
+        let (name, parent) = parents.get_key_value(&SequenceName::new(prefix).ok()?)?;
+        let saved = state.as_ref().ok().filter(|saved| grid(saved) == grid(parent))?;
+        Some((name.clone(), Key::new(key).ok()?, saved.value))
+    };
+    let keys = entries.iter().filter_map(as_key).collect();
+    entries.retain(|entry| as_key(entry).is_none());
+    keys
+}
+
+/// Returns whether an entry has the constant value of a parent row, which only older releases show.
+fn has_parent_value(saved: &SavedSequence) -> bool {
+    saved.value == if saved.definition.increment_by() > 0 { i64::MAX } else { i64::MIN }
+}
+
 /// Parses one object. Returns `None` for a note or warning captured from standard error.
 fn entry(object: &Value) -> Result<Option<Entry>, String> {
     if let Some(error) = object["error"].as_str() {
@@ -37,6 +69,9 @@ fn entry(object: &Value) -> Result<Option<Entry>, String> {
         None if object["note"].is_string() || object["warning"].is_string() => return Ok(None),
         None => return Err("expected an object with a `sequence` name".to_owned()),
     };
+    if !object["key"].is_null() {
+        return Err(format!("this is a key of `{name}`; pass keys as CSV with --keys"));
+    }
     if let Some(problem) = object["corrupt"].as_str() {
         return Ok(Some((name, Err(problem.to_owned()))));
     }
@@ -59,7 +94,14 @@ fn state(object: &Value) -> Result<SavedSequence, String> {
         .map_err(|error| error.to_string())?;
     // Clients open an adopted sequence with the default definition.
     let definition = if flag("defined")? { definition } else { Definition::default() };
-    Ok(SavedSequence::new(integer("value")?, definition, flag("retired")?))
+    let mut saved = SavedSequence::new(integer("value")?, definition, flag("retired")?);
+    saved.is_per_key = if object["per_key"].is_null() {
+        // An ordinary sequence cannot reach this value without a writer.
+        definition.is_strict() && has_parent_value(&saved) && object["node"] == NIL_NODE
+    } else {
+        flag("per_key")?
+    };
+    Ok(saved)
 }
 
 #[cfg(test)]

@@ -3,8 +3,11 @@
 use std::collections::BTreeSet;
 
 use clap::{ArgGroup, ValueEnum, value_parser};
+use lamport_seq::recovery::KeyValues;
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress, ScanSummary, scan};
+use lamport_seq::store::cql::scan::{
+    Column, ScanOptions, ScanProgress, ScanSummary, scan, scan_keys,
+};
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::{StoreError, StoreErrorKind};
 use lamport_seq::{Definition, SequenceName};
@@ -22,6 +25,8 @@ pub(crate) struct ScanArgs {
     #[arg(long, group = "scanning")]
     scan: bool,
     /// Scan a column that stores a sequence's IDs, such as orders=shop.orders.id; can be repeated
+    ///
+    /// For a per-key sequence, append the key columns: invoices=shop.invoices.number:tenant:year.
     #[arg(long, value_name = "SEQUENCE=COLUMN", value_parser = parse_column, group = "scanning")]
     column: Vec<(SequenceName, Column)>,
     /// Scan at most this many rows per second; 0 removes the limit
@@ -85,16 +90,28 @@ impl ScanArgs {
         column: &Column,
         definition: Option<Definition>,
     ) -> Result<ScanSummary, StoreError> {
-        let cluster = client.store.downcast::<CqlStore>().ok_or_else(|| {
-            StoreError::new(
-                StoreErrorKind::Refused,
-                "the store is not a Cassandra or ScyllaDB cluster",
-            )
-        })?;
         let options = self.options(client);
         let options = definition.map_or(options, |definition| options.definition(definition));
-        client.wait(scan(cluster.session(), column, options, &mut progress_bar(printer)))
+        client.wait(scan(cluster(client)?.session(), column, options, &mut progress_bar(printer)))
     }
+
+    /// Scans one column of a per-key sequence into `values`.
+    pub(crate) fn scan_keys(
+        &self,
+        client: &Client,
+        printer: Printer,
+        column: &Column,
+        values: &mut KeyValues,
+    ) -> Result<ScanSummary, StoreError> {
+        let (session, options) = (cluster(client)?.session(), self.options(client));
+        client.wait(scan_keys(session, column, options, values, &mut progress_bar(printer)))
+    }
+}
+
+fn cluster(client: &Client) -> Result<&CqlStore, StoreError> {
+    client.store.downcast().ok_or_else(|| {
+        StoreError::new(StoreErrorKind::Refused, "the store is not a Cassandra or ScyllaDB cluster")
+    })
 }
 
 /// Returns a callback that draws a progress bar until it is dropped.

@@ -19,6 +19,12 @@ fn several_sequences_advance_independently() {
 }
 
 #[test]
+fn daily_numbers_prints_what_the_guide_shows() {
+    let block = format!("```text\n{}```", run_example("daily_numbers", &[]));
+    assert!(include_str!("../../docs/per-key.md").contains(&block), "{block}");
+}
+
+#[test]
 fn custom_store_counts_its_writes() {
     assert_eq!(run_example("custom_store", &[]), "1000 IDs, 10 conditional writes\n");
 }

@@ -11,6 +11,7 @@ mod conformance;
 mod cql;
 mod examples;
 mod faults;
+mod gapless;
 mod lease;
 mod naive_client;
 mod outages;

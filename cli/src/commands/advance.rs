@@ -1,12 +1,14 @@
 //! `lseq advance`
 
-use lamport_seq::Advance;
+use lamport_seq::{Advance, Advanced, Catalog};
 use serde_json::json;
 
+use crate::client::Client;
 use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::target::{Target, TargetArgs};
 
 /// Advance a sequence past a given ID
 ///
@@ -17,10 +19,10 @@ use crate::failure::Failure;
 #[command(after_help = r#"With --json:
   {"sequence":..,"before":..,"after":..,"next":..,"changed":..,"recreated":..,
   "dry_run":..,"start_value":..,"increment_by":..,"min_value":..,"max_value":..,"strict":..}.
-before is null if there was no row, next is null if no IDs remain."#)]
+before is null if there was no row, next is null if no IDs remain. A key adds "key"."#)]
 pub(crate) struct Args {
-    /// Sequence name
-    name: String,
+    #[command(flatten)]
+    target: TargetArgs,
     /// The ID that all future reservations must lie beyond
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     above: i64,
@@ -34,7 +36,7 @@ pub(crate) struct Args {
     ///
     /// A dropped sequence keeps its definition. If the row or the whole store was lost, the
     /// definition comes from the flags. A missing SQLite file is created.
-    #[arg(long)]
+    #[arg(long, conflicts_with = "key")]
     recreate: bool,
     #[command(flatten)]
     definition: DefinitionArgs,
@@ -42,20 +44,24 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let name = super::name(&self.name)?;
+        let target = self.target.parse()?;
         let advance = self.advance()?;
         let is_creating = self.recreate && !self.dry_run;
         let client = if is_creating { context.connect_or_create() } else { context.connect() }?;
+        let target = client.wait(target.resolve(&client.catalog()))?;
         let catalog = client.catalog();
-        let advanced = client.wait(catalog.advance(&name, advance))?;
-        let changed = advanced.recreated || advanced.before != Some(advanced.after);
+        let advanced = self.apply(&client, &catalog, &target, advance)?;
+        let has_moved = match advanced.before {
+            Some(before) => before != advanced.after,
+            None => advanced.next != Some(advanced.definition.start_value()),
+        };
+        let changed = advanced.recreated || has_moved;
         let before = advanced.before.map_or("no row".to_owned(), |value| value.to_string());
         let next = advanced.next.map_or("no IDs remain".to_owned(), |id| format!("next ID {id}"));
         let definition = advanced.definition;
         let recreated =
             if advanced.recreated { format!(", recreated: {definition}") } else { String::new() };
         let object = json!({
-            "sequence": name.as_str(),
             "before": advanced.before,
             "after": advanced.after,
             "next": advanced.next,
@@ -63,12 +69,20 @@ impl Args {
             "recreated": advanced.recreated && !self.dry_run,
             "dry_run": self.dry_run,
         });
-        let object = definition::merge([object, definition::object(&definition)]);
-        let text = format!("{name}: {before} -> {}, {next}{recreated}", advanced.after);
+        let object = definition::merge([target.object(), object, definition::object(&definition)]);
+        let text = format!("{target}: {before} -> {}, {next}{recreated}", advanced.after);
         super::check_output(context.printer.answer(text, &object), !self.dry_run)?;
+        let ignored = self.definition.differences(&definition).join(", ");
+        if !ignored.is_empty() {
+            context.printer.warning(&format!(
+                "ignored {ignored}: the sequence keeps its stored definition ({definition}); \
+                 `lseq alter` can widen the bounds"
+            ));
+        }
         let note = match (changed, self.dry_run) {
             (false, _) => "the sequence is already past that ID; nothing was changed",
             (true, true) => "nothing was changed: this was a dry run",
+            (true, false) if target.key.is_some() => "all clients continue from the new value",
             (true, false) if advanced.recreated => {
                 "running servers resume within 5 s; restart other clients, \
                  which may still issue IDs of the old sequence"
@@ -80,6 +94,28 @@ impl Args {
         };
         super::report_notice(context, &catalog, note);
         Ok(Exit::Done)
+    }
+
+    fn apply(
+        &self,
+        client: &Client,
+        catalog: &Catalog,
+        target: &Target,
+        advance: Advance,
+    ) -> anyhow::Result<Advanced> {
+        let Target { name, key } = target;
+        if self.recreate && (key.is_some() || client.wait(catalog.is_per_key(name))?) {
+            let message = format!("--recreate cannot restore the per-key sequence `{name}`");
+            let hint = format!("nothing was changed; run `lseq recover {}`", name.shell_argument());
+            return Err(Failure::refused(message).hint(hint).into());
+        }
+        let Some(key) = key else { return Ok(client.wait(catalog.advance(name, advance))?) };
+        let keys = client.wait(catalog.keys(name))?;
+        let advanced = client.wait(keys.advance(key.as_str(), advance))?;
+        if !self.dry_run {
+            client.wait(keys.notify());
+        }
+        Ok(advanced)
     }
 
     fn advance(&self) -> anyhow::Result<Advance> {

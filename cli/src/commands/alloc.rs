@@ -4,17 +4,19 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lamport_seq::{Error, IdRange, Sequence, SequenceName};
+use lamport_seq::{Definition, Error, IdRange, PerKeySequence, Sequence};
 use serde_json::json;
 
 use crate::client::Client;
 use crate::context::Context;
+use crate::definition;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::history::History;
 use crate::ids::IdWriter;
 use crate::printer::OutputError;
 use crate::progress::Progress;
+use crate::target::{Target, TargetArgs};
 
 /// The default for `--block`.
 const DEFAULT_BLOCK: u64 = 1_000_000;
@@ -30,10 +32,10 @@ const RECORD_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"id":N} for each ID, or with --range
-  {"sequence":..,"first":..,"last":..,"increment":..,"count":..}."#)]
+  {"sequence":..,"first":..,"last":..,"increment":..,"count":..}, plus "key" for a key."#)]
 pub(crate) struct Args {
-    /// Sequence name
-    name: String,
+    #[command(flatten)]
+    target: TargetArgs,
     /// Number of IDs to allocate
     #[arg(long, value_name = "N", default_value_t = 1)]
     #[arg(value_parser = super::count, allow_negative_numbers = true)]
@@ -42,7 +44,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", conflicts_with = "range")]
     #[arg(value_parser = block, allow_negative_numbers = true)]
     block: Option<u64>,
-    /// Create the sequence with the default definition if it does not exist
+    /// Create the sequence with the default definition if it does not exist; with --key, as a
+    /// per-key sequence
     #[arg(long)]
     create: bool,
     /// Allocate all IDs or none and print `FIRST LAST`, plus the increment if it is not 1
@@ -58,14 +61,19 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let name = super::name(&self.name)?;
+        let target = self.target.parse()?;
         let history = self.history.as_deref().map(History::start).transpose()?;
         let client = if self.create { context.connect_or_create()? } else { context.connect()? };
-        let job = Job { args: &self, client, history };
-        let sequence = job.open_or_create(&name)?;
+        let job = Job {
+            args: &self,
+            target: client.wait(target.resolve(&client.catalog()))?,
+            client,
+            history,
+        };
+        let sequence = job.open_or_create()?;
         if self.range {
             let range = job.reserve(&sequence, self.count)?;
-            print_range(context, &name, range).map_err(burned)?;
+            print_range(context, &job.target, range).map_err(burned)?;
         } else {
             job.stream(context, sequence)?;
         }
@@ -78,23 +86,47 @@ impl Args {
 /// The state of one `lseq alloc` invocation.
 struct Job<'a> {
     args: &'a Args,
+    target: Target,
     client: Client,
     history: Option<History>,
 }
 
 impl Job<'_> {
-    fn open_or_create(&self, name: &SequenceName) -> Result<Sequence, Error> {
-        let client = &self.client;
-        match self.open(name, client.remaining()) {
+    fn open_or_create(&self) -> Result<Sequence, Error> {
+        let Self { client, target, .. } = self;
+        match self.open(client.remaining()) {
             Err(Error::NotFound { .. }) if self.args.create => {}
             opened => return opened,
         }
-        client.create_if_missing(name)?;
-        self.open(name, client.remaining())
+        if target.key.is_none() {
+            client.create_if_missing(&target.name)?;
+        } else {
+            match client.wait(client.catalog().create_per_key(&target.name, Definition::default()))
+            {
+                Ok(_) | Err(Error::AlreadyExists { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        self.open(client.remaining())
     }
 
-    fn open(&self, name: &SequenceName, timeout: Duration) -> Result<Sequence, Error> {
-        let mut builder = Sequence::open(&self.client.store, name).timeout(timeout);
+    fn open(&self, timeout: Duration) -> Result<Sequence, Error> {
+        if let Some(key) = &self.target.key {
+            return self.client.wait(self.open_per_key(timeout)?.key(key.as_str()));
+        }
+        let mut builder = Sequence::open(&self.client.store, &self.target.name).timeout(timeout);
+        if self.args.yes {
+            builder = builder.max_jump(u64::MAX);
+        }
+        if let Some(history) = &self.history {
+            builder = builder.record(&history.recorder);
+        }
+        self.client.wait(builder)
+    }
+
+    fn open_per_key(&self, timeout: Duration) -> Result<PerKeySequence, Error> {
+        let mut builder =
+            PerKeySequence::open(&self.client.store, &self.target.name).timeout(timeout);
         if self.args.yes {
             builder = builder.max_jump(u64::MAX);
         }
@@ -144,7 +176,7 @@ impl Job<'_> {
             if first {
                 // Only the first reservation shares its timeout with connecting.
                 sequence = self
-                    .open(sequence.name(), self.client.timeout())
+                    .open(self.client.timeout())
                     .map_err(|error| self.with_issued_count(error.into(), left))?;
             }
             request = block.min(left);
@@ -162,20 +194,19 @@ impl Job<'_> {
     }
 }
 
-fn print_range(context: &Context, name: &SequenceName, range: IdRange) -> Result<(), OutputError> {
+fn print_range(context: &Context, target: &Target, range: IdRange) -> Result<(), OutputError> {
     let (first, last, increment) = (range.first(), range.last(), range.increment());
     let text = match increment {
         1 => format!("{first} {last}"),
         _ => format!("{first} {last} {increment}"),
     };
     let object = json!({
-        "sequence": name.as_str(),
         "first": first,
         "last": last,
         "increment": increment,
         "count": range.len(),
     });
-    context.printer.answer(text, &object)
+    context.printer.answer(text, &definition::merge([target.object(), object]))
 }
 
 fn block(text: &str) -> Result<u64, String> {

@@ -10,7 +10,8 @@ use crate::exit::Exit;
 /// Widen the bounds of a sequence
 ///
 /// Bounds can only be widened; the rest of a definition is immutable. Prints the old and new
-/// definitions. Restart any clients that expect the old one.
+/// definitions. Restart any clients that expect the old one. The bounds of a per-key sequence
+/// apply to all its keys.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"sequence":..,"before":DEFINITION,"after":DEFINITION,"changed":..} with DEFINITION

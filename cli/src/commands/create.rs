@@ -14,10 +14,13 @@ use crate::exit::Exit;
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"sequence":..,"created":true,"start_value":..,"increment_by":..,"min_value":..,
-  "max_value":..,"strict":..}"#)]
+  "max_value":..,"strict":..}, plus "per_key":true for a per-key sequence."#)]
 pub(crate) struct Args {
     /// Sequence name
     name: String,
+    /// Keep a separate counter for each key, starting at the key's first use; implies --strict
+    #[arg(long)]
+    per_key: bool,
     #[command(flatten)]
     definition: DefinitionArgs,
     /// Succeed if the sequence already exists with the same definition
@@ -27,20 +30,25 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let definition = self.definition.build()?;
+        let definition = self.definition.strict_if(self.per_key).build()?;
         let name = super::name(&self.name)?;
         let client = context.connect_or_create()?;
         let catalog = client.catalog();
-        let created = if self.if_not_exists {
-            client.wait(catalog.create_if_missing(&name, definition))?
-        } else {
-            client.wait(catalog.create(&name, definition))?;
-            true
-        };
+        let created = match (self.per_key, self.if_not_exists) {
+            (false, false) => client.wait(catalog.create(&name, definition)).map(|_| true),
+            (false, true) => client.wait(catalog.create_if_missing(&name, definition)),
+            (true, false) => client.wait(catalog.create_per_key(&name, definition)).map(|_| true),
+            (true, true) => client.wait(catalog.create_per_key_if_missing(&name, definition)),
+        }?;
         let verb = if created { "created" } else { "found" };
         let object = json!({ "sequence": name.as_str(), "created": created });
-        let object = definition::merge([object, definition::object(&definition)]);
-        let text = format!("{verb} {name}: {definition}");
+        let object = definition::merge([
+            object,
+            definition::object(&definition),
+            definition::kind(self.per_key),
+        ]);
+        let kind = if self.per_key { " per-key" } else { "" };
+        let text = format!("{verb} {name}: {definition}{kind}");
         super::check_output(context.printer.answer(text, &object), true)?;
         Ok(Exit::Done)
     }

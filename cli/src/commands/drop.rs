@@ -12,6 +12,8 @@ use crate::failure::Failure;
 /// All further reservations fail, and running servers refuse the sequence within 5 seconds. Other
 /// clients can issue buffered IDs until their next reservation. The row is kept to prevent
 /// duplicates: `lseq advance --recreate` can reuse the name, but only beyond the old value.
+///
+/// A per-key sequence is dropped with all its keys, and `lseq recover --revive` brings it back.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "With --json: the `lseq status` object, with \"retired\":true.")]
 pub(crate) struct Args {
@@ -30,7 +32,11 @@ impl Args {
         if self.yes {
             let info = client.wait(catalog.drop(&name))?;
             let object: Value = status::object(&info);
-            let text = format!("dropped {name} at {}", info.timestamp.value);
+            let text = if info.per_key {
+                format!("dropped {name} and all its keys")
+            } else {
+                format!("dropped {name} at {}", info.timestamp.value)
+            };
             super::check_output(context.printer.answer(text, &object), true)?;
             let note = "running servers refuse the sequence within 5 s; stop other clients, \
                  which may still issue buffered IDs";
@@ -39,6 +45,11 @@ impl Args {
         }
         let info = client.wait(catalog.get(&name))?;
         let (value, quoted) = (info.timestamp.value, name.shell_argument());
+        if info.retired && info.per_key {
+            let message = format!("sequence `{name}` was already dropped");
+            let hint = format!("nothing was changed; see `lseq recover --revive {quoted}`");
+            return Err(Failure::refused(message).hint(hint).into());
+        }
         if info.retired {
             let message = format!("sequence `{name}` was already dropped at {value}");
             let hint = format!(
@@ -47,10 +58,14 @@ impl Args {
             );
             return Err(Failure::refused(message).hint(hint).into());
         }
-        let message = format!(
-            "dropping sequence `{name}` stops all its clients, and it can only be recreated \
-             beyond {value}"
-        );
+        let message = if info.per_key {
+            format!("dropping sequence `{name}` stops all its clients, for every key")
+        } else {
+            format!(
+                "dropping sequence `{name}` stops all its clients, and it can only be recreated \
+                 beyond {value}"
+            )
+        };
         let hint = format!("to confirm, run `lseq drop --yes {quoted}`");
         Err(Failure::refused(message).hint(hint).into())
     }

@@ -13,6 +13,7 @@ use crate::listing::{self, Listed, Row};
 ///
 /// Lists all sequences, including dropped ones, in store order. See `lseq status --help` for USED
 /// and FULL. Sequences whose row is invalid or missing are shown as corrupt and cause exit code 1.
+/// A per-key sequence appears once; `lseq keys` lists its keys.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
 One object per sequence, as `lseq status` prints, or {"sequence":..,"corrupt":..}."#)]
@@ -65,6 +66,9 @@ impl Listed for SequenceInfo {
         let (value, remaining, used) =
             (self.timestamp.value, self.remaining(), status::usage(self));
         let state = if self.retired { "dropped" } else { "-" };
+        if self.per_key {
+            return format!("{:>20} {:>20} {:>9} {:>9}  {state:<7}", "per-key", "-", "-", "-");
+        }
         format!("{value:>20} {remaining:>20} {used:>9} {:>9}  {state:<7}", status::fullness(self))
     }
 

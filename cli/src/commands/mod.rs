@@ -11,7 +11,9 @@ mod create;
 mod doctor;
 mod drop;
 mod explain;
+mod import;
 mod init;
+mod keys;
 #[cfg(unix)]
 mod lease;
 mod list;
@@ -24,8 +26,9 @@ mod serve;
 mod status;
 
 use clap::Subcommand;
-use lamport_seq::{Error, SequenceName};
+use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 
+use crate::client::Client;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -38,6 +41,8 @@ pub(crate) enum Command {
     Alloc(alloc::Args),
     Status(status::Args),
     List(list::Args),
+    Keys(keys::Args),
+    Import(import::Args),
     Advance(advance::Args),
     Recover(recover::Args),
     Alter(alter::Args),
@@ -96,6 +101,8 @@ pub(crate) fn run(
         Command::Alloc(args) => args.run(context),
         Command::Status(args) => args.run(context),
         Command::List(args) => args.run(context),
+        Command::Keys(args) => args.run(context),
+        Command::Import(args) => args.run(context),
         Command::Advance(args) => args.run(context),
         Command::Recover(args) => args.run(context),
         Command::Alter(args) => args.run(context),
@@ -117,14 +124,31 @@ pub(crate) fn run(
 }
 
 /// Prints `note` if `catalog` has notified running servers of its changes, and a warning if not.
-fn report_notice(context: &Context, catalog: &lamport_seq::Catalog, note: &str) {
-    let Some(error) = catalog.notice_error() else { return context.printer.note(note) };
+fn report_notice(context: &Context, catalog: &Catalog, note: &str) {
+    if catalog.notice_error().is_none() {
+        context.printer.note(note);
+    }
+    warn_if_not_notified(context, catalog);
+}
+
+fn warn_if_not_notified(context: &Context, catalog: &Catalog) {
+    let Some(error) = catalog.notice_error() else { return };
     let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
     context.printer.important_warning(&format!(
         "running servers were not notified; restart them, or fix the cause and repeat this \
          command: {:#}{hint}",
         anyhow::Error::from(error.clone())
     ));
+}
+
+/// Fails if a per-key sequence has lost its row since `parent` was read, as after a truncation.
+fn check_parent(client: &Client, parent: &SequenceInfo) -> anyhow::Result<()> {
+    let current = client.wait(client.catalog().timeout(client.timeout()).get(&parent.name))?;
+    if current.created != parent.created {
+        let message = format!("sequence `{}` was recreated while this command ran", parent.name);
+        return Err(Failure::refused(message).hint("run the command again").into());
+    }
+    Ok(())
 }
 
 /// Propagates an output error. If the command has `changed` something, the error says so.

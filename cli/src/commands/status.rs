@@ -2,13 +2,15 @@
 
 use lamport_seq::__private::text::visible_name;
 use lamport_seq::store::{Row, WatermarkReport};
-use lamport_seq::{Error, SequenceInfo, SequenceName};
+use lamport_seq::{Error, Key, SequenceInfo, SequenceName};
 use serde_json::{Value, json};
 
+use crate::client::Client;
 use crate::context::Context;
 use crate::definition;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::target::{self, Target, TargetArgs};
 
 /// The fullness at which `lseq status` warns of exhaustion.
 const WARN_PERCENT: f64 = 90.0;
@@ -25,10 +27,11 @@ const WARN_PERCENT: f64 = 90.0;
   {"sequence":..,"value":..,"node":..,"tag":..,"start_value":..,"increment_by":..,
   "min_value":..,"max_value":..,"strict":..,"defined":..,"retired":..,"remaining":..,
   "used_percent":..,"full_percent":..}.
-tag is null until the first reservation; defined is false in an adopted table."#)]
+tag is null until the first reservation; defined is false in an adopted table. A key adds "key".
+A per-key sequence adds "per_key":true and shows the state of an unused key."#)]
 pub(crate) struct Args {
-    /// Sequence name
-    name: String,
+    #[command(flatten)]
+    target: TargetArgs,
     /// Exit with 1 if more than this percentage of the sequence's IDs is used
     #[arg(long, value_name = "PERCENT", value_parser = percent, allow_negative_numbers = true)]
     fail_above: Option<f64>,
@@ -39,23 +42,37 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let name = super::name(&self.name)?;
+        let target = self.target.parse()?;
         let client = context.connect()?;
+        let target = client.wait(target.resolve(&client.catalog()))?;
+        let name = target.name.clone();
         // S17: read the watermarks before the row.
         let watermarks = client.wait(client.store.read_watermarks(&name, client.remaining()))?;
         let info = client.wait(client.catalog().timeout(client.timeout()).get(&name));
         if matches!(info, Err(Error::NotFound { .. })) {
             check_watermarks(&name, None, &watermarks)?;
         }
-        let info = info?;
-        let shown = context.printer.answer(text(&info), &object(&info));
+        let sequence = info?;
+        let info = match &target.key {
+            Some(key) => key_info(&client, &sequence, key)?,
+            None => sequence.clone(),
+        };
+        if info.per_key && self.fail_above.or(self.fail_full_above).is_some() {
+            // The threshold would never be reached, however full the keys are.
+            return Err(Error::KeyRequired { sequence: name }.into());
+        }
+        let object = definition::merge([target.object(), state(&info)]);
+        let shown = context.printer.answer(text(&target, &info), &object);
         for failure in &watermarks.failures {
             context.printer.warning(&format!("cannot read {}: {}", failure.origin, failure.error));
         }
-        check_watermarks(&name, Some(&info), &watermarks)?;
+        // A parent row never moves, so only its absence can contradict a watermark.
+        if !sequence.per_key {
+            check_watermarks(&name, Some(&info), &watermarks)?;
+        }
         let (used, full, left) = (usage(&info), fullness(&info), info.remaining());
         let message = format!(
-            "sequence `{name}` is {full} full and has used {used} of its IDs; {left} remain"
+            "sequence `{target}` is {full} full and has used {used} of its IDs; {left} remain"
         );
         if self.fail_above.is_some_and(|limit| info.used_percent() > limit)
             || self.fail_full_above.is_some_and(|limit| info.full_percent() > limit)
@@ -73,6 +90,16 @@ impl Args {
     }
 }
 
+/// Returns the state of a key, which is the initial state if the key is unused.
+fn key_info(client: &Client, parent: &SequenceInfo, key: &Key) -> Result<SequenceInfo, Error> {
+    let mut info = parent.clone();
+    info.per_key = false;
+    if let Some(row) = client.wait(target::read_keys(client, parent)?.get(key.as_str()))? {
+        info.timestamp = row.timestamp;
+    }
+    Ok(info)
+}
+
 /// Fails if a watermark contradicts the sequence's row, or its absence.
 fn check_watermarks(
     name: &SequenceName,
@@ -88,7 +115,11 @@ fn check_watermarks(
     });
     let Some(found) = watermarks.contradiction(row.as_ref()) else { return Ok(()) };
     let (origin, seen) = (&found.origin, found.watermark.row.timestamp);
-    let message = format!("sequence `{name}` was rolled back: {origin} records {seen}");
+    let message = if found.watermark.row.is_per_key() {
+        format!("per-key sequence `{name}` has lost its row: {origin} shows that it existed")
+    } else {
+        format!("sequence `{name}` was rolled back: {origin} records {seen}")
+    };
     let name = name.shell_argument();
     Err(Failure::refused(message)
         .hint(format!("run `lseq recover {name}` to review the evidence and the fix")))
@@ -102,20 +133,24 @@ fn percent(text: &str) -> Result<f64, String> {
     }
 }
 
-fn text(info: &SequenceInfo) -> String {
+fn text(target: &Target, info: &SequenceInfo) -> String {
     let writer = match info.timestamp.tag() {
         Some(tag) => tag,
         None if info.timestamp.node.is_nil() => "none".to_owned(),
         None => info.timestamp.node.to_string(),
     };
-    let SequenceInfo { name, timestamp, definition, .. } = info;
-    let name = visible_name(name.as_str());
+    let SequenceInfo { timestamp, definition, .. } = info;
+    let name = visible_name(target.name.as_str());
+    let key = target.key.as_ref().map(|key| format!("\nkey          {key}")).unwrap_or_default();
     let origin = if info.defined { "" } else { " (not stored: an adopted table)" };
     let state = if info.retired { "\nstate        dropped" } else { "" };
+    if info.per_key {
+        return format!("sequence     {name}\ndefinition   {definition} per-key{state}");
+    }
     let full = fullness(info);
     let (value, remaining, used) = (timestamp.value, info.remaining(), usage(info));
     format!(
-        "sequence     {name}\nvalue        {value}\nlast writer  {writer}\n\
+        "sequence     {name}{key}\nvalue        {value}\nlast writer  {writer}\n\
          definition   {definition}{origin}\nremaining    {remaining}\nused         {used}\n\
          full         {full}{state}"
     )
@@ -144,8 +179,11 @@ fn percent_text(used: f64, unused: bool, used_up: bool) -> String {
 
 /// Converts a sequence's status to JSON.
 pub(super) fn object(info: &SequenceInfo) -> Value {
+    definition::merge([json!({ "sequence": info.name.as_str() }), state(info)])
+}
+
+fn state(info: &SequenceInfo) -> Value {
     let row = json!({
-        "sequence": info.name.as_str(),
         "value": info.timestamp.value,
         "node": info.timestamp.node.to_string(),
         "tag": info.timestamp.tag(),
@@ -157,7 +195,12 @@ pub(super) fn object(info: &SequenceInfo) -> Value {
         "used_percent": info.used_percent(),
         "full_percent": info.full_percent(),
     });
-    definition::merge([row, definition::object(&info.definition), rest])
+    definition::merge([
+        row,
+        definition::object(&info.definition),
+        rest,
+        definition::kind(info.per_key),
+    ])
 }
 
 #[cfg(test)]

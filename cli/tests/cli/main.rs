@@ -20,6 +20,7 @@ mod live;
 #[cfg(feature = "migrate")]
 mod migrate;
 mod output;
+mod per_key;
 mod readme;
 mod recover;
 #[cfg(all(unix, feature = "bench", feature = "migrate", feature = "serve", feature = "tls"))]

@@ -16,6 +16,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::{OutputError, Printer};
+use crate::target::Target;
 
 /// Show which client issued an ID and when, or why an ID is missing
 ///
@@ -56,6 +57,13 @@ impl Args {
         // Read the list before connecting: it may be invalid or slow to arrive.
         let used = self.used.as_deref().map(|file| Used::read(file, ids, context)).transpose()?;
         let client = context.connect_existing()?;
+        let Target { name, key } =
+            client.wait(Target { name, key: None }.resolve(&client.catalog()))?;
+        if key.is_some() || client.wait(client.catalog().get(&name))?.per_key {
+            let message = format!("`{name}` is a per-key sequence, which keeps no records");
+            let hint = format!("`lseq keys {}` shows each key's last ID", name.shell_argument());
+            return Err(Failure::refused(message).hint(hint).into());
+        }
         let explained = client.wait(client.catalog().explain(&name, ids))?;
         if explained.is_empty() {
             return Err(no_id(&name, self.id, self.last).into());

@@ -15,13 +15,17 @@ use crate::scan::ScanArgs;
 /// Compares each row with its watermarks, its reservation records and any evidence you add. A row
 /// that is behind moves past the evidence plus a margin, and a missing one is restored with its
 /// definition. Changes nothing without --execute. Safe to repeat or interrupt.
+///
+/// The keys of a per-key sequence are checked only against --keys, --column or --scan.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json, one object per sequence:
   {"sequence":..,"action":..,"before":..,"after":..,"next":..,"margin":..,"changed":..,
   "dry_run":..,"definition":..,"may_be_incomplete":..,
   "evidence":[{"kind":..,"source":..,"value":..,"contradicts":..}],
   "blockers":[{"id":..,"message":..}],"warnings":[{"id":..,"message":..}]}.
-action is keep, advance, restore, revive, skip or blocked. A blocked sequence causes exit code 1."#)]
+action is keep, advance, restore, revive, skip or blocked. A blocked sequence causes exit code 1.
+A per-key sequence has no before, after, next or evidence, and adds "per_key":true and "keys":
+null, or the counts and lists of `lseq import` plus "unchecked"."#)]
 #[expect(clippy::struct_excessive_bools, reason = "independent command-line flags")]
 pub(crate) struct Args {
     /// Sequence names [default: every sequence that any source knows]
@@ -33,11 +37,19 @@ pub(crate) struct Args {
     /// Use the saved output of `lseq --json list` as evidence; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) from: Vec<PathBuf>,
+    /// Use a CSV file of keys and their last IDs as evidence for a per-key sequence; `-` reads
+    /// standard input; can be repeated
+    #[arg(long, value_name = "FILE")]
+    pub(super) keys: Vec<PathBuf>,
+    /// Restore or revive the named per-key sequences without evidence about their keys; a lost key
+    /// then reissues its IDs
+    #[arg(long, requires = "names")]
+    without_keys: bool,
     /// Use an ID that you know was issued as evidence
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     above: Option<i64>,
     /// IDs to skip beyond the evidence [default: the larger of a million and ten blocks, at most 1%
-    /// of those remaining]
+    /// of those remaining; 100 for a key]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     margin: Option<u64>,
     /// Bring the named sequences back even if they were dropped
@@ -62,17 +74,27 @@ pub(crate) struct Args {
     pub(super) scan: ScanArgs,
     #[command(flatten)]
     definition: DefinitionArgs,
+    /// Restore a per-key sequence, if no source knows its kind
+    #[arg(long)]
+    per_key: bool,
 }
 
 impl Args {
     /// Returns the options that apply to every selected sequence.
     pub(super) fn options(&self) -> anyhow::Result<RecoveryOptions> {
-        if (self.above.is_some() || self.definition.is_given()) && self.names.len() != 1 {
-            let message = "--above and definition options require exactly one sequence name";
+        let is_specific = self.above.is_some()
+            || !self.keys.is_empty()
+            || self.per_key
+            || self.definition.is_given();
+        if is_specific && self.names.len() != 1 {
+            let message =
+                "--above, --keys and definition options require exactly one sequence name";
             return Err(Failure::usage(message).hint("recover each sequence separately").into());
         }
         let mut options = RecoveryOptions::default()
             .revive(self.revive)
+            .per_key(self.per_key || self.without_keys)
+            .without_keys(self.without_keys)
             .all_watermarks(self.all_watermarks)
             .ignore_unreadable(self.ignore_unreadable);
         if self.yes {

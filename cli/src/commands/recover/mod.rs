@@ -2,6 +2,7 @@
 
 mod args;
 mod inputs;
+mod keys;
 mod output;
 
 use std::collections::BTreeSet;
@@ -20,6 +21,7 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::OutputError;
 use crate::report;
+use crate::target::Target;
 
 /// The time within which a running server reacts to a notice (S20).
 const FOLLOWER_DELAY: Duration = Duration::from_secs(5);
@@ -27,6 +29,8 @@ const FOLLOWER_DELAY: Duration = Duration::from_secs(5);
 const INCOMPLETE: &str = "the evidence may be incomplete: other hosts may have reserved later IDs. \
     Stop all clients first, and add evidence with --scan, --from or --above, or run this on each \
     client host";
+const INCOMPLETE_KEYS: &str = "only the keys in the evidence were checked; a lost key that it does \
+    not contain restarts and reissues its IDs";
 const RETRY: &str = "resolve the problem and run the command again; recovered sequences do not \
     move twice";
 
@@ -109,14 +113,15 @@ impl Recovery<'_> {
             match self.recover(name) {
                 Ok(plan) => self.print(&plan, &mut summary),
                 // Each remaining sequence would wait for the same timeout.
-                Err(error) if error.is_retryable() || error.is_unknown() => {
+                Err(error) if error.downcast_ref::<Error>().is_some_and(is_transient) => {
                     let exit = if self.args.execute { Exit::Unknown } else { Exit::Unavailable };
                     let message = format!("recovery stopped at sequence `{name}`");
                     return Err(Failure::new(exit, message).source(error).hint(RETRY).into());
                 }
+                // An invalid key list, which is only accepted with a single name.
+                Err(error) if error.is::<Failure>() => return Err(error),
                 Err(error) => {
-                    let error =
-                        anyhow::Error::new(error).context(format!("cannot recover `{name}`"));
+                    let error = error.context(format!("cannot recover `{name}`"));
                     report::report_as(&error, self.context, |_| Exit::Refused);
                     summary.failures += 1;
                 }
@@ -125,8 +130,12 @@ impl Recovery<'_> {
         self.finish(summary)
     }
 
-    fn recover(&self, name: &SequenceName) -> Result<Plan, Error> {
+    fn recover(&self, name: &SequenceName) -> anyhow::Result<Plan> {
+        self.reject_key(name)?;
         let options = self.inputs.add_saved(name, self.options.clone());
+        if !self.args.keys.is_empty() || self.inputs.has_keys(name) {
+            return self.recover_keys(name, options);
+        }
         let options = self.inputs.add_data(&self.client, name, options)?;
         let plan = self.client.wait(self.catalog.plan_recovery(name, &options))?;
         if self.args.execute && plan.action != Action::Blocked {
@@ -135,12 +144,23 @@ impl Recovery<'_> {
         Ok(plan)
     }
 
+    /// Fails for the name of a key, which must not be restored as an ordinary sequence.
+    fn reject_key(&self, name: &SequenceName) -> Result<(), Error> {
+        let target = Target { name: name.clone(), key: None };
+        match self.client.wait(target.resolve(&self.catalog))?.key {
+            Some(_) => Err(Error::IsKey { name: name.clone() }),
+            None => Ok(()),
+        }
+    }
+
     fn print(&self, plan: &Plan, summary: &mut Summary) {
         let Args { execute, ref names, .. } = *self.args;
         let is_refused = plan.action == Action::Skip && !names.is_empty();
         summary.failures += usize::from(is_refused || plan.action == Action::Blocked);
         summary.has_changes |= plan.action.is_change();
-        summary.may_be_incomplete |= plan.target.is_some() && plan.evidence.may_be_incomplete();
+        summary.may_be_incomplete |=
+            plan.target.is_some() && !plan.evidence.is_per_key && plan.evidence.may_be_incomplete();
+        summary.has_checked_keys |= plan.keys.is_some();
         let (text, object) = (output::text(plan, execute), output::object(plan, execute));
         // A closed pipe must not leave the remaining sequences unrecovered.
         if let Err(error) = self.context.printer.answer(text, &object) {
@@ -152,6 +172,9 @@ impl Recovery<'_> {
         let printer = self.context.printer;
         if summary.may_be_incomplete {
             printer.warning(INCOMPLETE);
+        }
+        if summary.has_checked_keys {
+            printer.warning(INCOMPLETE_KEYS);
         }
         if summary.has_changes && !self.args.execute {
             printer.note("nothing was changed: this was a dry run; pass --execute to apply it");
@@ -173,10 +196,15 @@ impl Recovery<'_> {
     }
 }
 
+fn is_transient(error: &Error) -> bool {
+    error.is_retryable() || error.is_unknown()
+}
+
 #[derive(Default)]
 struct Summary {
     failures: usize,
     has_changes: bool,
     may_be_incomplete: bool,
+    has_checked_keys: bool,
     output_error: Option<OutputError>,
 }

@@ -4,11 +4,15 @@ use lamport_seq::__private::text::{one_line, visible_name};
 use lamport_seq::recovery::{Action, Concern, Plan};
 use serde_json::{Value, json};
 
-use crate::definition;
+use crate::{definition, key_report};
 
 pub(super) fn text(plan: &Plan, is_executed: bool) -> String {
-    let Plan { evidence, action, target, .. } = plan;
+    let Plan { evidence, action, .. } = plan;
     let verdict = match (action, is_executed) {
+        (Action::Keep, _) if evidence.is_per_key => match &plan.keys {
+            Some(keys) if keys.total > keys.failed => "no rollback found in the checked keys",
+            _ => "keys not checked",
+        },
         (Action::Keep, _) if evidence.contradictions().next().is_some() => "cannot advance",
         (Action::Keep, _) => "no rollback found",
         (Action::Advance, false) => "would advance",
@@ -23,6 +27,21 @@ pub(super) fn text(plan: &Plan, is_executed: bool) -> String {
     let mut lines = vec![format!("{}: {verdict}", visible_name(evidence.name.as_str()))];
     let mut add =
         |label: &str, text: String| lines.push(format!("  {label:<12}{}", one_line(&text)));
+    if evidence.is_per_key {
+        describe_keys(plan, &mut add);
+    } else {
+        describe_row(plan, &mut add);
+    }
+    for (label, concerns) in [("warning", &plan.warnings), ("blocker", &plan.blockers)] {
+        for concern in concerns {
+            add(label, concern.to_string());
+        }
+    }
+    lines.join("\n")
+}
+
+fn describe_row(plan: &Plan, add: &mut impl FnMut(&str, String)) {
+    let Plan { evidence, action, target, .. } = plan;
     add("row", evidence.row.map_or("missing".to_owned(), |row| row.timestamp.value.to_string()));
     for observation in &evidence.observations {
         let label = if evidence.is_contradiction(observation) { "conflict" } else { "evidence" };
@@ -36,12 +55,27 @@ pub(super) fn text(plan: &Plan, is_executed: bool) -> String {
             target.next_id().map_or("no IDs remain".to_owned(), |id| format!("next ID {id}"));
         add("new value", format!("{} (margin {}, {next})", target.value, target.margin));
     }
-    for (label, concerns) in [("warning", &plan.warnings), ("blocker", &plan.blockers)] {
-        for concern in concerns {
-            add(label, concern.to_string());
-        }
+}
+
+fn describe_keys(plan: &Plan, add: &mut impl FnMut(&str, String)) {
+    let row = plan.evidence.row;
+    let state = row.map_or("missing", |row| if row.retired { "dropped" } else { "present" });
+    add("parent row", state.to_owned());
+    let Some(target) = plan.target else { return };
+    if row.map(|row| row.definition()) != Some(target.definition) {
+        add("definition", format!("{} per-key", target.definition));
     }
-    lines.join("\n")
+    let Some(keys) = &plan.keys else { return };
+    add("keys", keys.to_string());
+    for example in key_report::examples(keys) {
+        add("", example);
+    }
+    if keys.outdated() > 0 {
+        add("margin", target.margin.to_string());
+    }
+    for error in &keys.errors {
+        add("failed", error.clone());
+    }
 }
 
 pub(super) fn object(plan: &Plan, is_executed: bool) -> Value {
@@ -54,7 +88,7 @@ pub(super) fn object(plan: &Plan, is_executed: bool) -> Value {
             "contradicts": evidence.is_contradiction(observation),
         })
     });
-    json!({
+    let object = json!({
         "sequence": evidence.name.as_str(),
         "action": action.as_str(),
         "before": evidence.row.map(|row| row.timestamp.value),
@@ -68,7 +102,16 @@ pub(super) fn object(plan: &Plan, is_executed: bool) -> Value {
         "evidence": observations.collect::<Value>(),
         "blockers": concerns(&plan.blockers),
         "warnings": concerns(&plan.warnings),
-    })
+    });
+    if !evidence.is_per_key {
+        return object;
+    }
+    let keys = plan.keys.as_ref().map(|keys| {
+        definition::merge([key_report::object(keys), json!({ "unchecked": keys.unchecked })])
+    });
+    // The values of a parent row and its watermarks are not IDs.
+    let cleared = json!({ "before": null, "after": null, "next": null, "evidence": [] });
+    definition::merge([object, cleared, json!({ "per_key": true, "keys": keys })])
 }
 
 fn concerns(concerns: &[Concern]) -> Value {

@@ -9,8 +9,13 @@ const PAGE: &str = include_str!("../../../../docs/recovery.md");
 
 #[test]
 fn examples_print_what_the_page_shows() {
-    let blocks: Vec<_> = PAGE.split("```console\n").skip(1).collect();
-    assert_eq!(blocks.len(), 3);
+    run_examples(PAGE, 4);
+}
+
+/// Runs the `count` console blocks of `page`, each in an empty directory.
+pub(crate) fn run_examples(page: &str, count: usize) {
+    let blocks: Vec<_> = page.split("```console\n").skip(1).collect();
+    assert_eq!(blocks.len(), count);
     let path = format!("{}:/usr/bin:/bin", Path::new(LSEQ).parent().unwrap().display());
     for block in blocks {
         let lines = block.lines().take_while(|line| *line != "```");

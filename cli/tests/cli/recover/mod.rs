@@ -1,6 +1,6 @@
 //! End-to-end tests of `lseq recover`.
 
-mod docs;
+pub(crate) mod docs;
 mod lists;
 mod live;
 #[cfg(all(unix, feature = "serve"))]

@@ -1,0 +1,126 @@
+//! `lseq import`
+
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use lamport_seq::recovery::{KeyAdvance, KeyReport, KeyValues};
+use lamport_seq::{Advance, KeyCatalog};
+use serde_json::json;
+
+use crate::client::Client;
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::key_list::{Entry, KeyFile};
+use crate::{definition, key_report};
+
+const RESUME: &str = "resolve the problem and run the command again; no key moves twice";
+
+/// Import counters into a per-key sequence from a CSV file
+///
+/// Each line has a key and the last ID issued for it, such as `acme,41`; a header is optional. The
+/// whole file is validated before anything is written. Keys only move forward, and a repeated key
+/// gets its furthest value. To resume an interrupted import, run the same command again.
+///
+/// Stop the system that issued these IDs first, and do not use the keys until the import ends.
+#[derive(Debug, clap::Args)]
+#[command(after_help = r#"With --json:
+  {"sequence":..,"changed":..,"dry_run":..,"total":..,"missing":..,"behind":..,"failed":..,
+  "examples":[{"key":..,"before":..,"evidence":..,"after":..}],"errors":[..]}.
+The missing keys are created and those behind are advanced. Both lists have at most 10 entries."#)]
+pub(crate) struct Args {
+    /// Per-key sequence name
+    name: String,
+    /// CSV file of keys and their last IDs; `-` reads standard input
+    file: PathBuf,
+    /// Show the result without changing anything
+    #[arg(long)]
+    dry_run: bool,
+    /// Confirm irreversibly skipping more than a million IDs and 1% of those remaining for a key
+    #[arg(long)]
+    yes: bool,
+    /// Number of keys to import in parallel
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..))]
+    #[arg(default_value_t = KeyAdvance::DEFAULT_CONCURRENCY)]
+    concurrency: u8,
+}
+
+impl Args {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+        let name = super::name(&self.name)?;
+        let file = KeyFile::open(&self.file, context.timeout()?)?;
+        let client = context.connect()?;
+        let catalog = client.catalog().timeout(client.timeout());
+        let parent = client.wait(client.catalog().get(&name))?;
+        let keys = client.wait(catalog.keys(&name))?;
+        let mut values = self.validate(file, context, &client, &keys)?;
+
+        // S12: validation has already checked the jumps.
+        let options = KeyAdvance::default().max_jump(u64::MAX).concurrency(self.concurrency);
+        let options = options.dry_run(self.dry_run);
+        let progress = key_report::progress_bar(context.printer);
+        let report = match client.wait(values.advance(&keys, options, progress)) {
+            Err(error) if !self.dry_run => {
+                let is_transient = error.is_retryable() || error.is_unknown();
+                let exit = if is_transient { Exit::Unknown } else { Exit::Refused };
+                let failure = Failure::new(exit, "the import stopped and may be partial");
+                return Err(failure.source(error).hint(RESUME).into());
+            }
+            result => result?,
+        };
+        super::check_parent(&client, &parent)?;
+        if !self.dry_run {
+            client.wait(keys.notify());
+        }
+        let printed = self.print(context, &report);
+        if self.dry_run {
+            context.printer.note("nothing was changed: this was a dry run");
+        } else {
+            super::warn_if_not_notified(context, &catalog);
+        }
+        if report.failed > 0 {
+            let message = format!("{} of {} keys cannot be imported", report.failed, report.total);
+            return Err(Failure::refused(message).hint(RESUME).into());
+        }
+        printed.map(|()| Exit::Done)
+    }
+
+    /// Reads the whole file, and checks each value against the sequence's definition.
+    fn validate(
+        &self,
+        file: KeyFile,
+        context: &Context,
+        client: &Client,
+        keys: &KeyCatalog,
+    ) -> anyhow::Result<KeyValues> {
+        let mut values = KeyValues::new(keys.definition())?;
+        file.read(context.printer, |Entry { key, value, .. }| {
+            values.add(key, *value)?;
+            if !self.yes && values.is_far_from_start(*value) {
+                // The jump is still small if the key has come most of the way.
+                client.wait(keys.advance(key.as_str(), Advance::above(*value).dry_run()))?;
+            }
+            Ok(())
+        })
+        .context("nothing was imported")?;
+        Ok(values)
+    }
+
+    fn print(&self, context: &Context, report: &KeyReport) -> anyhow::Result<()> {
+        let KeyReport { total, missing, behind, failed, .. } = *report;
+        let (name, unchanged) = (&self.name, total - missing - behind - failed);
+        let mut lines = vec![if self.dry_run {
+            format!("{name}: {missing} to create, {behind} to advance, {unchanged} unchanged")
+        } else {
+            format!("{name}: {missing} created, {behind} advanced, {unchanged} unchanged")
+        }];
+        if self.dry_run {
+            lines.extend(key_report::examples(report));
+        }
+        lines.extend(report.errors.iter().map(|error| format!("failed: {error}")));
+        let changed = !self.dry_run && report.outdated() > 0;
+        let object = json!({ "sequence": name, "changed": changed, "dry_run": self.dry_run });
+        let object = definition::merge([object, key_report::object(report)]);
+        super::check_output(context.printer.answer(lines.join("\n  "), &object), changed)
+    }
+}

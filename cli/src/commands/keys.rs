@@ -1,0 +1,82 @@
+//! `lseq keys`
+
+use lamport_seq::Key;
+use serde_json::json;
+
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::printer::Printer;
+use crate::{key_list, target};
+
+/// List the keys of a per-key sequence as CSV
+///
+/// Prints each used key and its last value in store order, in the format that `lseq import` reads.
+/// Scans all rows of the store, and also works on a dropped sequence. The list is not a snapshot,
+/// and is complete only if the command exits with 0.
+#[derive(Debug, clap::Args)]
+#[command(after_help = r#"With --json:
+  {"sequence":..,"key":..,"value":..} for each key, or {"sequence":..,"key":..,"corrupt":..}."#)]
+pub(crate) struct Args {
+    /// Per-key sequence name
+    name: String,
+    /// List only keys that start with this prefix
+    #[arg(long, value_name = "TEXT")]
+    prefix: Option<String>,
+    /// Stop after this many keys
+    #[arg(long, value_name = "N")]
+    #[arg(value_parser = super::count, allow_negative_numbers = true)]
+    limit: Option<u64>,
+}
+
+impl Args {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+        let result = self.list(context);
+        if result.is_err() && !context.printer.is_json() {
+            // A partial list must not pass for a complete one in a pipe or a backup.
+            drop(Printer::lines(&format!("{}\n", key_list::INCOMPLETE)));
+        }
+        result.map(|()| Exit::Done)
+    }
+
+    fn list(&self, context: &Context) -> anyhow::Result<()> {
+        let name = super::name(&self.name)?;
+        let client = context.connect()?;
+        let parent = client.wait(client.catalog().get(&name))?;
+        let mut scan = target::read_keys(&client, &parent)?.scan();
+        let (is_json, prefix) = (context.printer.is_json(), self.prefix.as_deref().unwrap_or(""));
+        if !is_json {
+            Printer::lines(key_list::HEADER)?;
+        }
+        let (mut left, mut corrupt) = (self.limit.unwrap_or(u64::MAX), 0_u64);
+        while left > 0
+            && let Some(page) = client.wait(scan.next_page())?
+        {
+            let selected = page.into_iter().filter(|(key, _)| key.as_str().starts_with(prefix));
+            let mut lines = String::new();
+            for (key, row) in selected.take(usize::try_from(left).unwrap_or(usize::MAX)) {
+                left -= 1;
+                corrupt += u64::from(row.is_err());
+                let value = row.map(|info| info.timestamp.value).map_err(|row| row.problem);
+                lines += &self.line(&key, value, is_json);
+            }
+            Printer::lines(&lines)?;
+        }
+        super::check_parent(&client, &parent)?;
+        if corrupt > 0 {
+            let hint = "pass --json to see the problems, and see docs/operations.md";
+            return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
+        }
+        Ok(())
+    }
+
+    fn line(&self, key: &Key, value: Result<i64, String>, is_json: bool) -> String {
+        let (field, content) = match value {
+            Ok(value) if is_json => ("value", json!(value)),
+            Err(problem) if is_json => ("corrupt", json!(problem)),
+            Ok(value) => return key_list::line(key, value),
+            Err(_) => return key_list::line(key, "corrupt"),
+        };
+        format!("{}\n", json!({ "sequence": self.name, "key": key.as_str(), field: content }))
+    }
+}

@@ -1,0 +1,67 @@
+//! Decodes a stream in chunks of whole lines.
+
+use std::io::Read;
+
+use lamport_seq::__private::text;
+
+pub(super) const CHUNK_BYTES: usize = 64 << 10;
+
+/// Decoded lines, each of which ends with `\n`.
+pub(super) struct Chunk {
+    pub(super) text: String,
+    /// The 1-based number of the first line.
+    pub(super) first_line: usize,
+}
+
+pub(super) struct Chunks<R> {
+    reader: R,
+    /// The undecoded input. A UTF-16 byte-order mark stays at its start.
+    buffer: Vec<u8>,
+    lines_read: usize,
+    is_at_end: bool,
+}
+
+impl<R: Read> Chunks<R> {
+    pub(super) fn new(reader: R) -> Self {
+        Self { reader, buffer: Vec::new(), lines_read: 0, is_at_end: false }
+    }
+
+    /// Returns the next chunk, or `None` at the end of the input.
+    pub(super) fn read(&mut self) -> Result<Option<Chunk>, String> {
+        if self.is_at_end {
+            return Ok(None);
+        }
+        let mut reader = self.reader.by_ref().take((CHUNK_BYTES - self.buffer.len()) as u64);
+        reader.read_to_end(&mut self.buffer).map_err(|error| error.to_string())?;
+        self.is_at_end = self.buffer.len() < CHUNK_BYTES;
+
+        let first_line = self.lines_read + 1;
+        let (mark, lf, cr): (_, &[u8], &[u8]) = match self.buffer[..] {
+            [] => return Ok(None),
+            [0xff, 0xfe, ..] => (2, b"\n\0", b"\r\0"),
+            [0xfe, 0xff, ..] => (2, b"\0\n", b"\0\r"),
+            _ => (0, b"\n", b"\r"),
+        };
+        let end = if self.is_at_end {
+            self.buffer.len()
+        } else {
+            // A final CR may be the first half of a CRLF.
+            let bytes = self.buffer.strip_suffix(cr).unwrap_or(&self.buffer);
+            let last = bytes.chunks(lf.len()).rposition(|unit| unit == lf || unit == cr);
+            (last.ok_or_else(|| format!("line {first_line} is longer than 64 KiB"))? + 1) * lf.len()
+        };
+        let text = text::saved(&self.buffer[..end]).map_err(|mut error| {
+            error.line += self.lines_read;
+            error.to_string()
+        })?;
+        self.buffer.drain(mark..end);
+
+        // Concatenated files keep their byte-order marks.
+        let mut text = text.replace("\n\u{feff}", "\n");
+        if !text.ends_with('\n') {
+            text.push('\n');
+        }
+        self.lines_read += text.matches('\n').count();
+        Ok(Some(Chunk { text, first_line }))
+    }
+}

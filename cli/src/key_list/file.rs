@@ -1,0 +1,73 @@
+//! Reads a list from a file or standard input.
+
+use std::fs::File;
+use std::io::{self, Read};
+use std::path::Path;
+use std::sync::mpsc;
+use std::thread;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use lamport_seq::Error;
+
+use super::{Entry, Parser};
+use crate::failure::Failure;
+use crate::printer::Printer;
+use crate::progress::Progress;
+
+const FORMAT_HINT: &str = "each line needs a key and the last ID issued for it, such as acme,41; \
+    see docs/per-key.md";
+
+/// An open list.
+pub(crate) struct KeyFile {
+    /// The path, or `standard input`.
+    pub(crate) name: String,
+    reader: Box<dyn Read>,
+}
+
+impl KeyFile {
+    /// Opens `path`, or standard input for `-`. Reads have no timeout, since an export may be slow.
+    pub(crate) fn open(path: &Path, timeout: Duration) -> Result<Self, Failure> {
+        if path.as_os_str() == "-" {
+            return Ok(Self { name: "standard input".to_owned(), reader: Box::new(io::stdin()) });
+        }
+        let name = path.display().to_string();
+        let file = open_within(path, timeout)
+            .map_err(|error| Failure::usage(format!("cannot open {name}")).source(error))?;
+        Ok(Self { name, reader: Box::new(file) })
+    }
+
+    /// Passes each entry to `accept`. Errors name the file and the line.
+    pub(crate) fn read(
+        self,
+        printer: Printer,
+        mut accept: impl FnMut(&Entry) -> Result<(), Error>,
+    ) -> anyhow::Result<()> {
+        let Self { name, reader } = self;
+        let invalid = |problem| Failure::usage(format!("{name}: {problem}")).hint(FORMAT_HINT);
+        let mut parser = Parser::new(reader);
+        let mut progress = Progress::new(printer, "reading {msg}: {human_pos} lines");
+        while let Some(entries) = parser.next_batch().map_err(invalid)? {
+            for entry in &entries {
+                accept(entry).with_context(|| format!("{name}: line {}", entry.line))?;
+            }
+            if let Some(last) = entries.last() {
+                progress.update(last.line as u64, u64::MAX, &name);
+            }
+        }
+        drop(progress);
+        if let Some(assumption) = parser.layout.and_then(|layout| layout.assumption()) {
+            printer.warning(&format!("{name}: {assumption}"));
+        }
+        Ok(())
+    }
+}
+
+/// Opens a file on another thread, because opening a FIFO blocks until it has a writer.
+fn open_within(path: &Path, timeout: Duration) -> io::Result<File> {
+    let (path, (sender, receiver)) = (path.to_owned(), mpsc::channel());
+    thread::Builder::new().spawn(move || sender.send(File::open(path)))?;
+    receiver.recv_timeout(timeout).unwrap_or_else(|_| {
+        Err(io::Error::new(io::ErrorKind::TimedOut, "timed out; check that the pipe has a writer"))
+    })
+}

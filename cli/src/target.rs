@@ -1,0 +1,73 @@
+//! Resolves `NAME`, `NAME --key KEY` and `NAME:KEY` to a sequence or one of its keys.
+
+use std::fmt;
+
+use lamport_seq::{Catalog, Error, Key, KeyCatalog, SequenceInfo, SequenceName};
+use serde_json::{Value, json};
+
+use crate::client::Client;
+
+#[derive(Debug, clap::Args)]
+pub(crate) struct TargetArgs {
+    /// Sequence name, or NAME:KEY for a key of a per-key sequence
+    name: String,
+    /// Key of a per-key sequence
+    #[arg(long, allow_negative_numbers = true)]
+    key: Option<String>,
+}
+
+impl TargetArgs {
+    /// Validates the name and the key without connecting.
+    pub(crate) fn parse(&self) -> Result<Target, Error> {
+        let name = SequenceName::new(self.name.as_str())?;
+        Ok(Target { name, key: self.key.as_deref().map(Key::new).transpose()? })
+    }
+}
+
+/// A sequence, or one key of a per-key sequence.
+pub(crate) struct Target {
+    pub(crate) name: SequenceName,
+    pub(crate) key: Option<Key>,
+}
+
+impl Target {
+    /// Splits a combined name. An existing ordinary sequence with that name takes precedence.
+    pub(crate) async fn resolve(self, catalog: &Catalog) -> Result<Self, Error> {
+        let (None, Some((prefix, key))) = (&self.key, Key::split(self.name.as_str())) else {
+            return Ok(self);
+        };
+        let Ok(name) = SequenceName::new(prefix) else { return Ok(self) };
+        let is_key = match catalog.get(&self.name).await {
+            Err(Error::IsKey { .. }) => true,
+            // Unlike `get`, this also recognizes a per-key sequence that has lost its row.
+            Err(Error::NotFound { .. }) => catalog.is_per_key(&name).await?,
+            Err(error) if error.is_retryable() => return Err(error),
+            _ => false,
+        };
+        Ok(if is_key { Self { name, key: Some(Key::new(key)?) } } else { self })
+    }
+
+    /// Returns the JSON members that identify the target.
+    pub(crate) fn object(&self) -> Value {
+        match &self.key {
+            Some(key) => json!({ "sequence": self.name.as_str(), "key": key.as_str() }),
+            None => json!({ "sequence": self.name.as_str() }),
+        }
+    }
+}
+
+impl fmt::Display for Target {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.name.fmt(f)?;
+        self.key.as_ref().map_or(Ok(()), |key| write!(f, ":{key}"))
+    }
+}
+
+/// Opens the keys of `parent` for reading, even if it was dropped.
+pub(crate) fn read_keys(client: &Client, parent: &SequenceInfo) -> Result<KeyCatalog, Error> {
+    if !parent.per_key {
+        return Err(Error::NotPerKey { sequence: parent.name.clone() });
+    }
+    let catalog = client.catalog().timeout(client.timeout());
+    client.wait(catalog.keys_unchecked(&parent.name, parent.definition))
+}

@@ -1,0 +1,71 @@
+//! `lseq import`
+
+use std::fs::File;
+
+use super::{KEYS, fails, ok, prints, tickets};
+use crate::env::{TestEnv, wait_until};
+
+#[test]
+fn keys_only_move_forward_to_their_furthest_value() {
+    let env = tickets();
+    env.write("in.csv", "acme;3\nglobex;9\n\"a,\"\"b\";4\nglobex;7\nunused;0\n");
+    prints(&env, "1 to create, 1 to advance, 2 unchanged", "import tickets in.csv --dry-run");
+    assert_eq!(ok(&env, "keys tickets"), KEYS);
+    prints(&env, r#""total":4,"missing":1,"behind":1"#, "import tickets in.csv --json");
+    let list = ok(&env, "keys tickets");
+    assert_eq!(list, "key,value\n\"a,\"\"b\",4\nacme,5\nglobex,9\n");
+
+    env.write("out.csv", &list);
+    ok(&env, "create copy --per-key");
+    let input = File::open(env.path("out.csv")).unwrap();
+    assert!(env.command(&["import", "copy", "-"]).stdin(input).output().unwrap().status.success());
+    assert_eq!(ok(&env, "keys copy"), list);
+}
+
+#[test]
+fn descending_keys_take_their_smallest_value() {
+    let env = TestEnv::with_sequence(&["refunds", "--per-key", "--increment=-2"]);
+    env.write("in.csv", "a,-3\na,-8\na,-5\n");
+    ok(&env, "import refunds in.csv");
+    assert_eq!(ok(&env, "alloc refunds:a"), "-9\n");
+}
+
+#[test]
+fn invalid_last_line_prevents_every_write() {
+    let env = tickets();
+    for (exit, line) in [(2, "z,1.5"), (2, ",7"), (2, "z,2147483648"), (1, "z,2000000000")] {
+        env.write("in.csv", &format!("acme,9\nnew,1\n{line}\n"));
+        fails(&env, exit, "in.csv: line 3", "import tickets in.csv");
+    }
+    fails(&env, 2, "cannot open", "import tickets absent.csv");
+    fails(&env, 2, "empty", "import tickets -");
+    assert_eq!(ok(&env, "keys tickets"), KEYS);
+    ok(&env, "import tickets in.csv --yes");
+    prints(&env, "3 unchanged", "import tickets in.csv");
+}
+
+#[test]
+fn corrupt_key_fails_the_import_and_the_list() {
+    let env = tickets();
+    env.execute("UPDATE counters SET value = -5 WHERE name = 'tickets:acme'");
+    env.write("in.csv", "acme,9\nglobex,9\n");
+    fails(&env, 1, "1 of 2 keys", "import tickets in.csv --concurrency 1");
+    assert_eq!(ok(&env, "alloc tickets:globex"), "10\n");
+    env.run_into(File::create(env.path("out.csv")).unwrap(), &["keys", "tickets"]);
+    fails(&env, 2, "incomplete", "import tickets out.csv");
+}
+
+#[test]
+fn killed_import_resumes() {
+    let env = TestEnv::with_sequence(&["tickets", "--per-key"]);
+    // More than one page, both of the import and of the list.
+    let lines: Vec<_> = (1..=1100).map(|index| format!("k{index:04},{index}\n")).collect();
+    let list = format!("key,value\n{}", lines.concat());
+    env.write("in.csv", &list);
+    let mut import = env.spawn(&["import", "tickets", "in.csv", "--concurrency=1"]);
+    wait_until("a key is imported", || ok(&env, "keys tickets --limit 1").contains("k0001"));
+    import.kill().unwrap();
+    import.wait().unwrap();
+    ok(&env, "import tickets in.csv");
+    assert_eq!(ok(&env, "keys tickets"), list);
+}
