@@ -37,7 +37,7 @@ pub(crate) fn start(directives: &str, printer: Printer) -> Result<(), Failure> {
 pub(crate) fn directives(verbose: u8) -> &'static str {
     match verbose {
         // Other logs would only repeat the command's own error message.
-        0 => "lamport_seq::watermarks=warn,lamport_seq::compatibility=warn",
+        0 => "lamport_seq::watermarks=warn,lamport_seq::compatibility=warn,lamport_seq::tls=warn",
         1 => "lamport_seq=info,warn",
         2 => "lamport_seq=debug,info",
         _ => "trace",

@@ -205,7 +205,7 @@ fn invalid_stores() {
     the store URL names no file; expected sqlite:FILE
     sqlite://ids.db is ambiguous; use sqlite:ids.db for a relative path or sqlite:/ids.db for an absolute one
     the store URL names no keyspace; expected cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]
-    parameter 1 of the store URL is unknown; expected one of dc, tls, ca, cert, key, prefix, request_timeout, map
+    parameter 1 of the store URL is unknown; expected one of dc, tls, ca, cert, key, server_name, prefix, request_timeout, map
     ");
     assert!(!exists(&env.path("absent.db")));
 }

@@ -27,6 +27,10 @@ impl Forwarder {
     async fn start(node: SocketAddr) -> Self {
         // Keep the node's IP address where possible, so that its certificate stays valid.
         let ip = Some(node.ip()).filter(IpAddr::is_loopback).unwrap_or(Ipv4Addr::LOCALHOST.into());
+        Self::start_on(ip, node).await
+    }
+
+    pub(super) async fn start_on(ip: IpAddr, node: SocketAddr) -> Self {
         let listener = TcpListener::bind((ip, 0)).await.unwrap();
         let address = listener.local_addr().unwrap();
         let connections = Arc::new(Mutex::new(JoinSet::new()));

@@ -1,12 +1,13 @@
 //! Password authentication and mutual TLS. `cargo xtask test` starts a suitable cluster.
 
+use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use lamport_seq::Error;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::store::{Change, Store, StoreErrorKind, Swapped};
-use test_support::SharedBuffer;
+use test_support::{SharedBuffer, assert_contains, certificate};
 use tracing::Level;
 
 use super::forwarder::Forwarder;
@@ -196,5 +197,86 @@ async fn secured_client_reconnects_with_the_rotated_password() {
         }
         let query = || client.session().query_unpaged("SELECT key FROM system.local", ());
         wait_until("the client reconnects", async || query().await.is_ok()).await;
+    }
+}
+
+/// Replaces a running node's certificate, and restores the original when dropped.
+struct NodeCertificate {
+    node: usize,
+    path: PathBuf,
+    original: Vec<u8>,
+}
+
+impl NodeCertificate {
+    fn new(node: usize) -> Self {
+        let path = file(&format!("node-{node}.pem"));
+        Self { node, original: std::fs::read(&path).unwrap(), path }
+    }
+
+    fn replace(&self, name: &str) {
+        self.install(&["key", name].map(|name| std::fs::read(certificate(name)).unwrap()).concat());
+    }
+
+    fn install(&self, pem: &[u8]) {
+        std::fs::write(&self.path, pem).unwrap();
+        let reload = ["nodetool", &self.node.to_string(), "reloadssl"];
+        let status = test_support::cluster().args(reload).status().unwrap();
+        assert!(status.success() || std::thread::panicking(), "{reload:?}: {status}");
+    }
+}
+
+impl Drop for NodeCertificate {
+    fn drop(&mut self) {
+        self.install(&self.original);
+    }
+}
+
+/// Logs in and returns the number of connected nodes.
+async fn connected_nodes(options: CqlOptions) -> usize {
+    let state = CqlStore::connect(options).await.unwrap().session().get_cluster_state();
+    state.get_nodes_info().iter().filter(|node| node.is_connected()).count()
+}
+
+#[tokio::test]
+#[ignore = "secured: needs a Cassandra cluster with a password and TLS"]
+async fn secured_ordinary_certificates_are_verified() {
+    let trusted = tempfile::NamedTempFile::new().unwrap();
+    let roots = [file("ca.pem"), certificate("ca"), certificate("keytool")];
+    std::fs::write(&trusted, roots.map(|path| std::fs::read(path).unwrap()).concat()).unwrap();
+    let by_default = || superuser().tls(trusted.path());
+    let by_name = |name| by_default().tls_server_name(name).unwrap();
+    let by_chain = || superuser().tls_verify_ca(trusted.path());
+
+    // The third node keeps a certificate for its IP address.
+    let (contact, peer) = (NodeCertificate::new(1), NodeCertificate::new(2));
+    contact.replace("localhost");
+    peer.replace("wildcard");
+    let both_names = by_name("localhost").tls_server_name("node2.db.example.test").unwrap();
+    assert_eq!(connected_nodes(both_names).await, 2);
+    assert_contains!(failure(by_name("other.test")).await.1, "is not valid for other.test");
+    let wrong_ca = by_name("localhost").tls(file("other-ca.pem"));
+    assert_contains!(failure(wrong_ca).await.1, "not signed by a trusted authority");
+
+    // The name comes from the URL, and does not cover the second node.
+    let node = SocketAddr::new(variable("LSEQ_TEST_SECURED").parse().unwrap(), 9042);
+    let forwarder = Forwarder::start_on(Ipv4Addr::LOCALHOST.into(), node).await;
+    let named = CqlOptions::new(&format!("localhost:{}", forwarder.address.port()), &keyspace());
+    let mut named = with_tls(named.unwrap()).user("cassandra").password("cassandra");
+    for other in Forwarder::for_each_node(&CqlStore::connect(by_chain()).await.unwrap()).await {
+        named = named.map_address(other.node, other.address);
+    }
+    let log = SharedBuffer::default();
+    let _guard = log.listen_to(Level::WARN);
+    assert_eq!(connected_nodes(named.tls(trusted.path())).await, 2);
+    assert_contains!(log.text(), "cannot use node", "it was issued for *.db.example.test");
+
+    contact.replace("keytool");
+    peer.replace("cn-only");
+    assert_eq!(connected_nodes(by_chain()).await, 3);
+    assert_contains!(failure(by_default()).await.1, "tls=verify-ca");
+
+    contact.replace("expired");
+    for options in [by_name("localhost"), by_chain()] {
+        assert_contains!(failure(options).await.1, "has expired");
     }
 }

@@ -1,5 +1,6 @@
 //! Tests the CQL store against a mock cluster.
 
+mod connection;
 mod scylladb;
 mod servers;
 

@@ -54,6 +54,11 @@ pub fn stop_cause<T: Debug>(result: Result<T, Error>) -> StopCause {
     stop.cause.clone()
 }
 
+/// Returns the path of a PEM file written by `certificates/generate.sh`.
+pub fn certificate(name: &str) -> PathBuf {
+    PathBuf::from(env!("CARGO_MANIFEST_DIR")).join(format!("certificates/{name}.pem"))
+}
+
 /// Returns the path of a compiled example.
 ///
 /// # Panics

@@ -1,38 +1,41 @@
 //! Builds a driver session from [`CqlOptions`].
 
 mod auth;
+mod contact_points;
 pub(super) mod host;
 pub(super) mod options;
+mod probe;
 pub(super) mod reason;
 mod reload;
+mod server_name;
 #[cfg(feature = "tls")]
 mod tls;
+mod translator;
+mod transport;
 mod url;
 
-use std::collections::{BTreeSet, HashMap};
-use std::net::SocketAddr;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use async_trait::async_trait;
 use scylla::client::SelfIdentity;
 use scylla::client::session::Session;
 use scylla::client::session_builder::SessionBuilder;
-use scylla::errors::TranslationError;
-use scylla::policies::address_translator::{AddressTranslator, UntranslatedPeer};
 use tokio::time::Instant;
 
-use self::host::{DEFAULT_PORT, Host};
+use self::contact_points::ContactPoints;
 use self::options::CqlOptions;
+use self::probe::{Prober, TCP_HANDSHAKE};
+use self::reason::Reason;
+use self::translator::Translator;
+use self::transport::Transport;
 use crate::error::{Error, invalid};
 use crate::store::{StoreError, StoreErrorKind};
 
 /// The interval between schema agreement checks.
 pub(super) const AGREEMENT_INTERVAL: Duration = Duration::from_millis(50);
 
-/// Keepalives are the driver's only way to detect a node that accepts connections but never
-/// responds. This interval plus the keepalive timeout bounds how long such a node delays
-/// connecting.
+/// Keepalives are the driver's only way to detect that a connected node has stopped responding.
 const KEEPALIVE_INTERVAL: Duration = Duration::from_millis(1500);
 
 /// The keepalive timeout is the request timeout, clamped to these bounds.
@@ -43,14 +46,16 @@ const KEEPALIVE_TIMEOUT_BOUNDS: (Duration, Duration) =
 pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
     options.check()?;
     let started = Instant::now();
-    let builder = auth::configure(builder(options)?, options).await?;
-    let built = tokio::time::timeout_at(started + options.connect_timeout, builder.build()).await;
+    let transport = Transport::new(options)?;
+    let builder = auth::configure(builder(options), options).await?;
+    let connecting = Box::pin(connect(builder, options, transport));
+    let built = tokio::time::timeout_at(started + options.connect_timeout, connecting).await;
     let failure = match built {
         Ok(Ok(session)) => {
             check_datacenter(options, &session)?;
             return Ok(session);
         }
-        Ok(Err(error)) => reason::session(&error).into_error("cannot connect"),
+        Ok(Err(reason)) => reason.into_error("cannot connect"),
         Err(_) => {
             let message = format!("no response within {:?}", options.connect_timeout);
             StoreError::new(StoreErrorKind::NotApplied, message)
@@ -83,19 +88,42 @@ fn check_datacenter(options: &CqlOptions, session: &Session) -> Result<(), Error
     )))
 }
 
-fn builder(options: &CqlOptions) -> Result<SessionBuilder, Error> {
+/// Builds the session without waiting for nodes that stall.
+async fn connect(
+    builder: SessionBuilder,
+    options: &CqlOptions,
+    transport: Transport,
+) -> Result<Session, Reason> {
     // The driver tries one contact point after the other, and then waits for every node.
     let steps = u32::try_from(options.hosts.len() + 2).unwrap_or(u32::MAX);
     let step = options.connect_timeout / steps;
-    let hosts = options.hosts.iter().map(contact_point);
+    let prober = Prober::new(transport.clone(), options.connect_timeout);
+    let contacts = ContactPoints::select(&options.hosts, &prober, step).await?;
+    let tcp_timeout = if contacts.includes_unreachable {
+        2 * prober.grace(TCP_HANDSHAKE)
+    } else {
+        TCP_HANDSHAKE.max
+    };
+    let builder = transport
+        .configure(builder)
+        .known_nodes(contacts.selected)
+        .hostname_resolution_timeout(Some(step))
+        .connection_timeout(tcp_timeout.min(step))
+        .address_translator(Arc::new(Translator::new(options, prober, contacts.probes)));
+    let session = builder.build().await.map_err(|error| reason::session(&error));
+    // The driver reports only the last contact point's error, which may hide a bad certificate.
+    if !session.as_ref().is_err_and(|reason| reason.kind == StoreErrorKind::Refused) {
+        transport.log_rejections();
+    }
+    session
+}
+
+fn builder(options: &CqlOptions) -> SessionBuilder {
     let identity = SelfIdentity::new()
         .with_application_name(env!("CARGO_PKG_NAME"))
         .with_application_version(env!("CARGO_PKG_VERSION"));
     let (min_keepalive, max_keepalive) = KEEPALIVE_TIMEOUT_BOUNDS;
     let mut builder = SessionBuilder::new()
-        .known_nodes(hosts)
-        .connection_timeout(step)
-        .hostname_resolution_timeout(Some(step))
         .keepalive_interval(KEEPALIVE_INTERVAL)
         .keepalive_timeout(options.request_timeout.clamp(min_keepalive, max_keepalive))
         .metadata_request_clientside_timeout(options.connect_timeout)
@@ -111,61 +139,7 @@ fn builder(options: &CqlOptions) -> Result<SessionBuilder, Error> {
     if let Some(datacenter) = &options.datacenter {
         builder = builder.prefer_datacenter(datacenter.clone());
     }
-    if !options.addresses.is_empty() {
-        builder = builder.address_translator(Arc::new(AddressMap(options.addresses.clone())));
-    }
-    with_tls(builder, options)
-}
-
-/// Formats a host with an explicit port, as the resolver requires.
-fn contact_point(host: &Host) -> String {
-    match host.port {
-        DEFAULT_PORT => format!("{host}:{DEFAULT_PORT}"),
-        _ => host.to_string(),
-    }
-}
-
-#[cfg(feature = "tls")]
-fn with_tls(builder: SessionBuilder, options: &CqlOptions) -> Result<SessionBuilder, Error> {
-    Ok(match &options.tls {
-        Some(files) => builder.tls_context(Some(tls::config(files)?)),
-        None => builder,
-    })
-}
-
-#[cfg(not(feature = "tls"))]
-fn with_tls(builder: SessionBuilder, options: &CqlOptions) -> Result<SessionBuilder, Error> {
-    match &options.tls {
-        Some(_) => Err(invalid("this build has no TLS: build it with the feature `tls`")),
-        None => Ok(builder),
-    }
-}
-
-/// Addresses of nodes behind forwarded ports. Other nodes are reached at their own address.
-struct AddressMap(HashMap<SocketAddr, SocketAddr>);
-
-#[async_trait]
-impl AddressTranslator for AddressMap {
-    async fn translate_address(
-        &self,
-        peer: &UntranslatedPeer,
-    ) -> Result<SocketAddr, TranslationError> {
-        Ok(self.public(peer.untranslated_address()))
-    }
-}
-
-impl AddressMap {
-    /// The driver assumes that every node uses the contact point's port, which is wrong with port
-    /// forwarding. A node whose IP address has exactly one entry is therefore matched regardless of
-    /// port.
-    fn public(&self, private: SocketAddr) -> SocketAddr {
-        let by_ip = || {
-            let mut same = self.0.iter().filter(|(key, _)| key.ip() == private.ip());
-            same.next().filter(|_| same.next().is_none())
-        };
-        let exact = self.0.get_key_value(&private);
-        exact.or_else(by_ip).map_or(private, |(_, public)| *public)
-    }
+    builder
 }
 
 #[cfg(test)]
@@ -175,21 +149,6 @@ mod tests {
     use tokio::net::{TcpListener, TcpStream};
 
     const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
-
-    #[test]
-    fn unique_ip_is_mapped_regardless_of_port() {
-        let at = |text: &str| text.parse::<SocketAddr>().unwrap();
-        let map = AddressMap(HashMap::from([
-            (at("10.0.0.1:9042"), at("127.0.0.1:9141")),
-            (at("10.0.0.2:9042"), at("127.0.0.1:9142")),
-            (at("10.0.0.2:9043"), at("127.0.0.1:9143")),
-        ]));
-        assert_eq!(map.public(at("10.0.0.1:9042")), at("127.0.0.1:9141"));
-        assert_eq!(map.public(at("10.0.0.1:9141")), at("127.0.0.1:9141"));
-        assert_eq!(map.public(at("10.0.0.2:9043")), at("127.0.0.1:9143"));
-        assert_eq!(map.public(at("10.0.0.2:1")), at("10.0.0.2:1"), "the IP address is ambiguous");
-        assert_eq!(map.public(at("10.0.0.3:9042")), at("10.0.0.3:9042"));
-    }
 
     /// Asserts that connecting fails in time, and returns the error with its causes and hint.
     async fn failure(hosts: &str) -> String {

@@ -7,6 +7,7 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use super::host::{self, Host};
+use super::server_name::NamePattern;
 use crate::error::{Error, invalid};
 
 /// Exceeds the server's lightweight transaction timeouts (1.8 s for contention, 2 s for a write),
@@ -41,17 +42,19 @@ pub struct CqlOptions {
     pub(crate) password: Option<String>,
     pub(crate) password_file: Option<PathBuf>,
     pub(crate) datacenter: Option<String>,
-    pub(crate) tls: Option<TlsFiles>,
+    pub(crate) tls: Option<TlsOptions>,
     pub(crate) addresses: HashMap<SocketAddr, SocketAddr>,
     pub(crate) request_timeout: Duration,
     pub(crate) connect_timeout: Duration,
 }
 
-/// Paths of the PEM files used for TLS.
+/// The PEM files used for TLS, and how node certificates are verified.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct TlsFiles {
+pub(crate) struct TlsOptions {
     pub(crate) ca: PathBuf,
     pub(crate) identity: Option<(PathBuf, PathBuf)>,
+    pub(crate) server_names: Vec<NamePattern>,
+    pub(crate) chain_only: bool,
 }
 
 impl CqlOptions {
@@ -129,11 +132,49 @@ impl CqlOptions {
     /// Enables TLS, trusting only the certificate authorities in the PEM file `ca`. The default is
     /// plaintext.
     ///
-    /// Each node's certificate must list its IP address as a subject alternative name. Requires the
-    /// `tls` feature.
+    /// Each node's certificate must have a subject alternative name that matches the node's IP
+    /// address or the DNS name of any contact point. To accept other names, use
+    /// [`tls_server_name`](Self::tls_server_name). A node whose certificate is rejected is not
+    /// used, and a warning is logged. Requires the `tls` feature.
     pub fn tls(mut self, ca: impl Into<PathBuf>) -> Self {
-        self.tls.get_or_insert_default().ca = ca.into();
+        let tls = self.tls.get_or_insert_default();
+        tls.ca = ca.into();
+        tls.chain_only = false;
         self
+    }
+
+    /// Enables TLS like [`tls`](Self::tls), but does not check the names in node certificates,
+    /// like PostgreSQL's `sslmode=verify-ca`. The chain and validity period are still checked.
+    ///
+    /// This is for certificates that have only a common name. Anyone with a server certificate from
+    /// `ca` can impersonate a node, so connecting fails if `ca` contains a public authority.
+    pub fn tls_verify_ca(mut self, ca: impl Into<PathBuf>) -> Self {
+        let tls = self.tls.get_or_insert_default();
+        tls.ca = ca.into();
+        tls.chain_only = true;
+        self
+    }
+
+    /// Adds a name that node certificates may be issued for. Requires [`tls`](Self::tls).
+    ///
+    /// These names replace the default ones: every node must match at least one of them.
+    /// `*.DOMAIN` matches any name exactly one label below the domain.
+    ///
+    /// ```
+    /// # use lamport_seq::store::cql::CqlOptions;
+    /// let options = CqlOptions::new("node1.db.example.com", "shop")?
+    ///     .tls("/etc/lseq/ca.pem")
+    ///     .tls_server_name("*.db.example.com")?;
+    /// # Ok::<(), lamport_seq::Error>(())
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// Returns [`Error::InvalidOption`] unless `name` is a DNS name, an IP address, or `*.`
+    /// followed by a domain of at least two labels.
+    pub fn tls_server_name(mut self, name: &str) -> Result<Self, Error> {
+        self.tls.get_or_insert_default().server_names.push(name.parse()?);
+        Ok(self)
     }
 
     /// Sets the PEM certificate and key for clusters with `require_client_auth`. Requires
@@ -170,6 +211,9 @@ impl CqlOptions {
     }
 
     /// Sets the total timeout for connecting, from 100 ms to 5 min. The default is 10 s.
+    ///
+    /// Once one node has responded, connecting waits only briefly for the others, and keeps trying
+    /// them in the background.
     pub fn connect_timeout(mut self, timeout: Duration) -> Self {
         self.connect_timeout = timeout;
         self
@@ -185,10 +229,17 @@ impl CqlOptions {
     pub(crate) fn check(&self) -> Result<(), Error> {
         check_timeout("request_timeout", self.request_timeout)?;
         check_timeout("connect_timeout", self.connect_timeout)?;
-        if self.tls.as_ref().is_some_and(|tls| tls.ca.as_os_str().is_empty()) {
+        let Some(tls) = &self.tls else { return Ok(()) };
+        let has_names = !tls.server_names.is_empty();
+        if tls.ca.as_os_str().is_empty() {
+            let option = if has_names { "`server_name`" } else { "a client certificate" };
+            return Err(invalid(format!(
+                "{option} needs TLS; set `tls=true` and `ca=FILE`, the cluster's CA certificate"
+            )));
+        }
+        if tls.chain_only && has_names {
             return Err(invalid(
-                "a client certificate needs TLS; set `tls=true` and `ca=FILE`, the cluster's CA \
-                 certificate",
+                "`tls=verify-ca` does not check names; use `tls=true`, or remove `server_name`",
             ));
         }
         Ok(())

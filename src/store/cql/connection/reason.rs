@@ -5,11 +5,16 @@ use std::io::{self, ErrorKind};
 use scylla::errors::{
     BrokenConnectionError, BrokenConnectionErrorKind, ConnectionError, ConnectionPoolError,
     ConnectionSetupRequestErrorKind, DbError, FrameHeaderParseError, MetadataError,
-    NewSessionError,
+    NewSessionError, TranslationError,
 };
 
+use super::probe::Stall;
 use crate::store::cql::cause::{AUTH_UNAVAILABLE_HINT, Cause, is_auth_unavailable};
 use crate::store::{StoreError, StoreErrorKind};
+
+pub(super) const STALLED_NODE_HINT: &str = "check that the node is running; if this host has no \
+    route to the address that it advertises, as with Docker Desktop, add \
+    `map=PRIVATE:PORT=PUBLIC:PORT` to the store URL";
 
 /// A classified connection failure with an optional hint.
 #[derive(Debug)]
@@ -40,6 +45,12 @@ impl Reason {
     }
 }
 
+impl From<Stall> for Reason {
+    fn from(stall: Stall) -> Self {
+        transient(stall.to_string())
+    }
+}
+
 /// Classifies a failure to build a session.
 pub(crate) fn session(error: &NewSessionError) -> Reason {
     match error {
@@ -67,7 +78,12 @@ pub(crate) fn pool(error: &ConnectionPoolError) -> Reason {
 
 fn connection(error: &ConnectionError) -> Reason {
     match error {
-        ConnectionError::ConnectTimeout => transient("the TCP connection timed out"),
+        ConnectionError::ConnectTimeout => {
+            Reason { hint: Some(STALLED_NODE_HINT), ..Stall::Unreachable.into() }
+        }
+        ConnectionError::TranslationError(TranslationError::IoError(error)) => {
+            Reason { hint: Some(STALLED_NODE_HINT), ..transient(error.to_string()) }
+        }
         ConnectionError::IoError(error) => network(error),
         ConnectionError::BrokenConnection(error) => broken(error),
         ConnectionError::ConnectionSetupRequestError(error) => setup(error.get_error()),
@@ -107,9 +123,7 @@ fn setup(error: &ConnectionSetupRequestErrorKind) -> Reason {
 
 fn broken(error: &BrokenConnectionError) -> Reason {
     match error.downcast_ref() {
-        Some(BrokenConnectionErrorKind::KeepaliveTimeout(_)) => {
-            transient("the node accepts connections but does not respond")
-        }
+        Some(BrokenConnectionErrorKind::KeepaliveTimeout(_)) => Stall::Unresponsive.into(),
         Some(BrokenConnectionErrorKind::WriteError(error)) => network(error),
         Some(BrokenConnectionErrorKind::FrameHeaderParseError(error)) => match error {
             FrameHeaderParseError::HeaderIoError(error)

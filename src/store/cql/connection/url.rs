@@ -11,8 +11,8 @@ use crate::text;
 
 const SYNTAX: &str = "cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]";
 const SCHEMES: [&str; 2] = ["cassandra", "scylla"];
-const PARAMETERS: [&str; 8] =
-    ["dc", "tls", "ca", "cert", "key", "prefix", "request_timeout", "map"];
+const PARAMETERS: [&str; 9] =
+    ["dc", "tls", "ca", "cert", "key", "server_name", "prefix", "request_timeout", "map"];
 
 impl CqlOptions {
     /// Parses `cassandra://[user@]host[:port][,host...]/keyspace[?name=value&...]`. The `scylla://`
@@ -21,8 +21,9 @@ impl CqlOptions {
     /// | parameter | default | meaning |
     /// |---|---|---|
     /// | `dc` | none | [`datacenter`](Self::datacenter) |
-    /// | `tls` | `false` | whether connections are encrypted; `true` needs `ca` |
+    /// | `tls` | `false` | `true`, `verify-full` or [`verify-ca`](Self::tls_verify_ca), with `ca` |
     /// | `ca`, `cert`, `key` | none | PEM files: [`tls`](Self::tls) and [`client_certificate`](Self::client_certificate) |
+    /// | `server_name` | none | [`tls_server_name`](Self::tls_server_name), `NAME,...` |
     /// | `prefix` | none | [`prefix`](Self::prefix) |
     /// | `request_timeout` | `3s` | [`request_timeout`](Self::request_timeout), such as `500ms`, `2.5s` or `1m` |
     /// | `map` | none | [`map_address`](Self::map_address), `PRIVATE:PORT=PUBLIC:PORT,...` |
@@ -123,28 +124,33 @@ fn unknown_parameter(position: usize, name: &str) -> Error {
 }
 
 fn apply(mut options: CqlOptions, parsed: Vec<(&str, String)>) -> Result<CqlOptions, Error> {
-    let (mut tls, mut ca, mut cert, mut key) = (None, None, None, None);
+    let (mut tls, mut ca, mut cert, mut key) = (TlsMode::Off, None, None, None);
     for (name, value) in parsed {
         match name {
             "dc" => options.datacenter = Some(value),
-            "tls" => tls = Some(boolean(&value)?),
+            "tls" => tls = tls_mode(&value)?,
             "ca" => ca = Some(value),
             "cert" => cert = Some(value),
             "key" => key = Some(value),
+            "server_name" => {
+                let mut names = value.split(',').map(str::trim_ascii);
+                options = names.try_fold(options, CqlOptions::tls_server_name)?;
+            }
             "prefix" => options = options.prefix(&value)?,
             "request_timeout" => options.request_timeout = duration(&value)?,
             _ => options = map(options, &value)?,
         }
     }
-    let options = match (tls.unwrap_or(false), ca) {
-        (true, Some(ca)) => options.tls(ca),
-        (true, None) => {
+    let options = match (tls, ca) {
+        (TlsMode::Off, None) => options,
+        (TlsMode::Off, Some(_)) => return Err(invalid("`ca` without TLS: add `tls=true`")),
+        (TlsMode::VerifyFull, Some(ca)) => options.tls(ca),
+        (TlsMode::VerifyCa, Some(ca)) => options.tls_verify_ca(ca),
+        (_, None) => {
             return Err(invalid(
-                "`tls=true` needs `ca=FILE`, the certificate authority of the cluster (PEM)",
+                "`tls` needs `ca=FILE`, the certificate authority of the cluster (PEM)",
             ));
         }
-        (false, Some(_)) => return Err(invalid("`ca` without TLS: add `tls=true`")),
-        (false, None) => options,
     };
     let options = match (cert, key) {
         (Some(cert), Some(key)) => options.client_certificate(cert, key),
@@ -159,11 +165,21 @@ fn apply(mut options: CqlOptions, parsed: Vec<(&str, String)>) -> Result<CqlOpti
     Ok(options)
 }
 
-fn boolean(value: &str) -> Result<bool, Error> {
+enum TlsMode {
+    Off,
+    VerifyFull,
+    VerifyCa,
+}
+
+fn tls_mode(value: &str) -> Result<TlsMode, Error> {
     match value.to_ascii_lowercase().as_str() {
-        "true" => Ok(true),
-        "false" => Ok(false),
-        _ => Err(invalid("invalid `tls` in the store URL; expected tls=true or tls=false")),
+        "false" => Ok(TlsMode::Off),
+        "true" | "verify-full" => Ok(TlsMode::VerifyFull),
+        "verify-ca" => Ok(TlsMode::VerifyCa),
+        _ => Err(invalid(
+            "invalid `tls` in the store URL; expected tls=true or tls=false, or tls=verify-ca to \
+             skip the name check",
+        )),
     }
 }
 
@@ -203,6 +219,8 @@ fn decode(text: &str, what: &str) -> Result<String, Error> {
 
 #[cfg(test)]
 mod tests {
+    use proptest::strategy::Strategy as _;
+
     use super::*;
 
     fn error_for(url: &str) -> String {
@@ -266,6 +284,28 @@ mod tests {
     }
 
     proptest::proptest! {
+        #[test]
+        fn tls_parameters_are_never_ignored(
+            pairs in proptest::sample::subsequence(
+                &["tls=true", "tls=false", "tls=verify-ca", "ca=x", "server_name=a,*.b.c"],
+                0..=4,
+            ).prop_shuffle(),
+        ) {
+            let url = format!("cassandra://db1/ids?{}", pairs.join("&"));
+            let parsed = CqlOptions::from_url(&url).ok();
+            let parsed = parsed.map(|it| it.tls.map(|it| (it.chain_only, it.server_names.len())));
+            let mut sorted = pairs;
+            sorted.sort_unstable();
+            let expected = match sorted[..] {
+                [] | ["tls=false"] => Some(None),
+                ["ca=x", "tls=true"] => Some(Some((false, 0))),
+                ["ca=x", "tls=verify-ca"] => Some(Some((true, 0))),
+                ["ca=x", "server_name=a,*.b.c", "tls=true"] => Some(Some((false, 2))),
+                _ => None,
+            };
+            proptest::prop_assert_eq!(parsed, expected);
+        }
+
         #[test]
         fn errors_are_one_line_and_omit_credentials(at in 0..40usize, with in ".{0,3}") {
             let url = "cassandra://s3cret@db1:9042,[::1]/ids?dc=a&map=10.0.0.1:1=[::1]:2";
@@ -343,6 +383,14 @@ mod tests {
             ("cassandra://db1/shop?ca=x", "add `tls=true`"),
             ("cassandra://db1/shop?tls=true&ca=x&cert=y", "needs both"),
             ("cassandra://db1/shop?cert=x&key=y", "needs TLS"),
+            ("cassandra://db1/shop?tls=verify-ca", "needs `ca=FILE`"),
+            ("cassandra://db1/shop?server_name=db", "`server_name` needs TLS"),
+            ("cassandra://db1/shop?tls=verify-ca&ca=x&server_name=db", "does not check names"),
+            ("cassandra://db1/shop?server_name=*", "invalid `server_name`"),
+            ("cassandra://db1/shop?server_name=*.com", "invalid `server_name`"),
+            ("cassandra://db1/shop?server_name=db*.example.com", "invalid `server_name`"),
+            ("cassandra://db1/shop?server_name=db:9042", "invalid `server_name`"),
+            ("cassandra://db1/shop?server_name=db,", "invalid `server_name`"),
             ("cassandra://db1/shop?prefix=1", "start with a letter"),
             ("cassandra://db1/shop?request_timeout=3", "a number and a unit"),
             ("cassandra://db1/shop?request_timeout=1ms", "between 100 ms and 5 min"),

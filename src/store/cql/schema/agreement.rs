@@ -107,7 +107,10 @@ async fn views(
 ) -> Result<Vec<View>, StoreError> {
     let cluster = client.session.get_cluster_state();
     let mut requests = JoinSet::new();
-    for node in cluster.get_nodes_info().iter().filter(|node| node.is_connected()) {
+    let nodes = cluster.get_nodes_info();
+    // A request to a disconnected node fails at once, with the reason why it is disconnected.
+    let none_connected = !nodes.iter().any(|node| node.is_connected());
+    for node in nodes.iter().filter(|node| none_connected || node.is_connected()) {
         let query = Query::new(client, deadline).on_node(node);
         let tables = client.tables.clone();
         requests.spawn(async move { view(&query, scope, &tables).await });

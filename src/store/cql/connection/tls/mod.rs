@@ -1,38 +1,99 @@
 //! TLS configuration. The aws-lc-rs provider is selected explicitly, so other crates cannot change
 //! it.
 
+mod errors;
+mod verifier;
+
 use std::path::Path;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex};
 use std::{fmt, io};
 
 use rustls::client::ResolvesClientCert;
 use rustls::pki_types::pem::{self, PemObject};
 use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use rustls::sign::CertifiedKey;
-use rustls::{CertificateError, ClientConfig, RootCertStore, SignatureScheme};
+use rustls::{ClientConfig, RootCertStore, SignatureScheme};
+use tokio::io::AsyncWriteExt as _;
+use tokio::net::TcpStream;
+use tokio_rustls::TlsConnector;
 
-use super::options::TlsFiles;
+use self::verifier::{AcceptedNames, RejectionLog, Verifier};
+use super::host::Host;
+use super::options::TlsOptions;
 use super::reload::Reloading;
 use crate::error::{Error, invalid};
+use crate::runtime::lock;
 
-/// Loads the trusted certificate authorities and the optional client certificate.
-pub(super) fn config(files: &TlsFiles) -> Result<Arc<ClientConfig>, Error> {
-    let mut roots = RootCertStore::empty();
-    for certificate in certificates("ca", &files.ca)? {
-        roots.add(certificate).map_err(|error| unusable("ca", &files.ca, &error))?;
+/// The TLS state of one session.
+#[derive(Clone, Debug)]
+pub(super) struct Connector {
+    pub(super) config: Arc<ClientConfig>,
+    rejections: Arc<Mutex<RejectionLog>>,
+}
+
+impl Connector {
+    /// Loads the trusted certificate authorities and the optional client certificate.
+    pub(super) fn new(options: &TlsOptions, hosts: &[Host]) -> Result<Self, Error> {
+        let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
+        let rejections = Arc::default();
+        let verifier = Verifier {
+            roots: roots(options)?,
+            names: AcceptedNames::new(options, hosts),
+            algorithms: provider.signature_verification_algorithms,
+            rejections: Arc::clone(&rejections),
+        };
+        let builder = ClientConfig::builder_with_provider(provider)
+            .with_safe_default_protocol_versions()
+            .map_err(|error| invalid(format!("cannot initialize TLS: {error}")))?
+            .dangerous()
+            .with_custom_certificate_verifier(Arc::new(verifier));
+        let config = match &options.identity {
+            None => builder.with_no_client_auth(),
+            Some((certificate, key)) => builder
+                .with_client_cert_resolver(Arc::new(ClientCertificate::load(certificate, key)?)),
+        };
+        Ok(Self { config: Arc::new(config), rejections })
     }
-    let provider = Arc::new(rustls::crypto::aws_lc_rs::default_provider());
-    let builder = ClientConfig::builder_with_provider(provider)
-        .with_safe_default_protocol_versions()
-        .map_err(|error| invalid(format!("cannot initialize TLS: {error}")))?
-        .with_root_certificates(roots);
-    let config = match &files.identity {
-        None => builder.with_no_client_auth(),
-        Some((certificate, key)) => {
-            builder.with_client_cert_resolver(Arc::new(ClientCertificate::load(certificate, key)?))
+
+    /// Performs the same handshake as the driver, and closes the connection.
+    pub(super) async fn ping(&self, stream: TcpStream) -> io::Result<()> {
+        stream.set_nodelay(true)?;
+        let node = stream.peer_addr()?.ip().into();
+        let mut stream = TlsConnector::from(self.config.clone()).connect(node, stream).await?;
+        // The node has responded, even if it has already closed the connection.
+        let _ = stream.shutdown().await;
+        Ok(())
+    }
+
+    pub(super) fn log_rejections(&self) {
+        lock(&self.rejections).enable();
+    }
+}
+
+fn roots(options: &TlsOptions) -> Result<RootCertStore, Error> {
+    let mut roots = RootCertStore::empty();
+    for certificate in certificates("ca", &options.ca)? {
+        if options.chain_only && is_public_authority(&certificate) {
+            return Err(invalid(format!(
+                "ca: `{}` contains a public certificate authority, so `tls=verify-ca` would accept \
+                 anyone's certificate; use a file with only the cluster's own CA, or `tls=true` \
+                 with `server_name=NAME`",
+                options.ca.display()
+            )));
         }
-    };
-    Ok(Arc::new(config))
+        roots.add(certificate).map_err(|error| unusable("ca", &options.ca, &error))?;
+    }
+    Ok(roots)
+}
+
+/// Returns whether `certificate` has the key of one of Mozilla's roots, or names one as its issuer.
+fn is_public_authority(certificate: &CertificateDer<'_>) -> bool {
+    let key = webpki::anchor_from_trusted_cert(certificate).map(|it| it.subject_public_key_info);
+    let parsed = webpki::EndEntityCert::try_from(certificate);
+    webpki_roots::TLS_SERVER_ROOTS.iter().any(|root| {
+        key.as_ref().is_ok_and(|key| *key == root.subject_public_key_info)
+            || parsed.as_ref().is_ok_and(|parsed| parsed.issuer() == root.subject.as_ref())
+    })
 }
 
 /// A client certificate and key that are reloaded for every full handshake.
@@ -108,43 +169,16 @@ fn unreadable(parameter: &str, path: &Path, error: &pem::Error) -> Error {
 
 fn unusable(parameter: &str, path: &Path, error: &rustls::Error) -> Error {
     let path = path.display();
+    if let rustls::Error::InvalidCertificate(error) = error {
+        let (problem, hint) = errors::certificate_problem(error);
+        return invalid(format!("{parameter}: the certificate in `{path}` {problem}; {hint}"));
+    }
     invalid(format!("{parameter}: `{path}` cannot be used: {error}"))
 }
 
 /// Returns a description and a hint if `error` is a TLS failure.
 pub(super) fn reason(error: &io::Error) -> Option<(String, &'static str)> {
-    let error = error.get_ref()?.downcast_ref::<rustls::Error>()?;
-    Some(match error {
-        rustls::Error::InvalidCertificate(
-            CertificateError::UnknownIssuer | CertificateError::BadSignature,
-        ) => (
-            "the node's certificate is not signed by a trusted authority".to_owned(),
-            "set `ca=FILE` to the cluster's CA certificate",
-        ),
-        rustls::Error::InvalidCertificate(
-            error @ (CertificateError::NotValidForName
-            | CertificateError::NotValidForNameContext { .. }),
-        ) => (
-            format!("the node's certificate is for another host: {error}"),
-            "the certificate must list the node's IP address in subjectAltName",
-        ),
-        rustls::Error::InvalidCertificate(error) => (
-            format!("the node's certificate is not valid: {error}"),
-            "check the dates and names of the node's certificate",
-        ),
-        rustls::Error::InvalidMessage(_) => (
-            "the server did not respond with TLS".to_owned(),
-            "remove `tls=true` if the CQL port does not use TLS",
-        ),
-        rustls::Error::AlertReceived(alert) => (
-            format!("the node rejected the TLS handshake: {alert:?}"),
-            "add `cert=FILE&key=FILE` if the cluster requires a client certificate",
-        ),
-        error => (
-            format!("TLS failed: {error}"),
-            "check `ca`, `cert` and `key`, and the node's own certificate",
-        ),
-    })
+    error.get_ref()?.downcast_ref().map(errors::describe)
 }
 
 #[cfg(test)]
@@ -169,7 +203,8 @@ mod tests {
             certificates("cert", &path(name)).unwrap()
         });
         let identity = Some((path("current"), path("current.key")));
-        let config = config(&TlsFiles { ca: path("current"), identity }).unwrap();
+        let options = TlsOptions { ca: path("current"), identity, ..TlsOptions::default() };
+        let config = Connector::new(&options, &[]).unwrap().config;
         let presented = || config.client_auth_cert_resolver.resolve(&[], &[]).unwrap().cert.clone();
         std::fs::rename(path("next"), path("current")).unwrap();
         assert_eq!(presented(), old);
@@ -178,8 +213,8 @@ mod tests {
     }
 
     fn error_for(ca: &Path) -> String {
-        let files = TlsFiles { ca: ca.to_owned(), identity: None };
-        config(&files).unwrap_err().to_string()
+        let options = TlsOptions { ca: ca.to_owned(), ..TlsOptions::default() };
+        Connector::new(&options, &[]).unwrap_err().to_string()
     }
 
     #[test]
@@ -202,7 +237,7 @@ mod tests {
     #[test]
     fn handshake_failures_have_distinct_errors() {
         let message = |error: rustls::Error| reason(&io::Error::other(error)).unwrap().0;
-        let unknown = rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer);
+        let unknown = rustls::Error::InvalidCertificate(rustls::CertificateError::UnknownIssuer);
         assert!(message(unknown).contains("authority"));
         let plain = rustls::Error::InvalidMessage(rustls::InvalidMessage::InvalidContentType);
         assert!(message(plain).contains("did not respond with TLS"));

@@ -1,0 +1,92 @@
+//! The driver's hook before each connection to a discovered node.
+
+use std::collections::{HashMap, HashSet};
+use std::io;
+use std::net::SocketAddr;
+use std::sync::{Arc, Mutex};
+
+use async_trait::async_trait;
+use scylla::errors::TranslationError;
+use scylla::policies::address_translator::{AddressTranslator, UntranslatedPeer};
+use uuid::Uuid;
+
+use super::contact_points::Probes;
+use super::options::CqlOptions;
+use super::probe::Prober;
+use super::reason::STALLED_NODE_HINT;
+use crate::runtime::lock;
+
+/// Applies the address map, and fails the first connection to a node that would stall it.
+///
+/// The driver waits only for that first attempt. It makes further attempts in the background.
+pub(super) struct Translator {
+    map: AddressMap,
+    prober: Prober,
+    contact_points: Probes,
+    attempted: Mutex<HashSet<Uuid>>,
+}
+
+impl Translator {
+    pub(super) fn new(options: &CqlOptions, prober: Prober, contact_points: Probes) -> Self {
+        let map = AddressMap(options.addresses.clone());
+        Self { map, prober, contact_points, attempted: Mutex::default() }
+    }
+}
+
+#[async_trait]
+impl AddressTranslator for Translator {
+    async fn translate_address(
+        &self,
+        peer: &UntranslatedPeer,
+    ) -> Result<SocketAddr, TranslationError> {
+        let address = self.map.public(peer.untranslated_address());
+        if !lock(&self.attempted).insert(peer.host_id()) {
+            return Ok(address);
+        }
+        let outcome = match self.contact_points.get(&address) {
+            Some(outcome) => *outcome,
+            None => self.prober.probe(address).await,
+        };
+        let Err(stall) = outcome else { return Ok(address) };
+        let message = format!("{address}: {stall}");
+        tracing::warn!(hint = STALLED_NODE_HINT, "continuing without node {message}");
+        Err(TranslationError::IoError(Arc::new(io::Error::new(io::ErrorKind::TimedOut, message))))
+    }
+}
+
+/// Addresses of nodes behind forwarded ports. Other nodes are reached at their own address.
+struct AddressMap(HashMap<SocketAddr, SocketAddr>);
+
+impl AddressMap {
+    /// The driver assumes that every node uses the contact point's port, which is wrong with port
+    /// forwarding. A node whose IP address has exactly one entry is therefore matched regardless of
+    /// port.
+    fn public(&self, private: SocketAddr) -> SocketAddr {
+        let by_ip = || {
+            let mut same = self.0.iter().filter(|(key, _)| key.ip() == private.ip());
+            same.next().filter(|_| same.next().is_none())
+        };
+        let exact = self.0.get_key_value(&private);
+        exact.or_else(by_ip).map_or(private, |(_, public)| *public)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn unique_ip_is_mapped_regardless_of_port() {
+        let at = |text: &str| text.parse::<SocketAddr>().unwrap();
+        let map = AddressMap(HashMap::from([
+            (at("10.0.0.1:9042"), at("127.0.0.1:9141")),
+            (at("10.0.0.2:9042"), at("127.0.0.1:9142")),
+            (at("10.0.0.2:9043"), at("127.0.0.1:9143")),
+        ]));
+        assert_eq!(map.public(at("10.0.0.1:9042")), at("127.0.0.1:9141"));
+        assert_eq!(map.public(at("10.0.0.1:9141")), at("127.0.0.1:9141"));
+        assert_eq!(map.public(at("10.0.0.2:9043")), at("127.0.0.1:9143"));
+        assert_eq!(map.public(at("10.0.0.2:1")), at("10.0.0.2:1"), "the IP address is ambiguous");
+        assert_eq!(map.public(at("10.0.0.3:9042")), at("10.0.0.3:9042"));
+    }
+}

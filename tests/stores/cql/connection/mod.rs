@@ -1,0 +1,67 @@
+//! Connects to the mock cluster through gateways that add TLS or network faults.
+
+mod gateway;
+mod startup;
+mod tls;
+
+use std::net::SocketAddr;
+use std::time::Duration;
+
+use lamport_seq::Error;
+use lamport_seq::store::cql::{CqlOptions, CqlStore};
+use test_support::mock_cql::{Cluster, Running};
+use tokio::time::{Instant, sleep};
+
+use self::gateway::Gateway;
+
+/// Ends a test that would otherwise hang.
+const TIMEOUT: Duration = Duration::from_secs(60);
+
+/// A mock cluster with one gateway on 127.0.0.1 for each node.
+struct Network {
+    gateways: Vec<Gateway>,
+    _cluster: Running,
+}
+
+impl Network {
+    /// Starts the cluster. The gateways do not respond until they are told to serve.
+    async fn new() -> Self {
+        let cluster = Cluster::with_tables().start().await;
+        let state = cluster.connect().await.unwrap().session().get_cluster_state();
+        let addresses = state.get_nodes_info().iter().map(|node| node.address);
+        let gateways = addresses.map(|node| Gateway::new(SocketAddr::new(node.ip(), node.port())));
+        Self { gateways: gateways.collect(), _cluster: cluster }
+    }
+
+    /// Connects with the first `contacts` gateways in the URL, under the name `host`.
+    async fn connect(&self, host: &str, contacts: usize, query: &str) -> Result<CqlStore, Error> {
+        let ports = self.gateways[..contacts].iter().map(|gateway| gateway.address.port());
+        let hosts: Vec<_> = ports.map(|port| format!("{host}:{port}")).collect();
+        let url = format!("cassandra://{}/shop?{query}", hosts.join(","));
+        let mut options = CqlOptions::from_url(&url)?.connect_timeout(TIMEOUT);
+        for gateway in &self.gateways {
+            options = options.map_address(gateway.node, gateway.address);
+        }
+        CqlStore::connect(options).await
+    }
+}
+
+fn connected_nodes(store: &CqlStore) -> usize {
+    let state = store.session().get_cluster_state();
+    state.get_nodes_info().iter().filter(|node| node.is_connected()).count()
+}
+
+async fn wait_until(what: &str, condition: impl Fn() -> bool) {
+    let deadline = Instant::now() + TIMEOUT;
+    while !condition() {
+        assert!(Instant::now() < deadline, "timed out waiting until {what}");
+        sleep(Duration::from_millis(20)).await;
+    }
+}
+
+/// Returns the URL parameters that enable TLS and trust the test certificate `ca`.
+fn tls_query(mode: &str, ca: &str) -> String {
+    let path = test_support::certificate(ca).display().to_string();
+    let path = percent_encoding::utf8_percent_encode(&path, percent_encoding::NON_ALPHANUMERIC);
+    format!("tls={mode}&ca={path}")
+}
