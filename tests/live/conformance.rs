@@ -5,13 +5,14 @@ use std::panic::AssertUnwindSafe;
 use futures::FutureExt;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::testing::conformance::{CLAUSES, LEASE_CLAUSES};
+use test_support::replicas;
 
 use crate::support::Keyspace;
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 4)]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_cassandra_passes_the_conformance_suite() {
-    let keyspace = Keyspace::create(3).await;
+    let keyspace = Keyspace::create(replicas()).await;
     let store = CqlStore::from_session(keyspace.session.clone(), &keyspace.name).unwrap();
     let mut failed = Vec::new();
     for case in CLAUSES.iter().chain(LEASE_CLAUSES) {

@@ -3,14 +3,14 @@
 use std::process::Command;
 
 use lamport_seq::{Catalog, Definition};
-use test_support::{example, run_example};
+use test_support::{example, replicas, run_example};
 
 use crate::support::{Keyspace, contact_points};
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_existing_session_example() {
-    let keyspace = Keyspace::create(3).await;
+    let keyspace = Keyspace::create(replicas()).await;
     let node = &contact_points()[0];
     let name = keyspace.name.clone();
     let environment = [("CASSANDRA", node.as_str()), ("KEYSPACE", name.as_str())];
@@ -25,7 +25,7 @@ async fn live_existing_session_example() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_on_duty_example() {
-    let keyspace = Keyspace::create(3).await;
+    let keyspace = Keyspace::create(replicas()).await;
     let node = &contact_points()[0];
     let environment = [("CASSANDRA", node.as_str()), ("KEYSPACE", keyspace.name.as_str())];
     let expected = "\
@@ -39,7 +39,7 @@ retry: same outcome
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_tutorial_stores_orders() {
-    let keyspace = Keyspace::create(3).await;
+    let keyspace = Keyspace::create(replicas()).await;
     let definition = Definition::builder().start_value(1001).build().unwrap();
     Catalog::new(&keyspace.connect().await).create("orders", definition).await.unwrap();
     let url = format!("cassandra://{}/{}", contact_points()[0], keyspace.name);

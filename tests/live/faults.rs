@@ -1,25 +1,17 @@
 //! Lost, delayed and misleading responses from a real cluster (S1, S2, S3, S8).
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::Catalog;
 use scylla_cql::Consistency;
 use scylla_cql::frame::response::error::{DbError, WriteType};
-use scylla_proxy::{Reaction, RequestReaction, ResponseFrame, ResponseReaction, ResponseRule};
+use scylla_proxy::{Reaction, RequestReaction, ResponseReaction, ResponseRule};
 use test_support::{assert_distinct, take};
 
-use crate::proxy::{ProxiedClient, TAG, is_response};
+use crate::proxy::{ProxiedClient, TAG, forged_error, is_response};
 use crate::support::{Keyspace, REQUEST_TIMEOUT, blocks_of_ten};
 
 const SHORT_TIMEOUT: Duration = Duration::from_millis(700);
-
-/// Replaces the response to an applied write with `error`.
-fn forged_error(error: DbError) -> ResponseReaction {
-    ResponseReaction::transform_frame(Arc::new(move |frame: ResponseFrame| {
-        ResponseFrame::forged_error(frame.params, error.clone(), None).unwrap()
-    }))
-}
 
 fn write_timeout(write_type: WriteType) -> DbError {
     DbError::WriteTimeout { consistency: Consistency::Serial, received: 1, required: 2, write_type }

@@ -9,13 +9,17 @@ use lamport_seq::StoreHandle;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
+use scylla_cql::frame::response::Supported;
+use scylla_cql::frame::response::error::DbError;
 use scylla_proxy::{
     Condition, Node, Proxy, Reaction, RequestFrame, RequestOpcode, RequestReaction, RequestRule,
-    ResponseRule, RunningProxy, ShardAwareness, TargetShard, get_exclusive_local_address,
+    ResponseFrame, ResponseOpcode, ResponseReaction, ResponseRule, RunningProxy, ShardAwareness,
+    TargetShard, get_exclusive_local_address,
 };
+use test_support::node_addresses;
 use tokio::sync::mpsc;
 
-use crate::support::{Keyspace, contact_points};
+use crate::support::Keyspace;
 
 /// The tag that identifies the observed generator's attempts in request frames.
 pub(crate) const TAG: [u8; 6] = *b"WATCHD";
@@ -44,29 +48,52 @@ pub(crate) fn is_response(times: usize) -> Condition {
         .and(Condition::TrueForLimitedTimes(times))
 }
 
+/// Replaces a response with `error`.
+pub(crate) fn forged_error(error: DbError) -> ResponseReaction {
+    ResponseReaction::transform_frame(Arc::new(move |mut frame: ResponseFrame| {
+        // The flags describe the original body, which may start with ScyllaDB's tablet map.
+        frame.params.flags = 0;
+        ResponseFrame::forged_error(frame.params, error.clone(), None).unwrap()
+    }))
+}
+
+/// ScyllaDB extensions that the driver must not use through the proxy. The first adds a field to
+/// EXECUTE frames and removes the column names from results. The second names an unproxied port.
+const HIDDEN_EXTENSIONS: [&str; 2] = ["SCYLLA_USE_METADATA_ID", "SCYLLA_SHARD_AWARE_PORT"];
+
+/// Removes [`HIDDEN_EXTENSIONS`] from the options that a node offers.
+fn hide_extensions() -> ResponseRule {
+    let hide = |frame: ResponseFrame| {
+        let mut options = Supported::deserialize(&mut &frame.body[..]).unwrap().options;
+        options.retain(|name, _| !HIDDEN_EXTENSIONS.contains(&name.as_str()));
+        ResponseFrame::forged_supported(frame.params, &options).unwrap()
+    };
+    let is_offer = Condition::ResponseOpcode(ResponseOpcode::Supported);
+    ResponseRule(is_offer, ResponseReaction::transform_frame(Arc::new(hide)))
+}
+
+/// Starts a proxy for `nodes`, and returns it with a builder for sessions that go through it.
+async fn start(nodes: &[SocketAddr]) -> (RunningProxy, SessionBuilder) {
+    let proxy = Proxy::new(nodes.iter().map(|node| {
+        Node::builder()
+            .real_address(*node)
+            // The driver assumes that all nodes use the port of its contact point.
+            .proxy_address(SocketAddr::new(get_exclusive_local_address(), node.port()))
+            .shard_awareness(ShardAwareness::Unaware)
+            .response_rules(vec![hide_extensions()])
+            .build()
+    }));
+    let translation = proxy.translation_map();
+    let builder = SessionBuilder::new()
+        .known_node_addr(translation[&nodes[0]])
+        .address_translator(Arc::new(translation));
+    (proxy.run().await.unwrap(), builder)
+}
+
 impl ProxiedClient {
     pub(crate) async fn connect(keyspace: &Keyspace, request_timeout: Duration) -> Self {
-        let real: Vec<SocketAddr> =
-            contact_points().iter().map(|node| format!("{node}:9042").parse().unwrap()).collect();
-        let taps: Vec<_> =
-            real.iter().map(|_| SocketAddr::new(get_exclusive_local_address(), 9042)).collect();
-        let nodes = real.iter().zip(&taps).map(|(real, tap)| {
-            Node::builder()
-                .real_address(*real)
-                .proxy_address(*tap)
-                .shard_awareness(ShardAwareness::Unaware)
-                .build()
-        });
-        let proxy = Proxy::new(nodes);
-        let translation = proxy.translation_map();
-        let proxy = proxy.run().await.unwrap();
-        let session = SessionBuilder::new()
-            .known_node_addr(taps[0])
-            .address_translator(Arc::new(translation))
-            .keyspaces_to_fetch([&keyspace.name])
-            .build()
-            .await
-            .unwrap();
+        let (proxy, builder) = start(&node_addresses()).await;
+        let session = builder.keyspaces_to_fetch([&keyspace.name]).build().await.unwrap();
         let session = Arc::new(session);
         let store = CqlStore::from_session(session.clone(), &keyspace.name).unwrap();
         let store = StoreHandle::new(store.with_request_timeout(request_timeout).unwrap());
@@ -96,7 +123,8 @@ impl ProxiedClient {
     /// Sets the fault applied to responses.
     pub(crate) fn set_response_fault(&mut self, fault: Option<&ResponseRule>) {
         for node in &mut self.proxy.running_nodes {
-            node.change_response_rules(fault.map(|rule| vec![rule.clone()]));
+            let rules = [hide_extensions()].into_iter().chain(fault.cloned());
+            node.change_response_rules(Some(rules.collect()));
         }
     }
 
@@ -148,4 +176,41 @@ impl Execute {
         let serial_consistency = (flags & 0x10 != 0).then(|| short(take(2)));
         Self { consistency, values, serial_consistency }
     }
+}
+
+/// Returns the STARTUP frame that the driver sends to a simulated ScyllaDB node.
+async fn startup_frame(proxied: bool) -> String {
+    let offer = |frame: RequestFrame| {
+        let options = ["SCYLLA_USE_METADATA_ID", "TABLETS_ROUTING_V1"];
+        let options = options.map(|name| (name.to_owned(), vec![String::new()]));
+        ResponseFrame::forged_supported(frame.params, &options.into()).unwrap()
+    };
+    let (feedback, mut frames) = mpsc::unbounded_channel();
+    let rules = vec![
+        RequestRule(
+            Condition::RequestOpcode(RequestOpcode::Options),
+            RequestReaction::forge_response(Arc::new(offer)),
+        ),
+        RequestRule(
+            Condition::True,
+            RequestReaction::drop_frame().with_feedback_when_performed(feedback),
+        ),
+    ];
+    let address = SocketAddr::new(get_exclusive_local_address(), 9142);
+    let _node = Proxy::new([Node::new_dry_mode(address, Some(rules))]).run().await.unwrap();
+    let (_proxy, through_proxy) = start(&[address]).await;
+    let builder =
+        if proxied { through_proxy } else { SessionBuilder::new().known_node_addr(address) };
+    tokio::select! {
+        frame = frames.recv() => String::from_utf8_lossy(&frame.unwrap().0.body).into_owned(),
+        session = builder.build() => panic!("no STARTUP frame: {:?}", session.err()),
+    }
+}
+
+#[tokio::test]
+async fn proxy_negotiates_standard_frames_with_scylladb() {
+    assert!(startup_frame(false).await.contains("SCYLLA_USE_METADATA_ID"));
+    let proxied = startup_frame(true).await;
+    assert!(!proxied.contains("SCYLLA_USE_METADATA_ID"), "{proxied}");
+    assert!(proxied.contains("TABLETS_ROUTING_V1"), "{proxied}");
 }

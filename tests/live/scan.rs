@@ -7,9 +7,9 @@ use lamport_seq::store::StoreError;
 use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanSummary, scan};
 use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::errors::DbError;
-use scylla_proxy::{Condition, Reaction as _, ResponseFrame, ResponseReaction, ResponseRule};
+use scylla_proxy::{Condition, ResponseRule};
 
-use crate::proxy::ProxiedClient;
+use crate::proxy::{ProxiedClient, forged_error};
 use crate::support::{Keyspace, REQUEST_TIMEOUT, TIMEOUT};
 
 fn options() -> ScanOptions {
@@ -59,13 +59,10 @@ async fn live_scan_reads_every_kind_of_integer_column() {
 
 /// Fails the page that contains `id`, up to `times` times per node.
 fn fail_page(id: i64, times: usize) -> ResponseRule {
-    let overloaded = |frame: ResponseFrame| {
-        ResponseFrame::forged_error(frame.params, DbError::Overloaded, None).unwrap()
-    };
     let has_id = Condition::BodyContainsCaseSensitive(Box::new(id.to_be_bytes()));
     ResponseRule(
         has_id.and(Condition::TrueForLimitedTimes(times)),
-        ResponseReaction::transform_frame(Arc::new(overloaded)),
+        forged_error(DbError::Overloaded),
     )
 }
 

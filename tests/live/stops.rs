@@ -1,7 +1,7 @@
 //! Lost or modified rows stop a sequence on a real cluster (S4 to S7).
 
 use lamport_seq::{Advance, Catalog, Definition, Error, Sequence, StopCause, TryNextError};
-use test_support::{Fault, assert_matches};
+use test_support::{Fault, assert_matches, replicas, replication};
 
 use crate::support::{Keyspace, blocks_of_ten, first_replica};
 
@@ -60,7 +60,7 @@ async fn live_s4_s6_deleted_row_stops_and_is_not_recreated() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_s4_s6_truncated_table_stops_and_is_not_recreated() {
-    let keyspace = Keyspace::create(3).await;
+    let keyspace = Keyspace::create(replicas()).await;
     let cause = stop_after(&keyspace, "truncated", async |keyspace, _| {
         keyspace.execute("TRUNCATE {t}").await;
     })
@@ -175,11 +175,8 @@ async fn live_nodes_s4_s6_unrepaired_replicas_do_not_restart_a_sequence() {
     let sequence = blocks_of_ten(&store, name).await.unwrap();
     sequence.next_ids(10).await.unwrap();
     let holder = first_replica(&keyspace, name);
-    let raise = format!(
-        "ALTER KEYSPACE {} WITH replication = {{'class': 'NetworkTopologyStrategy', '{}': 3}}",
-        keyspace.name,
-        datacenter(&keyspace)
-    );
+    let raise =
+        format!("ALTER KEYSPACE {} WITH replication = {}", keyspace.name, replication(replicas()));
     keyspace.execute(&raise).await;
     {
         // Pause the only replica that has the row, so the empty replicas form the majority.
@@ -191,7 +188,7 @@ async fn live_nodes_s4_s6_unrepaired_replicas_do_not_restart_a_sequence() {
         assert_repair_first(&blocks_of_ten(&keyspace.connect().await, name).await.unwrap_err());
     }
     // With all replicas up, running `init` again without a repair must not restart the sequence.
-    keyspace.init(3).await;
+    keyspace.init(replicas()).await;
     let issued = match blocks_of_ten(&keyspace.connect().await, name).await {
         Ok(sequence) => sequence.next_id().await,
         Err(error) => Err(error),
@@ -210,11 +207,6 @@ fn assert_repair_first(error: &Error) {
     let hint = error.hint().unwrap();
     let (first, _) = hint.split_once("Otherwise").unwrap_or_else(|| panic!("{error}: {hint}"));
     assert!(first.contains("nodetool repair --full"), "{error}: {hint}");
-}
-
-fn datacenter(keyspace: &Keyspace) -> String {
-    let state = keyspace.session.get_cluster_state();
-    state.get_nodes_info()[0].datacenter.clone().unwrap()
 }
 
 #[tokio::test(flavor = "multi_thread")]

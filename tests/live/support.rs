@@ -8,7 +8,7 @@ use lamport_seq::store::cql::scylla::client::session::Session;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::{CqlOptions, CqlStore, Replication, Schema};
 use lamport_seq::{Definition, Sequence, SequenceBuilder, SequenceName, StoreHandle};
-use test_support::should_drop_keyspaces;
+use test_support::{node_addresses, replicas, should_drop_keyspaces};
 use tokio::runtime::Runtime;
 use tokio::sync::{Mutex, MutexGuard};
 
@@ -69,7 +69,7 @@ impl Keyspace {
         let keyspace = Self::named(shared_name()).await;
         *users += 1;
         if *users == 1 {
-            keyspace.init(3).await;
+            keyspace.init(replicas()).await;
         }
         keyspace
     }
@@ -163,7 +163,7 @@ pub(crate) fn blocks_of_ten(store: &StoreHandle, name: &str) -> SequenceBuilder 
 pub(crate) fn first_replica(keyspace: &Keyspace, name: &str) -> usize {
     let state = keyspace.session.get_cluster_state();
     let endpoints = state.get_endpoints(&keyspace.name, "counters", &(name,)).unwrap();
-    let address = endpoints[0].0.address.ip();
-    let index = contact_points().iter().position(|node| *node == address.to_string());
+    let (replica, _) = endpoints.first().expect("this test requires a keyspace without tablets");
+    let index = node_addresses().iter().position(|node| node.ip() == replica.address.ip());
     index.expect("a replica is a contact point") + 1
 }

@@ -11,11 +11,11 @@ use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::scylla::response::query_result::QueryResult;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 pub(crate) use test_support::contact_points;
-use test_support::{Fault, should_drop_keyspaces};
+use test_support::{Fault, replicas, replication, should_drop_keyspaces, topology};
 
 #[cfg(feature = "bench")]
 use crate::bench::{figure, measure};
-use crate::env::{TestEnv, assert_distinct, finish, ids, lock_schema, wait_until};
+use crate::env::{LSEQ, TestEnv, assert_distinct, finish, ids, lock_schema, wait_until};
 
 /// The block size of each of eight concurrent processes.
 const BLOCKS: [usize; 8] = [1, 7, 10, 33, 100, 128, 500, 1000];
@@ -42,7 +42,7 @@ impl Live {
     /// Creates the keyspace and its tables.
     pub(crate) fn ready() -> Self {
         let live = Self::new();
-        live.env.ok(&["init", "--rf", "3", "-q"]);
+        live.env.ok(&["init", "--rf", &replicas().to_string(), "-q"]);
         live
     }
 
@@ -106,10 +106,7 @@ fn live_adopts_an_existing_table() {
     let live = Live::new();
     let keyspace = format!("\"{}\"", live.keyspace);
     plain(&[
-        format!(
-            "CREATE KEYSPACE {keyspace} WITH replication = \
-             {{'class': 'NetworkTopologyStrategy', 'replication_factor': 3}}"
-        ),
+        format!("CREATE KEYSPACE {keyspace} WITH replication = {}", replication(replicas())),
         format!(
             "CREATE TABLE {keyspace}.counters (name text PRIMARY KEY, node uuid, value bigint)"
         ),
@@ -140,16 +137,19 @@ fn live_init_is_idempotent() {
     "#);
     let refused = live.run(&["init"]);
     assert!(refused.starts_with("--- exit 2\nerror: keyspace [KEYSPACE] needs"), "{refused}");
-    let (_, rest) = refused.split_once("the cluster has ").unwrap();
-    let datacenter = rest.split(' ').next().unwrap();
-    assert!(rest.starts_with(&format!("{datacenter} (3 nodes); pass `--rf N`")), "{refused}");
+    let (datacenter, nodes) = (&topology().datacenter, topology().nodes);
+    assert!(
+        refused.contains(&format!("has {datacenter} ({nodes} nodes); pass `--rf N`")),
+        "{refused}"
+    );
     let elsewhere = ["init", "--replication", "nowhere=3"];
     live.env.fails(2, "there is no datacenter `nowhere`", &elsewhere);
-    live.env.fails(2, "cannot hold 4 replicas", &["init", "--rf", "4"]);
-    let dry = live.run(&["init", "--rf", "3", "--dry-run"]);
-    assert_snapshot!(dry.replace(datacenter, "[DATACENTER]"), @r#"
+    let too_many = (nodes + 1).to_string();
+    live.env.fails(2, &format!("cannot hold {too_many} replicas"), &["init", "--rf", &too_many]);
+    let dry = live.run(&["init", "--rf", &replicas().to_string(), "--dry-run"]);
+    assert_snapshot!(dry.replace(&replication(replicas()), "[REPLICATION]"), @r#"
     CREATE KEYSPACE IF NOT EXISTS "[KEYSPACE]"
-        WITH replication = {'class': 'NetworkTopologyStrategy', '[DATACENTER]': 3}
+        WITH replication = [REPLICATION]
         AND durable_writes = true;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".counters (
         name text PRIMARY KEY,
@@ -231,7 +231,7 @@ fn live_init_is_idempotent() {
     note: nothing was changed: this was a dry run
     "#);
     live.env.fails(1, "there is no keyspace", &["list"]);
-    let applied = live.run(&["init", "--replication", &format!("{datacenter}=3")]);
+    let applied = live.run(&["init", "--replication", &format!("{datacenter}={}", replicas())]);
     assert_eq!(
         applied,
         dry.replace("--- exit 0\nnote: nothing was changed: this was a dry run\n", "")
@@ -240,7 +240,7 @@ fn live_init_is_idempotent() {
     --- exit 0
     note: the schema is up to date; nothing was changed
     ");
-    assert_snapshot!(live.run(&["init", "--rf", "3", "--json"]), @r#"
+    assert_snapshot!(live.run(&["init", "--rf", &replicas().to_string(), "--json"]), @r#"
     --- exit 0
     {"note":"keyspace [KEYSPACE] already exists; its replication is unchanged"}
     {"note":"the schema is up to date; nothing was changed"}
@@ -293,6 +293,22 @@ fn live_sequence_lifecycle() {
          advance lost --above 500 --recreate
          alloc lost",
     );
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_lease_run_excludes_other_clients() {
+    let live = Live::ready();
+    let run = ["-q", "lease", "run", "job", "--no-wait", "--"];
+    let token = || {
+        let print = ["/bin/sh", "-c", "echo $LSEQ_FENCING_TOKEN"];
+        live.env.ok(&[&run[..], &print].concat()).trim().parse::<i64>().unwrap()
+    };
+    let first = token();
+    // The holder's job is a second client that asks for the same lease.
+    let nested = live.env.run(&[&run[..], &[LSEQ], &run, &["/bin/echo", "ran"]].concat());
+    assert!(nested.starts_with("--- exit 75\n"), "{nested}");
+    assert!(token() > first);
 }
 
 #[test]

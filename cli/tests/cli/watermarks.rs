@@ -95,7 +95,7 @@ fn live_s17_s19_default_options_detect_a_rollback() {
 
     // A recreated keyspace is a different store.
     cql("DROP KEYSPACE KS");
-    env.ok(&["init", "--rf", "3"]);
+    env.ok(&["init", "--rf", &test_support::replicas().to_string()]);
     assert_eq!(env.run(ALLOC), "1\n");
 
     // A missing table and an unusable default directory each cause one warning.

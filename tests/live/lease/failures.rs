@@ -4,6 +4,7 @@ use std::time::{Duration, Instant};
 
 use lamport_seq::store::cql::scylla::value::Row;
 use lamport_seq::{Catalog, Error, Fence, Lease, StoreHandle};
+use test_support::replicas;
 
 use super::hold;
 use crate::support::{Keyspace, blocks_of_ten};
@@ -28,7 +29,7 @@ async fn take_over(store: &StoreHandle, fence: &Fence<u32>, old: Lease) -> Lease
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_truncated_or_restored_table_never_reuses_a_token() {
-    let keyspace = Keyspace::create(3).await;
+    let keyspace = Keyspace::create(replicas()).await;
     let (a, b) = (keyspace.connect().await, keyspace.connect().await);
     let (fence, table) = (Fence::new(0), format!("{}.leases", keyspace.name));
     let first = hold(&a, 1, TTL).await.remove(0);
@@ -77,14 +78,14 @@ async fn live_all_columns_of_a_free_lease_expire_after_30_days() {
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_lease_table_is_required_only_for_leases() {
-    let keyspace = Keyspace::create(3).await;
+    let keyspace = Keyspace::create(replicas()).await;
     keyspace.execute(&format!("DROP TABLE {}.leases", keyspace.name)).await;
     let store = keyspace.connect().await;
     assert_eq!(blocks_of_ten(&store, "orders").await.unwrap().next_id().await.unwrap(), 1);
     let error = Lease::acquire(&store, "job").no_wait().await.unwrap_err();
     assert!(matches!(error, Error::Refused { .. }), "{error:?}");
     assert!(error.hint().unwrap().contains("lseq init"), "{error:?}");
-    keyspace.init(3).await;
+    keyspace.init(replicas()).await;
     Lease::acquire(&store, "job").no_wait().await.unwrap().release().await.unwrap();
     assert_eq!(Catalog::new(&store).lease("job").await.unwrap().unwrap().ttl, None);
 }

@@ -7,7 +7,7 @@ use std::sync::mpsc::{self, Sender};
 use std::thread;
 use std::time::{Duration, Instant};
 
-use test_support::example;
+use test_support::{example, replicas};
 
 use crate::support::{Keyspace, contact_points};
 
@@ -22,7 +22,7 @@ type Printed = (usize, i64);
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_killed_workers_never_cause_duplicate_ids() {
-    let keyspace = Keyspace::create(3).await;
+    let keyspace = Keyspace::create(replicas()).await;
     let store = format!("cassandra://{}/{}", contact_points().join(","), keyspace.name);
     let (seconds, processes) = (setting("SECONDS", 20), setting("PROCESSES", PROCESSES as u64));
     let (printed, ids) = mpsc::channel();

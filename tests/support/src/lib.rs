@@ -10,6 +10,7 @@ pub mod faulty;
 mod interceptor;
 pub mod mock_cql;
 pub mod per_key;
+mod topology;
 pub mod watermarks;
 
 use std::fmt::Debug;
@@ -25,6 +26,7 @@ use tracing::subscriber::DefaultGuard;
 use tracing_subscriber::fmt::format::FmtSpan;
 
 pub use self::interceptor::{Intercepted, Interceptor, StoreResult};
+pub use self::topology::{Topology, node_addresses, replicas, replication, topology};
 
 /// Asserts that the `Display` output of a value contains every given substring.
 #[macro_export]
@@ -225,10 +227,21 @@ impl io::Write for SharedBuffer {
 
 /// Runs `nodetool` on a node of the test cluster.
 ///
+/// For a cluster that `cargo xtask cluster` does not manage, set `LSEQ_TEST_NODETOOL` to a shell
+/// command in which `{node}` stands for the node number.
+///
 /// # Panics
 ///
 /// Panics if the command fails.
 pub fn nodetool<'a>(node: &str, arguments: impl IntoIterator<Item = &'a str>) {
-    let output = cluster().args(["nodetool", node]).args(arguments).output().unwrap();
+    let mut command;
+    if let Ok(template) = std::env::var("LSEQ_TEST_NODETOOL") {
+        command = Command::new("sh");
+        command.args(["-c", &format!("{} \"$@\"", template.replace("{node}", node)), "sh"]);
+    } else {
+        command = cluster();
+        command.args(["nodetool", node]);
+    }
+    let output = command.args(arguments).output().unwrap();
     assert!(output.status.success(), "nodetool: {}", String::from_utf8_lossy(&output.stderr));
 }

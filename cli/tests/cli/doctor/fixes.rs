@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use serde_json::Value;
-use test_support::nodetool;
+use test_support::{node_addresses, nodetool};
 
 use crate::env::TestEnv;
 use crate::live::{Live, plain};
@@ -31,11 +31,6 @@ pub(super) fn texts(list: &Value) -> Vec<String> {
     list.map(|text| text.as_str().unwrap().to_owned()).collect()
 }
 
-/// Returns the test cluster's number for the node with this address.
-fn number(node: &str) -> &str {
-    node.rsplit('.').next().unwrap()
-}
-
 pub(super) fn apply_fixes(live: &Live, findings: &[Value]) {
     assert!(!findings.is_empty(), "no findings to fix");
     for finding in findings {
@@ -51,10 +46,12 @@ pub(super) fn apply_fixes(live: &Live, findings: &[Value]) {
 fn run_step(live: &Live, finding: &Value, step: &str) {
     if let Some(arguments) = step.strip_prefix("nodetool ") {
         let named = texts(&finding["nodes"]);
-        let all = crate::live::contact_points().split(',').map(str::to_owned).collect();
-        // A finding without nodes applies to all of them.
-        for node in if named.is_empty() { all } else { named } {
-            nodetool(number(&node), arguments.split(' '));
+        for (number, node) in (1..).zip(node_addresses()) {
+            let names = [node.ip().to_string(), node.to_string()];
+            // A finding without nodes applies to all of them.
+            if named.is_empty() || names.iter().any(|name| named.contains(name)) {
+                nodetool(&number.to_string(), arguments.split(' '));
+            }
         }
     } else if step.starts_with("lseq ") {
         let mut shell = Command::new("/bin/sh");

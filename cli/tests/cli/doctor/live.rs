@@ -16,15 +16,7 @@ use crate::live::{Live, contact_points, plain};
 fn live_doctor_finds_a_fresh_cluster_healthy() {
     let live = Live::ready();
     let shown = live.env.ok(&["doctor"]);
-    assert!(
-        shown.contains(": Cassandra 5.") && shown.contains(", 3 nodes in dc1, 0 seq"),
-        "{shown}"
-    );
     assert!(shown.contains("\nhealthy: all "), "{shown}");
-    let verbose = live.env.ok(&["doctor", "-v"]);
-    for node in contact_points().split(',') {
-        assert!(verbose.contains(&format!("\nnode    {node}: Cassandra 5.")), "{verbose}");
-    }
     let verdict = live.env.ok(&["doctor", "--json"]);
     let verdict: Value = serde_json::from_str(&verdict).expect("one line");
     assert_eq!((&verdict["verdict"], &verdict["unseen"]), (&"healthy".into(), &0.into()));

@@ -1,6 +1,7 @@
 //! Tests that misconfigure a keyspace or damage its rows, then apply the suggested fix.
 
 use serde_json::Value;
+use test_support::{replicas, replication, topology};
 
 use super::fixes::{apply_fixes, findings, texts, with_id};
 use crate::live::{Live, plain};
@@ -47,8 +48,9 @@ impl Live {
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_fixes_a_single_replica() {
-    let live = with_orders();
-    live.replicate("{'class': 'NetworkTopologyStrategy', 'dc1': 1}");
+    let live = Live::new();
+    live.env.ok(&["init", "--rf", "1", "-q"]);
+    live.env.ok(&["alloc", "orders", "--create"]);
     live.assert_fixes("one-replica");
 }
 
@@ -56,7 +58,7 @@ fn live_doctor_fixes_a_single_replica() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_fixes_simple_strategy() {
     let live = with_orders();
-    live.replicate("{'class': 'SimpleStrategy', 'replication_factor': 3}");
+    live.replicate(&format!("{{'class': 'SimpleStrategy', 'replication_factor': {}}}", replicas()));
     live.assert_fixes("simple-strategy");
 }
 
@@ -68,8 +70,11 @@ fn live_doctor_fixes_durability_settings() {
     live.assert_fixes("durable-writes");
     live.plain(&["ALTER TABLE {k}.counters WITH gc_grace_seconds = 3600"]);
     live.assert_fixes("short-memory");
-    live.replicate("{'class': 'NetworkTopologyStrategy', 'dc1': 4}");
-    assert_eq!(live.finds("too-few-nodes")[0]["how"], "add 1 node to datacenter dc1");
+    live.replicate(&replication(topology().nodes + 1));
+    assert_eq!(
+        live.finds("too-few-nodes")[0]["how"],
+        format!("add 1 node to datacenter {}", topology().datacenter)
+    );
 }
 
 #[test]
@@ -96,7 +101,7 @@ fn live_doctor_finds_divergent_replicas() {
     };
     live.plain(&[
         &written("", "00000000-0000-8000-8000-000000000001"),
-        "ALTER KEYSPACE {k} WITH replication = {'class': 'NetworkTopologyStrategy', 'dc1': 3}",
+        &format!("ALTER KEYSPACE {{k}} WITH replication = {}", replication(replicas())),
         // The old timestamp lets the first replica keep its own version.
         &written("USING TIMESTAMP 1", "00000000-0000-8000-8000-000000000002"),
     ]);

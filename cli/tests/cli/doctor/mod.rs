@@ -1,5 +1,6 @@
 //! End-to-end tests of `lseq doctor`. The doctor crate has unit tests for each check.
 
+mod advice;
 mod file;
 mod fixes;
 mod live;

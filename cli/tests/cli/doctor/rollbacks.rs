@@ -1,6 +1,7 @@
 //! Rows compared with their watermarks, reservation records and application data.
 
 use insta::assert_snapshot;
+use test_support::replication;
 
 use super::fixes::{apply_fixes, findings, texts, with_id};
 use crate::env::TestEnv;
@@ -135,10 +136,7 @@ fn live_doctor_scans_columns_in_another_keyspace() {
     let table = format!("{keyspace}.orders");
     let insert = |id: i64| format!("INSERT INTO {table} (id, \"Refund ID\") VALUES ({id}, -{id})");
     plain(&[
-        format!(
-            "CREATE KEYSPACE {keyspace} WITH replication = \
-             {{'class': 'NetworkTopologyStrategy', 'replication_factor': 1}}"
-        ),
+        format!("CREATE KEYSPACE {keyspace} WITH replication = {}", replication(1)),
         format!("CREATE TABLE {table} (id bigint PRIMARY KEY, \"Refund ID\" int)"),
         insert(1),
         insert(100),
