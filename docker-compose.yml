@@ -10,8 +10,10 @@
 # Docker on macOS and Windows has no route to container addresses. There, translate them in the URL:
 #   cassandra://127.0.0.1/shop?map=10.213.77.12:9042=127.0.0.1:9043,10.213.77.13:9042=127.0.0.1:9044
 #
-# ScyllaDB, one node: `docker compose --profile scylla up -d --wait scylla`, then
-# LSEQ_STORE=scylla://127.0.0.1:9142/shop
+# ScyllaDB, one node, so `lseq init` takes no `--rf`:
+#   docker compose --profile scylla up -d --wait scylla
+#   export LSEQ_STORE=scylla://127.0.0.1:9142/shop
+#   lseq init
 #
 # `lseq serve` on this cluster (Linux only, because it uses the host network):
 #   docker compose --profile serve run --rm serve init --rf 3
@@ -84,19 +86,21 @@ services:
 
   scylla:
     profiles: [scylla]
-    image: scylladb/scylla:2025.4.5
+    image: scylladb/scylla:2026.1.11
     mem_limit: 1536m
     command:
       - --smp=1
       - --memory=750M
       - --overprovisioned=1
       - --developer-mode=1
+      # cqlsh may follow the advertised address, so listen on it inside the container too.
+      - --rpc-address=0.0.0.0
       - --broadcast-rpc-address=127.0.0.1
     ports: ["127.0.0.1:9142:9042"]
     networks: {lseq: {ipv4_address: 10.213.77.21}}
     volumes: ["scylla:/var/lib/scylla"]
     healthcheck:
-      test: ["CMD-SHELL", "cqlsh -e 'SELECT now() FROM system.local'"]
+      test: ["CMD-SHELL", "cqlsh 127.0.0.1 -e 'SELECT now() FROM system.local'"]
       interval: 10s
       timeout: 15s
       retries: 30

@@ -14,7 +14,7 @@ mod spec;
 mod up;
 mod version;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 use clap::{Args, Subcommand};
 
 use self::backend::{Backend, BackendChoice};
@@ -25,6 +25,7 @@ pub(crate) use self::cql::{Connection, Consistency};
 pub(crate) use self::guard::{CONTACT_POINTS, Guard, external};
 pub(crate) use self::ready::{clock_of, reaches_another, verified_settings, written_ahead};
 pub(crate) use self::spec::{CQL_PORT, ClusterSpec, Network, STORAGE_PORT};
+pub(crate) use self::up::check_ports;
 use self::up::up;
 pub(crate) use self::version::Version;
 use crate::lock::Lock;
@@ -236,6 +237,22 @@ pub(crate) fn start(node: u8) -> anyhow::Result<()> {
         }
     }
     wait_until_ready(&spec)
+}
+
+/// Flushes a node's data and stops it.
+pub(crate) fn drain(node: u8) -> anyhow::Result<()> {
+    running(node)?.nodetool(&current_spec()?, node, &["drain".to_owned()])?;
+    fault(node, Fault::Kill)
+}
+
+/// Restarts a drained local node on another version and waits until the cluster is ready.
+pub(crate) fn upgrade(node: u8, version: Version) -> anyhow::Result<()> {
+    let spec = ClusterSpec { version, ..current_spec()? };
+    node_files::configure(&spec, node, &version.install()?)?;
+    start(node)?;
+    let release = ready::release_of(&Connection::open(&spec, node)?)?;
+    ensure!(release == version.release(), "node {node} runs {release} after its upgrade");
+    Ok(())
 }
 
 /// Waits until all running nodes respond, have the required settings and see each other.

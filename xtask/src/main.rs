@@ -3,12 +3,14 @@
 mod cargo;
 mod clients;
 mod cluster;
+mod compatibility;
 mod conda;
 mod daemon;
 mod databases;
 mod exec;
 mod interrupt;
 mod key_bench;
+mod load;
 mod lock;
 mod maven;
 mod mutations;
@@ -47,6 +49,12 @@ enum Command {
     Clients(clients::Options),
     /// Run the lints, the optimized tests and the tests that need servers
     Test(test::Options),
+    /// Run live tests and a short soak on each Cassandra version
+    Matrix(compatibility::matrix::Options),
+    /// Upgrade a cluster from Cassandra 4.1 to 5.0 under load
+    Upgrade(compatibility::upgrade::Options),
+    /// Run live tests on ScyllaDB, with and without tablets; requires Docker
+    Scylladb(compatibility::scylladb::Options),
     /// Check that clients keep working while two datacenters are partitioned
     Regions(regions::Options),
     /// Compare the data scan of `lseq doctor` with `SELECT max(id)`; requires GNU time
@@ -76,6 +84,9 @@ fn main() -> ExitCode {
         Command::Databases(command) => databases::run(command),
         Command::Clients(options) => clients::run(&options),
         Command::Test(options) => test::run(&options),
+        Command::Matrix(options) => compatibility::matrix::run(&options),
+        Command::Upgrade(options) => compatibility::upgrade::run(&options),
+        Command::Scylladb(options) => compatibility::scylladb::run(&options),
         Command::Regions(options) => regions::run(&options),
         Command::ScanBench(options) => scan_bench::run(&options),
         Command::KeyBench(options) => key_bench::run(&options),

@@ -41,6 +41,12 @@ pub(crate) fn clients_source() -> PathBuf {
     workspace().join("xtask").join("clients")
 }
 
+/// Parses an argument that names a file, and returns its absolute path.
+pub(crate) fn existing_file(text: &str) -> anyhow::Result<PathBuf> {
+    anyhow::ensure!(Path::new(text).is_file(), "no such file");
+    Ok(std::path::absolute(text)?)
+}
+
 /// Creates an empty directory, removing any existing contents.
 pub(crate) fn make_empty(dir: &Path) -> anyhow::Result<()> {
     if dir.exists() {

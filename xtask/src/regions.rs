@@ -1,8 +1,5 @@
 //! `cargo xtask regions`: checks that clients keep working while two datacenters are partitioned.
 
-use std::collections::HashSet;
-use std::io::{BufRead as _, BufReader, Write as _};
-use std::net::{Ipv4Addr, TcpStream};
 use std::os::unix::process::CommandExt as _;
 use std::process::Command;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -12,6 +9,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 
 use crate::cluster::{self, BackendKind, BackendOptions, ClusterSpec};
+use crate::load::{self, Responses};
 use crate::partition::Partition;
 use crate::server::{Server, lseq};
 use crate::{cargo, exec, interrupt, out, paths};
@@ -19,8 +17,6 @@ use crate::{cargo, exec, interrupt, out, paths};
 const COMMAND_TIMEOUT: Duration = Duration::from_secs(60);
 /// One user ID per datacenter, by which the packet filter identifies its clients.
 const USERS: [u32; 2] = [60_001, 60_002];
-/// The time between a client's requests.
-const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
 /// The servers buffer IDs for twice the longest allowed partition.
 const AHEAD: &str = "20m";
 /// How long the servers get to measure demand.
@@ -54,14 +50,6 @@ struct Region {
     user: u32,
 }
 
-/// The responses that one client received.
-#[derive(Default)]
-struct Responses {
-    ids: Vec<i64>,
-    errors: Vec<String>,
-    longest: Duration,
-}
-
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
     let (kind, network) = options.cluster.resolve()?;
@@ -92,7 +80,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     let servers = [regions[0].serve()?, regions[1].serve()?];
     let stop = AtomicBool::new(false);
     let (responses, scenario) = thread::scope(|scope| {
-        let clients = servers.each_ref().map(|server| scope.spawn(|| run_client(server, &stop)));
+        let clients = servers.each_ref().map(|server| scope.spawn(|| load::run(server, &stop)));
         let scenario = run_partition(&spec, second, Duration::from_secs(options.partition));
         stop.store(true, Ordering::Relaxed);
         (clients.map(|client| client.join().expect("a client panicked")), scenario)
@@ -144,42 +132,18 @@ fn check(regions: &[Region; 2], responses: [Responses; 2], others: Vec<i64>) -> 
     out::result(format_args!("| Datacenter | IDs | Errors | Longest wait |\n|---|---|---|---|"));
     let mut all = others;
     let mut passed = true;
-    for (region, Responses { ids, errors, longest }) in regions.iter().zip(responses) {
-        let (name, count, failed) = (&region.name, ids.len(), errors.len());
-        out::result(format_args!("| {name} | {count} | {failed} | {} ms |", longest.as_millis()));
+    for (Region { name, .. }, responses) in regions.iter().zip(responses) {
+        out::result(format_args!("| {name} | {responses} |"));
+        let Responses { ids, errors, longest } = responses;
         if let Some(error) = errors.first() {
             out::note(format_args!("{name}: {error}"));
         }
-        passed &= failed == 0 && count > 0 && longest < LONGEST_WAIT;
+        passed &= errors.is_empty() && !ids.is_empty() && longest < LONGEST_WAIT;
         all.extend(ids);
     }
-    let mut seen = HashSet::new();
-    if let Some(id) = all.into_iter().find(|id| !seen.insert(*id)) {
-        bail!("duplicate ID {id}");
-    }
+    load::ensure_distinct(all)?;
     ensure!(passed, "clients saw errors or delays during the partition");
     Ok(())
-}
-
-/// Requests IDs at a steady rate until `stop` is set.
-fn run_client(server: &Server, stop: &AtomicBool) -> anyhow::Result<Responses> {
-    let [redis, ..] = server.ports;
-    let mut client = BufReader::new(TcpStream::connect((Ipv4Addr::LOCALHOST, redis))?);
-    client.get_ref().set_read_timeout(Some(COMMAND_TIMEOUT))?;
-    let mut responses = Responses::default();
-    while !stop.load(Ordering::Relaxed) {
-        let (began, mut response) = (Instant::now(), String::new());
-        client.get_mut().write_all(b"INCR orders\r\n")?;
-        client.read_line(&mut response)?;
-        let waited = began.elapsed();
-        match response.trim_end().strip_prefix(':').map(str::parse) {
-            Some(Ok(id)) => responses.ids.push(id),
-            _ => responses.errors.push(response),
-        }
-        responses.longest = responses.longest.max(waited);
-        thread::sleep(REQUEST_INTERVAL.saturating_sub(waited));
-    }
-    Ok(responses)
 }
 
 fn wait(time: Duration) -> anyhow::Result<()> {

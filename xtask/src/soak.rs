@@ -27,16 +27,16 @@ use self::lseq::Lseq;
 use self::nemesis::{FaultLog, Nemesis, RECOVERY_PERIOD};
 use self::outcome::Outcome;
 use self::plan::Plan;
-use crate::cluster::{self, BackendKind, BackendOptions, ClusterSpec};
+use crate::cluster::{self, BackendKind, BackendOptions, ClusterSpec, Version};
 use crate::partition::Partition;
 use crate::{cargo, interrupt, out, paths};
 
-/// The minimum time needed to inject a meaningful number of faults.
-const MIN_DURATION: Duration = Duration::from_secs(60);
+/// The minimum time needed to inject a few faults.
+const MIN_DURATION: Duration = Duration::from_secs(30);
 
 #[derive(clap::Args)]
 #[command(after_help = "\
-Starts a three-node cluster with Paxos v2 and a batch commit log, and keeps `lseq alloc --history`
+Starts a three-node cluster with the recommended settings, and keeps `lseq alloc --history`
 processes running against it. Faults affect at most one node at a time. Each is verified, recorded
 and healed before the next, and the seed determines the schedule. `lseq check` then checks all
 histories together.
@@ -74,6 +74,13 @@ pub(crate) struct Options {
     /// Use the test build instead of a release build
     #[arg(long)]
     as_tested: bool,
+    /// Use this `lseq` binary instead of building one
+    #[arg(long, value_name = "FILE", value_parser = paths::existing_file)]
+    #[arg(conflicts_with = "as_tested")]
+    binary: Option<PathBuf>,
+    /// Cassandra version
+    #[arg(long, value_enum, default_value_t)]
+    version: Version,
     /// Run half of the ID clients with this binary, such as an earlier release
     #[arg(long, value_name = "FILE")]
     other_binary: Option<PathBuf>,
@@ -98,6 +105,9 @@ pub(crate) struct Soak {
     pub(crate) seed: u64,
     /// Whether to use a release build instead of the test build.
     pub(crate) release: bool,
+    /// A prebuilt binary that replaces either build.
+    binary: Option<PathBuf>,
+    version: Version,
     /// The binary for half of the ID clients, if it differs.
     other_binary: Option<PathBuf>,
     /// The directory for histories.
@@ -115,6 +125,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         nemesis: options.nemesis.clone(),
         seed: options.seed.unwrap_or_else(seed_from_clock),
         release: !options.as_tested,
+        binary: options.binary.clone(),
+        version: options.version,
         other_binary: options.other_binary.clone(),
         dir: history_dir(options.keep.as_deref())?,
     };
@@ -122,7 +134,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         bail!("{} clients are too few for {} sequences", soak.reserving(), soak.sequences);
     }
     let can = |kind| soak.nemesis.contains(&kind);
-    if backend == BackendKind::Docker && (can(FaultKind::Partition) || can(FaultKind::Clock)) {
+    let plain = ClusterSpec::plain(backend, network, 3).with_version(soak.version);
+    if plain.kind == BackendKind::Docker && (can(FaultKind::Partition) || can(FaultKind::Clock)) {
         bail!("`partition` and `clock` require `--backend maven`");
     }
     if can(FaultKind::Partition) {
@@ -131,8 +144,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     if !soak.release {
         cargo::build_tests()?;
     }
-    let spec =
-        ClusterSpec { clocks: can(FaultKind::Clock), ..ClusterSpec::plain(backend, network, 3) };
+    let spec = ClusterSpec { clocks: can(FaultKind::Clock), ..plain };
     // Do not reuse a cluster with an unknown history.
     cluster::down()?;
     let mut cluster = cluster::Guard::new(&options.cluster, false)?;
@@ -176,7 +188,20 @@ impl RunLog {
 impl Soak {
     /// Returns the two-minute soak of `cargo xtask test`.
     pub(crate) fn brief() -> anyhow::Result<Self> {
-        Ok(Self {
+        Ok(Self::brief_in(history_dir(None)?))
+    }
+
+    /// Returns the soak of `cargo xtask matrix`, which has time for about one fault of each kind.
+    pub(crate) fn minimal(version: Version, binary: Option<PathBuf>) -> anyhow::Result<Self> {
+        // Keep the histories of a failed version while the next one runs.
+        let dir = paths::workspace().join(format!("target/soak-{version}"));
+        paths::make_empty(&dir)?;
+        let duration = MIN_DURATION + RECOVERY_PERIOD;
+        Ok(Self { duration, clients: 18, leases: 2, binary, version, ..Self::brief_in(dir) })
+    }
+
+    fn brief_in(dir: PathBuf) -> Self {
+        Self {
             duration: Duration::from_secs(120),
             clients: 22,
             leases: 6,
@@ -185,9 +210,11 @@ impl Soak {
             nemesis: vec![FaultKind::Kill, FaultKind::Pause, FaultKind::RestartClient],
             seed: seed_from_clock(),
             release: false,
+            binary: None,
+            version: Version::default(),
             other_binary: None,
-            dir: history_dir(None)?,
-        })
+            dir,
+        }
     }
 
     /// Runs the soak on a running cluster and checks the outcome.
@@ -210,26 +237,31 @@ impl Soak {
         let kinds: Vec<&str> = self.nemesis.iter().map(|kind| kind.as_str()).collect();
         let other =
             self.other_binary.as_ref().map(|it| format!(" --other-binary {}", it.display()));
+        let build = match &self.binary {
+            Some(binary) => format!(" --binary {}", binary.display()),
+            None if self.release => String::new(),
+            None => " --as-tested".to_owned(),
+        };
         let leases = match self.leases {
             0 => String::new(),
             some => format!(" --leases {some}"),
         };
         format!(
             "cargo xtask soak --duration {}s --clients {}{leases} --sequences {} --nemesis {} \
-             --seed {}{}{}",
+             --seed {} --version {}{build}{}",
             self.duration.as_secs(),
             self.clients,
             self.sequences,
             kinds.join(","),
             self.seed,
-            if self.release { "" } else { " --as-tested" },
+            self.version,
             other.unwrap_or_default()
         )
     }
 
     fn execute(&self, spec: &ClusterSpec) -> anyhow::Result<Outcome> {
         out::result(format_args!("\n==> soak\n    {}", self.command_line()));
-        let lseq = Lseq::build(spec, self.release, self.dir.join("state"))?;
+        let lseq = Lseq::build(spec, self)?;
         let (reserves, holds) = (self.reserving() > 0, self.leases > 0);
         let sequences = if reserves { self.sequences } else { 0 };
         lseq.prepare(sequences)?;

@@ -8,7 +8,9 @@ use std::time::{SystemTime, UNIX_EPOCH};
 
 use clap::ValueEnum;
 
+pub(crate) use self::live::{OTHER_LIVE_SUITES, XTASK};
 use crate::cluster::{self, BackendOptions};
+use crate::compatibility::matrix;
 use crate::databases::Databases;
 use crate::tools::{self, Tool};
 use crate::{cargo, clients, interrupt, out, step};
@@ -57,6 +59,8 @@ enum Suite {
     Secured,
     /// Crashes and restores of nodes with default durability settings
     Stock,
+    /// Basic tests on one Cassandra 4.1 node with default durability settings
+    Compat,
     /// Tests that kill and pause nodes
     Nodes,
     /// Slow tests that rebuild nodes or check documented timings (ten minutes)
@@ -76,9 +80,13 @@ impl Suite {
             _ if options.no_cluster && self >= Self::Sources => Some("--no-cluster"),
             Self::Long if options.suites.is_empty() && !options.long => Some("needs --long"),
             Self::Privileged if !rustix::process::geteuid().is_root() => Some("needs root"),
-            Self::Secured | Self::Stock | Self::Nodes | Self::Long | Self::Soak | Self::Clients => {
-                cluster::external().map(|_| "external cluster")
-            }
+            Self::Secured
+            | Self::Stock
+            | Self::Compat
+            | Self::Nodes
+            | Self::Long
+            | Self::Soak
+            | Self::Clients => cluster::external().map(|_| "external cluster"),
             _ => None,
         }
     }
@@ -140,6 +148,7 @@ fn run_suite(
         }
         Suite::Secured => live::secured(cluster),
         Suite::Stock => live::stock(cluster),
+        Suite::Compat => matrix::single_node(cluster),
         Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
         Suite::Long => live::with_node_faults(cluster, "live_long", skipped),
         Suite::Soak => live::soak(cluster).map(|()| 1),

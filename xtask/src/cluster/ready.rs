@@ -1,6 +1,6 @@
 //! Readiness checks: every running node serves CQL, has the required settings and sees its peers.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 use std::thread::sleep;
 use std::time::{Duration, Instant, SystemTime};
 
@@ -52,11 +52,12 @@ pub(crate) fn wait(
 
 /// Checks every node once.
 fn check(spec: &ClusterSpec, nodes: &[u8]) -> Result<(), (u8, anyhow::Error)> {
-    let mut schemas = BTreeSet::new();
+    let mut schemas = BTreeMap::new();
     for &node in nodes {
-        let schema = check_node(spec, node, nodes.len()).map_err(|error| (node, error))?;
-        schemas.insert(schema);
-        if schemas.len() > 1 {
+        let (release, schema) =
+            check_node(spec, node, nodes.len()).map_err(|error| (node, error))?;
+        // During an upgrade, each release computes its own schema version.
+        if schemas.insert(release, schema.clone()).is_some_and(|other| other != schema) {
             return Err((node, anyhow::anyhow!("schema version differs from the other nodes")));
         }
     }
@@ -102,8 +103,8 @@ pub(crate) fn written_ahead(
 /// Reads an empty table that is replicated to every node, to test a consistency level.
 const PROBE_QUERY: &str = "SELECT view_name FROM system_distributed.view_build_status";
 
-/// Checks that `node` sees `running` live nodes, and returns its schema version.
-fn check_node(spec: &ClusterSpec, node: u8, running: usize) -> anyhow::Result<String> {
+/// Checks that `node` sees `running` live nodes, and returns its release and schema version.
+fn check_node(spec: &ClusterSpec, node: u8, running: usize) -> anyhow::Result<(String, String)> {
     let connection = Connection::open(spec, node)?;
     let peers: i64 = connection.value("SELECT count(*) FROM system.peers", Consistency::One)?;
     let others = i64::from(spec.nodes) - 1;
@@ -116,7 +117,13 @@ fn check_node(spec: &ClusterSpec, node: u8, running: usize) -> anyhow::Result<St
     };
     connection.run(PROBE_QUERY, level).with_context(|| format!("cannot reach {running} nodes"))?;
     check_settings(&connection, spec, node)?;
-    connection.value("SELECT CAST(schema_version AS text) FROM system.local", Consistency::One)
+    let schema = "SELECT CAST(schema_version AS text) FROM system.local";
+    Ok((release_of(&connection)?, connection.value(schema, Consistency::One)?))
+}
+
+/// Returns the Cassandra release that a node runs.
+pub(super) fn release_of(connection: &Connection) -> anyhow::Result<String> {
+    connection.value("SELECT release_version FROM system.local", Consistency::One)
 }
 
 /// Returns whether the nodes have `system_views.settings`.

@@ -91,7 +91,7 @@ pub(crate) fn print_failed_node_log(backend: &dyn Backend, error: &anyhow::Error
 }
 
 /// Fails early if another process uses one of the cluster's ports.
-fn check_ports(spec: &ClusterSpec) -> anyhow::Result<()> {
+pub(crate) fn check_ports(spec: &ClusterSpec) -> anyhow::Result<()> {
     let ports: &[u16] = match spec.kind {
         BackendKind::Docker => &[CQL_PORT],
         BackendKind::Maven => &[CQL_PORT, STORAGE_PORT],
@@ -102,8 +102,8 @@ fn check_ports(spec: &ClusterSpec) -> anyhow::Result<()> {
             match TcpListener::bind(address) {
                 Ok(_) => {}
                 Err(error) if error.kind() == std::io::ErrorKind::AddrInUse => bail!(
-                    "{address} is in use by a process that `cargo xtask cluster` did not start; \
-                     stop it (`ss -ltnp 'sport = :{port}'` shows it)"
+                    "{address} is in use by another process; stop it \
+                     (`ss -ltnp 'sport = :{port}'` shows it)"
                 ),
                 Err(error) if error.kind() == std::io::ErrorKind::AddrNotAvailable => bail!(
                     "this machine has no address {}: on macOS, `sudo ifconfig lo0 alias {} up`",

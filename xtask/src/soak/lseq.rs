@@ -7,6 +7,7 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 
+use super::Soak;
 use crate::cargo::{self, PROFILE};
 use crate::cluster::ClusterSpec;
 use crate::exec::{self, Group};
@@ -29,19 +30,20 @@ pub(super) struct Lseq {
 }
 
 impl Lseq {
-    /// Builds the release binary, or locates the test build.
-    pub(super) fn build(spec: &ClusterSpec, release: bool, state: PathBuf) -> anyhow::Result<Self> {
-        if release {
+    /// Builds the release binary, or locates the supplied binary or the test build.
+    pub(super) fn build(spec: &ClusterSpec, soak: &Soak) -> anyhow::Result<Self> {
+        if soak.release && soak.binary.is_none() {
             let mut build =
                 cargo::command(&["build", "--release", "--package", "lamport-seq-cli", "--locked"]);
             exec::run(&mut build, cargo::BUILD_TIMEOUT)?;
         }
-        let program = cargo::program(if release { "release" } else { PROFILE }, "lseq");
+        let profile = if soak.release { "release" } else { PROFILE };
+        let program = soak.binary.clone().unwrap_or_else(|| cargo::program(profile, "lseq"));
         if !program.is_file() {
             bail!("the build did not produce {}", program.display());
         }
         let store = format!("cassandra://{}/{KEYSPACE}", spec.contact_points());
-        Ok(Self { program, state, store })
+        Ok(Self { program, state: soak.dir.join("state"), store })
     }
 
     /// Returns a command for the soak's store, ignoring the user's configuration variables.

@@ -10,13 +10,15 @@ use crate::soak::Soak;
 use crate::{cargo, paths, step};
 
 /// The path of xtask, through which tests kill, pause and restart nodes.
-const XTASK: &str = "LSEQ_TEST_XTASK";
+pub(crate) const XTASK: &str = "LSEQ_TEST_XTASK";
+/// Name fragments of the live tests that need more than a healthy, unsecured cluster.
+pub(crate) const OTHER_LIVE_SUITES: [&str; 4] = ["live_nodes", "live_long", "sources_", "secured"];
 
 /// Runs the tests that need a healthy cluster.
 pub(super) fn healthy(cluster: &mut Guard, skipped: &mut Vec<String>) -> anyhow::Result<usize> {
     let databases = Databases::find()?;
     let mut command = tests(cluster, "live", 4, skipped)?;
-    for other_suite in ["live_nodes", "live_long", "sources_", "secured"] {
+    for other_suite in OTHER_LIVE_SUITES {
         command.args(["--skip", other_suite]);
     }
     match cluster::external() {

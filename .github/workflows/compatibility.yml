@@ -1,0 +1,52 @@
+name: compatibility
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+    paths:
+      - .github/workflows/compatibility.yml
+      - Cargo.lock
+      - cql/**
+      - doctor/**
+      - src/store/cql/**
+      - xtask/**
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+env:
+  CARGO_TERM_COLOR: never
+  RUSTUP_TOOLCHAIN: 1.95.0
+
+jobs:
+  cassandra:
+    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix:
+        task: [matrix 3.11, matrix 4.0, matrix 4.1, matrix 5.0, matrix 6.0, upgrade]
+    # xtask installs its prerequisites as root on Debian.
+    container:
+      image: rust:1.95.0-bookworm
+      options: --init
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - uses: mamba-org/setup-micromamba@v2
+      - run: cargo xtask ${{ matrix.task }}
+
+  scylladb:
+    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix:
+        mode: [tablets, vnodes]
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      # The nodes share the host's limit on asynchronous I/O requests.
+      - run: sudo sysctl -w fs.aio-max-nr=1048576
+      - run: cargo xtask scylladb ${{ matrix.mode }}

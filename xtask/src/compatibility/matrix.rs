@@ -1,0 +1,61 @@
+//! `cargo xtask matrix`: runs live tests and a short soak on each Cassandra version.
+
+use std::path::PathBuf;
+
+use clap::ValueEnum as _;
+
+use super::subset::{ADVICE, BASIC, Subset};
+use crate::cluster::{self, BackendOptions, ClusterSpec, Guard, Version};
+use crate::soak::Soak;
+use crate::test::XTASK;
+use crate::{cargo, interrupt, paths, step};
+
+#[derive(clap::Args)]
+#[command(after_help = "\
+For each version, three nodes with default durability settings run the conformance suite and tests
+of the CLI, leases, per-key sequences and `lseq doctor`. Three nodes with the recommended settings
+then run `lseq doctor` again, and a soak with crashes and pauses.")]
+pub(crate) struct Options {
+    /// Versions to test [default: all]
+    #[arg(value_enum, value_name = "VERSION")]
+    versions: Vec<Version>,
+    /// Run the soak with this `lseq` binary instead of the test build
+    #[arg(long, value_name = "FILE", value_parser = paths::existing_file)]
+    binary: Option<PathBuf>,
+    #[command(flatten)]
+    cluster: BackendOptions,
+}
+
+pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
+    interrupt::install()?;
+    cargo::build_tests()?;
+    let (full, advice) = (Subset::full()?, Subset::find(&[ADVICE])?);
+    let versions =
+        if options.versions.is_empty() { Version::value_variants() } else { &options.versions };
+    // Do not reuse a cluster with an unknown history.
+    cluster::down()?;
+    let mut cluster = Guard::new(&options.cluster, false)?;
+    super::test_each(versions, |version| {
+        let tuned = cluster.plain.clone().with_version(version);
+        let stock = ClusterSpec { stock: true, skip_schema_flush: true, ..tuned };
+        let passed = test(&mut cluster, &stock, &full)? + test(&mut cluster, &tuned, &advice)?;
+        // A node with default settings loses writes when it is killed.
+        Soak::minimal(version, options.binary.clone())?.run_on(&tuned)?;
+        Ok(passed + 1)
+    })
+}
+
+/// Runs the basic tests on one Cassandra 4.1 node with default durability settings.
+pub(crate) fn single_node(cluster: &mut Guard) -> anyhow::Result<usize> {
+    // Notice a renamed test now, not at the next run of the matrix.
+    Subset::full()?;
+    let spec = ClusterSpec { nodes: 1, stock: true, skip_schema_flush: true, ..cluster.plain };
+    test(cluster, &spec.with_version(Version::V4_1), &Subset::find(BASIC)?)
+}
+
+fn test(cluster: &mut Guard, spec: &ClusterSpec, tests: &Subset) -> anyhow::Result<usize> {
+    cluster.up(spec)?;
+    let profile = if spec.stock { "stock" } else { "tuned" };
+    let mut command = tests.command(&spec.contact_points(), profile);
+    step::run_tests(command.env(XTASK, std::env::current_exe()?))
+}
