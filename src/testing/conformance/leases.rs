@@ -2,7 +2,7 @@
 
 use uuid::Uuid;
 
-use super::support::{concurrently, deadline, expect_ok, fresh_name, fresh_uuid};
+use super::support::{concurrently, deadline, expect_ok, expect_read, fresh_name, fresh_uuid};
 use crate::store::{LeaseChange, LeaseRow, Store, Swapped};
 use crate::values::SequenceName;
 
@@ -29,7 +29,7 @@ fn release(held: &LeaseRow, row: &LeaseRow) -> LeaseChange {
 }
 
 async fn read(store: &dyn Store, name: &SequenceName) -> Option<LeaseRow> {
-    expect_ok(store.read_lease(name, deadline()).await, "read_lease")
+    expect_read(|deadline| store.read_lease(name, deadline), "read_lease").await
 }
 
 /// Sends `change` and asserts its outcome and the resulting row.

@@ -9,7 +9,7 @@ use tokio::runtime::Handle;
 use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::store::{Change, Row, Store, StoreError, Swapped};
+use crate::store::{Change, Row, Store, StoreError, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::{Definition, DefinitionBuilder, LamportTimestamp, SequenceName};
 
 /// Long enough for a cluster of real servers on a laptop.
@@ -61,12 +61,12 @@ pub(super) async fn inserted(store: &dyn Store, label: &str, row: Row) -> (Seque
 
 /// Reads a row and discards its write times, which not every store provides.
 pub(super) async fn read(store: &dyn Store, name: &SequenceName) -> Option<Row> {
-    let row = expect_ok(store.read(name, deadline()).await, "read")?;
+    let row = expect_read(|deadline| store.read(name, deadline), "read").await?;
     Some(Row { written: None, ..row })
 }
 
 pub(super) async fn read_birth(store: &dyn Store, name: &SequenceName) -> Option<Uuid> {
-    expect_ok(store.read_birth(name, deadline()).await, "read_birth")
+    expect_read(|deadline| store.read_birth(name, deadline), "read_birth").await
 }
 
 pub(super) async fn confirm_absent(store: &dyn Store, name: &SequenceName) -> bool {
@@ -137,6 +137,23 @@ pub(super) fn assert_not_applied(result: Swapped, current: Option<LamportTimesta
 
 pub(super) fn expect_ok<T>(result: Result<T, StoreError>, call: &str) -> T {
     result.unwrap_or_else(|error| panic!("{call} failed, {:?}: {error} ({error:?})", error.kind()))
+}
+
+/// Repeats a read that times out, until the deadline. With Paxos v1, linearizable reads contend
+/// like writes, so a correct store can fail one during a race.
+pub(super) async fn expect_read<'a, T>(
+    read: impl Fn(Instant) -> StoreFuture<'a, T>,
+    call: &str,
+) -> T {
+    let deadline = deadline();
+    loop {
+        match read(deadline).await {
+            Err(error) if error.kind() == StoreErrorKind::Unknown && Instant::now() < deadline => {
+                tokio::time::sleep(Duration::from_millis(10)).await;
+            }
+            result => return expect_ok(result, call),
+        }
+    }
 }
 
 /// Runs `call` for each index in `0..callers` on separate threads that start together.
