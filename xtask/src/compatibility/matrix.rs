@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use clap::ValueEnum as _;
 
 use super::subset::{ADVICE, BASIC, Subset};
-use crate::cluster::{self, BackendOptions, ClusterSpec, Guard, Version};
+use crate::cluster::{self, BackendOptions, CONTACT_POINTS, ClusterSpec, Guard, Version};
 use crate::soak::Soak;
 use crate::test::XTASK;
 use crate::{cargo, interrupt, paths, step};
@@ -14,7 +14,7 @@ use crate::{cargo, interrupt, paths, step};
 #[command(after_help = "\
 For each version, three nodes with default durability settings run the conformance suite and tests
 of the CLI, leases, per-key sequences and `lseq doctor`. Three nodes with the recommended settings
-then run `lseq doctor` again, and a soak with crashes and pauses.")]
+then run `lseq doctor` again, and a soak with crashes and pauses. 6.0 also runs the Accord tests.")]
 pub(crate) struct Options {
     /// Versions to test [default: all]
     #[arg(value_enum, value_name = "VERSION")]
@@ -41,7 +41,8 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         let passed = test(&mut cluster, &stock, &full)? + test(&mut cluster, &tuned, &advice)?;
         // A node with default settings loses writes when it is killed.
         Soak::minimal(version, options.binary.clone())?.run_on(&tuned)?;
-        Ok(passed + 1)
+        let specific = if version == Version::V6_0 { cassandra_6(&mut cluster)? } else { 0 };
+        Ok(passed + 1 + specific)
     })
 }
 
@@ -51,6 +52,15 @@ pub(crate) fn single_node(cluster: &mut Guard) -> anyhow::Result<usize> {
     Subset::full()?;
     let spec = ClusterSpec { nodes: 1, stock: true, skip_schema_flush: true, ..cluster.plain };
     test(cluster, &spec.with_version(Version::V4_1), &Subset::find(BASIC)?)
+}
+
+/// Runs the tests that enable Accord on a node or erase its data.
+fn cassandra_6(cluster: &mut Guard) -> anyhow::Result<usize> {
+    let spec = ClusterSpec { nodes: 1, ..cluster.plain }.with_version(Version::V6_0);
+    cluster.up(&spec)?;
+    let mut command = cargo::ignored_tests("::cassandra_6::", 1);
+    command.env(CONTACT_POINTS, spec.contact_points());
+    step::run_tests(command.env(XTASK, std::env::current_exe()?))
 }
 
 fn test(cluster: &mut Guard, spec: &ClusterSpec, tests: &Subset) -> anyhow::Result<usize> {
