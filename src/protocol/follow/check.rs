@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::error::{Error, StopCause};
 use crate::protocol::{Protocol, Retry, Verify};
-use crate::runtime::{ClientRng, OsEntropy, lock};
+use crate::runtime::{ClientRng, Entropy, lock};
 use crate::store::{DurableWatermark, Row, StoreHandle, Urgency, WatermarkReport};
 use crate::values::SequenceName;
 
@@ -35,12 +35,17 @@ pub(super) enum Outcome {
     Retry,
 }
 
-pub(super) async fn check(store: &StoreHandle, name: &SequenceName, reason: Reason) -> Outcome {
+pub(super) async fn check(
+    store: &StoreHandle,
+    name: &SequenceName,
+    reason: Reason,
+    entropy: Arc<dyn Entropy>,
+) -> Outcome {
     // Without state there is no generator, and a later one reserves after the change.
     if store.tracked(name).is_none() {
         return Outcome::Done;
     }
-    let Ok(rng) = ClientRng::draw(Arc::new(OsEntropy)) else { return Outcome::Retry };
+    let Ok(rng) = ClientRng::draw(entropy) else { return Outcome::Retry };
     let protocol = Protocol::new(store, name, rng, Verify::Always);
     let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut result = protocol.refresh(reason, deadline).await;

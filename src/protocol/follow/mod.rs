@@ -8,6 +8,8 @@ mod check;
 mod inbox;
 
 use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
@@ -16,6 +18,7 @@ use tokio::time::sleep;
 use self::audit::Audit;
 use self::check::{Outcome, Reason, check};
 use self::inbox::Inbox;
+use crate::runtime::{Entropy, OsEntropy};
 use crate::store::StoreHandle;
 use crate::values::SequenceName;
 
@@ -53,10 +56,10 @@ const CONCURRENCY: usize = 32;
 /// # Ok(())
 /// # }
 /// ```
-#[derive(Debug)]
 #[must_use = "a follower does nothing unless it is run or polled"]
 pub struct Follower {
     store: StoreHandle,
+    entropy: Arc<dyn Entropy>,
     inbox: Inbox,
     audit: Audit,
     /// The sequences to check. An entry stays until its check succeeds.
@@ -72,8 +75,13 @@ impl Follower {
     /// Call this before opening sequences. A follower cannot tell whether a generator is older than
     /// an existing notice, so it burns that generator's buffered IDs.
     pub async fn new(store: &StoreHandle) -> Self {
+        Self::with_entropy(store, Arc::new(OsEntropy)).await
+    }
+
+    /// Like [`new`](Self::new), but draws retry delays from `entropy`.
+    pub(crate) async fn with_entropy(store: &StoreHandle, entropy: Arc<dyn Entropy>) -> Self {
         let (inbox, audit, pending) = Default::default();
-        let mut follower = Self { store: store.clone(), inbox, audit, pending };
+        let mut follower = Self { store: store.clone(), entropy, inbox, audit, pending };
         follower.poll().await;
         follower
     }
@@ -115,9 +123,11 @@ impl Follower {
     }
 
     async fn check_pending(&mut self) -> Vec<SequenceName> {
-        let store = &self.store;
+        let (store, entropy) = (&self.store, &self.entropy);
         let mut checks = stream::iter(self.pending.clone())
-            .map(|(name, reason)| async move { (check(store, &name, reason).await, name) })
+            .map(|(name, reason)| async move {
+                (check(store, &name, reason, entropy.clone()).await, name)
+            })
             .buffer_unordered(CONCURRENCY);
         let mut changed = Vec::new();
         while let Some((outcome, name)) = checks.next().await {
@@ -129,5 +139,14 @@ impl Follower {
             }
         }
         changed
+    }
+}
+
+impl fmt::Debug for Follower {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Follower")
+            .field("store", &self.store)
+            .field("pending", &self.pending)
+            .finish_non_exhaustive()
     }
 }
