@@ -1,6 +1,6 @@
 //! Checks that simulations are deterministic and exercise every kind of fault.
 
-use lamport_seq::testing::simulation::{rollbacks, run};
+use lamport_seq::testing::simulation::{keys, rollbacks, run};
 
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
@@ -28,6 +28,36 @@ fn s17_s18_s19_rollback_simulations_are_deterministic_and_find_no_violations() {
         "start without watermarks",
         "refusal on open",
         "stop",
+    ] {
+        assert!(happened.contains(event), "{event} is missing from {happened:?}");
+    }
+}
+
+#[test]
+fn s21_s22_s23_per_key_simulations_are_deterministic_and_find_no_violations() {
+    let mut happened = std::collections::BTreeSet::new();
+    for seed in 0..60 {
+        let run = keys::run(seed);
+        assert!(run.is_clean(), "{run}");
+        if seed % 4 == 0 {
+            assert_eq!(run.happened, keys::run(seed).happened, "seed {seed}");
+        }
+        happened.extend(run.happened.into_keys());
+    }
+    for event in [
+        "key insert conflict",
+        "key inserted late",
+        "key evicted during an unknown outcome",
+        "key checked for gaps",
+        "call canceled",
+        "crash",
+        "graceful restart",
+        "truncation",
+        "recovery repeated",
+        "ID after resuming",
+        "name taken by an ordinary sequence",
+        "ordinary creation lost to a key",
+        "duplicate from a lost key",
     ] {
         assert!(happened.contains(event), "{event} is missing from {happened:?}");
     }

@@ -12,8 +12,8 @@ use super::store::{Delivery, REQUEST_TIMEOUT, Servers};
 use super::watermarks::SimulatedWatermarks;
 use crate::runtime::{self, BoxFuture, lock};
 use crate::store::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Row, Store, StoreError, StoreErrorKind,
-    StoreFuture, Swapped, Upkeep, WatermarkStore, WriteTimes,
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Row, Store, StoreError,
+    StoreErrorKind, StoreFuture, Swapped, Upkeep, WatermarkStore, WriteTimes,
 };
 use crate::testing::MemoryStore;
 use crate::values::{LamportTimestamp, SequenceName};
@@ -37,6 +37,7 @@ struct State {
     panics: u32,
     /// How the client maintains the store's durable watermarks, if it uses them.
     upkeep: Option<Upkeep>,
+    has_notices: bool,
 }
 
 impl SimulatedConnection {
@@ -74,6 +75,11 @@ impl SimulatedConnection {
     /// Exposes the store's durable watermarks to handles that are created afterward.
     pub(super) fn enable_watermarks(&self, upkeep: Upkeep) {
         self.state().upkeep = Some(upkeep);
+    }
+
+    /// Lets the client post and follow notices.
+    pub(super) fn enable_notices(&self) {
+        self.state().has_notices = true;
     }
 
     /// Returns a watermark location that is reached through this connection.
@@ -162,6 +168,10 @@ impl Store for SimulatedConnection {
         Some(self.watermarks_in(&self.0.servers.memory, upkeep))
     }
 
+    fn notices(&self) -> Option<&dyn Notices> {
+        self.state().has_notices.then_some(self)
+    }
+
     fn read<'a>(
         &'a self,
         name: &'a SequenceName,
@@ -235,6 +245,13 @@ impl Store for SimulatedConnection {
             let inserted = servers.memory.insert(&name, &row, Instant::now()).await?;
             if inserted == Swapped::Applied {
                 servers.save_version(&name).await;
+            }
+            if row.is_key() {
+                servers.count(match inserted {
+                    Swapped::Applied if Instant::now() > deadline => "key inserted late",
+                    Swapped::Applied => "key inserted",
+                    Swapped::NotApplied { .. } => "key insert conflict",
+                });
             }
             Ok(inserted)
         })

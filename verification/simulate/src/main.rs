@@ -13,7 +13,7 @@ use std::thread;
 use std::time::Instant;
 
 use clap::Parser;
-use lamport_seq::testing::simulation::{self, leases, rollbacks};
+use lamport_seq::testing::simulation::{self, keys, leases, rollbacks};
 
 /// Run the library under seeded fault injection in virtual time
 #[derive(Parser)]
@@ -21,6 +21,7 @@ use lamport_seq::testing::simulation::{self, leases, rollbacks};
     args_override_self = true,
     after_help = "Exit codes: 0 all runs passed, 1 a run failed, 2 invalid arguments"
 )]
+#[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
 struct Args {
     /// Simulate leases instead of sequences
     #[arg(long)]
@@ -28,6 +29,9 @@ struct Args {
     /// Run only the rollback scenario, which otherwise follows each sequence simulation
     #[arg(long, conflicts_with = "leases")]
     rollbacks: bool,
+    /// Simulate per-key sequences instead of ordinary ones
+    #[arg(long, conflicts_with_all = ["leases", "rollbacks"])]
+    keys: bool,
     /// Number of seeds to run
     #[arg(long, value_name = "N", default_value_t = 1000)]
     seeds: u64,
@@ -43,6 +47,20 @@ struct Args {
     /// Print the recorded histories (sequences only; use with --seed)
     #[arg(long)]
     print: bool,
+}
+
+type Simulate = fn(u64) -> leases::Run;
+
+impl Args {
+    /// Returns the flag and entry point of the selected scenario, unless it is the default.
+    fn scenario(&self) -> Option<(&'static str, Simulate)> {
+        match self {
+            Self { leases: true, .. } => Some(("--leases", leases::run)),
+            Self { rollbacks: true, .. } => Some(("--rollbacks", rollbacks::run)),
+            Self { keys: true, .. } => Some(("--keys", keys::run)),
+            _ => None,
+        }
+    }
 }
 
 /// Event counts summed over runs.
@@ -63,8 +81,8 @@ impl Totals {
 /// Runs one seed and returns its failure report, if any.
 fn run_seed(seed: u64, args: &Args, totals: &mut Totals) -> Option<String> {
     totals.runs += 1;
-    if args.leases || args.rollbacks {
-        let run = if args.leases { leases::run(seed) } else { rollbacks::run(seed) };
+    if let Some((_, simulate)) = args.scenario() {
+        let run = simulate(seed);
         totals.add(run.happened.clone());
         return (!run.is_clean()).then(|| run.to_string());
     }
@@ -113,7 +131,7 @@ fn main() -> ExitCode {
                 && !failed.swap(true, Ordering::Relaxed)
             {
                 let command = "cargo run --release -p lamport-seq-simulate --";
-                let flag = if args.leases { "--leases" } else { "--print" };
+                let flag = args.scenario().map_or("--print", |(flag, _)| flag);
                 eprintln!("{report}to reproduce: {command} {flag} --seed {seed}");
             }
         }

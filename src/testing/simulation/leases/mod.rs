@@ -26,7 +26,7 @@ use super::{Chance, SimulatedStore, finish, in_virtual_time};
 use crate::testing::{Clock, SimulatedClock};
 use crate::values::SequenceName;
 
-/// The result of a lease or rollback simulation.
+/// The result of a lease, rollback or per-key simulation.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Run {

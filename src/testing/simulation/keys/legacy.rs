@@ -1,0 +1,34 @@
+//! A client that predates keys, and creates ordinary sequences with their names.
+
+use std::sync::Arc;
+
+use tokio::time::{Instant, sleep};
+
+use super::{Scenario, row_name};
+use crate::store::{Row, Store as _, StoreError, Swapped};
+use crate::testing::simulation::store::REQUEST_TIMEOUT;
+
+pub(super) async fn run_client(scenario: Arc<Scenario>) {
+    while !scenario.sim.is_healed() {
+        sleep(scenario.sim.rng.millis(0..=1000)).await;
+        // A failure may leave a creation record without a row, as a crash would.
+        drop(create(&scenario, scenario.pick_key()).await);
+    }
+}
+
+/// Sends the statements of S6 directly, because the current library refuses these names.
+async fn create(scenario: &Scenario, key: u64) -> Result<(), StoreError> {
+    let (store, name, identity) = (scenario.connect(), row_name(key), scenario.sim.rng.uuid());
+    let deadline = Instant::now() + REQUEST_TIMEOUT;
+    if !store.confirm_absent(&name, deadline).await?
+        || store.write_birth(&name, identity, None, deadline).await? != Swapped::Applied
+    {
+        return Ok(());
+    }
+    sleep(scenario.sim.rng.millis(0..=50)).await;
+    match store.insert(&name, &Row::unused(scenario.definition, identity), deadline).await? {
+        Swapped::Applied => scenario.monitor.created_ordinary(key),
+        Swapped::NotApplied { .. } => scenario.count("ordinary creation lost to a key"),
+    }
+    Ok(())
+}

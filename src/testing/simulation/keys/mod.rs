@@ -1,0 +1,156 @@
+//! Deterministic simulation of a per-key sequence (S21 to S23).
+//!
+//! Clients with tiny caches race for new keys and return to evicted ones. Depending on the seed,
+//! they also suffer network faults and crashes, compete with a client that predates keys, or lose
+//! the table or one key. A run checks that:
+//!
+//! - each key's IDs are unique and linearizable, unless that key alone was lost;
+//! - only an unknown outcome or an abandoned call leaves a gap;
+//! - no name issues IDs both as a key and as an ordinary sequence;
+//! - a client stops only after data loss, and then stays stopped until a recovery;
+//! - every key works in the end, and followers resume after a recovery;
+//! - the history checker accepts runs without data loss or a client that predates keys.
+
+mod client;
+mod legacy;
+mod monitor;
+mod operator;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::task::JoinSet;
+use tokio::time::Instant;
+
+use self::monitor::Monitor;
+use super::buffer::SharedBuffer;
+use super::context::Simulation;
+pub use super::leases::Run;
+use super::{Chance, SimulatedConnection, SimulatedStore, finish, in_virtual_time};
+use crate::history::{Options, Source, check};
+use crate::store::Upkeep;
+use crate::values::{Definition, SequenceName};
+
+const SEQUENCE: &str = "tickets";
+/// How long after the end of faults all delayed requests have arrived and recovery is complete.
+const SETTLING_TIME: Duration = Duration::from_secs(20);
+
+/// State shared by the clients and the operator.
+struct Scenario {
+    sim: Arc<Simulation>,
+    definition: Definition,
+    monitor: Monitor,
+    start: Instant,
+    /// Whether the network is reliable, no call is canceled, and every restart is graceful.
+    is_reliable: bool,
+    loss: Option<Loss>,
+}
+
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Loss {
+    /// The table is truncated and then recovered.
+    Table,
+    /// One key row is deleted and never recovered.
+    Key,
+}
+
+/// Runs the simulation for `seed`.
+///
+/// # Panics
+///
+/// Panics if a Tokio runtime cannot be created.
+pub fn run(seed: u64) -> Run {
+    in_virtual_time(simulate(seed))
+}
+
+async fn simulate(seed: u64) -> Run {
+    let scenario = Arc::new(Scenario::new(&Chance::new(seed)));
+    let Scenario { sim, monitor, .. } = &*scenario;
+    if let Err(error) = operator::create(&scenario).await {
+        monitor.report(format!("cannot create the sequence: {error}"));
+    }
+
+    let mut tasks = JoinSet::new();
+    if !scenario.is_reliable {
+        tasks.spawn(operator::inject_faults(scenario.clone()));
+    }
+    let has_legacy_client = scenario.loss.is_none() && sim.rng.happens(500);
+    if has_legacy_client {
+        tasks.spawn(legacy::run_client(scenario.clone()));
+    } else if scenario.loss == Some(Loss::Table) {
+        tasks.spawn(operator::truncate_and_recover(scenario.clone()));
+    } else if scenario.loss == Some(Loss::Key) {
+        tasks.spawn(operator::delete_key(scenario.clone()));
+    }
+    let histories: Vec<_> = (0..sim.rng.number(2..=3)).map(|_| SharedBuffer::default()).collect();
+    for history in &histories {
+        tasks.spawn(client::run_client(scenario.clone(), history.clone()));
+    }
+    finish(tasks, sim.heals_at + Duration::from_secs(600), |message| monitor.report(message)).await;
+
+    client::use_every_key(&scenario, &histories[0]).await;
+    if scenario.loss.is_none() {
+        monitor.check_gaps(scenario.definition);
+        // A key that loses its name records a stop, whose cause the history does not contain.
+        if !has_legacy_client {
+            check_histories(&histories, monitor);
+        }
+    }
+    Run { seed, violations: monitor.violations(), happened: sim.store.happened() }
+}
+
+fn check_histories(histories: &[SharedBuffer], monitor: &Monitor) {
+    let numbered = histories.iter().enumerate();
+    let sources: Vec<_> = numbered
+        .map(|(number, history)| Source::bytes(format!("client{number}"), history.text()))
+        .collect();
+    match check(&sources, Options::default()) {
+        Ok(report) if report.summary.ids == 0 => monitor.report("no ID was recorded".to_owned()),
+        Ok(report) => report.violations.iter().for_each(|it| monitor.report(it.to_string())),
+        Err(error) => monitor.report(format!("cannot check the history: {error}")),
+    }
+}
+
+fn row_name(key: u64) -> SequenceName {
+    format!("{SEQUENCE}:{key}").parse().expect("the name is valid")
+}
+
+impl Scenario {
+    fn new(rng: &Chance) -> Self {
+        let store = SimulatedStore::new(rng.clone());
+        store.enable_slow_responses();
+        let increment = rng.choose(&[1, 1, 3, -1]).copied().unwrap_or(1);
+        let definition = Definition::builder().increment_by(increment).strict(true).build();
+        let losses = [None, None, Some(Loss::Table), Some(Loss::Table), Some(Loss::Key)];
+        Self {
+            monitor: Monitor::new(store.clone()),
+            sim: Arc::new(Simulation::new(rng.clone(), store, vec![], rng.millis(2_000..=6_000))),
+            definition: definition.expect("the definition is valid"),
+            start: Instant::now(),
+            is_reliable: rng.happens(250),
+            loss: rng.choose(&losses).copied().flatten(),
+        }
+    }
+
+    fn connect(&self) -> SimulatedConnection {
+        let connection = self.sim.store.connect();
+        connection.enable_watermarks(Upkeep::Immediate);
+        connection.enable_notices();
+        connection
+    }
+
+    /// Picks a key. Most callers want the newest, which changes four times per second. Rarely used
+    /// keys stay absent for long enough that a late insert can be applied.
+    fn pick_key(&self) -> u64 {
+        let (rng, newest) = (&self.sim.rng, (self.start.elapsed() * 4).as_secs());
+        match rng.number(0..=4) {
+            0 => rng.number(0..=newest + 20),
+            1 | 2 => rng.number(0..=2),
+            _ => newest,
+        }
+    }
+
+    fn count(&self, event: &'static str) {
+        self.sim.store.servers().count(event);
+    }
+}

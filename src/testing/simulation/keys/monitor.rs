@@ -1,0 +1,137 @@
+//! Judges a run by the IDs and errors that callers receive.
+//!
+//! IDs are compared by magnitude, since every simulated sequence moves away from zero.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Mutex;
+
+use crate::error::Stop;
+use crate::runtime::lock;
+use crate::testing::simulation::SimulatedStore;
+use crate::values::Definition;
+
+pub(super) struct Monitor {
+    store: SimulatedStore,
+    state: Mutex<State>,
+}
+
+#[derive(Default)]
+struct State {
+    keys: BTreeMap<u64, KeyState>,
+    is_data_lost: bool,
+    is_recovery_started: bool,
+    violations: Vec<String>,
+}
+
+#[derive(Default)]
+struct KeyState {
+    issued: BTreeSet<u64>,
+    /// The calls that were abandoned, saw an unknown outcome or are still in progress.
+    unresolved: u32,
+    is_lost: bool,
+    is_ordinary: bool,
+}
+
+/// What was true when a call began.
+pub(super) struct Call {
+    key: u64,
+    furthest: u64,
+    was_stopped: bool,
+}
+
+impl Monitor {
+    pub(super) fn new(store: SimulatedStore) -> Self {
+        Self { store, state: Mutex::default() }
+    }
+
+    /// Returns every key that has been requested.
+    pub(super) fn keys(&self) -> Vec<u64> {
+        lock(&self.state).keys.keys().copied().collect()
+    }
+
+    pub(super) fn truncated(&self) {
+        lock(&self.state).is_data_lost = true;
+    }
+
+    pub(super) fn key_lost(&self, key: u64) {
+        let mut state = lock(&self.state);
+        state.is_data_lost = true;
+        state.keys.entry(key).or_default().is_lost = true;
+    }
+
+    pub(super) fn recovery_started(&self) {
+        lock(&self.state).is_recovery_started = true;
+    }
+
+    /// Begins a call. `was_stopped` is whether its process has already reported a stop.
+    pub(super) fn begin(&self, key: u64, was_stopped: bool) -> Call {
+        let mut state = lock(&self.state);
+        let known = state.keys.entry(key).or_default();
+        known.unresolved += 1;
+        Call { key, furthest: known.issued.last().copied().unwrap_or(0), was_stopped }
+    }
+
+    /// Records that a call has ended without a reason to leave a gap.
+    pub(super) fn resolved(&self, call: &Call) {
+        lock(&self.state).keys.entry(call.key).or_default().unresolved -= 1;
+    }
+
+    pub(super) fn issued(&self, call: &Call, id: i64) {
+        let state = &mut *lock(&self.state);
+        let known = state.keys.entry(call.key).or_default();
+        let is_duplicate = !known.issued.insert(id.unsigned_abs());
+        let problem = if call.was_stopped && !state.is_recovery_started {
+            "after a stop"
+        } else if known.is_ordinary {
+            "although an ordinary sequence has the name"
+        } else if known.is_lost {
+            if is_duplicate {
+                self.store.servers().count("duplicate from a lost key");
+            }
+            return;
+        } else if is_duplicate {
+            "twice"
+        } else if id.unsigned_abs() < call.furthest {
+            "after a later one"
+        } else {
+            return;
+        };
+        state.violations.push(format!("key {}: ID {id} was issued {problem}", call.key));
+    }
+
+    /// Records that an ordinary sequence was created with the name of `key`.
+    pub(super) fn created_ordinary(&self, key: u64) {
+        let state = &mut *lock(&self.state);
+        let known = state.keys.entry(key).or_default();
+        known.is_ordinary = true;
+        if !known.issued.is_empty() {
+            state.violations.push(format!("key {key} also became an ordinary sequence"));
+        }
+    }
+
+    pub(super) fn stopped(&self, stop: &Stop) {
+        let mut state = lock(&self.state);
+        if !state.is_data_lost {
+            state.violations.push(format!("false alarm: {stop}"));
+        }
+    }
+
+    /// Checks that every key whose calls were all resolved has consecutive IDs.
+    pub(super) fn check_gaps(&self, definition: Definition) {
+        let (state, step) = (&mut *lock(&self.state), definition.increment_by().unsigned_abs());
+        for (key, known) in state.keys.iter().filter(|(_, known)| known.unresolved == 0) {
+            self.store.servers().count("key checked for gaps");
+            if (0..).zip(&known.issued).any(|(index, id)| *id != 1 + index * step) {
+                state.violations.push(format!("key {key} has a gap: {:?}", known.issued));
+            }
+        }
+    }
+
+    pub(super) fn report(&self, message: String) {
+        lock(&self.state).violations.push(message);
+    }
+
+    pub(super) fn violations(&self) -> Vec<String> {
+        lock(&self.state).violations.clone()
+    }
+}

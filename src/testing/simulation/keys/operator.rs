@@ -1,0 +1,76 @@
+//! Network faults, data loss and recovery.
+
+use std::sync::Arc;
+
+use futures_util::future::try_join_all;
+use tokio::time::{sleep, sleep_until};
+
+use super::{SEQUENCE, Scenario, row_name};
+use crate::catalog::{Advance, Catalog};
+use crate::error::Error;
+use crate::store::StoreHandle;
+use crate::testing::simulation::Faults;
+use crate::testing::simulation::operator::inject_network_faults;
+
+fn catalog(scenario: &Scenario) -> Catalog {
+    let rng = &scenario.sim.rng;
+    Catalog::new(&StoreHandle::new(scenario.connect()))
+        .timeout(rng.millis(500..=3000))
+        .entropy(Arc::new(rng.clone()))
+}
+
+pub(super) async fn create(scenario: &Scenario) -> Result<(), Error> {
+    catalog(scenario).create_per_key(SEQUENCE, scenario.definition).await.map(drop)
+}
+
+/// Injects either changing faults and outages, or a steady mix that causes many unknown outcomes.
+pub(super) async fn inject_faults(scenario: Arc<Scenario>) {
+    let sim = &scenario.sim;
+    if sim.rng.happens(300) {
+        return inject_network_faults(sim.clone()).await;
+    }
+    let faults = Faults { request_lost: 50, answer_lost: 50, late: 10, slow: 40, refused: 10 };
+    sim.store.set_faults(faults);
+    sleep_until(sim.heals_at).await;
+    sim.store.heal();
+}
+
+pub(super) async fn delete_key(scenario: Arc<Scenario>) {
+    sleep(scenario.sim.rng.millis(200..=1500)).await;
+    let key = scenario.pick_key();
+    scenario.monitor.key_lost(key);
+    scenario.sim.store.delete(&row_name(key));
+}
+
+pub(super) async fn truncate_and_recover(scenario: Arc<Scenario>) {
+    let Scenario { sim, monitor, .. } = &*scenario;
+    sleep(sim.rng.millis(200..=1500)).await;
+    // Recover to exactly the lost values, since a margin could hide a duplicate.
+    let mut lost = Vec::new();
+    for key in monitor.keys() {
+        lost.extend(sim.store.past(&row_name(key)).last().map(|row| (key, row.timestamp.value)));
+        sim.store.delete(&row_name(key));
+    }
+    sim.store.delete(&SEQUENCE.parse().expect("the name is valid"));
+    monitor.truncated();
+    scenario.count("truncation");
+
+    sleep(sim.rng.millis(0..=1000)).await;
+    monitor.recovery_started();
+    while !recover(&scenario, &lost).await.unwrap_or(false) {
+        scenario.count("recovery repeated");
+        sleep(sim.rng.millis(10..=500)).await;
+    }
+}
+
+/// Recovers the sequence and returns whether its followers were notified.
+async fn recover(scenario: &Scenario, lost: &[(u64, i64)]) -> Result<bool, Error> {
+    let catalog = catalog(scenario);
+    let keys = &catalog.keys_unchecked(SEQUENCE, scenario.definition).await?;
+    let advances = lost.iter().map(|(key, value)| async move {
+        keys.advance(&key.to_string(), Advance::above(*value)).await
+    });
+    try_join_all(advances).await?;
+    keys.restore().await?;
+    Ok(catalog.notice_error().is_none())
+}
