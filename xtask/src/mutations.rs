@@ -18,6 +18,8 @@ enum CaughtBy {
     Simulation,
     /// The rollback simulation.
     RollbackSimulation,
+    /// The per-key simulation.
+    KeySimulation,
     /// The lease simulation.
     LeaseSimulation,
     /// The safety rule tests on an in-memory store.
@@ -31,7 +33,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 44] = [
+const MUTATIONS: [(&str, CaughtBy); 53] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("conflict-claimed", CaughtBy::Simulation),
@@ -45,6 +47,15 @@ const MUTATIONS: [(&str, CaughtBy); 44] = [
     ("follower-keeps-buffer", CaughtBy::RuleTests),
     ("follower-resumes-unchecked", CaughtBy::RuleTests),
     ("hint-raises-watermark", CaughtBy::Simulation),
+    ("key-conflict-claimed", CaughtBy::KeySimulation),
+    ("key-evicted-in-flight", CaughtBy::RuleTests),
+    ("key-identity-kept", CaughtBy::RuleTests),
+    ("key-late-insert-claimed", CaughtBy::KeySimulation),
+    ("key-ordinary-row-accepted", CaughtBy::KeySimulation),
+    ("key-parent-read-early", CaughtBy::KeySimulation),
+    ("key-parent-unchecked-on-timeout", CaughtBy::KeySimulation),
+    ("key-parent-unchecked-on-update", CaughtBy::KeySimulation),
+    ("key-stop-evicted", CaughtBy::KeySimulation),
     ("last-range-unclipped", CaughtBy::Simulation),
     ("lease-any-renewal", CaughtBy::LeaseSimulation),
     ("lease-held-from-response", CaughtBy::LeaseSimulation),
@@ -110,6 +121,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
             CaughtBy::RollbackSimulation => {
                 simulate(sources, name, &["--rollbacks"], options.seeds)
             }
+            CaughtBy::KeySimulation => simulate(sources, name, &["--keys"], options.seeds),
             CaughtBy::LeaseSimulation => simulate(sources, name, &["--leases"], options.seeds),
             CaughtBy::RuleTests => {
                 // The examples are not built here, so their tests would fail without any mutation.
