@@ -66,6 +66,8 @@ enum Command {
     Mutations(mutations::Options),
     /// Allocate IDs under injected faults and check the recorded histories
     Soak(soak::Options),
+    /// Request IDs for many keys from three servers under faults and check the responses
+    KeySoak(soak::keys::Options),
     /// Run the job that a `soak --leases` client executes under its lease
     #[command(hide = true)]
     SoakWork(soak::work::Work),
@@ -92,6 +94,7 @@ fn main() -> ExitCode {
         Command::KeyBench(options) => key_bench::run(&options),
         Command::Mutations(options) => mutations::run(&options),
         Command::Soak(options) => soak::run(&options),
+        Command::KeySoak(options) => soak::keys::run(&options),
         Command::SoakWork(work) => return soak::work::exit_code(&work),
         Command::ExecDaemon(command) => daemon::exec(&command),
     };

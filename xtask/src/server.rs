@@ -15,7 +15,7 @@ use crate::exec::Group;
 pub(crate) struct Server {
     /// The Redis, PostgreSQL and HTTP ports.
     pub(crate) ports: [u16; 3],
-    group: Group,
+    pub(crate) group: Group,
     _stdout: BufReader<ChildStdout>,
 }
 

@@ -4,6 +4,7 @@
 mod clients;
 mod fault;
 mod ids;
+pub(crate) mod keys;
 mod leases;
 mod lseq;
 mod nemesis;
@@ -116,7 +117,6 @@ pub(crate) struct Soak {
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
-    let (backend, network) = options.cluster.resolve()?;
     let soak = Soak {
         duration: options.duration,
         clients: options.clients,
@@ -133,28 +133,39 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     if (1..soak.sequences).contains(&soak.reserving()) {
         bail!("{} clients are too few for {} sequences", soak.reserving(), soak.sequences);
     }
-    let can = |kind| soak.nemesis.contains(&kind);
-    let plain = ClusterSpec::plain(backend, network, 3).with_version(soak.version);
-    if plain.kind == BackendKind::Docker && (can(FaultKind::Partition) || can(FaultKind::Clock)) {
-        bail!("`partition` and `clock` require `--backend maven`");
-    }
-    if can(FaultKind::Partition) {
-        Partition::prepare(network)?;
-    }
     if !soak.release {
         cargo::build_tests()?;
     }
-    let spec = ClusterSpec { clocks: can(FaultKind::Clock), ..plain };
-    // Do not reuse a cluster with an unknown history.
-    cluster::down()?;
-    let mut cluster = cluster::Guard::new(&options.cluster, false)?;
-    cluster.up(&spec)?;
+    let (spec, _cluster) = start_cluster(&options.cluster, soak.version, &soak.nemesis)?;
     let outcome = soak.execute(&spec)?;
     if let Some(path) = &options.json {
         let text = format!("{:#}\n", outcome.json());
         std::fs::write(path, text).with_context(|| format!("cannot write {}", path.display()))?;
     }
     soak.check(&outcome, options.keep.is_some())
+}
+
+/// Starts a new three-node cluster into which `faults` can be injected.
+fn start_cluster(
+    options: &BackendOptions,
+    version: Version,
+    faults: &[FaultKind],
+) -> anyhow::Result<(ClusterSpec, cluster::Guard)> {
+    let (backend, network) = options.resolve()?;
+    let can = |kind| faults.contains(&kind);
+    let plain = ClusterSpec::plain(backend, network, 3).with_version(version);
+    if plain.kind == BackendKind::Docker && (can(FaultKind::Partition) || can(FaultKind::Clock)) {
+        bail!("`partition` and `clock` require `--backend maven`");
+    }
+    if can(FaultKind::Partition) {
+        Partition::prepare(network)?;
+    }
+    let spec = ClusterSpec { clocks: can(FaultKind::Clock), ..plain };
+    // Do not reuse a cluster with an unknown history.
+    cluster::down()?;
+    let mut cluster = cluster::Guard::new(options, false)?;
+    cluster.up(&spec)?;
+    Ok((spec, cluster))
 }
 
 /// The faults and client exits of a finished run.
@@ -261,7 +272,8 @@ impl Soak {
 
     fn execute(&self, spec: &ClusterSpec) -> anyhow::Result<Outcome> {
         out::result(format_args!("\n==> soak\n    {}", self.command_line()));
-        let lseq = Lseq::build(spec, self)?;
+        let program = self.binary.clone().map_or_else(|| Lseq::build(self.release), Ok)?;
+        let lseq = Lseq::new(program, spec, self.dir.join("state"));
         let (reserves, holds) = (self.reserving() > 0, self.leases > 0);
         let sequences = if reserves { self.sequences } else { 0 };
         lseq.prepare(sequences)?;

@@ -15,6 +15,7 @@ use rustix::process::{Pid, Signal, kill_process};
 
 use super::leases;
 use super::lseq::Lseq;
+use super::nemesis::Processes;
 use crate::exec::wait_until;
 use crate::process;
 
@@ -97,43 +98,8 @@ impl Clients {
         Self { threads: threads.collect(), slots, stopping }
     }
 
-    /// Kills the running clients among `numbers` and returns their count.
-    pub(super) fn kill(&self, numbers: &[u16]) -> anyhow::Result<usize> {
-        let mut killed = 0;
-        for slot in self.select(numbers) {
-            let mut running = slot.lock();
-            // Do not count a process that has already exited.
-            let alive =
-                running.child.as_mut().is_some_and(|child| matches!(child.try_wait(), Ok(None)));
-            if alive {
-                running.signal(Signal::KILL)?;
-                running.killed = true;
-                killed += 1;
-            }
-        }
-        Ok(killed)
-    }
-
-    /// Pauses the running clients among `numbers` until the returned guard is dropped.
-    pub(super) fn pause(&self, numbers: &[u16]) -> anyhow::Result<Paused> {
-        let mut paused = Paused(Vec::new());
-        for slot in self.select(numbers) {
-            let running = slot.lock();
-            if running.child.is_some() {
-                paused.0.push(slot.clone());
-                running.signal(Signal::STOP)?;
-            }
-        }
-        Ok(paused)
-    }
-
     fn select<'a>(&'a self, numbers: &'a [u16]) -> impl Iterator<Item = &'a Arc<Slot>> {
         self.slots.iter().filter(|slot| numbers.contains(&slot.number))
-    }
-
-    /// Returns an unexpected client exit, if there has been one.
-    pub(super) fn failure(&self) -> Option<String> {
-        self.slots.iter().find_map(|slot| slot.lock().runs.failures.first().cloned())
     }
 
     /// Waits for the current processes to exit and returns the totals.
@@ -172,6 +138,45 @@ impl Clients {
         for thread in self.threads.drain(..) {
             let _ = thread.join();
         }
+    }
+}
+
+impl Processes for Clients {
+    fn kill(&self, numbers: &[u16]) -> anyhow::Result<usize> {
+        let mut killed = 0;
+        for slot in self.select(numbers) {
+            let mut running = slot.lock();
+            // Do not count a process that has already exited.
+            let alive =
+                running.child.as_mut().is_some_and(|child| matches!(child.try_wait(), Ok(None)));
+            if alive {
+                running.signal(Signal::KILL)?;
+                running.killed = true;
+                killed += 1;
+            }
+        }
+        Ok(killed)
+    }
+
+    fn pause(
+        &self,
+        numbers: &[u16],
+        wait: &dyn Fn() -> anyhow::Result<()>,
+    ) -> anyhow::Result<usize> {
+        let mut paused = Paused(Vec::new());
+        for slot in self.select(numbers) {
+            let running = slot.lock();
+            if running.child.is_some() {
+                paused.0.push(slot.clone());
+                running.signal(Signal::STOP)?;
+            }
+        }
+        let stopped = paused.stopped();
+        wait().map(|()| stopped)
+    }
+
+    fn failure(&self) -> Option<String> {
+        self.slots.iter().find_map(|slot| slot.lock().runs.failures.first().cloned())
     }
 }
 
@@ -301,11 +306,11 @@ impl Slot {
 }
 
 /// A guard that resumes paused clients on drop.
-pub(super) struct Paused(Vec<Arc<Slot>>);
+struct Paused(Vec<Arc<Slot>>);
 
 impl Paused {
     /// Waits for SIGSTOP to take effect and returns the number of stopped clients.
-    pub(super) fn stopped(&self) -> usize {
+    fn stopped(&self) -> usize {
         let stopped = || {
             let is_stopped =
                 |slot: &&Arc<Slot>| slot.lock().state().is_some_and(|state| state == 'T');

@@ -11,7 +11,7 @@ use super::progress::{Progress, Stall};
 use super::{RunLog, Soak};
 
 /// Every sequence must make progress within this time after a fault heals.
-const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10);
+pub(super) const PROGRESS_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// The results of the ID workload.
 pub(super) struct IdResults {

@@ -7,7 +7,6 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 
-use super::Soak;
 use crate::cargo::{self, PROFILE};
 use crate::cluster::ClusterSpec;
 use crate::exec::{self, Group};
@@ -30,20 +29,23 @@ pub(super) struct Lseq {
 }
 
 impl Lseq {
-    /// Builds the release binary, or locates the supplied binary or the test build.
-    pub(super) fn build(spec: &ClusterSpec, soak: &Soak) -> anyhow::Result<Self> {
-        if soak.release && soak.binary.is_none() {
+    /// Builds the release binary, or locates the test build.
+    pub(super) fn build(release: bool) -> anyhow::Result<PathBuf> {
+        if release {
             let mut build =
                 cargo::command(&["build", "--release", "--package", "lamport-seq-cli", "--locked"]);
             exec::run(&mut build, cargo::BUILD_TIMEOUT)?;
         }
-        let profile = if soak.release { "release" } else { PROFILE };
-        let program = soak.binary.clone().unwrap_or_else(|| cargo::program(profile, "lseq"));
+        let program = cargo::program(if release { "release" } else { PROFILE }, "lseq");
         if !program.is_file() {
             bail!("the build did not produce {}", program.display());
         }
+        Ok(program)
+    }
+
+    pub(super) fn new(program: PathBuf, spec: &ClusterSpec, state: PathBuf) -> Self {
         let store = format!("cassandra://{}/{KEYSPACE}", spec.contact_points());
-        Ok(Self { program, state: soak.dir.join("state"), store })
+        Self { program, state, store }
     }
 
     /// Returns a command for the soak's store, ignoring the user's configuration variables.
@@ -66,6 +68,11 @@ impl Lseq {
             exec::capture(&mut self.command(&arguments), COMMAND_TIMEOUT)?;
         }
         Ok(())
+    }
+
+    pub(super) fn create_per_key(&self, name: &str) -> anyhow::Result<()> {
+        let mut command = self.command(&["--timeout", "60s", "create", name, "--per-key"]);
+        exec::capture(&mut command, COMMAND_TIMEOUT).map(drop)
     }
 
     /// Returns the number of IDs reserved across all sequences.

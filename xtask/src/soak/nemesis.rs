@@ -7,7 +7,6 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::{Context as _, bail, ensure};
 use lamport_seq::history::Recorder;
 
-use super::clients::Clients;
 use super::fault::FaultKind;
 use super::plan::{Plan, Step, Target};
 use crate::cluster::{self, ClusterSpec, Fault, NodeState};
@@ -36,11 +35,27 @@ pub(super) struct FaultLog {
     pub(super) written_ahead: Duration,
 }
 
+/// The numbered processes that use the cluster.
+pub(super) trait Processes {
+    /// Kills and restarts the running processes among `numbers`, and returns their count.
+    fn kill(&self, numbers: &[u16]) -> anyhow::Result<usize>;
+
+    /// Pauses the running processes among `numbers` during `wait`, and returns their count.
+    fn pause(
+        &self,
+        numbers: &[u16],
+        wait: &dyn Fn() -> anyhow::Result<()>,
+    ) -> anyhow::Result<usize>;
+
+    /// Returns an unexpected exit, if there has been one.
+    fn failure(&self) -> Option<String>;
+}
+
 /// Injects faults into a cluster and its clients.
 pub(super) struct Nemesis<'a> {
     pub(super) spec: &'a ClusterSpec,
     pub(super) recorder: &'a Recorder,
-    pub(super) clients: &'a Clients,
+    pub(super) clients: &'a dyn Processes,
     /// A table that the clients write, and one of its columns.
     pub(super) written: (&'static str, &'static str),
 }
@@ -154,11 +169,7 @@ impl Nemesis<'_> {
     }
 
     fn pause_clients(&self, some: &[u16], length: Duration) -> anyhow::Result<bool> {
-        let paused = self.clients.pause(some)?;
-        let stopped = paused.stopped();
-        self.wait(length)?;
-        drop(paused);
-        Ok(stopped > 0)
+        Ok(self.clients.pause(some, &|| self.wait(length))? > 0)
     }
 
     fn partition(&self, node: u8, length: Duration) -> anyhow::Result<bool> {
