@@ -87,27 +87,29 @@ mod tests {
     }
 
     proptest! {
-            #[test]
-            fn arbitrary_statements_do_not_panic(
-                pieces in prop::collection::vec(prop::sample::select(pieces()), 0..14),
-            ) {
-                drop(parse(&format!("select {}", pieces.join(" "))));
-                drop(parse(&pieces.concat()));
-            }
-
-            #[test]
-            fn quoted_names_round_trip(name in "[^\0]{1,20}") {
-                let name = name.replace(char::is_control, "x");
-                let quoted = format!("\"{}\"", name.replace('"', "\"\"")).replace('\'', "''");
-                let parsed = parse(&format!("SELECT nextval('{quoted}')")).unwrap();
-                let Statement::Query(Query { source: Source::Expressions { items, .. }, .. }) =
-                    &parsed[0].statement
-                else {
-                    panic!("{parsed:?}")
-                };
-                let [Expression::Next(Name::Known(found))] = &items[..] else { panic!("{items:?}") };
-    let (Target::Ordinary(found) | Target::Exact(found)) = &**found else { panic!("{found:?}") };
-                prop_assert_eq!(&**found, name);
-            }
+        #[test]
+        fn arbitrary_statements_do_not_panic(
+            pieces in prop::collection::vec(prop::sample::select(pieces()), 0..14),
+        ) {
+            drop(parse(&format!("select {}", pieces.join(" "))));
+            drop(parse(&pieces.concat()));
         }
+
+        #[test]
+        fn quoted_names_round_trip(name in "[^\0]{1,20}") {
+            let name = name.replace(char::is_control, "x");
+            let quoted = format!("\"{}\"", name.replace('"', "\"\"")).replace('\'', "''");
+            let parsed = parse(&format!("SELECT nextval('{quoted}')")).unwrap();
+            let Statement::Query(Query { source: Source::Expressions { items, .. }, .. }) =
+                &parsed[0].statement
+            else {
+                panic!("{parsed:?}")
+            };
+            let [Expression::Next(Name::Known(found))] = &items[..] else { panic!("{items:?}") };
+            let (Target::Ordinary(found) | Target::Exact(found)) = &**found else {
+                panic!("{found:?}")
+            };
+            prop_assert_eq!(&**found, name);
+        }
+    }
 }
