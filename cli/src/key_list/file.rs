@@ -55,10 +55,6 @@ impl KeyFile {
                 progress.update(last.line as u64, u64::MAX, &name);
             }
         }
-        drop(progress);
-        if let Some(assumption) = parser.layout.and_then(|layout| layout.assumption()) {
-            printer.warning(&format!("{name}: {assumption}"));
-        }
         Ok(())
     }
 }

@@ -14,8 +14,10 @@ use crate::id_list::is_header;
 /// The number of rows to search for a header.
 const SAMPLE_ROWS: usize = 20;
 const EXPECTED: &str = "expected a key and its last value, or a header with `key` and `value`";
-const VALUE_HEADINGS: [&str; 8] =
-    ["value", "last_value", "last", "last_id", "max", "max_id", "counter", "number"];
+/// Headings that identify the value column in any position.
+const VALUE_HEADINGS: [&str; 6] = ["value", "last_value", "last", "last_id", "max", "max_id"];
+/// Words that confirm the second of two columns as the value, as in `max(id)`.
+const VALUE_WORDS: [&str; 7] = ["value", "last", "max", "min", "counter", "number", "seq"];
 
 pub(super) struct Layout {
     separator: u8,
@@ -68,25 +70,18 @@ impl Layout {
         if let Some(title) = titles.iter().find(|row| !is_named && has_several_cells(row)) {
             return Err(title.problem(EXPECTED));
         }
-        if self.has_header && !is_header(first.cell(self.value)) {
-            self.entry(first).map_err(|problem| first.problem(problem))?;
+        let (key, value) = (first.cell(self.key), first.cell(self.value));
+        let is_recognized = is_named || suggests_value(value) && !suggests_value(key);
+        if self.has_header && !(is_recognized && is_header(value)) {
+            let advice = "if this is a header, name its columns `key` and `value`";
+            self.entry(first).map_err(|problem| first.problem(format!("{problem}; {advice}")))?;
         }
         // `a;1,234` is either key `a` with a grouped number, or key `a;1`.
         let is_other = |byte| byte != *separator && SEPARATORS.contains(&byte);
-        if !self.has_header && !is_declared && first.cell(self.key).bytes().any(is_other) {
+        if !self.has_header && !is_declared && key.bytes().any(is_other) {
             return Err(first.problem("the separator is ambiguous: add a header"));
         }
         Ok(())
-    }
-
-    /// Returns a note about a header with unfamiliar names, which might be a damaged entry.
-    pub(super) fn assumption(&self) -> Option<String> {
-        let (key, value) = (self.first.cell(self.key), self.first.cell(self.value));
-        (self.has_header && !is_value_heading(value)).then(|| {
-            self.first.problem(format_args!(
-                "read as a header, with keys under `{key}` and last values under `{value}`"
-            ))
-        })
     }
 
     pub(super) fn entries(&self, chunk: &Chunk) -> Result<Vec<Entry>, String> {
@@ -137,6 +132,10 @@ fn columns(row: &Row) -> Option<(usize, usize, bool)> {
 
 fn is_value_heading(cell: &str) -> bool {
     VALUE_HEADINGS.contains(&normalize(cell).as_str())
+}
+
+fn suggests_value(cell: &str) -> bool {
+    normalize(cell).split(['_', '.', '(']).any(|word| VALUE_WORDS.contains(&word))
 }
 
 fn has_several_cells(row: &Row) -> bool {

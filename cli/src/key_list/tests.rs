@@ -32,7 +32,7 @@ fn common_export_formats_parse_identically() {
         "sep=~\nacme~41\n007~5\n",
         "Tickets, by tenant\n\nkey;value\nacme;41\n007;5\n",
         " tenant | max\n--------+-----\n acme | 41\n 007 | 5\n(2 rows)\n",
-        "+--+\n| t | n |\n+--+\n| acme | 41 |\n| 007 | 5 |\n+--+\n2 rows in set (0.00 sec)\n",
+        "+--+\n| t | last_n |\n+--+\n| acme | 41 |\n| 007 | 5 |\n+--+\n2 rows in set (0.00 sec)\n",
     ] {
         for bytes in encodings(text) {
             assert_eq!(parse(bytes), Ok(vec![("acme".into(), 41), ("007".into(), 5)]), "{text}");
@@ -52,6 +52,8 @@ fn ambiguous_input_is_rejected_with_its_line_number() {
         ("acme,NULL\nb,5", "line 1: key `acme` has no value"),
         ("acme,n/a\nb,5", "line 1: `n/a` is not a bigint"),
         ("acme,1.234\nb,5", "line 1: `1.234` is not a bigint"),
+        ("acme,inf\nb,5", "line 1: `inf` is not a bigint"),
+        ("last_ticket,project\n41,7", "line 1: `project` is not a bigint"),
         ("acme,1E+12", "line 1: `1E+12` is not a bigint"),
         ("acme;1,234", "line 1: the separator is ambiguous"),
         ("tenant,year,max\nacme,2027,5", "line 1: expected a key"),
@@ -75,15 +77,14 @@ fn ambiguous_input_is_rejected_with_its_line_number() {
 fn chunk_boundaries_preserve_entries_and_line_numbers() {
     // In UTF-16, U+010A contains the byte of a line feed.
     let key = "\u{10a}😀";
-    for padding in [CHUNK_BYTES / 2, CHUNK_BYTES].into_iter().flat_map(|size| size - 24..size - 8) {
-        let [a, b] = [padding / 2, padding - padding / 2].map(|count| " ".repeat(count / 2));
-        let rest = " ".repeat(padding - 2 * a.len() - b.len());
-        let text = format!("a,1\n{a}\n{a}\n{b}\n{rest}\n{key},2\r\n");
+    // These put the boundary inside the CRLF and inside the emoji, in UTF-8 and then in UTF-16.
+    for padding in [CHUNK_BYTES - 13, CHUNK_BYTES - 8, CHUNK_BYTES / 2 - 11, CHUNK_BYTES / 2 - 7] {
+        let text = format!("a,1\n{}{key},2\r\n", "\n".repeat(padding));
         for bytes in encodings(&text) {
             assert_eq!(parse(bytes), Ok(vec![("a".into(), 1), (key.into(), 2)]));
         }
         for bytes in encodings(&(text + "\0")) {
-            assert!(parse(bytes).unwrap_err().starts_with("line 7 "));
+            assert!(parse(bytes).unwrap_err().starts_with(&format!("line {} ", padding + 3)));
         }
     }
 }
