@@ -8,13 +8,13 @@ use super::source::Unreadable;
 use crate::catalog::Catalog;
 use crate::catalog::missing::PAGE_SIZE;
 use crate::error::Error;
-use crate::values::SequenceName;
+use crate::values::{Key, SequenceName};
 
 /// The sequences known to a store or to its watermark locations.
 #[derive(Clone, Debug, Default)]
 #[non_exhaustive]
 pub struct Inventory {
-    /// Every name with a row, a creation record or a watermark.
+    /// Every name with a row, a creation record or a watermark, except for keys.
     pub names: BTreeSet<SequenceName>,
     /// The store instances that have held one of the current sequences. After a restore into new
     /// tables, these include the instance that was backed up.
@@ -38,6 +38,7 @@ impl Catalog {
         loop {
             let page = self.list(after.as_ref(), PAGE_SIZE).await?;
             if page.is_empty() {
+                self.remove_keys(&mut inventory.names).await?;
                 return Ok(inventory);
             }
             for entry in page {
@@ -55,5 +56,20 @@ impl Catalog {
                 after = Some(name);
             }
         }
+    }
+
+    /// Removes the names that are keys. A creator that lost a race with a key's first use
+    /// leaves a creation record under the key's name.
+    async fn remove_keys(&self, names: &mut BTreeSet<SequenceName>) -> Result<(), Error> {
+        for name in names.clone().iter().filter(|name| Key::split(name.as_str()).is_some()) {
+            match self.read_row(name).await {
+                Err(Error::IsKey { .. }) => {
+                    names.remove(name);
+                }
+                Err(error) if error.is_retryable() => return Err(error),
+                _ => {}
+            }
+        }
+        Ok(())
     }
 }

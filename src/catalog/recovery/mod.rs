@@ -74,9 +74,6 @@ impl Catalog {
     {
         let name = name.try_into().map_err(Into::into)?;
         let evidence = self.gather(name, options).await?;
-        if evidence.row.is_some_and(|row| row.is_key()) {
-            return Err(Error::IsKey { name: evidence.name });
-        }
         if evidence.row.is_some() && evidence.creation.is_none() {
             let location = self.store.location_arc().clone();
             return Err(Error::NotAdopted { sequence: evidence.name, location });

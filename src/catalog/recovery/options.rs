@@ -89,8 +89,8 @@ impl RecoveryOptions {
     /// Sets the number of IDs to skip beyond the evidence.
     ///
     /// The default is a million IDs or ten times the last recorded block, whichever is larger, but
-    /// at most 1% of the remaining IDs. For each key of a per-key sequence it is 100 IDs, but at most
-    /// 1% of the capacity.
+    /// at most 1% of the remaining IDs. For each key of a per-key sequence it is 100 IDs, but at
+    /// most 1% of the capacity.
     pub fn margin(mut self, ids: u64) -> Self {
         self.margin = Some(ids);
         self

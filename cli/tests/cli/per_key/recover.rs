@@ -1,7 +1,10 @@
 //! `lseq recover` on a per-key sequence.
 
+use std::io::Write as _;
+use std::process::Stdio;
+
 use super::{KEYS, fails, ok, prints, tickets};
-use crate::env::TestEnv;
+use crate::env::{TestEnv, finish};
 
 const RECOVER: &str = "recover tickets --keys keys.csv --execute";
 
@@ -141,4 +144,52 @@ fn lost_widening_is_restored_from_the_flags() {
     fails(&env, 1, "ends at 2147483647", RECOVER);
     ok(&env, &format!("{RECOVER} --type bigint"));
     assert_eq!(ok(&env, "alloc tickets:acme"), "3000000101\n");
+}
+
+#[test]
+fn ids_issued_while_the_evidence_is_read_are_no_rollback() {
+    let env = tickets();
+    let mut command = env.command(&["recover", "tickets", "--keys=-", "-q"]);
+    let mut recovery = command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap();
+    let mut input = recovery.stdin.take().unwrap();
+    // This exceeds the pipe's buffer, so the recovery has started when the write returns.
+    write!(input, "{KEYS}{}", "\n".repeat(1 << 18)).unwrap();
+    for key in ["acme", "new"] {
+        write!(input, "{key},{}", ok(&env, &format!("alloc tickets:{key}"))).unwrap();
+    }
+    drop(input);
+    let report = String::from_utf8(finish(recovery).stdout).unwrap();
+    assert!(report.contains("3 checked, 0 missing, 0 behind"), "{report}");
+}
+
+#[test]
+fn stray_creation_record_of_a_key_is_skipped() {
+    let env = tickets();
+    ok(&env, "create other");
+    env.execute(
+        "DELETE FROM counters WHERE name = 'other'; DELETE FROM watermarks WHERE name = 'other';
+         UPDATE sequences SET name = 'tickets:acme' WHERE name = 'other'",
+    );
+    assert_eq!(env.json(&["recover", "--execute"])["sequence"], "tickets");
+    fails(&env, 1, "is a key", "recover tickets:acme");
+}
+
+#[cfg(all(unix, feature = "serve"))]
+#[test]
+fn s20_stopped_server_resumes_after_the_recovery() {
+    for rows in ["tickets%", "tickets:acme"] {
+        let env = truncated(&[]);
+        let server = crate::serve::Served::start(&env, &[]);
+        let mut client = server.client();
+        assert_eq!(client.request("INCR tickets:acme"), ":6");
+        env.execute(&format!("DELETE FROM counters WHERE name LIKE '{rows}'"));
+        let mut response = client.request("INCR tickets:acme");
+        assert!(response.starts_with('-'), "{response}");
+        ok(&env, RECOVER);
+        crate::env::wait_until("the server resumes", || {
+            response = client.request("INCR tickets:acme");
+            !response.starts_with('-')
+        });
+        assert_eq!(response, ":106");
+    }
 }
