@@ -10,9 +10,11 @@ use crate::testing::simulation::store::REQUEST_TIMEOUT;
 
 pub(super) async fn run_client(scenario: Arc<Scenario>) {
     while !scenario.sim.is_healed() {
-        sleep(scenario.sim.rng.millis(0..=1000)).await;
+        sleep(scenario.sim.rng.millis(0..=300)).await;
+        // This is often the key that callers are about to start.
+        let key = scenario.pick_key() + 1;
         // A failure may leave a creation record without a row, as a crash would.
-        drop(create(&scenario, scenario.pick_key()).await);
+        drop(create(&scenario, key).await);
     }
 }
 
@@ -25,7 +27,7 @@ async fn create(scenario: &Scenario, key: u64) -> Result<(), StoreError> {
     {
         return Ok(());
     }
-    sleep(scenario.sim.rng.millis(0..=50)).await;
+    sleep(scenario.sim.rng.millis(0..=500)).await;
     match store.insert(&name, &Row::unused(scenario.definition, identity), deadline).await? {
         Swapped::Applied => scenario.monitor.created_ordinary(key),
         Swapped::NotApplied { .. } => scenario.count("ordinary creation lost to a key"),
