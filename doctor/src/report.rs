@@ -204,7 +204,7 @@ fn describe_node(product: Product, node: &Node) -> String {
 
 fn fullest(facts: &Facts, ratio: fn(&Usage) -> f64) -> Vec<Usage> {
     let usage = |listed: &Listed| {
-        let row = listed.row.as_ref().ok().filter(|row| !row.retired)?;
+        let row = listed.row.as_ref().ok().filter(|row| !row.retired && !row.is_per_key())?;
         let definition = row.definition();
         let remaining = definition.remaining(row.timestamp.value);
         Some(Usage {

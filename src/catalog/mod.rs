@@ -166,12 +166,8 @@ impl Catalog {
         limit: u32,
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
         let (rng, deadline) = self.begin().await?;
-        let list = || self.store.store().list(after, limit, deadline);
-        let mut listed = self.store.retry_read(&rng, deadline, list).await?;
-        if listed.iter().any(Listed::is_key) {
-            let list = || self.store.store().list_without_keys(after, limit, deadline);
-            listed = self.store.retry_read(&rng, deadline, list).await?;
-        }
+        let list = || Box::pin(self.store.store().list_sequences(after, limit, deadline)) as _;
+        let listed: Vec<_> = self.store.retry_read(&rng, deadline, list).await?;
         let info = |Listed { name, row }| SequenceInfo::listed(name, row.and_then(Row::checked));
         Ok(listed.into_iter().map(info).collect())
     }

@@ -17,7 +17,12 @@ const KEY_IDENTITY: Uuid = Uuid::from_u128(0x6b65_7972_6f77_8000_8000_0000_0000_
 impl Row {
     /// Returns whether this row is the counter of one key of a per-key sequence.
     pub fn is_key(&self) -> bool {
-        self.created == Some(KEY_IDENTITY)
+        self.created.is_some_and(Self::is_key_identity)
+    }
+
+    /// Returns whether `created` is the identity that all keys share.
+    pub fn is_key_identity(created: Uuid) -> bool {
+        created == KEY_IDENTITY
     }
 
     /// Returns whether this row defines a per-key sequence. Its timestamp never changes.

@@ -309,6 +309,22 @@ fn leases_unsupported<'a, T: Send + 'a>() -> StoreFuture<'a, T> {
     Box::pin(std::future::ready(Err(refused)))
 }
 
+impl dyn Store {
+    /// Lists up to `limit` rows that follow `after`, without reading every [key](Row::is_key).
+    pub async fn list_sequences(
+        &self,
+        after: Option<&SequenceName>,
+        limit: u32,
+        deadline: Instant,
+    ) -> Result<Vec<Listed>, StoreError> {
+        let listed = self.list(after, limit, deadline).await?;
+        if !listed.iter().any(Listed::is_key) {
+            return Ok(listed);
+        }
+        self.list_without_keys(after, limit, deadline).await
+    }
+}
+
 impl fmt::Debug for dyn Store {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.location())

@@ -3,7 +3,7 @@
 use lamport_seq::__private::text::{shell_word, visible_name};
 
 use super::privileges::missing_watermark_grants;
-use super::rows::missing_rows;
+use super::rows::{active, missing_rows};
 use super::{CheckResult, applicable, key_data};
 use crate::facts::{ColumnScan, Counters, Facts, Rollback, UnavailableLocation, Unreadable};
 use crate::finding::{Draft, Fix};
@@ -36,7 +36,23 @@ pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
         let grant = Some("lseq doctor --all".to_owned());
         found.push(Draft::unreadable(&Unreadable { reason, grant }).sequences(skipped));
     }
+    found.extend(unchecked_keys(facts));
     Ok(found)
+}
+
+/// Reports the per-key sequences that were not compared with their only evidence, the data.
+fn unchecked_keys(facts: &Facts) -> Option<Draft> {
+    let per_key = active(facts.rows.as_ref().ok()?).filter(|(_, row)| row.is_per_key());
+    let names: Vec<_> = per_key
+        .map(|(listed, _)| &listed.name)
+        .filter(|name| facts.scans.iter().all(|scan| scan.sequence != **name))
+        .collect();
+    let shown: Vec<_> = names.iter().map(|name| visible_name(name.as_str())).collect();
+    let reason = format!(
+        "the keys of {} have no watermarks; compare them with your data (see docs/per-key.md)",
+        join_names(&shown)
+    );
+    (!names.is_empty()).then(|| Draft::unreadable(&Unreadable::new(reason)).sequences(&names))
 }
 
 fn describe(Rollback { name, value, sources }: &Rollback) -> Draft {

@@ -36,9 +36,9 @@ fn after_repair(facts: &Facts, otherwise: &str) -> Fix {
 }
 
 /// Returns the valid rows of sequences that have not been dropped.
-fn active(rows: &[Listed]) -> impl Iterator<Item = (&Listed, &Row)> {
+pub(super) fn active(rows: &[Listed]) -> impl Iterator<Item = (&Listed, &Row)> {
     let rows = rows.iter().filter_map(|listed| Some((listed, listed.row.as_ref().ok()?)));
-    rows.filter(|(_, row)| !row.retired)
+    rows.filter(|(_, row)| !row.retired && !row.is_key())
 }
 
 fn rows_and_records(facts: &Facts) -> Result<(&[Listed], &Creations), SkipReason> {
@@ -182,7 +182,8 @@ fn days_left(row: &Row, age_us: i64) -> Option<f64> {
 
 pub(super) fn exhaustion(facts: &Facts) -> CheckResult {
     let (rows, creations) = rows_and_records(facts)?;
-    let found = active(rows).filter_map(|(Listed { name, .. }, row)| {
+    let counters = active(rows).filter(|(_, row)| !row.is_per_key());
+    let found = counters.filter_map(|(Listed { name, .. }, row)| {
         let created_us =
             creations.after.get(name.as_str()).map_or(facts.now_us, |record| record.at_us);
         let days = days_left(row, facts.now_us - created_us).unwrap_or(f64::INFINITY);

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use lamport_seq::recovery::{Evidence, Source};
 use lamport_seq::store::cql::CqlStore;
-use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
+use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
 use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
 use tokio::task::JoinSet;
 use uuid::Uuid;
@@ -15,9 +15,10 @@ use crate::facts::{Facts, ReadResult, Rollback, Rollbacks, UnavailableLocation, 
 /// The number of sequences read at a time. Each reads many days of records concurrently.
 const CONCURRENCY: usize = 4;
 
+/// Reads the evidence of each sequence, and completes `facts.rows` from it.
 pub(super) async fn read(
     store: &StoreHandle,
-    facts: &Facts,
+    facts: &mut Facts,
     options: Options,
 ) -> ReadResult<Rollbacks> {
     let mut names = names(facts)?;
@@ -51,9 +52,21 @@ pub(super) async fn read(
             Err(cause) => add_failure(cause),
         }
     }
+    if let Ok(rows) = &mut facts.rows {
+        add_unlisted(rows, &all);
+    }
     let instances = all.iter().flat_map(related_instances).collect();
     result.found = all.iter().filter_map(|evidence| rollback(evidence, &instances)).collect();
     Ok(result)
+}
+
+/// Adds the rows that have lost their creation record, which a store with keys does not list.
+fn add_unlisted(rows: &mut Vec<Listed>, all: &[Evidence]) {
+    for Evidence { name, row, .. } in all.iter().filter(|evidence| evidence.creation.is_none()) {
+        if let Some(row) = row.filter(|_| rows.iter().all(|listed| listed.name != *name)) {
+            rows.push(Listed { name: name.clone(), row: row.checked() });
+        }
+    }
 }
 
 /// Returns the sequences in the store, without rows of other programs that were never adopted.

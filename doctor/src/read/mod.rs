@@ -4,6 +4,7 @@ mod data;
 mod evidence;
 mod file;
 mod keyspace;
+mod names;
 mod nodes;
 mod privileges;
 mod repairs;
@@ -115,7 +116,7 @@ pub fn examine_with_data(
                 }
             }
         };
-        facts.rollbacks = Some(evidence::read(store, &facts, options).await);
+        facts.rollbacks = Some(evidence::read(store, &mut facts, options).await);
         for (sequence, column) in columns {
             let result = data::read(store, &sequence, &column, options, &mut on_progress).await;
             facts.scans.push(ColumnScan { sequence, column, result });

@@ -14,10 +14,10 @@ use lamport_seq::store::cql::scylla::value::CqlTimeuuid;
 use tokio::task::JoinSet;
 use uuid::Uuid;
 
+use super::names::{self, Names};
 use super::nodes::Peer;
-use super::sequences::PAGE_SIZE;
 use super::tablets::TabletReplicas;
-use super::{Counters, Options, successes, unreadable};
+use super::{Counters, Options, unreadable};
 use crate::checks::lagging_replicas;
 use crate::facts::{Commits, ReadResult, ReplicaRow, Replicas, Snapshot, Unreadable};
 
@@ -38,10 +38,11 @@ pub(super) async fn read(
     counters: Counters,
     options: Options,
 ) -> ReadResult<Replicas> {
-    let mut skipped = names(store, options).await?;
+    let Names { sequences, keys: mut names } = names::read(store, options).await?;
+    let mut skipped = Vec::from_iter(sequences);
     let total = skipped.len();
     let batch = if options.all { 0..total } else { random_batch(total, &mut Rng::new()) };
-    let names: Vec<_> = skipped.drain(batch).collect();
+    names.extend(skipped.drain(batch));
     let tablets = match counters.distribution {
         Distribution::Tablets => Some(TabletReplicas::read(store, counters.id, options).await?),
         Distribution::Vnodes => None,
@@ -78,37 +79,6 @@ fn random_batch(total: usize, rng: &mut Rng) -> Range<usize> {
     end.saturating_sub(BATCH_SIZE)..end
 }
 
-/// Returns the sorted names found on any node, since a quorum read could miss some.
-async fn names(store: &CqlStore, options: Options) -> ReadResult<Vec<String>> {
-    let mut tasks = JoinSet::new();
-    for peer in Peer::connected(store, options) {
-        tasks.spawn(async move {
-            let privilege = format!("SELECT ON {}", peer.store.table("counters"));
-            names_on(&peer).await.map_err(unreadable(&peer.store, "the sequences", &privilege))
-        });
-    }
-    let names: BTreeSet<_> = successes(tasks.join_all().await)?.into_iter().flatten().collect();
-    Ok(names.into_iter().collect())
-}
-
-async fn names_on(peer: &Peer) -> Result<Vec<String>, StoreError> {
-    let mut names: Vec<String> = Vec::new();
-    loop {
-        let after = if names.is_empty() { "" } else { "WHERE token(name) > token(?) " };
-        let cql =
-            format!("SELECT name FROM {} {after}LIMIT {PAGE_SIZE}", peer.store.table("counters"));
-        let page: Vec<(String,)> = match names.last() {
-            Some(last) => peer.ask(&cql, (last,)).await?,
-            None => peer.ask(&cql, ()).await?,
-        };
-        let is_last = page.len() < PAGE_SIZE as usize;
-        names.extend(page.into_iter().map(|(name,)| name));
-        if is_last {
-            return Ok(names);
-        }
-    }
-}
-
 /// Returns the replicas of a sequence, or `None` unless all of them are known.
 fn replicas_of(
     store: &CqlStore,
@@ -135,7 +105,7 @@ fn replicas_of(
 fn placement(
     store: &CqlStore,
     tablets: Option<&TabletReplicas>,
-    names: &[String],
+    names: &BTreeSet<String>,
     options: Options,
 ) -> ReadResult<Placement> {
     let unknown = || Unreadable::new("the cluster metadata lacks the replicas of a sequence");

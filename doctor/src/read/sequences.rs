@@ -15,7 +15,7 @@ pub(super) const PAGE_SIZE: u32 = 1000;
 
 pub(super) type Read = (ReadResult<Vec<Listed>>, ReadResult<Creations>);
 
-/// Lists all rows through the generic [`Store`] interface.
+/// Lists all rows except keys through the generic [`Store`] interface.
 pub(super) async fn rows(store: &dyn Store, options: Options) -> ReadResult<Vec<Listed>> {
     let rows = list(store, options).await;
     rows.map_err(|error| Unreadable::new(format!("cannot read the rows: {error}")))
@@ -26,7 +26,8 @@ async fn list(store: &dyn Store, options: Options) -> Result<Vec<Listed>, StoreE
     loop {
         let after = rows.last().map(|row| row.name.clone());
         let page =
-            any_node(options, |deadline| store.list(after.as_ref(), PAGE_SIZE, deadline)).await?;
+            any_node(options, |deadline| store.list_sequences(after.as_ref(), PAGE_SIZE, deadline))
+                .await?;
         let is_last = page.len() < PAGE_SIZE as usize;
         rows.extend(page.into_iter().map(|Listed { name, row }| {
             let row = row.and_then(Row::checked);

@@ -34,7 +34,7 @@ pub struct Evidence {
     /// The sources that could not be read.
     pub unreadable: Vec<Unreadable>,
     /// The identity in the creation record.
-    pub(super) creation: Option<Uuid>,
+    pub creation: Option<Uuid>,
     /// The watermarks that belong to this sequence.
     pub(super) applicable: Vec<FoundWatermark>,
 }

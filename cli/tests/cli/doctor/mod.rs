@@ -7,5 +7,6 @@ mod live;
 mod misconfigured;
 mod node;
 mod nodes;
+mod per_key;
 mod privileges;
 mod rollbacks;

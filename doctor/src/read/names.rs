@@ -1,0 +1,89 @@
+//! Finds the rows to compare across replicas: every sequence, and a random sample of keys.
+
+use std::collections::BTreeSet;
+
+use lamport_seq::store::cql::CqlStore;
+use lamport_seq::store::{Row, StoreError};
+use tokio::task::JoinSet;
+use uuid::Uuid;
+
+use super::nodes::Peer;
+use super::sequences::PAGE_SIZE;
+use super::{Options, successes, unreadable};
+use crate::facts::ReadResult;
+
+/// The number of keys compared in one run.
+const KEY_SAMPLE_SIZE: usize = 200;
+
+/// A row's name and identity.
+type Entry = (String, Option<Uuid>);
+
+#[derive(Default)]
+pub(super) struct Names {
+    pub(super) sequences: BTreeSet<String>,
+    pub(super) keys: BTreeSet<String>,
+}
+
+/// Returns the names found on any node, since a quorum read could miss some.
+pub(super) async fn read(store: &CqlStore, options: Options) -> ReadResult<Names> {
+    // The token of a random name is a random position in the table.
+    let sample_start = fastrand::u64(..);
+    let mut tasks = JoinSet::new();
+    for peer in Peer::connected(store, options) {
+        tasks.spawn(async move {
+            let privilege = format!("SELECT ON {}", peer.store.table("counters"));
+            let entries = entries_on(&peer, &sample_start.to_string()).await;
+            entries.map_err(unreadable(&peer.store, "the sequences", &privilege))
+        });
+    }
+    let mut names = Names::default();
+    for entry in successes(tasks.join_all().await)?.into_iter().flatten() {
+        let set = if is_key(&entry) { &mut names.keys } else { &mut names.sequences };
+        set.insert(entry.0);
+    }
+    Ok(names)
+}
+
+async fn entries_on(peer: &Peer, sample_start: &str) -> Result<Vec<Entry>, StoreError> {
+    let (first_keys, mut entries): (Vec<_>, Vec<_>) =
+        scan_until(peer, "counters", is_key).await?.into_iter().partition(is_key);
+    if !first_keys.is_empty() {
+        // There may be any number of keys, so find the other sequences by their creation records.
+        entries.extend(scan_until(peer, "sequences", |_| false).await?);
+        let sampled = page(peer, "counters", Some(sample_start)).await?.into_iter().filter(is_key);
+        entries.extend(sampled.chain(first_keys).take(KEY_SAMPLE_SIZE));
+    }
+    Ok(entries)
+}
+
+/// Reads `table` through its last page, or through the first page with an entry that `is_end`.
+async fn scan_until(
+    peer: &Peer,
+    table: &str,
+    is_end: fn(&Entry) -> bool,
+) -> Result<Vec<Entry>, StoreError> {
+    let mut entries: Vec<Entry> = Vec::new();
+    loop {
+        let page = page(peer, table, entries.last().map(|(name, _)| name.as_str())).await?;
+        let is_last = page.len() < PAGE_SIZE as usize || page.iter().any(is_end);
+        entries.extend(page);
+        if is_last {
+            return Ok(entries);
+        }
+    }
+}
+
+async fn page(peer: &Peer, table: &str, after: Option<&str>) -> Result<Vec<Entry>, StoreError> {
+    let select = format!("SELECT name, created FROM {}", peer.store.table(table));
+    match after {
+        Some(name) => {
+            let cql = format!("{select} WHERE token(name) > token(?) LIMIT {PAGE_SIZE}");
+            peer.ask(&cql, (name,)).await
+        }
+        None => peer.ask(&format!("{select} LIMIT {PAGE_SIZE}"), ()).await,
+    }
+}
+
+fn is_key((_, created): &Entry) -> bool {
+    created.is_some_and(Row::is_key_identity)
+}
