@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
-use crate::store::{Locations, Row};
+use crate::store::{Locations, Row, Urgency, Watermark};
 use crate::values::{Definition, Key, SequenceName};
 
 /// How long to wait for a quorum read, which one stalled replica can delay, before reading
@@ -156,10 +156,7 @@ impl Protocol {
             (None, found) => Ok(found),
             (Some(parent), None) => Ok(Some(Row::absent_key(parent.definition()))),
             (Some(_), Some(row)) if !row.is_key() => {
-                // Stop an open generator, so that later lookups of the key fail instead.
-                if let Some(seen) = self.watermark.row().map(|seen| seen.created) {
-                    self.watermark.stop(StopCause::Recreated { seen, found: row.created });
-                }
+                self.is_name_taken.store(true, Ordering::Relaxed);
                 Err(Error::NotAKey { name: name() })
             }
             (Some(parent), Some(row)) => match parent.validate_key(row) {
@@ -209,12 +206,23 @@ impl Protocol {
         }
     }
 
-    /// Fails if this name is reserved for a key of an existing per-key sequence.
+    /// Fails if this name is reserved for a key of a per-key sequence, even a lost one.
     pub(super) async fn check_not_key(&self, retry: &mut Retry) -> Result<(), Error> {
         let prefix = Key::split(self.name().as_str()).map(|(prefix, _)| SequenceName::new(prefix));
         let Some(Ok(parent)) = &prefix else { return Ok(()) };
         let created = self.retry_read(retry, |p, until| p.store.read_birth(parent, until)).await?;
-        if created.is_some_and(Row::is_per_key_identity) {
+        let is_per_key = match created {
+            Some(created) => Row::is_per_key_identity(created),
+            // S17: a watermark outlives the loss of both tables.
+            None => {
+                let state = Watermark::new(parent.clone(), self.watermark.location.clone());
+                let read = self.retry_read(retry, |p, until| {
+                    Box::pin(p.locations.read(&state, Urgency::Immediate, until))
+                });
+                read.await?.applicable(None).any(|found| found.watermark.row.is_per_key())
+            }
+        };
+        if is_per_key {
             return Err(Error::IsKey { name: self.name().clone() });
         }
         Ok(())

@@ -71,6 +71,11 @@ impl Protocol {
         row: Option<&Row>,
     ) -> Result<(), Error> {
         let Some(found) = evidence.contradiction(row) else { return Ok(()) };
+        if row.is_none() && found.watermark.row.is_per_key() {
+            // The value in a parent row's watermark is not an ID, so it would only mislead.
+            self.watermark.set_per_key(true);
+            return Err(self.watermark.describe(StopCause::Missing).into());
+        }
         let cause = StopCause::RolledBack {
             seen: found.watermark.row.timestamp,
             found: row.map(|row| row.timestamp),

@@ -29,6 +29,8 @@ pub(crate) struct Protocol {
     pub(super) warned_of_clock_skew: AtomicBool,
     /// The per-key sequence, if this is one of its keys.
     pub(crate) parent: Option<Arc<Parent>>,
+    /// Whether an ordinary sequence has been found under this key's name.
+    pub(crate) is_name_taken: AtomicBool,
 }
 
 /// Whether an applied write is confirmed by a read (S7).
@@ -68,6 +70,7 @@ impl Protocol {
             records,
             warned_of_clock_skew: AtomicBool::new(false),
             parent: None,
+            is_name_taken: AtomicBool::new(false),
         }
     }
 
@@ -90,6 +93,7 @@ impl Protocol {
             recording: Recording::default(),
             warned_of_clock_skew: AtomicBool::new(false),
             parent: Some(parent.clone()),
+            is_name_taken: AtomicBool::new(false),
         })
     }
 

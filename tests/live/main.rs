@@ -15,6 +15,7 @@ mod gapless;
 mod lease;
 mod naive_client;
 mod outages;
+mod per_key;
 mod proxy;
 mod scan;
 mod stops;

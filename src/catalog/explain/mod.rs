@@ -90,7 +90,7 @@ impl Catalog {
     ///
     /// - [`Error::Refused`] if the records table is missing or unreadable, or more than 100,000
     ///   records cover the range.
-    /// - [`Error::InvalidOption`] if the store does not support records.
+    /// - [`Error::InvalidOption`] if the store does not support records, or for a per-key sequence.
     /// - [`Error::NotFound`] or [`Error::Unavailable`].
     pub async fn explain<N>(&self, name: N, ids: [i64; 2]) -> Result<Vec<Explained>, Error>
     where
@@ -101,6 +101,11 @@ impl Catalog {
             return Err(invalid("this store keeps no records of reservations"));
         }
         let info = self.get(name.clone()).await?;
+        if info.per_key {
+            return Err(invalid(format!(
+                "`{name}` is per-key, and keys have no reservation records"
+            )));
+        }
         let Some((grid, span)) = grid::Grid::of(&info, ids) else { return Ok(Vec::new()) };
         let (rng, deadline) = self.begin().await?;
         let reader = read::Reader { store: self.store.store().clone(), name, grid, span, deadline };

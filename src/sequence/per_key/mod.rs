@@ -4,6 +4,7 @@ mod builder;
 mod cache;
 
 use std::fmt;
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex};
 
 use tokio::time::{Instant, timeout_at};
@@ -176,11 +177,12 @@ impl PerKeySequence {
 }
 
 /// Returns `false` if a cached generator must be replaced: it predates a recovery, was closed, or
-/// stopped because of a row that must be read again.
+/// failed because of a row that must be read again.
 fn is_current(generator: &Generator, parent: &Arc<Parent>) -> bool {
-    let Protocol { parent: own, watermark, .. } = &generator.protocol;
+    let Protocol { parent: own, watermark, is_name_taken, .. } = &generator.protocol;
     own.as_ref().is_some_and(|own| Arc::ptr_eq(own, parent))
         && !generator.is_closed()
+        && !is_name_taken.load(Ordering::Relaxed)
         && watermark.check().err().is_none_or(|stop| escalated(&stop).is_some())
 }
 

@@ -1,10 +1,12 @@
 //! Lost tables and rows, and recovery from them.
 
+use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::store::Row;
+use lamport_seq::store::{Row, WatermarkOptions};
+use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
-    Advance, Definition, Error, Follower, PerKeySequence, State, StopCause, StoreHandle,
+    Advance, Catalog, Definition, Error, Follower, PerKeySequence, State, StopCause, StoreHandle,
 };
 use test_support::faulty::{Fault, FaultyStore};
 use test_support::{assert_contains, assert_matches, stop_cause};
@@ -119,4 +121,17 @@ async fn documented_limit_a_lost_key_that_is_not_cached_starts_again() {
     let (store, ..) = followed().await;
     set_row(&store, "tickets:acme", None);
     assert_eq!(open(&store.handle()).await.next_id("acme").await.unwrap(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s17_a_watermark_protects_the_sequence_and_its_keys_when_the_store_is_replaced() {
+    let (host, plain) = (Arc::new(MemoryStore::new()), Definition::default());
+    let new_store = || {
+        let options = WatermarkOptions::default().host(host.clone());
+        Catalog::new(&StoreHandle::new(MemoryStore::new()).with_watermarks(options))
+    };
+    new_store().create_per_key("tickets", plain).await.unwrap();
+    assert_matches!(new_store().create("tickets:acme", plain).await, Err(Error::IsKey { .. }));
+    let cause = stop_cause(new_store().create_per_key("tickets", plain).await);
+    assert_matches!(cause, StopCause::Missing);
 }
