@@ -12,7 +12,7 @@ use crate::values::{Definition, LamportTimestamp};
 /// The first bytes of a parent row's identity.
 const PARENT_TAG: &[u8; 6] = b"perkey";
 /// The identity of every key row. It starts with `keyrow` in ASCII.
-const KEY_IDENTITY: Uuid = Uuid::from_u128(0x6b65_7972_6f77_8000_8000_0000_0000_0000);
+pub(super) const KEY_IDENTITY: Uuid = Uuid::from_u128(0x6b65_7972_6f77_8000_8000_0000_0000_0000);
 
 impl Row {
     /// Returns whether this row is the counter of one key of a per-key sequence.

@@ -198,7 +198,7 @@ pub trait Store: Any + Send + Sync {
 
     /// Like [`list`](Self::list), but omits keys. Called only after `list` has returned a key.
     ///
-    /// The default reads every key. To avoid that, a store may instead list the rows that have a
+    /// The default reads every key. To avoid that, a store may also omit the rows that have no
     /// creation record.
     fn list_without_keys<'a>(
         &'a self,

@@ -38,7 +38,7 @@ fn after_repair(facts: &Facts, otherwise: &str) -> Fix {
 /// Returns the valid rows of sequences that have not been dropped.
 pub(super) fn active(rows: &[Listed]) -> impl Iterator<Item = (&Listed, &Row)> {
     let rows = rows.iter().filter_map(|listed| Some((listed, listed.row.as_ref().ok()?)));
-    rows.filter(|(_, row)| !row.retired && !row.is_key())
+    rows.filter(|(_, row)| !row.retired)
 }
 
 fn rows_and_records(facts: &Facts) -> Result<(&[Listed], &Creations), SkipReason> {

@@ -116,6 +116,7 @@ pub fn examine_with_data(
                 }
             }
         };
+        sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
         facts.rollbacks = Some(evidence::read(store, &mut facts, options).await);
         for (sequence, column) in columns {
             let result = data::read(store, &sequence, &column, options, &mut on_progress).await;

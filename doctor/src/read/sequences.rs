@@ -6,10 +6,11 @@ use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::scylla::value::CqlTimestamp;
 use lamport_seq::store::{Listed, Row, Store, StoreError};
+use lamport_seq::{Key, SequenceName};
 use uuid::Uuid;
 
 use super::{Options, any_node, unreadable};
-use crate::facts::{Creation, Creations, ReadResult, Unreadable};
+use crate::facts::{Creation, Creations, Facts, ReadResult, Unreadable};
 
 pub(super) const PAGE_SIZE: u32 = 1000;
 
@@ -50,6 +51,27 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> Read {
         Err(ref unreadable) => Err(unreadable.clone()),
     };
     (rows, before.and_then(|before| Ok(Creations { before, after: after? })))
+}
+
+/// Removes the creation records that an earlier release left under the names of keys. They are
+/// harmless, but would look like sequences that have lost their row.
+pub(super) async fn ignore_records_of_keys(store: &dyn Store, facts: &mut Facts, options: Options) {
+    let Some(Ok(Creations { before, after })) = &mut facts.creations else { return };
+    let has_parent = |name: &&String| {
+        let parent = Key::split(name).and_then(|(parent, _)| after.get(parent));
+        parent.is_some_and(|parent| Row::is_per_key_identity(parent.created))
+    };
+    let names: Vec<SequenceName> =
+        after.keys().filter(has_parent).filter_map(|name| name.parse().ok()).collect();
+    for name in names {
+        let Ok(row) = any_node(options, |deadline| store.read_quorum(&name, deadline)).await else {
+            return;
+        };
+        if row.is_some_and(|row| row.is_key()) {
+            before.remove(name.as_str());
+            after.remove(name.as_str());
+        }
+    }
 }
 
 async fn creations(store: &CqlStore, options: Options) -> ReadResult<BTreeMap<String, Creation>> {

@@ -108,7 +108,9 @@ pub(super) async fn list_created(
         let Some(last) = names.last() else { break };
         after = Some(last.clone());
         let reads = names.chunks(NAMES_PER_QUERY).map(|names| named(client, names, deadline));
-        listed.extend(try_join_all(reads).await?.into_iter().flatten());
+        let rows = try_join_all(reads).await?.into_iter().flatten();
+        // An earlier release can leave a creation record under a key's name.
+        listed.extend(rows.filter(|row| !row.is_key()));
     }
     listed.truncate(limit as usize);
     Ok(listed)

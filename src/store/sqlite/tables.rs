@@ -6,6 +6,7 @@ use uuid::Uuid;
 
 use super::failure::{Failure, refused_with_hint};
 use crate::runtime::{Clock as _, OsClock};
+use crate::store::key_row::KEY_IDENTITY;
 use crate::store::record::millis;
 use crate::store::{Change, Listed, Row, StoreError, StoreErrorKind, Swapped};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
@@ -174,15 +175,18 @@ pub(super) fn list(
     list_table(connection, "counters", COLUMNS, after, limit, listed)
 }
 
-/// Like [`list`], but reads only the rows that have a creation record.
+/// Like [`list`], but reads only the rows that have a creation record, and omits keys.
 pub(super) fn list_created(
     connection: &Connection,
     after: Option<&SequenceName>,
     limit: u32,
 ) -> Result<Vec<Listed>, Failure> {
     // `CROSS JOIN` makes the creation records the outer loop.
-    let created = "(SELECT name FROM sequences) CROSS JOIN counters USING (name)";
-    list_table(connection, created, COLUMNS, after, limit, listed)
+    let created = format!(
+        "(SELECT name AS recorded FROM sequences) CROSS JOIN counters \
+         ON name = recorded AND created IS NOT '{KEY_IDENTITY}'"
+    );
+    list_table(connection, &created, COLUMNS, after, limit, listed)
 }
 
 fn listed(name: SequenceName, row: &rusqlite::Row<'_>) -> Listed {

@@ -1,7 +1,11 @@
 //! Checks of per-key sequences that every store must pass.
 
+use std::time::Duration;
+
 use futures::future::try_join_all;
 use lamport_seq::{Catalog, Definition, PerKeySequence, StoreHandle};
+use tokio::time::Instant;
+use uuid::Uuid;
 
 const KEYS: usize = 30;
 const SEQUENCES: usize = 25;
@@ -38,6 +42,12 @@ pub async fn check_store(store: &StoreHandle) {
     keys.sort_unstable();
     assert_eq!(listed, keys);
     assert_eq!(catalog.inventory().await.unwrap().names.len(), names.len());
+
+    // An earlier release that loses the race for a key's name leaves its creation record behind.
+    let key = format!("tickets:{}", keys[0]).parse().unwrap();
+    let deadline = Instant::now() + Duration::from_secs(20);
+    store.store().write_birth(&key, Uuid::from_u128(7), None, deadline).await.unwrap();
+    assert_eq!(list(&catalog, 4).await, names);
 }
 
 /// Returns the sorted names of all sequences, stopping at the first page that is not full.

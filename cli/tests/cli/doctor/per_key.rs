@@ -38,6 +38,8 @@ fn live_keys_are_sampled_and_hide_no_lost_creation_record() {
     let live = Live::ready();
     let (env, keyspace) = (&live.env, live.keyspace());
     create(env, 20);
+    let stray_record = "(name, created) VALUES ('tickets:k1', uuid()) IF NOT EXISTS";
+    plain(&[format!("INSERT INTO \"{keyspace}\".sequences {stray_record}")]).unwrap();
     assert_keys_are_not_sequences(&env.run(&["doctor"]));
     plain(&[
         format!("UPDATE \"{keyspace}\".counters SET value = 9 WHERE name = 'tickets:k7'"),

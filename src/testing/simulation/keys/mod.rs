@@ -74,8 +74,7 @@ async fn simulate(seed: u64) -> Run {
     if !scenario.is_reliable {
         tasks.spawn(operator::inject_faults(scenario.clone()));
     }
-    let has_legacy_client = scenario.loss.is_none() && sim.rng.happens(500);
-    if has_legacy_client {
+    if scenario.loss.is_none() && sim.rng.happens(500) {
         tasks.spawn(legacy::run_client(scenario.clone()));
     } else if scenario.loss == Some(Loss::Table) {
         tasks.spawn(operator::truncate_and_recover(scenario.clone()));
@@ -91,10 +90,7 @@ async fn simulate(seed: u64) -> Run {
     client::use_every_key(&scenario, &histories[0]).await;
     if scenario.loss.is_none() {
         monitor.check_gaps(scenario.definition);
-        // A key that loses its name records a stop, whose cause the history does not contain.
-        if !has_legacy_client {
-            check_histories(&histories, monitor);
-        }
+        check_histories(&histories, monitor);
     }
     Run { seed, violations: monitor.violations(), happened: sim.store.happened() }
 }
