@@ -1,6 +1,7 @@
 //! Response encoding for version 4 of the CQL native protocol.
 
-use scylla_proxy::{RequestFrame, RequestOpcode};
+use lamport_seq::store::cql::scylla::errors::DbError;
+use scylla_proxy::{RequestOpcode, ResponseOpcode};
 use uuid::Uuid;
 
 /// A serialized column value.
@@ -28,6 +29,17 @@ const LIST: u16 = 0x20;
 const MAP: u16 = 0x21;
 const SET: u16 = 0x22;
 const TUPLE: u16 = 0x31;
+
+pub(super) struct RequestFrame {
+    pub(super) opcode: RequestOpcode,
+    pub(super) body: Vec<u8>,
+}
+
+pub(super) struct ResponseFrame {
+    pub(super) flags: u8,
+    pub(super) opcode: ResponseOpcode,
+    pub(super) body: Vec<u8>,
+}
 
 /// Returns the type of a column or selector.
 fn type_of(table: &str, column: &str) -> &'static [u16] {
@@ -112,7 +124,7 @@ pub(super) fn string(text: &str) -> Vec<u8> {
     [&length, text.as_bytes()].concat()
 }
 
-fn with_length(bytes: &[u8]) -> Vec<u8> {
+pub(super) fn with_length(bytes: &[u8]) -> Vec<u8> {
     [&int(bytes.len()), bytes].concat()
 }
 
@@ -145,6 +157,30 @@ fn table_spec(table: &str) -> Vec<u8> {
 
 fn column_spec(name: &str, codes: &[u16]) -> Vec<u8> {
     string(name).into_iter().chain(codes.iter().flat_map(|code| code.to_be_bytes())).collect()
+}
+
+/// Encodes the response to an OPTIONS request.
+pub(super) fn supported(options: &[(&str, &str)]) -> Vec<u8> {
+    let count = u16::try_from(options.len()).unwrap().to_be_bytes();
+    let entries =
+        options.iter().flat_map(|(name, value)| [string(name), vec![0, 1], string(value)]);
+    count.into_iter().chain(entries.flatten()).collect()
+}
+
+/// Encodes an error response.
+pub(super) fn error(error: &DbError, reason: &str) -> Vec<u8> {
+    let (code, details) = match error {
+        DbError::AuthenticationError => (0x0100, Vec::new()),
+        DbError::Unauthorized => (0x2100, Vec::new()),
+        DbError::Invalid => (0x2200, Vec::new()),
+        DbError::WriteTimeout { consistency, received, required, write_type } => {
+            let level = (*consistency as u16).to_be_bytes();
+            let counts = [received.to_be_bytes(), required.to_be_bytes()].concat();
+            (0x1100, [&level[..], &counts, &string(write_type.as_str())].concat())
+        }
+        other => panic!("the mock cannot encode {other:?}"),
+    };
+    [&int(code)[..], &string(reason), &details].concat()
 }
 
 /// Encodes a Rows result.

@@ -3,20 +3,21 @@
 
 mod frames;
 mod node;
+mod server;
 
-use std::net::{IpAddr, SocketAddr, TcpListener};
+use std::net::{IpAddr, SocketAddr};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lamport_seq::Error;
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
-use scylla_proxy::{
-    Condition, Node, Proxy, Reaction, RequestFrame, RequestReaction, RequestRule, RunningProxy,
-    get_exclusive_local_address,
-};
+use scylla_proxy::get_exclusive_local_address;
+use tokio::net::TcpListener;
+use tokio::task::JoinSet;
 use uuid::Uuid;
 
+use self::frames::RequestFrame;
 pub use self::frames::{Cell, bigint, collection, tablet_replicas};
 pub use self::node::{MockNode, now_ms};
 
@@ -40,7 +41,7 @@ pub struct Running {
     /// The address of the first node.
     pub contact_point: SocketAddr,
     requests: Arc<Mutex<Vec<Request>>>,
-    _proxy: RunningProxy,
+    _servers: JoinSet<()>,
     /// Reserves the port number, because other test processes use the same addresses.
     _port: TcpListener,
 }
@@ -87,24 +88,25 @@ impl Cluster {
 
     /// Starts the nodes on the current runtime.
     pub async fn start(self) -> Running {
-        let port = TcpListener::bind("127.0.0.1:0").unwrap();
-        let addresses = self.addresses.map(|ip| (ip, port.local_addr().unwrap().port()).into());
+        let port = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let addresses: [SocketAddr; 3] =
+            self.addresses.map(|ip| (ip, port.local_addr().unwrap().port()).into());
         let requests = Arc::<Mutex<Vec<_>>>::default();
-        let nodes = self.nodes.into_iter().enumerate().map(|(index, node)| {
+        let mut servers = JoinSet::new();
+        for (index, node) in self.nodes.into_iter().enumerate() {
             let requests = requests.clone();
-            let response = RequestReaction::forge_response(Arc::new(move |frame: RequestFrame| {
-                if let Some((cql, [high, low, ..])) = frames::statement(&frame) {
+            let handler = move |frame: &RequestFrame| {
+                if let Some((cql, [high, low, ..])) = frames::statement(frame) {
                     let consistency = u16::from_be_bytes([*high, *low]).try_into().unwrap();
                     let request = Request { node: index, consistency, cql: cql.to_owned() };
                     requests.lock().unwrap().push(request);
                 }
-                node.response(&frame)
-            }));
-            let rules = vec![RequestRule(Condition::True, response)];
-            Node::builder().proxy_address(addresses[index]).request_rules(rules).build_dry_mode()
-        });
-        let proxy = Proxy::new(nodes).run().await.unwrap();
-        Running { contact_point: addresses[0], requests, _proxy: proxy, _port: port }
+                node.response(frame)
+            };
+            let listener = TcpListener::bind(addresses[index]).await.unwrap();
+            servers.spawn(server::serve(listener, Arc::new(handler)));
+        }
+        Running { contact_point: addresses[0], requests, _servers: servers, _port: port }
     }
 }
 

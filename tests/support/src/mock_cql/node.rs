@@ -4,10 +4,10 @@ use std::collections::{BTreeMap, HashMap};
 use std::time::SystemTime;
 
 use lamport_seq::store::cql::scylla::errors::DbError;
-use scylla_proxy::{RequestFrame, RequestOpcode, ResponseFrame, ResponseOpcode};
+use scylla_proxy::{RequestOpcode, ResponseOpcode};
 use uuid::Uuid;
 
-use super::frames::{self, CLOCK, Cell, DESCRIBE, Select};
+use super::frames::{self, CLOCK, Cell, DESCRIBE, RequestFrame, ResponseFrame, Select};
 
 type Row = BTreeMap<&'static str, Cell>;
 
@@ -20,7 +20,7 @@ pub struct MockNode {
     /// If set, the node requires authentication and rejects every login with this message.
     login_error: Option<&'static str>,
     /// The response to an OPTIONS request.
-    pub supported: HashMap<String, Vec<String>>,
+    pub supported: Vec<(&'static str, &'static str)>,
     /// Appended to prepared statement IDs, to imitate another server version.
     pub id_suffix: &'static str,
     /// How far the node's clock is ahead, in milliseconds.
@@ -74,11 +74,11 @@ impl MockNode {
 
     /// Makes the node identify itself as a single-shard ScyllaDB.
     pub fn scylladb(&mut self, features: &str) {
-        for (name, value) in
-            [("SCYLLA_SHARD", "0"), ("SCYLLA_NR_SHARDS", "1"), ("SCYLLA_SHARDING_IGNORE_MSB", "12")]
-        {
-            self.supported.insert(name.to_owned(), vec![value.to_owned()]);
-        }
+        self.supported = vec![
+            ("SCYLLA_SHARD", "0"),
+            ("SCYLLA_NR_SHARDS", "1"),
+            ("SCYLLA_SHARDING_IGNORE_MSB", "12"),
+        ];
         self.local("release_version", "3.0.8");
         self.local("supported_features", features);
         self.row("system.versions", [("version", "2026.1.11-0.20260801.1".into())]);
@@ -106,35 +106,35 @@ impl MockNode {
     }
 
     pub(super) fn response(&self, frame: &RequestFrame) -> ResponseFrame {
-        let RequestFrame { params, opcode, .. } = frame;
-        let response =
-            |kind, body: Vec<u8>| ResponseFrame::new(params.for_response(), kind, body.into());
-        let error = |error, reason| ResponseFrame::forged_error(*params, error, reason).unwrap();
+        let response = |opcode, body| ResponseFrame { flags: 0, opcode, body };
+        let error = |error, reason| response(ResponseOpcode::Error, frames::error(&error, reason));
         let Some((cql, _)) = frames::statement(frame) else {
-            return match opcode {
+            return match frame.opcode {
                 RequestOpcode::Options => {
-                    ResponseFrame::forged_supported(*params, &self.supported).unwrap()
+                    response(ResponseOpcode::Supported, frames::supported(&self.supported))
                 }
                 RequestOpcode::Startup if self.login_error.is_some() => {
                     let class = frames::string("org.apache.cassandra.auth.PasswordAuthenticator");
                     response(ResponseOpcode::Authenticate, class)
                 }
                 RequestOpcode::AuthResponse => {
-                    error(DbError::AuthenticationError, self.login_error)
+                    error(DbError::AuthenticationError, self.login_error.unwrap())
                 }
-                _ => ResponseFrame::forged_ready(*params),
+                _ => response(ResponseOpcode::Ready, Vec::new()),
             };
         };
-        if *opcode == RequestOpcode::Prepare {
+        if frame.opcode == RequestOpcode::Prepare {
             return response(ResponseOpcode::Result, frames::prepared(cql, self.id_suffix));
         }
         match (self.execute(cql), &self.tablet_hint) {
-            (Err((kind, reason)), _) => error(kind, Some(reason)),
+            (Err((kind, reason)), _) => error(kind, reason),
             (Ok(rows), Some(hosts)) if cql.contains("shop.counters") => {
                 let body = [frames::tablet_payload(hosts), rows].concat();
-                let mut response = response(ResponseOpcode::Result, body);
-                response.params.flags |= frames::CUSTOM_PAYLOAD;
-                response
+                ResponseFrame {
+                    flags: frames::CUSTOM_PAYLOAD,
+                    opcode: ResponseOpcode::Result,
+                    body,
+                }
             }
             (Ok(rows), _) => response(ResponseOpcode::Result, rows),
         }
