@@ -22,13 +22,6 @@ fn option<'a>(create_statement: &'a str, name: &str) -> Option<&'a str> {
     Some(rest.split_once('\'')?.0)
 }
 
-/// Returns the commands that begin and finish the migration of `tables` to [`PAXOS_OPTION`].
-pub fn migration_commands(keyspace: &str, tables: &[&str]) -> [String; 2] {
-    let tables = tables.join(" ");
-    ["begin", "finish"]
-        .map(|step| format!("nodetool consensus_admin {step}-migration {keyspace} {tables}"))
-}
-
 #[cfg(test)]
 mod tests {
     use proptest::prelude::*;

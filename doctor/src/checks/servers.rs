@@ -1,6 +1,6 @@
 //! Checks that are specific to one product: Accord, ScyllaDB and untested servers.
 
-use lamport_seq::__private::server::accord::{PAXOS_OPTION, migration_commands};
+use lamport_seq::__private::server::accord::PAXOS_OPTION;
 use lamport_seq::__private::server::{Product, Support};
 use lamport_seq::store::cql::CqlStore;
 
@@ -27,15 +27,16 @@ pub(super) fn accord_table(facts: &Facts) -> CheckResult {
     let problem =
         format!("{}: Accord is not supported, so clients refuse to start", join_names(&each));
     let keyspace = &cluster.keyspace.name;
-    let tables: Vec<_> = found.keys().map(String::as_str).collect();
     let mut fix = Fix::manual("stop all clients until this is done");
-    for table in &tables {
+    for table in found.keys() {
         let (keyspace, table) = (CqlStore::quoted(keyspace), CqlStore::quoted(table));
         fix = fix.then(format!("ALTER TABLE {keyspace}.{table} WITH {PAXOS_OPTION};"));
     }
-    let [begin, finish] = migration_commands(keyspace, &tables);
-    let fix = fix.then_on("one node", begin).then_on("every node", finish);
-    Ok(Draft::new(problem, fix).when(!tables.is_empty()))
+    let begin = format!("nodetool consensus_admin begin-migration {keyspace}");
+    let fix = fix
+        .and(&format!("if `accord.range_migration` is `explicit`, run `{begin}`"))
+        .then_repair(keyspace, cluster.keyspace.distribution);
+    Ok(Draft::new(problem, fix).when(!found.is_empty()))
 }
 
 fn scylladb_only(facts: &Facts) -> Result<&Cluster, SkipReason> {

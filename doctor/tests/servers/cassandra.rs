@@ -46,8 +46,7 @@ async fn accord_tables_are_reported() {
         finding(&examine(with_mode("full")).await, "accord-table", Outage).mend,
         [
             "ALTER TABLE shop.counters WITH transactional_mode = 'off';",
-            "nodetool consensus_admin begin-migration shop counters",
-            "nodetool consensus_admin finish-migration shop counters",
+            "nodetool repair --full shop",
         ]
     );
 }

@@ -1,6 +1,7 @@
 //! End-to-end tests of `lseq doctor`. The doctor crate has unit tests for each check.
 
 mod advice;
+mod cassandra_6;
 mod file;
 mod fixes;
 mod live;

@@ -1,0 +1,58 @@
+//! Accord and repeated table IDs. These tests reconfigure and erase a single Cassandra 6.0 node.
+
+use test_support::{assert_contains, cluster};
+
+use super::fixes::{apply_fixes, findings, with_id};
+use super::node::Node;
+use crate::live::{Live, plain};
+
+/// Stops the node and deletes its data.
+fn erase(node: &Node) {
+    assert!(cluster().args(["kill", "1"]).status().unwrap().success());
+    std::fs::remove_dir_all(node.path("data")).unwrap();
+}
+
+#[test]
+#[ignore = "needs a single Cassandra 6.0 node"]
+fn accord_tables_are_avoided_refused_and_fixed() {
+    let node = Node::find(1);
+    node.set("accord: {enabled: true, default_transactional_mode: full}");
+    node.restart().unwrap();
+    let live = Live::new();
+    live.env.ok(&["init", "-q"]);
+    assert_eq!(live.env.ok(&["alloc", "orders", "--create"]), "1\n");
+
+    let keyspace = format!("\"{}\"", live.keyspace());
+    plain(&[
+        format!("ALTER TABLE {keyspace}.counters WITH transactional_mode = 'mixed_reads'"),
+        // A manually created table gets the cluster's default.
+        format!("DROP TABLE {keyspace}.notices"),
+        format!(
+            "CREATE TABLE {keyspace}.notices (kind text, name text, id uuid, \
+             PRIMARY KEY (kind, name))"
+        ),
+    ])
+    .unwrap();
+    live.env.fails(1, "Accord is not supported", &["alloc", "orders"]);
+    live.env.fails(1, "Accord is not supported", &["init"]);
+
+    let found = with_id(&findings(&live.env), "accord-table");
+    assert_contains!(found[0], "counters has", "notices has transactional_mode = 'full'");
+    apply_fixes(&live, &found);
+    assert_eq!(live.env.ok(&["alloc", "orders"]), "2\n");
+    erase(&node);
+}
+
+#[test]
+#[ignore = "needs a single Cassandra 6.0 node"]
+fn s17_recreated_cluster_is_not_a_rollback() {
+    let node = Node::find(1);
+    let live = Live::new();
+    for _ in 0..2 {
+        erase(&node);
+        node.restart().unwrap();
+        live.env.ok(&["init", "-q"]);
+        let alloc = ["alloc", "orders", "--create", "--watermark-dir", "watermarks"];
+        assert_eq!(live.env.ok(&alloc), "1\n");
+    }
+}
