@@ -78,6 +78,11 @@ impl Server {
         self.is_cassandra_since(5, 1)
     }
 
+    /// Returns whether a restart resets the write timestamps in `system_schema`.
+    pub fn rewrites_schema_on_start(&self) -> bool {
+        self.is_cassandra_since(5, 1)
+    }
+
     /// Returns whether keyspaces can use tablets.
     pub fn has_tablets(&self) -> bool {
         self.has_feature("TABLETS")

@@ -2,6 +2,8 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::server::Server;
+
 use super::{CheckResult, SkipReason, applicable};
 use crate::facts::{Facts, Repair};
 use crate::finding::{Draft, Fix};
@@ -28,7 +30,14 @@ pub(super) fn repair_old(facts: &Facts) -> CheckResult {
         return Ok(Vec::new());
     }
     let ago = Duration::from_micros(u64::try_from(facts.now_us - since).unwrap_or(0));
-    let reason = if changed > due { ", since its replication or tables changed" } else { "" };
+    let mut servers = cluster.nodes.iter().flat_map(|node| &node.server);
+    let reason = if changed <= due {
+        ""
+    } else if servers.any(Server::rewrites_schema_on_start) {
+        ", since its replication or tables changed or a node restarted"
+    } else {
+        ", since its replication or tables changed"
+    };
     let keyspace = &cluster.keyspace.name;
     if !cluster.keyspace.records_repairs {
         let problem = format!(

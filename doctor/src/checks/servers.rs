@@ -28,6 +28,9 @@ pub(super) fn accord_table(facts: &Facts) -> CheckResult {
         format!("{}: Accord is not supported, so clients refuse to start", join_names(&each));
     let keyspace = &cluster.keyspace.name;
     let mut fix = Fix::manual("stop all clients until this is done");
+    if cluster.keyspace.total_replicas() < 2 {
+        fix = fix.and("add replicas, because only a repair can finish the migration");
+    }
     for table in found.keys() {
         let (keyspace, table) = (CqlStore::quoted(keyspace), CqlStore::quoted(table));
         fix = fix.then(format!("ALTER TABLE {keyspace}.{table} WITH {PAXOS_OPTION};"));

@@ -1,8 +1,8 @@
 //! The advice for each Cassandra version.
 
-use lamport_seq_doctor::Level::{Danger, Outage, Unseen};
+use lamport_seq_doctor::Level::{Advice, Danger, Outage, Unseen};
 use test_support::assert_contains;
-use test_support::mock_cql::{Cluster, SAFE};
+use test_support::mock_cql::{Cluster, SAFE, bigint, now_ms};
 
 use crate::{cluster, examine, finding, ids};
 
@@ -49,4 +49,13 @@ async fn accord_tables_are_reported() {
             "nodetool repair --full shop",
         ]
     );
+}
+
+#[tokio::test]
+async fn version_6_cannot_tell_a_restart_from_a_schema_change() {
+    let cluster = cassandra("6.0-alpha2").each(|node| {
+        node.change("system_schema.keyspaces", "WRITETIME(replication)", &bigint(now_ms() * 1000));
+    });
+    let report = examine(cluster).await;
+    assert_contains!(finding(&report, "repair-old", Advice).problem, "or a node restarted");
 }

@@ -14,7 +14,7 @@ fn erase(node: &Node) {
 
 #[test]
 #[ignore = "needs a single Cassandra 6.0 node"]
-fn accord_tables_are_avoided_refused_and_fixed() {
+fn accord_tables_are_avoided_and_refused() {
     let node = Node::find(1);
     node.set("accord: {enabled: true, default_transactional_mode: full}");
     node.restart().unwrap();
@@ -39,7 +39,9 @@ fn accord_tables_are_avoided_refused_and_fixed() {
     let found = with_id(&findings(&live.env), "accord-table");
     assert_contains!(found[0], "counters has", "notices has transactional_mode = 'full'");
     apply_fixes(&live, &found);
-    assert_eq!(live.env.ok(&["alloc", "orders"]), "2\n");
+    // Cassandra skips the repair of a single replica, so the migration stays unfinished.
+    live.env.fails(1, "transactional_migration_from", &["alloc", "orders"]);
+    // The node cannot replay its schema changes once Accord is disabled again.
     erase(&node);
 }
 
