@@ -7,7 +7,7 @@ use crate::support::{Keyspace, contact_points, lock_schema};
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_gapless_invoices_example() {
-    let keyspace = Keyspace::create(3).await;
+    let keyspace = Keyspace::create(test_support::replicas()).await;
     let node = &contact_points()[0];
     let environment = [("CASSANDRA", node.as_str()), ("KEYSPACE", keyspace.name.as_str())];
     let _schema_lock = lock_schema().await;

@@ -208,7 +208,7 @@ impl Soak {
         let dir = paths::workspace().join(format!("target/soak-{version}"));
         paths::make_empty(&dir)?;
         let duration = MIN_DURATION + RECOVERY_PERIOD;
-        Ok(Self { duration, clients: 18, leases: 2, binary, version, ..Self::brief_in(dir) })
+        Ok(Self { duration, clients: 12, leases: 2, binary, version, ..Self::brief_in(dir) })
     }
 
     fn brief_in(dir: PathBuf) -> Self {

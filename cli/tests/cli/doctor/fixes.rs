@@ -47,9 +47,9 @@ fn run_step(live: &Live, finding: &Value, step: &str) {
     if let Some(arguments) = step.strip_prefix("nodetool ") {
         let named = texts(&finding["nodes"]);
         for (number, node) in (1..).zip(node_addresses()) {
-            let names = [node.ip().to_string(), node.to_string()];
+            let forms = [node.ip().to_string(), node.to_string()];
             // A finding without nodes applies to all of them.
-            if named.is_empty() || names.iter().any(|name| named.contains(name)) {
+            if named.is_empty() || forms.iter().any(|form| named.contains(form)) {
                 nodetool(&number.to_string(), arguments.split(' '));
             }
         }
