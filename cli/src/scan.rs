@@ -104,7 +104,9 @@ impl ScanArgs {
         values: &mut KeyValues,
     ) -> Result<ScanSummary, StoreError> {
         let (session, options) = (cluster(client)?.session(), self.options(client));
-        client.wait(scan_keys(session, column, options, values, &mut progress_bar(printer)))
+        let (definition, mut progress) = (values.definition(), progress_bar(printer));
+        let mut add = |key: &_, id| values.add(key, id);
+        client.wait(scan_keys(session, column, options, definition, &mut add, &mut progress))
     }
 }
 

@@ -51,7 +51,10 @@ async fn read_keys(
     let definition = definition
         .ok_or_else(|| Unreadable::new(format!("found no per-key sequence `{sequence}`")))?;
     let mut values = KeyValues::new(definition).map_err(failed)?;
-    let summary = scan_keys(store.session(), column, options.scan, &mut values, on_progress).await;
+    let definition = values.definition();
+    let mut add = |key: &_, id| values.add(key, id);
+    let summary =
+        scan_keys(store.session(), column, options.scan, definition, &mut add, on_progress).await;
     let summary = summary.map_err(|error| scan_failed(store, column, &error))?;
     let keys = catalog.keys_unchecked(sequence, definition).await.map_err(failed)?;
     let report = values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await;

@@ -9,25 +9,26 @@ use scylla::value::{CqlDate, CqlValue, Row};
 use super::reader::refused;
 use super::summary::integer;
 use super::{Column, ScanOptions, ScanProgress, ScanSummary, for_each_page};
-use crate::recovery::KeyValues;
+use crate::error::Error;
 use crate::store::StoreError;
 use crate::values::{Definition, Key};
 
-/// Reads a column [with key columns](Column::keyed_by), and adds each key's IDs to `values`.
+/// Reads a column [with key columns](Column::keyed_by), and calls `on_key` with the furthest ID of
+/// each key on each page.
 ///
 /// Rows are [ignored](ScanSummary::ignored) if the sequence cannot have issued their ID: the key is
-/// null or invalid, or the ID lies before the start or between two increments. Requires the
-/// `sqlite` feature.
+/// null or invalid, or the ID lies before the start or between two increments.
 ///
 /// # Errors
 ///
 /// Fails like [`scan()`](super::scan()), if a key column is missing or has an unsupported type, or
-/// if an ID lies past the end of the sequence. `values` is then incomplete.
+/// if `on_key` fails.
 pub fn scan_keys<'a>(
     session: &'a Arc<Session>,
     column: &'a Column,
     options: ScanOptions,
-    values: &'a mut KeyValues,
+    definition: Definition,
+    on_key: &'a mut (dyn FnMut(&Key, i64) -> Result<(), Error> + Send),
     on_progress: &'a mut (dyn FnMut(ScanProgress<'_>) + Send),
 ) -> impl Future<Output = Result<ScanSummary, StoreError>> + Send + 'a {
     Box::pin(async move {
@@ -37,8 +38,8 @@ pub fn scan_keys<'a>(
         }
         let mut summary = ScanSummary::default();
         let mut on_page = |rows: &[Row]| {
-            let ids = furthest_ids(rows, &values.definition(), &mut summary);
-            ids.iter().try_for_each(|(key, id)| values.add(key, *id)).map_err(|error| {
+            let ids = furthest_ids(rows, &definition, &mut summary);
+            ids.iter().try_for_each(|(key, id)| on_key(key, *id)).map_err(|error| {
                 let hint = error.hint().unwrap_or("check the column and the bounds".to_owned());
                 refused(error.to_string()).with_hint(hint)
             })

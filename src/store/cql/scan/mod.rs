@@ -17,7 +17,6 @@
 //! ```
 
 mod column;
-#[cfg(feature = "sqlite")]
 mod keys;
 mod options;
 mod reader;
@@ -33,7 +32,6 @@ use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep_until};
 
 pub use self::column::{Column, InvalidColumn};
-#[cfg(feature = "sqlite")]
 pub use self::keys::scan_keys;
 pub use self::options::ScanOptions;
 use self::reader::{Cursor, Reader, refused};
