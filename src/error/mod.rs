@@ -340,6 +340,12 @@ impl Error {
             Self::InvalidName(InvalidName::Deceptive(_)) => {
                 "remove the character, and check where the name came from".to_owned()
             }
+            Self::NotFound { sequence, .. } if parent_of(sequence) != *sequence => format!(
+                "check the name with `lseq list`. If the part after the colon is a key, create its \
+                 sequence with `lseq create --per-key {}`; otherwise use `lseq create {}`",
+                parent_of(sequence).shell_argument(),
+                sequence.shell_argument()
+            ),
             Self::NotFound { sequence, .. } => {
                 let name = sequence.shell_argument();
                 format!(

@@ -2,7 +2,7 @@
 
 use lamport_seq::store::{Row, Store};
 use lamport_seq::{Advance, Definition, Error, PerKeySequence, Sequence};
-use test_support::assert_matches;
+use test_support::{assert_contains, assert_matches};
 use tokio::time::Instant;
 use uuid::Uuid;
 
@@ -20,6 +20,8 @@ async fn each_kind_of_sequence_is_refused_as_the_other() {
         Err(Error::NotPerKey { .. })
     );
     assert_matches!(catalog.create_per_key_if_missing("tickets", plain).await, Ok(false));
+    let hint = Sequence::open(&handle, "typo:acme").await.unwrap_err().hint().unwrap();
+    assert_contains!(hint, "`lseq create --per-key typo`");
     for result in [
         Sequence::open(&handle, "tickets").await.map(drop),
         catalog.create_if_missing("tickets", plain).await.map(drop),

@@ -3,14 +3,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::store::{Row, WatermarkOptions};
+use lamport_seq::store::{Row, Store, WatermarkOptions};
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{
-    Advance, Catalog, Definition, Error, Follower, PerKeySequence, State, StopCause, StoreHandle,
+    Advance, Catalog, Definition, Error, Follower, PerKeySequence, SequenceName, State, StopCause,
+    StoreHandle,
 };
 use test_support::faulty::{Fault, FaultyStore};
-use test_support::{assert_contains, assert_matches, stop_cause};
-use tokio::time::sleep;
+use test_support::{
+    Intercepted, Interceptor, StoreResult, assert_contains, assert_matches, stop_cause,
+};
+use tokio::time::{Instant, sleep};
 
 use super::{open, operator, row, set_row, tickets};
 
@@ -65,6 +68,35 @@ async fn s22_a_write_that_precedes_a_recovery_is_not_issued_after_it() {
     assert_eq!(row(&store, "tickets:acme").await.unwrap().timestamp.value, 1);
     recover(&store, 3).await;
     assert_matches!(stop_cause(call.await.unwrap()), StopCause::Recreated { .. });
+}
+
+/// Delays the response to each read of the parent row.
+struct SlowParent(MemoryStore);
+
+impl Interceptor for SlowParent {
+    fn inner(&self) -> &dyn Store {
+        &self.0
+    }
+
+    async fn read(&self, name: &SequenceName, deadline: Instant) -> StoreResult<Option<Row>> {
+        let row = self.0.read(name, deadline).await;
+        if name.as_str() == "tickets" {
+            sleep(Duration::from_millis(100)).await;
+        }
+        row
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn s22_a_parent_read_that_predates_a_write_does_not_confirm_it() {
+    let (store, ..) = followed().await;
+    let tickets = open(&StoreHandle::new(Intercepted(SlowParent(store.memory.clone())))).await;
+    let (before, after) = tokio::join!(tickets.next_id("globex"), async {
+        sleep(Duration::from_millis(10)).await;
+        truncate(&store);
+        tickets.next_id("acme").await
+    });
+    assert_eq!((before.unwrap(), stop_cause(after)), (1, StopCause::Missing));
 }
 
 #[tokio::test(start_paused = true)]
