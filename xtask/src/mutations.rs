@@ -52,7 +52,7 @@ const MUTATIONS: [(&str, CaughtBy); 53] = [
     ("key-identity-kept", CaughtBy::RuleTests),
     ("key-late-insert-claimed", CaughtBy::KeySimulation),
     ("key-ordinary-row-accepted", CaughtBy::KeySimulation),
-    ("key-parent-read-early", CaughtBy::KeySimulation),
+    ("key-parent-read-early", CaughtBy::RuleTests),
     ("key-parent-unchecked-on-timeout", CaughtBy::KeySimulation),
     ("key-parent-unchecked-on-update", CaughtBy::KeySimulation),
     ("key-stop-evicted", CaughtBy::KeySimulation),

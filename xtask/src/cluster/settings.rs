@@ -82,8 +82,6 @@ pub(crate) fn java_options(spec: &ClusterSpec, node: u8, tls_dir: &str) -> Vec<S
         ("key_cache_size", "4MiB"),
         ("networking_cache_size", "16MiB"),
         ("file_cache_size", "32MiB"),
-        // The default for this heap is 10 MiB, at which 4.1 evicts statements before they run.
-        ("prepared_statements_cache_size", "256MiB"),
     ]);
     if spec.tls {
         settings.extend([
