@@ -180,6 +180,10 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
         );
     }
     match error {
+        DbError::Unprepared { .. } => Some(
+            "the node discarded the statement right after preparing it; check its log for \
+             discarded statements, and its `prepared_statements_cache_size`",
+        ),
         DbError::Unauthorized => Some("ask a superuser to grant the privileges in cql/grants.cql"),
         DbError::Invalid if reason.contains("unconfigured table") => Some(
             "`lseq init` creates empty tables; if the tables held sequences, restore them first or \

@@ -125,8 +125,9 @@ fn properties(spec: &ClusterSpec) -> Vec<String> {
         "migration_delay_ms=2000",
     ];
     options.extend(quick.map(|property| format!("-Dcassandra.{property}")));
-    options
-        .push(format!("-Dcassandra.test.flush_local_schema_changes={}", !spec.skip_schema_flush));
+    // With an unflushed schema, 4.1 discards conditional statements right after preparing them.
+    let flush = !spec.skip_schema_flush || spec.version == Version::V4_1;
+    options.push(format!("-Dcassandra.test.flush_local_schema_changes={flush}"));
     options
 }
 
