@@ -129,7 +129,7 @@ fn invalid_options_are_rejected() {
         shown.starts_with("--- exit 2\nerror: cannot accept unknown check `exhausted`"),
         "{shown}"
     );
-    assert!(shown.contains("hint: valid checks: two-histories, "), "{shown}");
+    assert!(shown.contains("hint: valid checks: untested-server, two-histories, "), "{shown}");
     env.write("lseq.toml", "store = 'sqlite:ids.db'\n\n[doctor]\nexcept = 'exhaustion'\n");
     let key = "line 4: unknown key `except` in [doctor]";
     env.fails(2, key, &["doctor", "--config", "lseq.toml"]);
