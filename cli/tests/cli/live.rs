@@ -328,12 +328,19 @@ fn live_eight_processes_share_one_sequence() {
     let live = Live::ready();
     live.env.ok(&["create", "s"]);
     let outputs = join(spawn_clients(&live));
-    let mut all = succeeded(&outputs);
-    all.sort_unstable();
-    let total = i64::try_from(BLOCKS.iter().sum::<usize>() * RESERVATIONS).unwrap();
-    assert!(all.into_iter().eq(1..=total), "expected no duplicates and no gaps");
-    let status = live.env.ok(&["status", "s", "--json"]);
-    assert!(status.contains(&format!("\"value\":{total},")), "{status}");
+    let (all, value) = (succeeded(&outputs), last_reserved(&live));
+    assert!(all.iter().all(|id| (1..=value).contains(&usize::try_from(*id).unwrap())));
+    let issued = all.len();
+    assert_distinct(all);
+    // Contention under Paxos v1 can leave an outcome unknown, which may burn one block (S3).
+    let may_burn = |(client, block): (usize, &usize)| {
+        let report = live.env.ok(&["check", "--json", &format!("{client}.jsonl")]);
+        let report: serde_json::Value = serde_json::from_str(&report).unwrap();
+        block * usize::try_from(report["summary"]["unknown"].as_u64().unwrap()).unwrap()
+    };
+    let explained: usize = BLOCKS.iter().enumerate().map(may_burn).sum();
+    let burned = value - issued;
+    assert!(burned <= explained, "{burned} IDs were burned; unknown outcomes explain {explained}");
 }
 
 #[test]
@@ -343,7 +350,7 @@ fn live_nodes_eight_processes_survive_a_node_crash() {
     live.env.ok(&["create", "s"]);
     let threads = spawn_clients(&live);
     let total: usize = BLOCKS.iter().sum::<usize>() * RESERVATIONS;
-    wait_for(&live, total / 2);
+    wait_until("half of the IDs are reserved", || last_reserved(&live) >= total / 2);
     let node = Fault::kill(2);
     std::thread::sleep(Duration::from_secs(5));
     drop(node);
@@ -352,24 +359,21 @@ fn live_nodes_eight_processes_survive_a_node_crash() {
     assert_distinct(all);
 }
 
-/// Waits until at least `reserved` IDs have been reserved.
-fn wait_for(live: &Live, reserved: usize) {
-    let value = || {
-        let status = live.env.ok(&["status", "s", "--json"]);
-        let (_, rest) = status.split_once("\"value\":").unwrap();
-        rest.split(',').next().unwrap().parse::<usize>().unwrap()
-    };
-    wait_until("enough IDs are reserved", || value() >= reserved);
+fn last_reserved(live: &Live) -> usize {
+    let status = live.env.ok(&["status", "s", "--json"]);
+    let (_, rest) = status.split_once("\"value\":").unwrap();
+    rest.split(',').next().unwrap().parse::<usize>().unwrap()
 }
 
 /// Starts one process per entry of `BLOCKS`, with a timeout that tolerates a slow machine.
 fn spawn_clients(live: &Live) -> Vec<JoinHandle<Output>> {
-    let spawn = |block: &usize| {
+    let spawn = |(client, block): (usize, &usize)| {
         let (count, block) = ((block * RESERVATIONS).to_string(), block.to_string());
         let options = ["--count", &count, "--block", &block, "--timeout", "2m"];
-        live.env.spawn(&[&["alloc", "s"], &options[..]].concat())
+        let history = format!("--history={client}.jsonl");
+        live.env.spawn(&[&["alloc", "s", &history], &options[..]].concat())
     };
-    let children: Vec<Child> = BLOCKS.iter().map(spawn).collect();
+    let children: Vec<Child> = BLOCKS.iter().enumerate().map(spawn).collect();
     let read = |child: Child| std::thread::spawn(move || finish(child));
     children.into_iter().map(read).collect()
 }
