@@ -1,6 +1,10 @@
 -- The tables that `lseq init` creates, here for the keyspace `lseq`. To create them manually, run
 -- cql/keyspace.cql and then this file with `cqlsh -f`.
 -- Only lightweight transactions may write `counters`, `sequences`, `lseq_meta` and `leases`.
+--
+-- A fixed `speculative_retry` keeps a stalled replica from delaying reads. The default, a latency
+-- percentile, amounts to seconds on a quiet table. With 'ALWAYS' and three replicas, Cassandra asks
+-- only one of them for the data and never tries another.
 
 -- One row per sequence or key. `value` is the last reserved ID, and `node` the attempt that
 -- reserved it.
@@ -16,6 +20,7 @@ CREATE TABLE IF NOT EXISTS lseq.counters (
     strict boolean,
     retired boolean
 ) WITH comment = 'Sequences of lamport-seq: written by lightweight transactions only'
+    AND speculative_retry = '50ms'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
@@ -25,6 +30,7 @@ CREATE TABLE IF NOT EXISTS lseq.sequences (
     created uuid,
     created_at timestamp
 ) WITH comment = 'Creation records of lamport-seq: never deleted'
+    AND speculative_retry = '50ms'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
@@ -33,6 +39,7 @@ CREATE TABLE IF NOT EXISTS lseq.lseq_meta (
     key text PRIMARY KEY,
     value text
 ) WITH comment = 'Format of the tables of lamport-seq'
+    AND speculative_retry = '50ms'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
@@ -46,12 +53,12 @@ CREATE TABLE IF NOT EXISTS lseq.leases (
     ttl_ms int,
     holder text
 ) WITH comment = 'Leases of lamport-seq: written by lightweight transactions only'
+    AND speculative_retry = '50ms'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
 -- Durable watermarks: the furthest confirmed row of each sequence, used to detect a rollback.
--- Leave this table in place when restoring the others. Reads of this table and the next go to an
--- extra replica, because by default a stalled one delays the reads of a quiet table by seconds.
+-- Leave this table in place when restoring the others.
 CREATE TABLE IF NOT EXISTS lseq.watermarks (
     scope text,
     name text,
@@ -61,7 +68,7 @@ CREATE TABLE IF NOT EXISTS lseq.watermarks (
     PRIMARY KEY ((scope, name), lineage, position)
 ) WITH CLUSTERING ORDER BY (lineage ASC, position DESC)
     AND comment = 'Durable watermarks of lamport-seq'
-    AND speculative_retry = 'ALWAYS'
+    AND speculative_retry = '50ms'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 86400;
 
@@ -72,7 +79,7 @@ CREATE TABLE IF NOT EXISTS lseq.notices (
     id uuid,
     PRIMARY KEY (kind, name)
 ) WITH comment = 'Notices for running clients of lamport-seq'
-    AND speculative_retry = 'ALWAYS'
+    AND speculative_retry = '50ms'
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
@@ -92,6 +99,7 @@ CREATE TABLE IF NOT EXISTS lseq.reservations (
     at timestamp,
     PRIMARY KEY ((name, day), last, attempt, kind)
 ) WITH comment = 'Reservation records of lamport-seq'
+    AND speculative_retry = '50ms'
     AND default_time_to_live = 7776000
     AND gc_grace_seconds = 86400
     AND compaction = {'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'DAYS', 'compaction_window_size': 3};

@@ -2,10 +2,14 @@
 
 use std::time::{Duration, Instant};
 
+use lamport_seq::store::cql::scylla::statement::Consistency;
+use lamport_seq::store::cql::scylla::value::Row;
 use lamport_seq::{Catalog, State, StoreHandle};
-use test_support::{Fault, SharedBuffer};
+use test_support::{Fault, SharedBuffer, node_addresses};
 
-use crate::support::{Keyspace, REQUEST_TIMEOUT, blocks_of_ten, contact_points, first_replica};
+use crate::support::{
+    Keyspace, REQUEST_TIMEOUT, TIMEOUT, blocks_of_ten, contact_points, first_replica,
+};
 
 /// Returns a store on a default driver session, which takes a minute to detect an unresponsive
 /// node. The store's own sessions take a few seconds.
@@ -13,10 +17,49 @@ fn store_with_driver_defaults(keyspace: &Keyspace) -> StoreHandle {
     StoreHandle::new(keyspace.store().with_request_timeout(REQUEST_TIMEOUT).unwrap())
 }
 
+/// Returns the shared keyspace once its `speculative_retry` is in effect. Cassandra applies that
+/// option every five seconds.
+async fn settled_keyspace() -> Keyspace {
+    let keyspace = Keyspace::shared().await;
+    tokio::time::sleep(Duration::from_secs(6)).await;
+    keyspace
+}
+
+#[tokio::test]
+#[ignore = "live: needs a Cassandra cluster"]
+async fn live_nodes_s13_quorum_reads_do_not_wait_for_a_paused_replica() {
+    let keyspace = settled_keyspace().await;
+    // Without a fixed `speculative_retry`, a read waits for 2.5 s or more.
+    let store = keyspace.store().with_request_timeout(Duration::from_secs(2)).unwrap();
+    let cluster = keyspace.session.get_cluster_state();
+    let partitions = [
+        "counters WHERE name = 'a'",
+        "sequences WHERE name = 'a'",
+        "lseq_meta WHERE key = 'a'",
+        "leases WHERE name = 'a'",
+        "watermarks WHERE scope = 'a' AND name = 'a'",
+        "notices WHERE kind = 'a'",
+        "reservations WHERE name = 'a' AND day = '2027-01-01'",
+    ];
+    for (index, paused) in node_addresses().iter().enumerate() {
+        let _paused = Fault::pause(index + 1);
+        for node in cluster.get_nodes_info().iter().filter(|node| node.address.ip() != paused.ip())
+        {
+            for partition in partitions {
+                let cql = format!("SELECT * FROM {}.{partition}", keyspace.name);
+                let deadline = (Instant::now() + TIMEOUT).into();
+                let rows =
+                    store.ask::<Row>(Some(node), Consistency::Quorum, &cql, (), deadline).await;
+                assert!(rows.is_ok(), "{cql} on {} with {paused} paused: {rows:?}", node.address);
+            }
+        }
+    }
+}
+
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_nodes_s13_a_paused_replica_is_avoided_before_the_driver_notices() {
-    let keyspace = Keyspace::shared().await;
+    let keyspace = settled_keyspace().await;
     let store = store_with_driver_defaults(&keyspace);
     let sequence = blocks_of_ten(&store, "paused").await.unwrap();
     sequence.reserve(10).await.unwrap();
@@ -36,13 +79,15 @@ async fn live_nodes_s13_a_paused_replica_is_avoided_before_the_driver_notices() 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_nodes_s13_paused_node_does_not_block_statement_preparation() {
-    let keyspace = Keyspace::shared().await;
+    let keyspace = settled_keyspace().await;
     let store = store_with_driver_defaults(&keyspace);
     blocks_of_ten(&store, "unprepared").await.unwrap().reserve(10).await.unwrap();
     let _paused = Fault::pause(first_replica(&keyspace, "unprepared"));
     let started = Instant::now();
-    Catalog::new(&store).drop("unprepared").await.unwrap();
+    let catalog = Catalog::new(&store);
+    catalog.drop("unprepared").await.unwrap();
     let took = started.elapsed();
+    assert!(catalog.notice_error().is_none(), "{:?}", catalog.notice_error());
     // One statement times out on the paused node, and the drop waits briefly for preparation.
     assert!(took < 2 * REQUEST_TIMEOUT, "{took:?}");
 }

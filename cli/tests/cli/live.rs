@@ -163,6 +163,7 @@ fn live_init_is_idempotent() {
         strict boolean,
         retired boolean
     ) WITH comment = 'Sequences of lamport-seq: written by lightweight transactions only'
+        AND speculative_retry = '50ms'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 864000;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".sequences (
@@ -170,12 +171,14 @@ fn live_init_is_idempotent() {
         created uuid,
         created_at timestamp
     ) WITH comment = 'Creation records of lamport-seq: never deleted'
+        AND speculative_retry = '50ms'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 864000;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".lseq_meta (
         key text PRIMARY KEY,
         value text
     ) WITH comment = 'Format of the tables of lamport-seq'
+        AND speculative_retry = '50ms'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 864000;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".leases (
@@ -186,6 +189,7 @@ fn live_init_is_idempotent() {
         ttl_ms int,
         holder text
     ) WITH comment = 'Leases of lamport-seq: written by lightweight transactions only'
+        AND speculative_retry = '50ms'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 864000;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".watermarks (
@@ -197,7 +201,7 @@ fn live_init_is_idempotent() {
         PRIMARY KEY ((scope, name), lineage, position)
     ) WITH CLUSTERING ORDER BY (lineage ASC, position DESC)
         AND comment = 'Durable watermarks of lamport-seq'
-        AND speculative_retry = 'ALWAYS'
+        AND speculative_retry = '50ms'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 86400;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".notices (
@@ -206,7 +210,7 @@ fn live_init_is_idempotent() {
         id uuid,
         PRIMARY KEY (kind, name)
     ) WITH comment = 'Notices for running clients of lamport-seq'
-        AND speculative_retry = 'ALWAYS'
+        AND speculative_retry = '50ms'
         AND default_time_to_live = 0
         AND gc_grace_seconds = 864000;
     CREATE TABLE IF NOT EXISTS "[KEYSPACE]".reservations (
@@ -223,6 +227,7 @@ fn live_init_is_idempotent() {
         at timestamp,
         PRIMARY KEY ((name, day), last, attempt, kind)
     ) WITH comment = 'Reservation records of lamport-seq'
+        AND speculative_retry = '50ms'
         AND default_time_to_live = 7776000
         AND gc_grace_seconds = 86400
         AND compaction = {'class': 'TimeWindowCompactionStrategy', 'compaction_window_unit': 'DAYS', 'compaction_window_size': 3};

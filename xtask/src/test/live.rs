@@ -45,10 +45,10 @@ pub(super) fn with_node_faults(
     Ok(passed)
 }
 
-/// Runs the rollback tests on one node with default settings, and the crash test also on three.
+/// Runs the rollback tests on one node with default settings, and a pause and a crash test on three.
 pub(super) fn stock(cluster: &mut Guard) -> anyhow::Result<usize> {
     let mut passed = 0;
-    for (nodes, filter) in [(1, "::stock_"), (3, "::stock_files_crash")] {
+    for (nodes, filter) in [(1, "::stock_"), (3, "_s13_quorum_reads"), (3, "::stock_files_crash")] {
         // The tests access the nodes' processes and files, which containers hide.
         let spec = ClusterSpec { kind: BackendKind::Maven, nodes, stock: true, ..cluster.plain };
         cluster.up(&spec)?;
