@@ -68,8 +68,11 @@ impl Catalog {
         definition: Definition,
     ) -> Result<(Row, bool), Error> {
         check_name(name)?;
-        if matches!(self.get(name).await, Err(Error::NotFound { .. })) {
-            self.check_prefix_is_free(name).await?;
+        match self.get(name).await {
+            Err(Error::NotFound { .. }) => self.check_prefix_is_free(name).await?,
+            // The name is taken, possibly by a creation that is still in progress.
+            Ok(_) | Err(Error::Stopped(_) | Error::NotAdopted { .. }) => {}
+            Err(error) => return Err(error),
         }
         self.run(name, |operation| async move {
             operation.create(Row::parent(definition, operation.protocol.rng.creation()?)).await

@@ -1,9 +1,11 @@
 //! Names and administration.
 
+use std::time::Duration;
+
 use lamport_seq::store::{Row, Store};
-use lamport_seq::{Advance, Definition, Error, PerKeySequence, Sequence};
+use lamport_seq::{Advance, Catalog, Definition, Error, PerKeySequence, Sequence};
 use test_support::{assert_contains, assert_matches};
-use tokio::time::Instant;
+use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use super::{operator, row, set_row, tickets};
@@ -73,6 +75,21 @@ async fn creation_refuses_an_ambiguous_name() {
     assert_matches!(catalog.create_per_key("orders", plain).await, Err(Error::NotAKey { .. }));
     assert_eq!(row(&store, "orders").await, None);
     catalog.create_per_key("order", plain).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_failed_read_does_not_let_an_ambiguous_name_through() {
+    let (store, _) = tickets().await;
+    let catalog = Catalog::new(&store.handle()).timeout(Duration::from_secs(2));
+    catalog.create("orders:eu", Definition::default()).await.unwrap();
+    store.fail_reads(true);
+    let (created, ()) =
+        tokio::join!(catalog.create_per_key("orders", Definition::default()), async {
+            sleep(Duration::from_secs(3)).await;
+            store.fail_reads(false);
+        });
+    assert_matches!(created, Err(Error::Unavailable { .. }));
+    assert_eq!(row(&store, "orders").await, None);
 }
 
 #[tokio::test(start_paused = true)]
