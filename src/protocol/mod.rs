@@ -207,12 +207,17 @@ impl Protocol {
                         "the write was applied, but a later value was observed before its \
                          response arrived",
                     );
+                    self.counts.unknown.fetch_add(1, Ordering::Relaxed);
                     return Ok(Attempt::ReadAgain);
                 }
                 if self.verify == Verify::Always {
                     let parent = self.confirm_parent(retry.deadline);
                     let (own, parent) = join(self.cross_check(target, retry), parent).await;
-                    own.and(parent)?;
+                    let confirmed = own.and(parent);
+                    if confirmed.as_ref().is_err_and(Error::is_unknown) {
+                        self.counts.unknown.fetch_add(1, Ordering::Relaxed);
+                    }
+                    confirmed?;
                 }
                 self.turns.won(began.elapsed());
                 Ok(Attempt::Ours)

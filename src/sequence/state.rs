@@ -22,7 +22,7 @@ pub struct Statistics {
     pub reservations: u64,
     /// Writes that conflicted with another client.
     pub conflicts: u64,
-    /// Writes with an unknown outcome.
+    /// Writes that timed out or could not be confirmed. Each may have left a gap.
     pub unknown: u64,
     /// The size of the latest block, or 0 before the first.
     pub block_size: u64,

@@ -80,6 +80,18 @@ async fn s23_eviction_burns_nothing_and_leaves_nothing_behind() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn an_unconfirmed_write_counts_as_an_unknown_outcome() {
+    let (store, tickets) = tickets().await;
+    let acme = tickets.key("acme").await.unwrap();
+    assert_eq!(acme.next_id().await.unwrap(), 1);
+    store.fail_reads(true);
+    assert_matches!(acme.reserve(1).await, Err(Error::Unknown { .. }));
+    store.fail_reads(false);
+    assert_eq!(acme.next_id().await.unwrap(), 3);
+    assert_eq!(acme.statistics().unknown, 1);
+}
+
+#[tokio::test(start_paused = true)]
 async fn s23_a_key_with_a_write_in_flight_is_not_evicted() {
     let (store, tickets) = tickets().await;
     store.delay_swaps(100);

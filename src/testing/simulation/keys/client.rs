@@ -142,16 +142,12 @@ impl<'a> Process<'a> {
             scenario.count("key evicted during an unknown outcome");
         }
 
-        let is_range = scenario.sim.rng.happens(100);
-        let result = if is_range {
+        let result = if scenario.sim.rng.happens(100) {
             generator.reserve(2).await.map(Vec::from_iter)
         } else {
             self.sequence.next_id(&name).await.map(|id| vec![id])
         };
         match (&result, generator.statistics().unknown > before.unknown) {
-            // Callers that wait behind a range inherit its deadline. If that expires before their
-            // write is confirmed (S7), they retry, and no statistic shows the unknown outcome.
-            (Ok(_), false) if is_range && !scenario.is_reliable => {}
             (Ok(_), false) => scenario.monitor.resolved(&call),
             (Err(_), true) => lock(&self.in_doubt).extend([key]),
             _ => {}
