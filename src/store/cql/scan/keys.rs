@@ -3,6 +3,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
+use chrono::NaiveDate;
 use scylla::client::session::Session;
 use scylla::value::{CqlDate, CqlValue, Row};
 
@@ -79,31 +80,16 @@ fn key(cells: &[Option<CqlValue>]) -> Option<Key> {
         CqlValue::Ascii(text) | CqlValue::Text(text) => Some(text.clone()),
         CqlValue::Uuid(uuid) => Some(uuid.to_string()),
         CqlValue::Timeuuid(uuid) => Some(uuid.to_string()),
-        CqlValue::Date(day) => Some(date(*day)),
+        CqlValue::Date(day) => date(*day),
         other => integer(other).map(|number| number.to_string()),
     });
     Key::new(parts.collect::<Option<Vec<_>>>()?.join(":").as_str()).ok()
 }
 
 /// Formats a date as `YYYY-MM-DD`. CQL counts days, with 1970-01-01 at 2^31.
-fn date(CqlDate(days): CqlDate) -> String {
-    // The Gregorian calendar repeats every 400 years.
-    const CYCLE_DAYS: i64 = 146_097;
-    let leap_days = |year: i64| i64::from(year % 4 == 0 && (year % 100 != 0 || year % 400 == 0));
-    let days = i64::from(days) - (1 << 31);
-    let mut year = 1970 + 400 * days.div_euclid(CYCLE_DAYS);
-    let mut day = days.rem_euclid(CYCLE_DAYS);
-    while day >= 365 + leap_days(year) {
-        day -= 365 + leap_days(year);
-        year += 1;
-    }
-    let lengths = [31, 28 + leap_days(year), 31, 30, 31, 30, 31, 31, 30, 31, 30, 31];
-    let mut month = 0;
-    while day >= lengths[month] {
-        day -= lengths[month];
-        month += 1;
-    }
-    format!("{year:04}-{:02}-{:02}", month + 1, day + 1)
+fn date(CqlDate(days): CqlDate) -> Option<String> {
+    let date = NaiveDate::from_epoch_days(days.wrapping_sub(1 << 31).cast_signed())?;
+    Some(date.to_string())
 }
 
 #[cfg(test)]
@@ -120,8 +106,9 @@ mod tests {
             (47_541, "2100-03-01"),
             (-719_162, "0001-01-01"),
         ] {
-            assert_eq!(date(CqlDate((1_u32 << 31).wrapping_add_signed(days))), expected);
+            assert_eq!(date(CqlDate((1_u32 << 31).wrapping_add_signed(days))).unwrap(), expected);
         }
+        assert_eq!([0, u32::MAX].map(|days| date(CqlDate(days))), [None, None]);
     }
 
     #[test]
