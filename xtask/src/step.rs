@@ -27,26 +27,44 @@ fn run_and_count(command: &mut Command) -> anyhow::Result<usize> {
     let started = Instant::now();
     let mut group = Group::spawn(command.stdout(Stdio::piped()))?;
     let stdout = group.child().stdout.take().context("no stdout")?;
-    let reader = std::thread::spawn(move || count_passed(stdout, std::io::stdout()));
+    let reader = std::thread::spawn(move || summarize(stdout, std::io::stdout()));
     let status = group.wait(cargo::BUILD_TIMEOUT)?;
-    let passed = reader.join().ok().context("cannot read the command's output")??;
-    ensure!(status.success(), "`{line}` failed with {status}");
+    let Summary { passed, failures } =
+        reader.join().ok().context("cannot read the command's output")??;
+    ensure!(status.success(), "`{line}` failed with {status}{failures}");
     out::result(format_args!("<== passed in {:.1} s", started.elapsed().as_secs_f64()));
     Ok(passed)
 }
 
-/// Copies test output to `through` and sums the pass counts of its summary lines.
-fn count_passed(output: impl Read, mut through: impl Write) -> std::io::Result<usize> {
+/// The results of all test programs that one command ran.
+#[derive(Default)]
+struct Summary {
+    passed: usize,
+    /// The output of the failed tests, which later programs push out of view.
+    failures: String,
+}
+
+/// Copies test output to `through` and summarizes it.
+fn summarize(output: impl Read, mut through: impl Write) -> std::io::Result<Summary> {
     let mut output = BufReader::new(output);
-    let mut passed = 0;
+    let (mut summary, mut in_failures) = (Summary::default(), false);
     let mut line = Vec::new();
     while output.read_until(b'\n', &mut line)? > 0 {
-        passed += passed_in(&String::from_utf8_lossy(&line)).unwrap_or(0);
+        let text = String::from_utf8_lossy(&line);
+        let text = text.trim_end();
+        if let Some(passed) = passed_in(text) {
+            summary.passed += passed;
+            in_failures = false;
+        }
+        in_failures |= text == "failures:";
+        if in_failures {
+            summary.failures.extend(["\n", text]);
+        }
         // A closed stdout must not stop the tests.
         let _ = through.write_all(&line);
         line.clear();
     }
-    Ok(passed)
+    Ok(summary)
 }
 
 /// Parses the pass count in `test result: ok. 12 passed; 0 failed; ...`.
@@ -67,8 +85,16 @@ mod tests {
             test result: FAILED. 3 passed; 1 failed; 0 ignored; 0 measured; 0 filtered out\n\
             a test prints: test result: ok. 100 passed; and more\n";
         let mut through = Vec::new();
-        assert_eq!(count_passed(output.as_bytes(), &mut through).unwrap(), 5);
+        assert_eq!(summarize(output.as_bytes(), &mut through).unwrap().passed, 5);
         assert_eq!(through, output.as_bytes());
+    }
+
+    #[test]
+    fn the_output_of_failed_tests_is_kept() {
+        let output = "test a ... FAILED\nfailures:\n---- a stdout ----\ntook 7 s\n\
+            test result: FAILED. 0 passed; 1 failed\nrunning 0 tests";
+        let summary = summarize(output.as_bytes(), std::io::sink()).unwrap();
+        assert_eq!(summary.failures, "\nfailures:\n---- a stdout ----\ntook 7 s");
     }
 
     #[test]
