@@ -42,10 +42,12 @@ x-environment: &environment
   MAX_HEAP_SIZE: 512M
   HEAP_NEWSIZE: 128M
   # Paxos v2 is safe across topology changes, and a batch commit log keeps acknowledged writes when
-  # a node crashes. The image has no variables for these settings, so they are system properties.
+  # a node crashes. Without the dynamic snitch, `lseq doctor` can compare the replicas.
+  # The image has no variables for these settings, so they are system properties.
   JVM_EXTRA_OPTS: >-
     -Dcassandra.config.allow_system_properties=true
     -Dcassandra.settings.paxos_variant=v2
+    -Dcassandra.settings.dynamic_snitch=false
     -Dcassandra.settings.commitlog_sync=batch
     -Dcassandra.settings.commitlog_sync_period=0ms
     -Dcassandra.system_auth.default_rf=3

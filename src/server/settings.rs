@@ -16,6 +16,20 @@ pub const PAXOS: &str = "paxos_variant";
 /// Makes Cassandra 4.1 and 5.0 derive table IDs from table names.
 pub const DETERMINISTIC_TABLE_IDS: &str = "use_deterministic_table_id";
 
+/// Lets a Cassandra replica forward a read to one with a lower recent latency.
+pub const DYNAMIC_SNITCH: &str = "dynamic_snitch";
+
+/// Lets a ScyllaDB replica forward a read to one with a warmer cache.
+pub const CACHE_READ_BALANCING: &str = "cache_hit_rate_read_balancing";
+
+/// Returns the setting that must be `false` for a replica to serve reads from its own data.
+pub fn read_balancing(product: Product) -> Option<&'static str> {
+    match product {
+        Product::ScyllaDb => Some(CACHE_READ_BALANCING),
+        _ => product.is_cassandra_based().then_some(DYNAMIC_SNITCH),
+    }
+}
+
 /// An edit of a node's configuration file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Edit {

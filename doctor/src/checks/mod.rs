@@ -115,7 +115,7 @@ pub(crate) const CHECKS: [Check; 44] = [
     advice("repair-old", repairs::repair_old),
     advice("vnode-topology", servers::vnode_topology),
     advice("tablet-migration", servers::tablet_migration),
-    advice("read-balancing", servers::read_balancing),
+    advice("read-balancing", settings::read_balancing),
     advice("two-datacenters", keyspace::two_datacenters),
     advice("simple-strategy", keyspace::simple_strategy),
     advice("mixed-versions", nodes::mixed_versions),

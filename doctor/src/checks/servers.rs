@@ -4,7 +4,7 @@ use lamport_seq::__private::server::accord::PAXOS_OPTION;
 use lamport_seq::__private::server::{Product, Support};
 use lamport_seq::store::cql::CqlStore;
 
-use super::settings::{READ_BALANCING, by_node, by_settings, is};
+use super::settings::by_node;
 use super::{CheckResult, SkipReason, applicable, cluster_if};
 use crate::facts::{Cluster, Facts, Node};
 use crate::finding::{Draft, Fix};
@@ -85,23 +85,4 @@ pub(super) fn vnode_topology(facts: &Facts) -> CheckResult {
     let how = "stop all clients while nodes are added, removed or replaced, or move the sequences \
         to a keyspace with tablets";
     Ok(Draft::new(problem, Fix::manual(how)).when(!keyspace.has_tablets()))
-}
-
-/// Has its own ID, so that accepting it does not hide what the replica comparison does find.
-pub(super) fn read_balancing(facts: &Facts) -> CheckResult {
-    let cluster = scylladb_only(facts)?;
-    let is_replicated = cluster.keyspace.total_replicas() > 1;
-    let balances =
-        |settings: &_| (is_replicated && !is(settings, READ_BALANCING, "false")).then_some(());
-    Ok(by_settings(cluster, balances, |(), nodes| {
-        let problem = format!(
-            "{} may forward reads to a replica with a warmer cache, so the replica comparison can \
-             miss a restored node or name the wrong one",
-            join_names(nodes)
-        );
-        let fix =
-            Fix::settings(cluster.product, nodes, &[&format!("{READ_BALANCING}: false")], &[]);
-        let fix = fix.and("or repair after every restore, and pass `--accept read-balancing`");
-        Draft::new(problem, fix).unseen()
-    }))
 }

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lamport_seq::__private::server::settings::{
-    COMMIT_LOG, PAXOS, Settings, batch_commit_log, has_nonlinearizable_reads,
-    has_periodic_commit_log, uses_paxos_v1,
+    self, CACHE_READ_BALANCING, COMMIT_LOG, DYNAMIC_SNITCH, PAXOS, Settings, batch_commit_log,
+    has_nonlinearizable_reads, has_periodic_commit_log, uses_paxos_v1,
 };
 use lamport_seq::__private::server::{Product, Server};
 
@@ -15,7 +15,7 @@ use crate::finding::{Draft, Fix};
 use crate::format::{format_duration, join_names, verb};
 
 /// The settings to read. A server omits those that it does not have.
-pub(crate) const READ: [&str; 14] = [
+pub(crate) const READ: [&str; 15] = [
     COMMIT_LOG,
     "commitlog_sync_period",
     "commitlog_sync_period_in_ms",
@@ -29,10 +29,10 @@ pub(crate) const READ: [&str; 14] = [
     "read_consistency_levels_disallowed",
     "write_request_timeout",
     "write_request_timeout_in_ms",
-    READ_BALANCING,
+    DYNAMIC_SNITCH,
+    CACHE_READ_BALANCING,
 ];
 
-pub(super) const READ_BALANCING: &str = "cache_hit_rate_read_balancing";
 const SKIP_REPAIR: &str = "skip_paxos_repair_on_topology_change";
 const SKIP_KEYSPACES: &str = "skip_paxos_repair_on_topology_change_keyspaces";
 
@@ -61,7 +61,7 @@ pub(super) fn by_node<F: Ord>(
 }
 
 /// Like [`by_node`], for faults that depend only on a node's settings.
-pub(super) fn by_settings<F: Ord>(
+fn by_settings<F: Ord>(
     cluster: &Cluster,
     detect: impl Fn(&Settings) -> Option<F>,
     describe: impl Fn(&F, &[String]) -> Draft,
@@ -279,5 +279,22 @@ pub(super) fn slow_server(facts: &Facts) -> CheckResult {
             problem,
             Fix::manual(format!("set `request_timeout={longer}s` in every store URL")),
         )
+    }))
+}
+
+/// Has its own ID, so that accepting it does not hide what the replica comparison does find.
+pub(super) fn read_balancing(facts: &Facts) -> CheckResult {
+    let cluster = cluster_if(facts, |cluster| cluster.keyspace.total_replicas() > 1)?;
+    let name = applicable(settings::read_balancing(cluster.product))?;
+    let balances = |settings: &Settings| (!is(settings, name, "false")).then_some(());
+    Ok(by_settings(cluster, balances, |(), nodes| {
+        let problem = format!(
+            "{} may forward reads to another replica, so the replica comparison can miss a \
+             restored node or name the wrong one",
+            join_names(nodes)
+        );
+        let fix = Fix::settings(cluster.product, nodes, &[&format!("{name}: false")], &[]);
+        let fix = fix.and("or repair after every restore, and pass `--accept read-balancing`");
+        Draft::new(problem, fix).unseen()
     }))
 }

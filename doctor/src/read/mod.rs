@@ -254,8 +254,11 @@ fn unreadable(store: &CqlStore, what: &str, privilege: &str) -> impl Fn(StoreErr
     }
 }
 
-/// Keeps the successful responses. Fails only if all nodes failed.
+/// Keeps the successful responses. Fails if there is none.
 fn successes<T>(all: Vec<ReadResult<T>>) -> ReadResult<Vec<T>> {
+    if all.is_empty() {
+        return Err(Unreadable::new("no node is reachable"));
+    }
     if all.iter().all(Result::is_err) {
         return all.into_iter().collect();
     }

@@ -1,6 +1,6 @@
 //! Finds the rows to compare across replicas: every sequence, and a random sample of keys.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Row, StoreError};
@@ -10,7 +10,7 @@ use uuid::Uuid;
 use super::nodes::Peer;
 use super::sequences::PAGE_SIZE;
 use super::{Options, successes, unreadable};
-use crate::facts::ReadResult;
+use crate::facts::{ReadResult, Unreadable};
 
 /// The number of keys compared in one run.
 const KEY_SAMPLE_SIZE: usize = 200;
@@ -22,9 +22,12 @@ type Entry = (String, Option<Uuid>);
 pub(super) struct Names {
     pub(super) sequences: BTreeSet<String>,
     pub(super) keys: BTreeSet<String>,
+    /// The nodes whose scan failed. They may have rows that no other node has.
+    pub(super) unscanned: BTreeMap<String, Unreadable>,
 }
 
-/// Returns the names found on any node, since a quorum read could miss some.
+/// Returns the names found on any node, since a quorum read could miss some. Fails if no node
+/// could be scanned.
 pub(super) async fn read(store: &CqlStore, options: Options) -> ReadResult<Names> {
     // The token of a random name is a random position in the table.
     let sample_start = fastrand::u64(..);
@@ -33,11 +36,18 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> ReadResult<Names
         tasks.spawn(async move {
             let privilege = format!("SELECT ON {}", peer.store.table("counters"));
             let entries = entries_on(&peer, &sample_start.to_string()).await;
-            entries.map_err(unreadable(&peer.store, "the sequences", &privilege))
+            let entries = entries.map_err(unreadable(&peer.store, "the sequences", &privilege));
+            (CqlStore::name_of(&peer.node), entries)
         });
     }
-    let mut names = Names::default();
-    for entry in successes(tasks.join_all().await)?.into_iter().flatten() {
+    let (mut names, mut scans) = (Names::default(), Vec::new());
+    for (node, scan) in tasks.join_all().await {
+        if let Err(error) = &scan {
+            names.unscanned.insert(node, error.clone());
+        }
+        scans.push(scan);
+    }
+    for entry in successes(scans)?.into_iter().flatten() {
         let set = if is_key(&entry) { &mut names.keys } else { &mut names.sequences };
         set.insert(entry.0);
     }

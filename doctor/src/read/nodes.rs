@@ -31,7 +31,7 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> Vec<Node> {
     nodes
 }
 
-/// Queries one node at consistency `ONE`, so that it responds from its local data. ScyllaDB may
+/// Queries one node at consistency `ONE`, so that it responds from its local data. The node may
 /// forward the read instead, which `read-balancing` reports.
 #[derive(Clone)]
 pub(super) struct Peer {

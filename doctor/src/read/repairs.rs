@@ -34,6 +34,7 @@ pub(super) async fn read(
             if is_scylladb { scylladb(&peer, counters.id).await } else { cassandra(&peer).await };
         responses.push(response.map_err(unreadable(store, "the repair history", &privilege)));
     }
+    // Ignoring a node can only make a repair appear overdue.
     Ok(successes(responses)?.into_iter().flatten().collect())
 }
 

@@ -38,7 +38,7 @@ pub(super) async fn read(
     counters: Counters,
     options: Options,
 ) -> ReadResult<Replicas> {
-    let Names { sequences, keys: mut names } = names::read(store, options).await?;
+    let Names { sequences, keys: mut names, unscanned } = names::read(store, options).await?;
     let mut skipped = Vec::from_iter(sequences);
     let total = skipped.len();
     let batch = if options.all { 0..total } else { random_batch(total, &mut Rng::new()) };
@@ -66,6 +66,7 @@ pub(super) async fn read(
     } else {
         Ok(Commits::new())
     };
+    unreadable.extend(unscanned);
     Ok(Replicas { first, last, unreadable, skipped, commits })
 }
 

@@ -1,5 +1,6 @@
 //! The advice for each Cassandra version.
 
+use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq_doctor::Level::{Advice, Danger, Outage, Unseen};
 use test_support::assert_contains;
 use test_support::mock_cql::{Cluster, SAFE, bigint, now_ms};
@@ -17,7 +18,8 @@ fn cassandra(version: &str) -> Cluster {
 #[tokio::test]
 async fn version_3_11_gets_warnings_without_a_settings_table() {
     let report = examine(cassandra("3.11.19")).await;
-    let expected = ["commitlog-periodic", "disk-errors-ignored", "paxos-v1", "slow-server"];
+    let expected =
+        ["commitlog-periodic", "disk-errors-ignored", "paxos-v1", "read-balancing", "slow-server"];
     assert_eq!(ids(&report), expected);
     assert_contains!(finding(&report, "paxos-v1", Danger).how, "upgrade to Cassandra 4.1");
     let commit_log = finding(&report, "commitlog-periodic", Unseen);
@@ -27,8 +29,8 @@ async fn version_3_11_gets_warnings_without_a_settings_table() {
 
 #[tokio::test]
 async fn paxos_v2_is_not_advised_until_every_node_has_it() {
-    let mut cluster =
-        cassandra("4.0.18").each(|node| node.settings(&[("commitlog_sync", "batch")]));
+    let mut cluster = cassandra("4.0.18")
+        .each(|node| node.settings(&[("commitlog_sync", "batch"), ("dynamic_snitch", "false")]));
     cluster.nodes[0].local("release_version", "4.1.10");
     cluster.nodes[0].settings(&[("paxos_variant", "v1")]);
     let report = examine(cluster).await;
@@ -58,4 +60,26 @@ async fn version_6_cannot_tell_a_restart_from_a_schema_change() {
     });
     let report = examine(cluster).await;
     assert_contains!(finding(&report, "repair-old", Advice).problem, "or a node restarted");
+}
+
+#[tokio::test]
+async fn a_node_that_cannot_list_its_sequences_never_passes() {
+    let mut cluster = cassandra("5.0.9").each(|node| node.settings(&SAFE));
+    cluster.nodes[1].refuse("SELECT name, created FROM", DbError::Overloaded, "too many requests");
+    let report = examine(cluster).await;
+    for id in ["two-histories", "replica-behind", "plain-write", "expiring-row"] {
+        let finding = finding(&report, id, Unseen);
+        assert_contains!(finding.problem, "cannot read the sequences");
+        assert_eq!(finding.nodes.len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn dynamic_snitch_weakens_the_replica_comparison() {
+    let mut cluster = cassandra("5.0.9").each(|node| node.settings(&SAFE));
+    cluster.nodes[1].settings(&[("dynamic_snitch", "true")]);
+    let report = examine(cluster).await;
+    let finding = finding(&report, "read-balancing", Unseen);
+    assert_eq!(finding.nodes.len(), 1);
+    assert_eq!(finding.mend, ["dynamic_snitch: false"]);
 }

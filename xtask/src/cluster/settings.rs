@@ -55,6 +55,10 @@ fn common<'a>(spec: &ClusterSpec, token: &'a str) -> Vec<Setting<'a>> {
         ("concurrent_reads", "8"),
         ("concurrent_writes", "8"),
     ]);
+    if !spec.stock {
+        // Lets `lseq doctor` read each replica's own data.
+        settings.push(("dynamic_snitch", "false"));
+    }
     if spec.auth {
         let keys = if spec.version >= Version::V5_0 {
             ["authenticator.class_name", "authorizer.class_name"]

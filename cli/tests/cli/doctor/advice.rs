@@ -70,7 +70,8 @@ fn check_cassandra(found: &[Value], stock: bool) {
         assert_eq!(texts(&finding("paxos-v1")["mend"])[0], "paxos_variant: v2");
     }
     if reports_settings {
-        assert!(ids(found, &["unseen"]).is_empty(), "{found:#?}");
+        let unseen = (stock && topology().nodes > 1).then_some("read-balancing");
+        assert_eq!(ids(found, &["unseen"]), BTreeSet::from_iter(unseen), "{found:#?}");
     } else {
         let unread = finding("commitlog-periodic");
         assert_eq!(unread["level"], "unseen");

@@ -39,6 +39,7 @@ fn node(number: u8) -> Node {
         ("commitlog_sync", "batch"),
         ("commit_failure_policy", "stop"),
         ("paxos_variant", "v2"),
+        ("dynamic_snitch", "false"),
         ("paxos_repair_enabled", "true"),
         ("paxos_state_purging", "legacy"),
         ("skip_paxos_repair_on_topology_change", "false"),
@@ -243,7 +244,7 @@ fn a_healthy_cluster_has_no_finding() {
     facts.sequence("descending", Definition::builder().increment_by(-1).build().unwrap(), -100);
     assert_eq!(facts.findings(), []);
     let verdict = Report::of(&facts).verdict().to_string();
-    assert_eq!(verdict, "healthy: all 34 checks ran");
+    assert_eq!(verdict, "healthy: all 35 checks ran");
 }
 
 #[test]

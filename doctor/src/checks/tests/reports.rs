@@ -44,7 +44,7 @@ fn accepted_finding_is_listed_but_does_not_fail() {
     report.accept(&["commitlog-periodic"]);
     assert!(!report.has(Level::Advice));
     let actual = report.verdict().to_string();
-    assert_eq!(actual, "healthy: all 34 checks ran; accepted: commitlog-periodic");
+    assert_eq!(actual, "healthy: all 35 checks ran; accepted: commitlog-periodic");
     let samples = metrics(&report);
     assert!(samples.contains("{id=\"commitlog-periodic\",level=\"accepted\"} 1\n"), "{samples}");
 }

@@ -53,7 +53,11 @@ fn cassandra_4_0() {
     let mut facts = healthy();
     facts.version("4.0.17");
     for node in &mut facts.cluster().nodes {
-        let settings = [("commitlog_sync", "batch"), ("write_request_timeout_in_ms", "2000")];
+        let settings = [
+            ("commitlog_sync", "batch"),
+            ("dynamic_snitch", "false"),
+            ("write_request_timeout_in_ms", "2000"),
+        ];
         node.settings = Ok(settings.map(|(k, v)| (k.to_owned(), v.to_owned())).into());
     }
     facts.assert_finding(
@@ -165,7 +169,7 @@ fn unreadable_settings_never_pass() {
         assert_eq!(finding.nodes.len(), 3);
     }
     let actual = report.verdict().to_string();
-    assert_eq!(actual, "nothing found, but 7 of 34 checks could not run");
+    assert_eq!(actual, "nothing found, but 8 of 35 checks could not run");
 }
 
 #[test]
@@ -175,5 +179,5 @@ fn unresponsive_node_does_not_hide_other_findings() {
     facts.cluster().nodes[1].settings = Err(Unreadable::new("no response within 3s"));
     let findings = facts.findings();
     let of = |level| findings.iter().filter(|found| found.level == level).count();
-    assert_eq!((of(Danger), of(Unseen)), (1, 7));
+    assert_eq!((of(Danger), of(Unseen)), (1, 8));
 }
