@@ -181,10 +181,9 @@ async fn secured_client_reconnects_with_the_rotated_password() {
     let options = with_tls(options).user(&role).password_file(password.path());
     let client = CqlStore::connect(options).await.unwrap();
 
-    // Cassandra limits how often a password may change, and caches the old one briefly.
     let alter = format!("ALTER ROLE {role} WITH PASSWORD = 'new'");
-    let is_changed = async || admin.session().query_unpaged(&*alter, ()).await.is_ok();
-    wait_until("the password is changed", is_changed).await;
+    admin.session().query_unpaged(alter, ()).await.unwrap();
+    // Cassandra caches the old password briefly.
     let old = || CqlStore::connect(encrypted().user(&role).password("old"));
     let is_rejected = async || matches!(old().await, Err(Error::Refused { .. }));
     wait_until("the old password is rejected", is_rejected).await;

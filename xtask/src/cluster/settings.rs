@@ -122,6 +122,8 @@ fn properties(spec: &ClusterSpec) -> Vec<String> {
         "ring_delay_ms=2000",
         "skip_wait_for_gossip_to_settle=0",
         "superuser_setup_delay_ms=1000",
+        // By default, a password cannot change within five seconds of being set.
+        "role_password_update_min_interval_in_ms=0",
         // Skips a three-second measurement at every start.
         "memtable.row_overhead_size=180",
         "shutdown_announce_in_ms=0",
