@@ -24,8 +24,8 @@ impl Operation {
     }
 
     pub(super) fn exists(&self) -> Error {
-        let watermark = &self.protocol.watermark;
-        let (sequence, location) = (watermark.sequence.clone(), watermark.location.clone());
+        let state = &self.protocol.state;
+        let (sequence, location) = (state.sequence.clone(), state.location.clone());
         Error::AlreadyExists { sequence, location }
     }
 
@@ -72,7 +72,7 @@ impl Operation {
     }
 
     pub(super) fn stopped(&self, cause: StopCause) -> Error {
-        self.protocol.watermark.describe(cause).into()
+        self.protocol.state.describe(cause).into()
     }
 
     pub(super) async fn advance(&self, advance: Advance) -> Result<Advanced, Error> {
@@ -92,7 +92,7 @@ impl Operation {
         let ((advanced, row), _) = self.protocol.propose(plan, self.deadline).await?;
         if !advance.dry_run {
             // S14: generators on this handle must discard buffered IDs up to the new floor.
-            self.protocol.watermark.raise_floor(advance.above, &row);
+            self.protocol.state.raise_floor(advance.above, &row);
             self.protocol.recording.advanced(advance.above);
         }
         Ok(advanced)
@@ -116,7 +116,7 @@ impl Operation {
         let after = definition.align(definition.furthest(before, above)).unwrap_or(before);
         let after = definition.furthest(before, after);
         let ids = definition.remaining(before).saturating_sub(definition.remaining(after));
-        self.protocol.watermark.check_jump(definition, before, ids, advance.max_jump)?;
+        self.protocol.state.check_jump(definition, before, ids, advance.max_jump)?;
         Ok(after)
     }
 
@@ -222,7 +222,7 @@ impl Operation {
             };
         self.reconcile_creation_record().await?;
         if won {
-            self.protocol.record_watermark(&new, self.deadline).await?;
+            self.protocol.raise_watermarks(&new, self.deadline).await?;
         }
         Ok(won)
     }
@@ -284,7 +284,7 @@ impl Operation {
     /// Counts a conflict and backs off before the next attempt (S13).
     pub(super) async fn back_off(&self, retry: &mut Retry) -> Result<(), Error> {
         retry.conflicts = retry.conflicts.saturating_add(1);
-        retry.wait(&self.protocol.rng, &self.protocol.watermark).await
+        retry.wait(&self.protocol.rng, &self.protocol.state).await
     }
 
     /// Applies `change` if the row still equals `row`, and returns whether it was applied. These

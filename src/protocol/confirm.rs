@@ -21,9 +21,9 @@ impl Protocol {
         retry: &mut Retry,
     ) -> Result<(), Error> {
         retry.note_doubt("the write was applied, but the confirming read failed");
-        let sent = self.watermark.row();
+        let sent = self.state.row();
         let found = self.read_unchecked(retry).await?;
-        let found = self.watermark.check_confirmation(target, sent.as_ref(), found)?;
+        let found = self.state.check_confirmation(target, sent.as_ref(), found)?;
         Ok(self.check_write_times(&found)?)
     }
 
@@ -38,7 +38,7 @@ impl Protocol {
             us.map_or_else(|| "never".to_owned(), |us| format!("{us} us after 1970"))
         };
         let evidence = format!("value at {}, node at {}", at(value_us), at(node_us));
-        Err(self.watermark.stop(StopCause::PlainWrite(evidence)))
+        Err(self.state.stop(StopCause::PlainWrite(evidence)))
     }
 
     /// Warns once about a write time in the future. This is not a stop, because a node with a fast
@@ -49,7 +49,7 @@ impl Protocol {
         let limit = i64::try_from((now + MAX_CLOCK_SKEW).as_micros()).unwrap_or(i64::MAX);
         if written_us > limit && !self.root().warned_of_clock_skew.swap(true, Ordering::Relaxed) {
             tracing::warn!(
-                sequence = %self.name(), location = %self.watermark.location, written_us,
+                sequence = %self.name(), location = %self.state.location, written_us,
                 "the row was written more than a minute ahead of this machine's clock: check \
                  the clocks of the store's nodes, and look for writes with explicit timestamps"
             );

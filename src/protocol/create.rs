@@ -36,7 +36,7 @@ impl Protocol {
                 (None, None) => return Ok(None),
                 (None, Some(_)) => {
                     if !backoff.wait(&self.rng, missing_row_deadline).await {
-                        return Err(self.watermark.describe(StopCause::Missing).into());
+                        return Err(self.state.describe(StopCause::Missing).into());
                     }
                 }
                 // Either the row was created manually, or the record was read from new, unrepaired
@@ -56,7 +56,7 @@ impl Protocol {
         match row.created {
             Some(created) if created != recorded => {
                 let (seen, found) = (Some(recorded), row.created);
-                Err(self.watermark.stop(StopCause::Recreated { seen, found }).into())
+                Err(self.state.stop(StopCause::Recreated { seen, found }).into())
             }
             _ => Ok(row),
         }
@@ -94,7 +94,7 @@ impl Protocol {
             // The data may belong to a concurrent creation.
             return match self.find(deadline).await? {
                 Some(_) => Ok(None),
-                None => Err(self.watermark.describe(StopCause::Missing).into()),
+                None => Err(self.state.describe(StopCause::Missing).into()),
             };
         }
         match self.create_at_once(&row, deadline).await? {
@@ -107,7 +107,7 @@ impl Protocol {
                 self.insert(&row, deadline).await?;
             }
         }
-        self.record_watermark(&row, deadline).await?;
+        self.raise_watermarks(&row, deadline).await?;
         Ok(Some(row))
     }
 
@@ -125,9 +125,9 @@ impl Protocol {
                 Ok(Swapped::NotApplied { .. }) => {
                     return Ok(Some(self.read_creation(deadline).await? == row.created));
                 }
-                Err(error) => retry.note_write(error, &self.watermark)?,
+                Err(error) => retry.note_write(error, &self.state)?,
             }
-            retry.wait(&self.rng, &self.watermark).await?;
+            retry.wait(&self.rng, &self.state).await?;
         }
     }
 
@@ -158,23 +158,23 @@ impl Protocol {
         if found == row.created {
             return Ok(());
         }
-        Err(self.watermark.describe(StopCause::Recreated { seen: row.created, found }).into())
+        Err(self.state.describe(StopCause::Recreated { seen: row.created, found }).into())
     }
 
     /// Reads the identity in the creation record.
     pub(crate) async fn read_creation(&self, deadline: Instant) -> Result<Option<Uuid>, Error> {
         let mut retry = Retry::until(deadline);
         let read = self.retry_read(&mut retry, |p, until| p.store.read_birth(p.name(), until));
-        Ok(read.await?.inspect(|id| self.watermark.set_per_key(Row::is_per_key_identity(*id))))
+        Ok(read.await?.inspect(|id| self.state.set_per_key(Row::is_per_key_identity(*id))))
     }
 
     pub(crate) fn not_found(&self) -> Error {
-        let (sequence, location) = (self.name().clone(), self.watermark.location.clone());
+        let (sequence, location) = (self.name().clone(), self.state.location.clone());
         Error::NotFound { sequence, location }
     }
 
     pub(crate) fn not_adopted(&self) -> Error {
-        let (sequence, location) = (self.name().clone(), self.watermark.location.clone());
+        let (sequence, location) = (self.name().clone(), self.state.location.clone());
         Error::NotAdopted { sequence, location }
     }
 }

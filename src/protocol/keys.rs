@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
-use crate::store::{Locations, Row, Urgency, Watermark};
+use crate::store::{Locations, Row, SequenceState, Urgency};
 use crate::values::{Definition, Key, SequenceName};
 
 /// How long to wait for a quorum read, which one stalled replica can delay, before reading
@@ -39,14 +39,14 @@ pub(crate) struct Parent {
 impl Parent {
     /// Reads and validates the parent row that `protocol` names.
     pub(crate) async fn open(protocol: Protocol, deadline: Instant) -> Result<Self, Error> {
-        protocol.watermark.check()?;
+        protocol.state.check()?;
         protocol.find_checked(deadline).await?;
-        Self::from_watermark(protocol)
+        Self::from_state(protocol)
     }
 
     /// Uses the parent row that the store handle has already validated.
-    pub(crate) fn from_watermark(protocol: Protocol) -> Result<Self, Error> {
-        let row = protocol.watermark.row().ok_or_else(|| protocol.not_found())?;
+    pub(crate) fn from_state(protocol: Protocol) -> Result<Self, Error> {
+        let row = protocol.state.row().ok_or_else(|| protocol.not_found())?;
         if !row.is_per_key() {
             return Err(Error::NotPerKey { sequence: protocol.name().clone() });
         }
@@ -68,7 +68,7 @@ impl Parent {
 
     /// Returns the definition of every key, with the widest bounds seen so far.
     pub(crate) fn definition(&self) -> Definition {
-        let latest = self.protocol.watermark.row().map_or(self.definition, |row| row.definition());
+        let latest = self.protocol.state.row().map_or(self.definition, |row| row.definition());
         self.definition.widest(&latest).to_strict()
     }
 
@@ -95,7 +95,7 @@ impl Parent {
         // S11: the holder's runtime may have stalled, so keep time for reading without the lock.
         let lock_timeout = deadline.saturating_duration_since(Instant::now()) / 2;
         let _guard = timeout(lock_timeout, self.reading.lock()).await;
-        self.protocol.watermark.check()?;
+        self.protocol.state.check()?;
         if self.confirmed.load(Ordering::SeqCst) < needed {
             let number = self.sent.fetch_add(1, Ordering::SeqCst) + 1;
             // S4: only a serial read can stop the sequence or widen its bounds.
@@ -105,16 +105,16 @@ impl Parent {
             }
             self.confirmed.fetch_max(number, Ordering::SeqCst);
         }
-        Ok(self.protocol.watermark.check()?)
+        Ok(self.protocol.state.check()?)
     }
 
     /// Returns whether a quorum read shows the known row. Serial reads from every client would
     /// contend for this one row.
     async fn is_unchanged(&self, deadline: Instant) -> bool {
-        let Protocol { store, watermark, .. } = &self.protocol;
-        let read = timeout(QUORUM_READ_TIMEOUT, store.read_quorum(&watermark.sequence, deadline));
+        let Protocol { store, state, .. } = &self.protocol;
+        let read = timeout(QUORUM_READ_TIMEOUT, store.read_quorum(&state.sequence, deadline));
         let Ok(Ok(Some(found))) = read.await else { return false };
-        watermark.row().is_some_and(|known| Row { written: found.written, ..known } == found)
+        state.row().is_some_and(|known| Row { written: found.written, ..known } == found)
     }
 
     /// S23: stops the whole sequence if evicting the stopped key would lose the evidence. Returns
@@ -123,7 +123,7 @@ impl Parent {
         // If the whole table was lost, that is the cause to report and to recover from.
         drop(self.check(Retry::until(deadline)).await);
         match escalated(&stop) {
-            Some(cause) => self.protocol.watermark.stop(cause).into(),
+            Some(cause) => self.protocol.state.stop(cause).into(),
             None => stop.into(),
         }
     }
@@ -150,7 +150,7 @@ impl Protocol {
         let name = || self.name().clone();
         match (&self.parent, found) {
             // If this handle has seen another row under the name, the caller stops instead (S4).
-            (None, Some(row)) if row.is_key() && self.watermark.row().is_none() => {
+            (None, Some(row)) if row.is_key() && self.state.row().is_none() => {
                 Err(Error::IsKey { name: name() })
             }
             (None, found) => Ok(found),
@@ -161,7 +161,7 @@ impl Protocol {
             }
             (Some(parent), Some(row)) => match parent.validate_key(row) {
                 Ok(row) => Ok(Some(row)),
-                Err(problem) => Err(self.watermark.stop(StopCause::Corrupt(problem)).into()),
+                Err(problem) => Err(self.state.stop(StopCause::Corrupt(problem)).into()),
             },
         }
     }
@@ -174,7 +174,7 @@ impl Protocol {
 
     /// Fails if this sequence, or the per-key sequence that it belongs to, has stopped (S5).
     pub(crate) fn check_stop(&self) -> Result<(), Arc<Stop>> {
-        self.root().watermark.check().and_then(|()| self.watermark.check())
+        self.root().state.check().and_then(|()| self.state.check())
     }
 
     /// Rereads a key's parent row. Does nothing for an ordinary sequence.
@@ -215,7 +215,7 @@ impl Protocol {
             Some(created) => Row::is_per_key_identity(created),
             // S17: a watermark outlives the loss of both tables.
             None => {
-                let state = Watermark::new(parent.clone(), self.watermark.location.clone());
+                let state = SequenceState::new(parent.clone(), self.state.location.clone());
                 let read = self.retry_read(retry, |p, until| {
                     Box::pin(p.locations.read(&state, Urgency::Immediate, until))
                 });

@@ -23,15 +23,15 @@
 //! | S1 | IDs are used only after an *applied* response, or a serial read that shows this exact attempt | here |
 //! | S2 | Every attempt has its own UUID | `runtime/rng.rs` |
 //! | S3 | An unknown outcome is not a failure: the write may still be applied | here, and each store's error classification |
-//! | S4 | The row never moves backward; a client that sees it do so stops | `store/watermark.rs` |
-//! | S5 | A stop is permanent for all of the sequence's generators on the store handle | `store/watermark.rs` |
+//! | S4 | The row never moves backward; a client that sees it do so stops | `store/sequence_state.rs` |
+//! | S5 | A stop is permanent for all of the sequence's generators on the store handle | `store/sequence_state.rs` |
 //! | S6 | A sequence is created once, and its row is never deleted | `create.rs` |
 //! | S7 | A read confirms every applied write, unless the application opts out | `confirm.rs` |
 //! | S8 | The driver never retries or downgrades consistency | `store/cql/statements.rs` |
 //! | S9 | All writes are conditional, and partial rows are rejected | `store/cql/` |
-//! | S10 | A definition is immutable, except that its bounds can be widened | `values/definition.rs`, `store/watermark.rs` |
+//! | S10 | A definition is immutable, except that its bounds can be widened | `values/definition.rs`, `store/sequence_state.rs` |
 //! | S11 | A generator has one reservation in flight, in a task that callers cannot cancel | `sequence/in_flight.rs` |
-//! | S12 | Arithmetic is checked, and a large jump needs confirmation | `values/`, `request.rs`, `store/watermark.rs` |
+//! | S12 | Arithmetic is checked, and a large jump needs confirmation | `values/`, `request.rs`, `store/sequence_state.rs` |
 //! | S13 | Every wait and retry has a deadline | `retry.rs`, `runtime/deadline.rs` |
 //! | S14 | After `observe(t)`, every ID lies beyond `t` | `request.rs`, `sequence/buffer/` |
 //! | S15 | Strict IDs go only to callers that were waiting before the write was sent | `sequence/refill.rs` |
@@ -83,8 +83,8 @@ impl Protocol {
         request: impl Fn(&Row) -> Request,
         deadline: Instant,
     ) -> Result<Reservation, Error> {
-        let plan = |row: &Row| request(row).plan(&self.watermark, row);
-        self.record_outstanding(deadline).await?;
+        let plan = |row: &Row| request(row).plan(&self.state, row);
+        self.raise_outstanding(deadline).await?;
         let moved = self.move_row(plan, Urgency::Reservation, deadline).await;
         let (range, timestamp) = self.reporting(moved, deadline).await?;
         self.counts.reservations.fetch_add(1, Ordering::Relaxed);
@@ -111,7 +111,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
-        let mut row = match self.watermark.row() {
+        let mut row = match self.state.row() {
             Some(known_row) => known_row,
             None => self.read_row(&mut retry).await?,
         };
@@ -124,7 +124,7 @@ impl Protocol {
                 self.refresh_evidence(&mut evidence, &row, &mut retry).await?;
             }
             self.check_stop()?;
-            row = self.watermark.latest(row);
+            row = self.state.latest(row);
             if !is_fresh {
                 row = self.catch_up(row, &evidence);
             }
@@ -157,18 +157,18 @@ impl Protocol {
             if matches!(attempted, Ok(Attempt::Ours)) {
                 // S18: the range is burned unless its watermark is recorded.
                 let confirmed = Row { timestamp: target, ..row };
-                attempted = self.record_at(urgency, &confirmed, deadline).await.and(attempted);
+                attempted = self.raise_at(urgency, &confirmed, deadline).await.and(attempted);
             }
             pending.end(matches!(attempted, Ok(Attempt::Ours)));
             match attempted? {
                 Attempt::Ours => return Ok((output, target)),
                 Attempt::NotOurs { row: found } => {
-                    retry.check(&self.watermark)?;
+                    retry.check(&self.state)?;
                     row = found;
                     self.await_turn(&mut row, &mut retry).await?;
                 }
                 Attempt::ReadAgain => {
-                    retry.wait(&self.rng, &self.watermark).await?;
+                    retry.wait(&self.rng, &self.state).await?;
                     row = self.read_row(&mut retry).await?;
                     is_fresh = true;
                 }
@@ -184,7 +184,7 @@ impl Protocol {
         retry: &mut Retry,
         pending: &mut Pending<'_>,
     ) -> Result<Attempt, Error> {
-        let name = &self.watermark.sequence;
+        let name = &self.state.sequence;
         let change = Change::Move { to: target };
         let moved = row.changed(change);
         let began = Instant::now();
@@ -200,9 +200,9 @@ impl Protocol {
         });
         match swap.await {
             Ok(Swapped::Applied) => {
-                self.outage.succeeded(&self.watermark);
+                self.outage.succeeded(&self.state);
                 // S1: the first proof of ownership. S4: an applied write raises the watermark.
-                if !self.watermark.check_write(row, moved)? {
+                if !self.state.check_write(row, moved)? {
                     retry.note_doubt(
                         "the write was applied, but a later value was observed before its \
                          response arrived",
@@ -224,7 +224,7 @@ impl Protocol {
             }
             Ok(Swapped::NotApplied { found }) => {
                 pending.conflict();
-                self.outage.succeeded(&self.watermark);
+                self.outage.succeeded(&self.state);
                 retry.conflicts = retry.conflicts.saturating_add(1);
                 self.counts.conflicts.fetch_add(1, Ordering::Relaxed);
                 self.turns.lost();
@@ -249,9 +249,9 @@ impl Protocol {
         target: LamportTimestamp,
         retry: &mut Retry,
     ) -> Result<Attempt, Error> {
-        self.outage.failed(&error, &self.watermark);
+        self.outage.failed(&error, &self.state);
         let is_unknown = error.kind() == StoreErrorKind::Unknown;
-        retry.note_write(error, &self.watermark)?;
+        retry.note_write(error, &self.state)?;
         if !is_unknown {
             return Ok(Attempt::ReadAgain);
         }
@@ -270,9 +270,9 @@ impl Protocol {
 
     /// Reads the row, retrying until the deadline, and checks it against the watermark (S4).
     async fn read_row(&self, retry: &mut Retry) -> Result<Row, Error> {
-        let sent = self.watermark.row();
+        let sent = self.state.row();
         let found = self.read_unchecked(retry).await?;
-        let row = self.watermark.check_read(sent.as_ref(), found)?;
+        let row = self.state.check_read(sent.as_ref(), found)?;
         self.turns.saw(row.timestamp.node, &self.rng);
         Ok(row)
     }
@@ -291,15 +291,15 @@ impl Protocol {
         loop {
             match read(self, retry.deadline).await {
                 Ok(response) => {
-                    self.outage.succeeded(&self.watermark);
+                    self.outage.succeeded(&self.state);
                     return Ok(response);
                 }
                 Err(error) => {
-                    self.outage.failed(&error, &self.watermark);
-                    retry.note_read(error, &self.watermark)?;
+                    self.outage.failed(&error, &self.state);
+                    retry.note_read(error, &self.state)?;
                 }
             }
-            retry.wait(&self.rng, &self.watermark).await?;
+            retry.wait(&self.rng, &self.state).await?;
         }
     }
 
@@ -315,19 +315,19 @@ impl Protocol {
         loop {
             match write(self, retry.deadline).await {
                 Ok(swapped) => return Ok(swapped == Swapped::Applied),
-                Err(error) => retry.note_write(error, &self.watermark)?,
+                Err(error) => retry.note_write(error, &self.state)?,
             }
-            retry.wait(&self.rng, &self.watermark).await?;
+            retry.wait(&self.rng, &self.state).await?;
         }
     }
 
     /// Reads a row that may not exist. A missing row is an error only if this handle has seen it.
     pub(crate) async fn read_optional(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let mut retry = Retry::until(deadline);
-        let sent = self.watermark.row();
+        let sent = self.state.row();
         match self.read_unchecked(&mut retry).await? {
             None if sent.is_none() => Ok(None),
-            found => Ok(Some(self.watermark.check_read(sent.as_ref(), found)?)),
+            found => Ok(Some(self.state.check_read(sent.as_ref(), found)?)),
         }
     }
 }

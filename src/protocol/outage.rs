@@ -6,7 +6,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use crate::runtime::lock;
-use crate::store::{StoreError, Watermark};
+use crate::store::{SequenceState, StoreError};
 
 /// Tracks whether one client's requests to the store are failing.
 #[derive(Debug, Default)]
@@ -32,7 +32,7 @@ impl OutageTracker {
     }
 
     /// Records a failed request, and logs it if it starts an outage.
-    pub(crate) fn failed(&self, cause: &StoreError, watermark: &Watermark) {
+    pub(crate) fn failed(&self, cause: &StoreError, state: &SequenceState) {
         let is_first = {
             let mut current = self.lock();
             let since = current.as_ref().map_or_else(Instant::now, |outage| outage.since);
@@ -41,16 +41,16 @@ impl OutageTracker {
         // Log outside the lock, because a subscriber may query the state. Operators alert on this
         // exact message, so it must not change.
         if is_first {
-            let Watermark { sequence, location, .. } = watermark;
+            let SequenceState { sequence, location, .. } = state;
             tracing::warn!(%sequence, %location, "the store does not answer as it should: {cause}");
         }
     }
 
     /// Records a successful request, and logs it if it ends an outage.
-    pub(crate) fn succeeded(&self, watermark: &Watermark) {
+    pub(crate) fn succeeded(&self, state: &SequenceState) {
         let ended = self.lock().take();
         if let Some(outage) = ended {
-            let Watermark { sequence, location, .. } = watermark;
+            let SequenceState { sequence, location, .. } = state;
             let lasted = outage.since.elapsed().as_millis();
             let lasted = Duration::from_millis(u64::try_from(lasted).unwrap_or(u64::MAX));
             tracing::warn!(%sequence, %location, "the store answers again after {lasted:?}");

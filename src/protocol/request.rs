@@ -1,7 +1,7 @@
 //! Turns a request for IDs into a planned write.
 
 use crate::error::Error;
-use crate::store::{RecordFields, RecordKind, Row, Watermark};
+use crate::store::{RecordFields, RecordKind, Row, SequenceState};
 use crate::values::IdRange;
 
 /// The write to perform, and the output to return once it succeeds.
@@ -31,19 +31,19 @@ pub(crate) struct Request {
 impl Request {
     /// Plans the range to reserve after `row`. S14: the floor moves the start of the range, but the
     /// write stays conditional on the value that was read.
-    pub(super) fn plan(&self, watermark: &Watermark, row: &Row) -> Result<Plan<IdRange>, Error> {
+    pub(super) fn plan(&self, state: &SequenceState, row: &Row) -> Result<Plan<IdRange>, Error> {
         let definition = row.definition();
         let value = row.timestamp.value;
         let base = self.floor.map_or(value, |floor| definition.furthest(value, floor));
         let left = definition.remaining(base);
         let Some(range) = definition.ids_after(base, self.wanted).filter(|_| left >= self.least)
         else {
-            let (sequence, end) = (watermark.sequence.clone(), definition.end());
+            let (sequence, end) = (state.sequence.clone(), definition.end());
             return Err(Error::Exhausted { sequence, end, left, wanted: self.least });
         };
         // S12: skipped IDs count toward the jump as well as reserved ones.
         let ids = definition.remaining(value) - definition.remaining(range.last());
-        watermark.check_jump(&definition, value, ids, self.max_jump)?;
+        state.check_jump(&definition, value, ids, self.max_jump)?;
         let kind = if definition.is_strict() { RecordKind::Among } else { RecordKind::Reserved };
         let given = if self.is_issued { range.last() } else { self.floor.unwrap_or(value) };
         let note = RecordFields { kind, first: range.first(), given };

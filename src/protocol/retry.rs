@@ -6,7 +6,7 @@ use tokio::time::Instant;
 
 use crate::error::Error;
 use crate::runtime::{Backoff, ClientRng};
-use crate::store::{StoreError, StoreErrorKind, Watermark};
+use crate::store::{SequenceState, StoreError, StoreErrorKind};
 
 /// The deadline, backoff and failures of one call.
 #[derive(Debug)]
@@ -30,7 +30,7 @@ impl Retry {
     }
 
     /// Backs off before the next attempt, or fails at the deadline.
-    pub(crate) async fn wait(&mut self, rng: &ClientRng, at: &Watermark) -> Result<(), Error> {
+    pub(crate) async fn wait(&mut self, rng: &ClientRng, at: &SequenceState) -> Result<(), Error> {
         if self.backoff.wait(rng, self.deadline).await {
             return Ok(());
         }
@@ -38,12 +38,16 @@ impl Retry {
     }
 
     /// Fails if the deadline has passed.
-    pub(crate) fn check(&mut self, at: &Watermark) -> Result<(), Error> {
+    pub(crate) fn check(&mut self, at: &SequenceState) -> Result<(), Error> {
         if Instant::now() < self.deadline { Ok(()) } else { Err(self.give_up(at)) }
     }
 
     /// Records a failed write. Returns an error if the failure is permanent.
-    pub(crate) fn note_write(&mut self, error: StoreError, at: &Watermark) -> Result<(), Error> {
+    pub(crate) fn note_write(
+        &mut self,
+        error: StoreError,
+        at: &SequenceState,
+    ) -> Result<(), Error> {
         if error.kind() != StoreErrorKind::Unknown {
             return self.note_read(error, at);
         }
@@ -57,7 +61,7 @@ impl Retry {
     }
 
     /// Records a failure that changed nothing. Returns an error if the failure is permanent.
-    pub(crate) fn note_read(&mut self, error: StoreError, at: &Watermark) -> Result<(), Error> {
+    pub(crate) fn note_read(&mut self, error: StoreError, at: &SequenceState) -> Result<(), Error> {
         match error.kind() {
             StoreErrorKind::Unknown | StoreErrorKind::NotApplied => self.last_error = Some(error),
             // A refusal does not resolve an earlier write's unknown outcome.
@@ -68,7 +72,7 @@ impl Retry {
     }
 
     /// Returns the most severe failure seen so far.
-    fn give_up(&mut self, at: &Watermark) -> Error {
+    fn give_up(&mut self, at: &SequenceState) -> Error {
         let (location, waited) = (at.location.clone(), self.waited());
         match (self.doubt.take(), self.last_error.take()) {
             (Some(source), _) => Error::Unknown { location, source },

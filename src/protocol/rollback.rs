@@ -1,4 +1,4 @@
-//! Rollback protection: checks (S17), records (S18) and publishes (S19) durable watermarks.
+//! Rollback protection: checks (S17), raises (S18) and publishes (S19) durable watermarks.
 
 use std::time::Duration;
 
@@ -34,7 +34,7 @@ impl Protocol {
         retry: &mut Retry,
     ) -> Result<WatermarkReport, Error> {
         let deadline = retry.deadline;
-        let read = || Box::pin(self.locations.read(&self.watermark, urgency, deadline)) as _;
+        let read = || Box::pin(self.locations.read(&self.state, urgency, deadline)) as _;
         self.retry_locations(retry, read).await
     }
 
@@ -73,8 +73,8 @@ impl Protocol {
         let Some(found) = evidence.contradiction(row) else { return Ok(()) };
         if row.is_none() && found.watermark.row.is_per_key() {
             // The value in a parent row's watermark is not an ID, so it would only mislead.
-            self.watermark.set_per_key(true);
-            return Err(self.watermark.describe(StopCause::Missing).into());
+            self.state.set_per_key(true);
+            return Err(self.state.describe(StopCause::Missing).into());
         }
         let cause = StopCause::RolledBack {
             seen: found.watermark.row.timestamp,
@@ -82,18 +82,18 @@ impl Protocol {
             evidence: found.origin.to_string(),
         };
         Err(Error::Stopped(match row {
-            Some(_) => self.watermark.stop(cause),
+            Some(_) => self.state.stop(cause),
             // This handle has never seen the row, so it has no generator to stop.
-            None => self.watermark.describe(cause),
+            None => self.state.describe(cause),
         }))
     }
 
     /// Raises every durable watermark to a confirmed row (S18).
-    pub(crate) async fn record_watermark(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
-        self.record_at(Urgency::Immediate, row, deadline).await
+    pub(crate) async fn raise_watermarks(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
+        self.raise_at(Urgency::Immediate, row, deadline).await
     }
 
-    pub(super) async fn record_at(
+    pub(super) async fn raise_at(
         &self,
         mut urgency: Urgency,
         row: &Row,
@@ -102,11 +102,11 @@ impl Protocol {
         let raise = || {
             // A retry must not be deferred on account of the write that has just failed.
             let urgency = std::mem::replace(&mut urgency, Urgency::Immediate);
-            Box::pin(self.locations.raise(&self.watermark, row, urgency, deadline)) as _
+            Box::pin(self.locations.raise(&self.state, row, urgency, deadline)) as _
         };
         let raised = self.retry_locations(&mut Retry::until(deadline), raise).await;
         if raised.is_err() {
-            lock(&self.watermark.backlog).unrecorded = Some(Box::new(*row));
+            lock(&self.state.backlog).unraised = Some(Box::new(*row));
         }
         raised.map_err(|error| match error {
             // These errors promise that nothing was changed, but the row has moved.
@@ -120,13 +120,12 @@ impl Protocol {
 
     /// Repeats the last failed watermark write. Reserving before it succeeds would burn one range
     /// after another.
-    pub(super) async fn record_outstanding(&self, deadline: Instant) -> Result<(), Error> {
-        let Some(row) = lock(&self.watermark.backlog).unrecorded.clone() else { return Ok(()) };
-        let raise = || {
-            Box::pin(self.locations.raise(&self.watermark, &row, Urgency::Immediate, deadline)) as _
-        };
+    pub(super) async fn raise_outstanding(&self, deadline: Instant) -> Result<(), Error> {
+        let Some(row) = lock(&self.state.backlog).unraised.clone() else { return Ok(()) };
+        let raise =
+            || Box::pin(self.locations.raise(&self.state, &row, Urgency::Immediate, deadline)) as _;
         self.retry_locations::<()>(&mut Retry::until(deadline), raise).await?;
-        lock(&self.watermark.backlog).unrecorded = None;
+        lock(&self.state.backlog).unraised = None;
         Ok(())
     }
 
@@ -138,7 +137,7 @@ impl Protocol {
     ) -> Result<T, Error> {
         if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_rollback()) {
             let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
-            let publish = || Box::pin(self.locations.publish(&self.watermark, deadline)) as _;
+            let publish = || Box::pin(self.locations.publish(&self.state, deadline)) as _;
             if let Err(error) = self.retry_locations(&mut Retry::until(deadline), publish).await {
                 let sequence = self.name();
                 tracing::warn!(
@@ -162,9 +161,9 @@ impl Protocol {
                 Ok(response) => return Ok(response),
                 Err(error) => error,
             };
-            self.outage.failed(&error, &self.watermark);
-            retry.note_read(error, &self.watermark)?;
-            retry.wait(&self.rng, &self.watermark).await?;
+            self.outage.failed(&error, &self.state);
+            retry.note_read(error, &self.state)?;
+            retry.wait(&self.rng, &self.state).await?;
         }
     }
 }

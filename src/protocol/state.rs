@@ -9,14 +9,14 @@ use super::turns::Turns;
 use crate::error::Error;
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::ClientRng;
-use crate::store::{Locations, RecordWriter, Row, Store, StoreHandle, Watermark};
+use crate::store::{Locations, RecordWriter, Row, SequenceState, Store, StoreHandle};
 use crate::values::{Key, SequenceName};
 
 /// Runs the reservation protocol for one sequence, one attempt at a time.
 #[derive(Debug)]
 pub(crate) struct Protocol {
     pub(crate) store: Arc<dyn Store>,
-    pub(crate) watermark: Arc<Watermark>,
+    pub(crate) state: Arc<SequenceState>,
     pub(super) locations: Arc<Locations>,
     pub(crate) rng: ClientRng,
     pub(super) verify: Verify,
@@ -56,10 +56,10 @@ impl Protocol {
         rng: ClientRng,
         verify: Verify,
     ) -> Self {
-        let (watermark, records) = store.track(name);
+        let (state, records) = store.track(name);
         Self {
             store: store.store().clone(),
-            watermark,
+            state,
             locations: store.locations().clone(),
             rng,
             verify,
@@ -74,16 +74,16 @@ impl Protocol {
         }
     }
 
-    /// Returns the protocol for one key. The store handle does not track its watermark, so dropping
+    /// Returns the protocol for one key. The store handle does not track its state, so dropping
     /// the protocol frees all of the key's memory (S23).
     pub(crate) fn for_key(parent: &Arc<Parent>, key: &Key) -> Result<Self, Error> {
         let shared = &parent.protocol;
-        let location = shared.watermark.location.clone();
-        let watermark = Arc::new(Watermark::new(key.row_name(shared.name())?, location));
+        let location = shared.state.location.clone();
+        let state = Arc::new(SequenceState::new(key.row_name(shared.name())?, location));
         Ok(Self {
             store: shared.store.clone(),
-            records: RecordWriter::disabled(watermark.clone()),
-            watermark,
+            records: RecordWriter::disabled(state.clone()),
+            state,
             locations: parent.key_locations.clone(),
             rng: shared.rng.clone(),
             verify: Verify::Always,
@@ -105,12 +105,12 @@ impl Protocol {
     /// Starts recording this incarnation in the history. `began` is when the open call started.
     pub(crate) fn record(&mut self, recorder: &MaybeRecorder, opened: &Row, began: u64) {
         let (definition, value) = (opened.definition(), opened.timestamp.value);
-        let Watermark { sequence, recording, .. } = &*self.watermark;
+        let SequenceState { sequence, recording, .. } = &*self.state;
         self.recording = recording.start(recorder, sequence, &definition, value, began);
     }
 
     pub(crate) fn name(&self) -> &SequenceName {
-        &self.watermark.sequence
+        &self.state.sequence
     }
 }
 

@@ -226,7 +226,7 @@ impl SequenceBuilder {
         let began = self.recorder.now();
         let policy = self.policy()?;
         let mut protocol = self.protocol(deadline).await?;
-        protocol.watermark.check()?;
+        protocol.state.check()?;
         let row = self.find_or_create(&protocol, deadline).await?;
         self.accept(protocol.name(), &row)?;
         protocol.record(&self.recorder, &row, began);

@@ -72,7 +72,7 @@ impl Generator {
             return None;
         }
         // S5, S14: every event that invalidates the published IDs starts a new generation.
-        self.buffer.next(self.protocol.watermark.generation())
+        self.buffer.next(self.protocol.state.generation())
     }
 
     /// Takes the next buffered ID under the lock.
@@ -90,7 +90,7 @@ impl Generator {
     /// recording is off.
     pub(super) fn next_recorded(&self, began: u64) -> Option<i64> {
         let recording = &self.protocol.recording;
-        let generation = recording.is_on().then(|| self.protocol.watermark.generation())?;
+        let generation = recording.is_on().then(|| self.protocol.state.generation())?;
         self.buffer.next_in_order(generation, |id| recording.issued(&id, began))
     }
 
@@ -138,20 +138,20 @@ impl Generator {
     /// stopped (S5) or closed.
     pub(crate) fn lock(&self) -> Result<BufferGuard<'_>, Error> {
         let mut buffer = self.buffer.lock();
-        let watermark = &self.protocol.watermark;
+        let state = &self.protocol.state;
         // Read this before the checks: any later change starts a new generation, which invalidates
         // whatever this guard publishes.
-        let generation = watermark.generation();
+        let generation = state.generation();
         if self.is_closed() {
-            let sequence = watermark.sequence.clone();
+            let sequence = state.sequence.clone();
             return Err(Error::Closed { sequence });
         }
-        if let Err(stop) = watermark.check() {
+        if let Err(stop) = state.check() {
             // S5: a stop burns all buffered IDs.
             buffer.burn_all(RecordKind::Stopped);
             return Err(stop.into());
         }
-        if let Some(floor) = watermark.floor() {
+        if let Some(floor) = state.floor() {
             buffer.observe(LamportTimestamp::new(floor, Uuid::nil()));
         }
         let low_water =
@@ -170,7 +170,7 @@ impl Generator {
         let mut buffer = self.lock()?;
         buffer.observe(seen);
         // Make local handles revalidate their IDs before issuing another.
-        self.protocol.watermark.begin_generation();
+        self.protocol.state.begin_generation();
         self.protocol.recording.observed(seen, began);
         Ok(())
     }
@@ -180,7 +180,7 @@ impl Generator {
         let mut buffer = self.buffer.lock();
         buffer.burn_all(RecordKind::Closed);
         self.protocol.recording.closed();
-        self.protocol.watermark.begin_generation();
+        self.protocol.state.begin_generation();
     }
 
     pub(crate) fn is_closed(&self) -> bool {
@@ -207,7 +207,7 @@ impl Generator {
 
     /// Returns the most advanced row seen on this store handle.
     pub(crate) fn known_row(&self) -> Row {
-        self.protocol.watermark.row().expect("opening a sequence reads its row")
+        self.protocol.state.row().expect("opening a sequence reads its row")
     }
 
     /// Returns the number of IDs buffered here or not known to be reserved.

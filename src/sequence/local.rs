@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::generator::Generator;
 use super::state::TryNextError;
 use crate::error::Error;
-use crate::store::Watermark;
+use crate::store::SequenceState;
 use crate::values::{IdRange, Reservation};
 
 /// A contention-free handle for one task or thread. Created by
@@ -39,7 +39,7 @@ pub struct LocalSequence {
     increment: i64,
     /// The generation in which the batch is valid (S5, S14).
     generation: u64,
-    watermark: Arc<Watermark>,
+    state: Arc<SequenceState>,
     generator: Arc<Generator>,
     lent: Option<Reservation>,
     batch_size: u64,
@@ -60,7 +60,7 @@ impl LocalSequence {
             left: 0,
             increment: generator.known_row().definition().increment_by(),
             generation: 0,
-            watermark: generator.protocol.watermark.clone(),
+            state: generator.protocol.state.clone(),
             lent: None,
             batch_size: MIN_BATCH,
             number: generator.number_local(),
@@ -100,7 +100,7 @@ impl LocalSequence {
 
     #[inline]
     fn next(&mut self) -> Option<i64> {
-        if self.generation != self.watermark.generation() {
+        if self.generation != self.state.generation() {
             return None;
         }
         self.advance()

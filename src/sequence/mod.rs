@@ -327,7 +327,7 @@ impl Sequence {
     /// This generator stays stopped (S5). [Open](Self::open) another on the same store handle.
     #[inline]
     pub fn can_reopen(&self) -> bool {
-        self.generator.protocol.watermark.is_superseded()
+        self.generator.protocol.state.is_superseded()
     }
 
     /// Reserves a block so that the next call need not wait. Does nothing if an ID is already
@@ -363,8 +363,8 @@ impl Sequence {
     /// [`max_jump`](SequenceBuilder::max_jump).
     pub fn check_jump(&self, count: u64) -> Result<(), Error> {
         let (known_row, max_jump) = (self.generator.known_row(), self.generator.policy.max_jump);
-        let watermark = &self.generator.protocol.watermark;
-        watermark.check_jump(&known_row.definition(), known_row.timestamp.value, count, max_jump)
+        let state = &self.generator.protocol.state;
+        state.check_jump(&known_row.definition(), known_row.timestamp.value, count, max_jump)
     }
 
     /// The original name of [`check_jump`](Self::check_jump).

@@ -191,7 +191,7 @@ impl Generator {
                 Ok(Ok(reserved)) => return reserved,
                 // The task panicked, which is safe to retry, or timed out waiting for a permit.
                 Ok(Err(_)) => timeout.pause().await?,
-                Err(_) => return Err(runtime::abandoned(&self.protocol.watermark.location)),
+                Err(_) => return Err(runtime::abandoned(&self.protocol.state.location)),
             }
         }
     }

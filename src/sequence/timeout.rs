@@ -66,16 +66,16 @@ impl<'a> Timeout<'a> {
 
     /// Builds the timeout error, caused by the last failure or an ongoing outage.
     fn timed_out(&mut self) -> Error {
-        let watermark = &self.protocol.watermark;
+        let state = &self.protocol.state;
         let cause = self.last.take().or_else(|| {
             let outage = self.protocol.outage.current()?;
             Some(Error::Unavailable {
-                location: watermark.location.clone(),
+                location: state.location.clone(),
                 waited: outage.since.elapsed(),
                 source: Some(outage.cause),
             })
         });
-        let (sequence, waited) = (watermark.sequence.clone(), self.began.elapsed());
+        let (sequence, waited) = (state.sequence.clone(), self.began.elapsed());
         Error::TimedOut { sequence, waited, source: cause.map(Arc::new) }
     }
 }

@@ -1,4 +1,4 @@
-//! The application's handle to a store, with a watermark for each sequence.
+//! The application's handle to a store, with the state of each sequence.
 
 use std::any::Any;
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use super::lease_watch::Watch;
 use super::name_map::NameMap;
 use super::record_queue::RecordQueue;
 use super::record_writer::RecordWriter;
-use super::watermark::Watermark;
+use super::sequence_state::SequenceState;
 use super::{
     Locations, Row, Store, StoreError, StoreFuture, Urgency, WatermarkFailure, WatermarkOptions,
     WatermarkOrigin, WatermarkReport,
@@ -39,7 +39,7 @@ struct Inner {
     is_checked: AtomicBool,
     /// Held by the caller that checks the store.
     checking: Mutex<()>,
-    watermarks: sync::Mutex<NameMap<Watermark>>,
+    states: sync::Mutex<NameMap<SequenceState>>,
     watches: sync::Mutex<NameMap<Watch>>,
     records: Arc<RecordQueue>,
     locations: Arc<Locations>,
@@ -97,7 +97,7 @@ impl StoreHandle {
             location,
             is_checked: AtomicBool::new(false),
             checking: Mutex::default(),
-            watermarks: sync::Mutex::default(),
+            states: sync::Mutex::default(),
             watches: sync::Mutex::default(),
             records,
             locations,
@@ -114,7 +114,7 @@ impl StoreHandle {
         &self.0.location
     }
 
-    /// Returns the underlying store. Calls on it bypass the handle's watermarks and stops.
+    /// Returns the underlying store. Calls on it bypass the handle's watermarks (S4) and stops.
     pub fn store(&self) -> &Arc<dyn Store> {
         &self.0.store
     }
@@ -141,7 +141,7 @@ impl StoreHandle {
     /// whether they succeeded. Call this before the process exits, even after an error.
     pub async fn flush_watermarks(&self, max_wait: Duration) -> bool {
         let deadline = Instant::now() + max_wait.min(TIMEOUT);
-        let tracked: Vec<_> = lock(&self.0.watermarks).values().cloned().collect();
+        let tracked: Vec<_> = lock(&self.0.states).values().cloned().collect();
         let flushes = tracked.iter().map(|state| self.0.locations.flush(state, deadline));
         timeout(max_wait, join_all(flushes)).await.is_ok_and(|all| all.iter().all(Result::is_ok))
     }
@@ -254,31 +254,31 @@ impl StoreHandle {
         Error::Refused { location: self.location_arc().clone(), source }
     }
 
-    /// Returns this handle's shared watermark for `name` (S5) and a record writer for it.
-    pub(crate) fn track(&self, name: &SequenceName) -> (Arc<Watermark>, RecordWriter) {
-        let mut watermarks = lock(&self.0.watermarks);
-        let new = || Watermark::new(name.clone(), self.location_arc().clone());
-        let watermark = watermarks.get_or_insert(name, new, Watermark::has_state);
-        let record_writer = RecordWriter::new(self.0.records.clone(), watermark.clone());
-        (watermark, record_writer)
+    /// Returns this handle's shared state for `name` (S5) and a record writer for it.
+    pub(crate) fn track(&self, name: &SequenceName) -> (Arc<SequenceState>, RecordWriter) {
+        let mut states = lock(&self.0.states);
+        let new = || SequenceState::new(name.clone(), self.location_arc().clone());
+        let state = states.get_or_insert(name, new, SequenceState::has_state);
+        let record_writer = RecordWriter::new(self.0.records.clone(), state.clone());
+        (state, record_writer)
     }
 
-    /// Returns the shared watermark for `name` if this handle has seen its row or stopped it.
-    pub(crate) fn tracked(&self, name: &SequenceName) -> Option<Arc<Watermark>> {
-        lock(&self.0.watermarks).get_mut(name).filter(|state| state.has_state()).cloned()
+    /// Returns the shared state for `name` if this handle has seen its row or stopped it.
+    pub(crate) fn tracked(&self, name: &SequenceName) -> Option<Arc<SequenceState>> {
+        lock(&self.0.states).get_mut(name).filter(|state| state.has_state()).cloned()
     }
 
     /// Returns the names of all [tracked](Self::tracked) sequences.
     pub(crate) fn tracked_names(&self) -> Vec<SequenceName> {
-        let watermarks = lock(&self.0.watermarks);
-        let tracked = watermarks.values().filter(|state| state.has_state());
+        let states = lock(&self.0.states);
+        let tracked = states.values().filter(|state| state.has_state());
         tracked.map(|state| state.sequence.clone()).collect()
     }
 
     /// Lets new generators continue from a recovered `row` (S20). Existing generators keep the
-    /// `stopped` watermark, so they never issue another ID (S5).
-    pub(crate) fn resume(&self, stopped: &Arc<Watermark>, row: Row) {
-        if let Some(current) = lock(&self.0.watermarks).get_mut(&stopped.sequence)
+    /// `stopped` state, so they never issue another ID (S5).
+    pub(crate) fn resume(&self, stopped: &Arc<SequenceState>, row: Row) {
+        if let Some(current) = lock(&self.0.states).get_mut(&stopped.sequence)
             && Arc::ptr_eq(current, stopped)
         {
             *current = Arc::new(stopped.supersede(row));

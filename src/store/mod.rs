@@ -17,9 +17,9 @@ mod notice;
 mod record;
 mod record_queue;
 mod record_writer;
+mod sequence_state;
 #[cfg(feature = "sqlite")]
 pub mod sqlite;
-mod watermark;
 
 use std::any::Any;
 use std::fmt;
@@ -48,7 +48,7 @@ pub use self::notice::{Notice, NoticeKind, Notices};
 pub(crate) use self::record::{RECORD_RETENTION, day};
 pub use self::record::{Record, RecordKind, RecordPage, Records};
 pub(crate) use self::record_writer::{RecordFields, RecordWriter};
-pub(crate) use self::watermark::Watermark;
+pub(crate) use self::sequence_state::SequenceState;
 pub use crate::error::{StoreError, StoreErrorKind};
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 

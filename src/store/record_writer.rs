@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::record_queue::RecordQueue;
-use super::{Record, RecordKind, Watermark};
+use super::{Record, RecordKind, SequenceState};
 use crate::runtime::process;
 use crate::values::{LamportTimestamp, Reservation};
 
@@ -12,7 +12,7 @@ use crate::values::{LamportTimestamp, Reservation};
 pub(crate) struct RecordWriter {
     /// `None` for a key, because records of different keys cannot be coalesced.
     queue: Option<Arc<RecordQueue>>,
-    watermark: Arc<Watermark>,
+    state: Arc<SequenceState>,
 }
 
 /// The fields of a record that cannot be derived from the old and new rows.
@@ -26,13 +26,13 @@ pub(crate) struct RecordFields {
 }
 
 impl RecordWriter {
-    pub(super) fn new(queue: Arc<RecordQueue>, watermark: Arc<Watermark>) -> Self {
-        Self { queue: Some(queue), watermark }
+    pub(super) fn new(queue: Arc<RecordQueue>, state: Arc<SequenceState>) -> Self {
+        Self { queue: Some(queue), state }
     }
 
     /// Returns a writer that writes nothing.
-    pub(crate) fn disabled(watermark: Arc<Watermark>) -> Self {
-        Self { queue: None, watermark }
+    pub(crate) fn disabled(state: Arc<SequenceState>) -> Self {
+        Self { queue: None, state }
     }
 
     /// Builds the record for a write from `before` to `after`, or `None` if the store keeps no
@@ -60,7 +60,7 @@ impl RecordWriter {
     /// merged.
     pub(crate) fn write(&self, record: Record, increment: i64) {
         if let Some(queue) = &self.queue {
-            queue.push(&self.watermark.sequence, record, increment);
+            queue.push(&self.state.sequence, record, increment);
         }
     }
 

@@ -121,7 +121,7 @@ impl Catalog {
         // S18: an advance that does not move the row leaves the watermarks alone.
         if let (Some(row), _) = catalog.read_row(name).await? {
             let record = catalog.run(name.clone(), |operation| async move {
-                operation.protocol.record_watermark(&row, operation.deadline).await
+                operation.protocol.raise_watermarks(&row, operation.deadline).await
             });
             record.await?;
         }

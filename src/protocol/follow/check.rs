@@ -65,14 +65,14 @@ pub(super) async fn check(
 impl Protocol {
     /// Checks the row of a running sequence. After a notice, also discards its buffered IDs.
     async fn refresh(&self, reason: Reason, deadline: Instant) -> Result<(), Error> {
-        self.watermark.check()?;
+        self.state.check()?;
         let checked = self.find_unpublished(deadline).await;
         // If the read failed, the remembered row still covers every buffered ID.
-        if let Some(row) = self.watermark.row().filter(|_| reason != Reason::Suspicion) {
+        if let Some(row) = self.state.row().filter(|_| reason != Reason::Suspicion) {
             self.discard_through(&row);
         }
         // A concurrent reservation may have stopped the sequence.
-        self.watermark.check()?;
+        self.state.check()?;
         checked.map(drop)
     }
 
@@ -80,7 +80,7 @@ impl Protocol {
     fn discard_through(&self, row: &Row) {
         // S15: a strict sequence has no buffer, so a floor could only cause a needless gap.
         if !row.definition().is_strict() {
-            self.watermark.raise_floor(row.timestamp.value, row);
+            self.state.raise_floor(row.timestamp.value, row);
             tracing::info!(sequence = %self.name(), "discarded buffered IDs after a notice");
         }
     }
@@ -88,7 +88,7 @@ impl Protocol {
     /// Lets a stopped sequence be reopened on `store` if it is recovered. Otherwise returns the
     /// stop.
     async fn resume(&self, store: &StoreHandle, deadline: Instant) -> Result<(), Error> {
-        let Err(stop) = self.watermark.check() else { return Ok(()) };
+        let Err(stop) = self.state.check() else { return Ok(()) };
         let mut retry = Retry::until(deadline);
         // S17: read the watermarks before the row.
         let evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
@@ -114,7 +114,7 @@ impl Protocol {
             );
             return Err(stop.into());
         }
-        store.resume(&self.watermark, row);
+        store.resume(&self.state, row);
         tracing::info!(%sequence, value, "the sequence has resumed");
         Ok(())
     }
@@ -122,7 +122,7 @@ impl Protocol {
     /// Returns whether `row` has passed everything that this client knows (S20). That includes its
     /// memory, because publishing may have failed.
     fn is_recovered(&self, row: &Row, cause: &StopCause, evidence: &WatermarkReport) -> bool {
-        let remembered = self.watermark.row();
+        let remembered = self.state.row();
         let is_resolved = match cause {
             // A restore must not undo a drop: another database may now issue these IDs.
             StopCause::Retired => remembered.is_none_or(|old| old.created != row.created),
@@ -133,7 +133,7 @@ impl Protocol {
             StopCause::Gone(_) => false,
             _ => true,
         };
-        let mut known = lock(&self.watermark.backlog).evidence.clone();
+        let mut known = lock(&self.state.backlog).evidence.clone();
         known.extend(remembered.map(|old| DurableWatermark::new(old, evidence.instance)));
         let direction = |row: &Row| row.definition().increment_by().signum();
         let is_passed = |old: &DurableWatermark| {

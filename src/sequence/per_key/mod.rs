@@ -96,7 +96,7 @@ impl PerKeySequence {
     pub async fn key(&self, key: &str) -> Result<Sequence, Error> {
         let key = Key::new(key)?;
         let parent = self.parent();
-        parent.protocol.watermark.check()?;
+        parent.protocol.state.check()?;
         let slot = lock(&self.0.cache).get(&key, |generator| is_current(generator, &parent));
         let waited = self.0.policy.timeout;
         let deadline = Instant::now() + waited;
@@ -122,8 +122,8 @@ impl PerKeySequence {
 
     /// Returns the sequence's health, for use in readiness probes. Performs no I/O.
     pub fn state(&self) -> State {
-        let Protocol { watermark, outage, .. } = &self.parent().protocol;
-        if let Err(cause) = watermark.check() {
+        let Protocol { state, outage, .. } = &self.parent().protocol;
+        if let Err(cause) = state.check() {
             return State::Stopped { cause };
         }
         outage.current().map_or(State::Ready, |outage| State::Degraded {
@@ -145,11 +145,11 @@ impl PerKeySequence {
     /// Returns the parent, replacing a stopped one that a follower has found recovered (S20).
     fn parent(&self) -> Arc<Parent> {
         let mut parent = lock(&self.0.parent);
-        if parent.protocol.watermark.is_superseded() {
+        if parent.protocol.state.is_superseded() {
             let rng = parent.protocol.rng.clone();
             let protocol = Protocol::new(&self.0.store, self.name(), rng, Verify::Always);
             // If the name now belongs to an ordinary sequence, this one stays stopped.
-            if let Ok(recovered) = Parent::from_watermark(protocol) {
+            if let Ok(recovered) = Parent::from_state(protocol) {
                 *parent = Arc::new(recovered);
             }
         }
@@ -179,11 +179,11 @@ impl PerKeySequence {
 /// Returns `false` if a cached generator must be replaced: it predates a recovery, was closed, or
 /// failed because of a row that must be read again.
 fn is_current(generator: &Generator, parent: &Arc<Parent>) -> bool {
-    let Protocol { parent: own, watermark, is_name_taken, .. } = &generator.protocol;
+    let Protocol { parent: own, state, is_name_taken, .. } = &generator.protocol;
     own.as_ref().is_some_and(|own| Arc::ptr_eq(own, parent))
         && !generator.is_closed()
         && !is_name_taken.load(Ordering::Relaxed)
-        && watermark.check().err().is_none_or(|stop| escalated(&stop).is_some())
+        && state.check().err().is_none_or(|stop| escalated(&stop).is_some())
 }
 
 impl fmt::Debug for PerKeySequence {

@@ -13,7 +13,7 @@ use super::options::WatermarkOptions;
 use super::report::{WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::{StoreIdentity, Upkeep};
 use crate::runtime::{self, TIMEOUT, lock};
-use crate::store::{Notice, NoticeKind, Row, Store, StoreError, Watermark};
+use crate::store::{Notice, NoticeKind, Row, SequenceState, Store, StoreError};
 use crate::values::SequenceName;
 
 /// The shortest interval between requests for one sequence under [`Upkeep::Coalesced`].
@@ -38,7 +38,7 @@ pub(crate) struct Backlog {
     /// Watermarks that the coalesced location has not acknowledged yet.
     deferred: Vec<DurableWatermark>,
     /// A confirmed row whose watermark could not be written (S18).
-    pub(crate) unrecorded: Option<Box<Row>>,
+    pub(crate) unraised: Option<Box<Row>>,
     /// The furthest watermarks read so far, to publish after a rollback (S19).
     pub(crate) evidence: Vec<DurableWatermark>,
     /// The watermarks behind the latest rollback notice, and whether all locations had them.
@@ -99,7 +99,7 @@ impl Locations {
     /// Reads a sequence's watermarks for a client that is about to use its row (S17).
     pub(crate) async fn read(
         &self,
-        state: &Watermark,
+        state: &SequenceState,
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<WatermarkReport, StoreError> {
@@ -134,7 +134,7 @@ impl Locations {
     /// Raises a sequence's watermarks to `row` (S18). One failure does not cancel the other writes.
     pub(crate) async fn raise(
         self: &Arc<Self>,
-        state: &Arc<Watermark>,
+        state: &Arc<SequenceState>,
         row: &Row,
         urgency: Urgency,
         deadline: Instant,
@@ -154,7 +154,7 @@ impl Locations {
 
     /// Schedules a background write if the previous write was recent. Returns `false` if the caller
     /// must write the watermark itself.
-    fn defer(self: &Arc<Self>, state: &Arc<Watermark>, watermark: DurableWatermark) -> bool {
+    fn defer(self: &Arc<Self>, state: &Arc<SequenceState>, watermark: DurableWatermark) -> bool {
         let (now, mut backlog) = (Instant::now(), lock(&state.backlog));
         let Some(last) = backlog.last_write.filter(|last| now < *last + COALESCING_INTERVAL) else {
             backlog.last_write = Some(now);
@@ -173,7 +173,11 @@ impl Locations {
         true
     }
 
-    async fn write_deferred(&self, state: &Watermark, deadline: Instant) -> Result<(), StoreError> {
+    async fn write_deferred(
+        &self,
+        state: &SequenceState,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
         let Some(own) = self.all.iter().find(|location| location.is_own()) else { return Ok(()) };
         let deferred = lock(&state.backlog).deferred.clone();
         for watermark in deferred {
@@ -187,7 +191,7 @@ impl Locations {
     /// followers.
     pub(crate) async fn publish(
         self: &Arc<Self>,
-        state: &Arc<Watermark>,
+        state: &Arc<SequenceState>,
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let mut known = lock(&state.backlog).evidence.clone();
@@ -214,7 +218,7 @@ impl Locations {
     /// Completes the background writes for a sequence.
     pub(crate) async fn flush(
         self: &Arc<Self>,
-        state: &Arc<Watermark>,
+        state: &Arc<SequenceState>,
         deadline: Instant,
     ) -> Result<(), StoreError> {
         match state.check() {

@@ -1,4 +1,4 @@
-//! The client's reservation logic. Mirrors the library's `protocol` and `store::watermark` modules.
+//! The client's reservation logic. Mirrors the library's `protocol` and `store::sequence_state` modules.
 
 use super::event::Event;
 use super::model::SequenceModel;

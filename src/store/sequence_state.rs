@@ -16,10 +16,10 @@ use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// Shared by all generators of one sequence on one store handle.
 #[derive(Debug)]
-pub(crate) struct Watermark {
+pub(crate) struct SequenceState {
     pub(crate) sequence: SequenceName,
     pub(crate) location: Arc<str>,
-    state: Mutex<State>,
+    progress: Mutex<Progress>,
     stop: OnceLock<Arc<Stop>>,
     is_superseded: AtomicBool,
     /// Selects the recovery hint of a stop.
@@ -32,25 +32,25 @@ pub(crate) struct Watermark {
 }
 
 #[derive(Debug, Default)]
-struct State {
+struct Progress {
     /// The most advanced row seen by a single-row SERIAL read or an applied write (S4).
     mark: Option<Row>,
     /// IDs up to this one are no longer issued, because of an advance or a notice.
     floor: Option<i64>,
 }
 
-impl State {
+impl Progress {
     fn raise(&mut self, row: Row) {
         self.mark = Some(self.mark.map_or(row, |mark| most_advanced(mark, row)));
     }
 }
 
-impl Watermark {
+impl SequenceState {
     pub(crate) fn new(sequence: SequenceName, location: Arc<str>) -> Self {
         Self {
             sequence,
             location,
-            state: Mutex::default(),
+            progress: Mutex::default(),
             stop: OnceLock::new(),
             is_superseded: AtomicBool::new(false),
             is_per_key: AtomicBool::new(false),
@@ -60,9 +60,9 @@ impl Watermark {
         }
     }
 
-    fn lock(&self) -> MutexGuard<'_, State> {
+    fn lock(&self) -> MutexGuard<'_, Progress> {
         // A panic cannot leave the state partly updated, so poisoning is ignored.
-        lock(&self.state)
+        lock(&self.progress)
     }
 
     /// Returns the current generation.
@@ -84,7 +84,7 @@ impl Watermark {
 
     /// Returns whether eviction would lose a watermark (S4), a stop (S5) or a floor (S14).
     pub(super) fn has_state(&self) -> bool {
-        let State { mark, floor } = &*self.lock();
+        let Progress { mark, floor } = &*self.lock();
         mark.is_some() || floor.is_some() || self.stop.get().is_some()
     }
 
@@ -95,10 +95,10 @@ impl Watermark {
 
     /// Raises the floor for every generator on this handle. The floor never moves backward.
     pub(crate) fn raise_floor(&self, floor: i64, row: &Row) {
-        let mut state = self.lock();
+        let mut progress = self.lock();
         let definition = row.definition();
-        state.floor = Some(state.floor.map_or(floor, |old| definition.furthest(old, floor)));
-        drop(state);
+        progress.floor = Some(progress.floor.map_or(floor, |old| definition.furthest(old, floor)));
+        drop(progress);
         self.begin_generation();
     }
 
@@ -111,7 +111,7 @@ impl Watermark {
         Err(stop.clone())
     }
 
-    /// Returns the watermark that replaces this stopped one, starting from `row` (S20).
+    /// Returns the state that replaces this stopped one, starting from `row` (S20).
     pub(super) fn supersede(&self, row: Row) -> Self {
         let successor = Self::new(self.sequence.clone(), self.location.clone());
         successor.raise(row);
@@ -243,9 +243,9 @@ impl Watermark {
         let is_beyond =
             |a: &Row, b: &Row| old.definition().is_beyond(a.timestamp.value, b.timestamp.value);
         let seen = {
-            let mut state = self.lock();
-            let before = state.mark;
-            state.raise(new);
+            let mut progress = self.lock();
+            let before = progress.mark;
+            progress.raise(new);
             before.filter(|mark| is_beyond(mark, old) && mark.timestamp != new.timestamp)
         };
         match seen {
@@ -298,8 +298,8 @@ mod tests {
     use super::*;
     use uuid::Uuid;
 
-    fn watermark() -> Watermark {
-        Watermark::new("orders".parse().unwrap(), "memory:".into())
+    fn new_state() -> SequenceState {
+        SequenceState::new("orders".parse().unwrap(), "memory:".into())
     }
 
     fn row(value: i64, node: u128) -> Row {
@@ -313,27 +313,27 @@ mod tests {
 
     #[test]
     fn s4_read_is_checked_against_the_watermark_at_send_time() {
-        let watermark = watermark();
-        watermark.raise(row(100, 1));
-        let sent = watermark.row();
-        watermark.raise(row(200, 2));
+        let state = new_state();
+        state.raise(row(100, 1));
+        let sent = state.row();
+        state.raise(row(200, 2));
         assert_eq!(
-            watermark.check_read(sent.as_ref(), Some(row(150, 3))).unwrap().timestamp.value,
+            state.check_read(sent.as_ref(), Some(row(150, 3))).unwrap().timestamp.value,
             150
         );
-        assert_eq!(watermark.row().unwrap().timestamp.value, 200, "the watermark must not regress");
+        assert_eq!(state.row().unwrap().timestamp.value, 200, "the watermark must not regress");
     }
 
     #[test]
-    fn only_an_untouched_watermark_has_no_state() {
-        assert!(!watermark().has_state());
-        let updates: [fn(&Watermark); 3] = [
+    fn only_an_untouched_state_may_be_evicted() {
+        assert!(!new_state().has_state());
+        let updates: [fn(&SequenceState); 3] = [
             |state| state.raise(row(1, 1)),
             |state| state.raise_floor(1, &row(1, 1)),
             |state| drop(state.stop(StopCause::Missing)),
         ];
         for update in updates {
-            let state = watermark();
+            let state = new_state();
             update(&state);
             assert!(state.has_state(), "{state:?}");
         }
@@ -341,22 +341,22 @@ mod tests {
 
     #[test]
     fn s5_a_stop_is_final_and_keeps_its_first_cause() {
-        let watermark = watermark();
-        watermark.stop(StopCause::Missing);
-        watermark.stop(StopCause::Retired);
-        assert_eq!(watermark.check().unwrap_err().cause, StopCause::Missing);
+        let state = new_state();
+        state.stop(StopCause::Missing);
+        state.stop(StopCause::Retired);
+        assert_eq!(state.check().unwrap_err().cause, StopCause::Missing);
     }
 
     #[test]
     fn s10_bounds_may_widen_and_nothing_else_may_change() {
-        let watermark = watermark();
+        let state = new_state();
         let narrow = Definition::builder().int().build().unwrap();
-        watermark.raise(Row { definition: Some(narrow), ..row(1, 1) });
-        let sent = watermark.row();
-        watermark.check_read(sent.as_ref(), Some(row(2, 2))).unwrap();
-        assert_eq!(watermark.row().unwrap().definition().max_value(), i64::MAX);
+        state.raise(Row { definition: Some(narrow), ..row(1, 1) });
+        let sent = state.row();
+        state.check_read(sent.as_ref(), Some(row(2, 2))).unwrap();
+        assert_eq!(state.row().unwrap().definition().max_value(), i64::MAX);
         let narrowed = Row { definition: Some(narrow), ..row(3, 3) };
-        let found = cause(watermark.check_read(watermark.row().as_ref(), Some(narrowed)));
+        let found = cause(state.check_read(state.row().as_ref(), Some(narrowed)));
         assert!(matches!(found, StopCause::Redefined { .. }), "{found:?}");
     }
 }
