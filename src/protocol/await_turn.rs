@@ -2,7 +2,7 @@
 
 use tokio::time::Instant;
 
-use super::{Protocol, Retry, hinted};
+use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
 use crate::store::Row;
 
@@ -11,9 +11,9 @@ impl Protocol {
     /// conflict would only slow down the other clients.
     ///
     /// The turn starts once two consecutive reads return the same timestamp.
-    pub(super) async fn await_turn(&self, row: &mut Row, retry: &mut Retry) -> Result<(), Error> {
+    pub(super) async fn await_turn(&self, mut row: Row, retry: &mut Retry) -> Result<Start, Error> {
         let Some((delay, max_wait)) = self.turns.next_wait(&self.rng) else {
-            return Ok(());
+            return Ok(Start::known(row));
         };
         // S13: keep half of the remaining time for the write.
         let now = Instant::now();
@@ -22,19 +22,18 @@ impl Protocol {
         loop {
             tokio::time::sleep_until(latest.min(Instant::now() + wait)).await;
             let Some(peek) = self.store.peek(self.name(), retry.deadline) else {
-                *row = self.read_row(retry).await?;
-                return Ok(());
+                return self.read_row(retry).await.map(Start::known);
             };
             // If the peek fails, proceed: the write will surface any real problem.
-            let Some(found) = peek.await.ok().flatten() else { return Ok(()) };
+            let Some(found) = peek.await.ok().flatten() else { return Ok(Start::known(row)) };
             self.turns.saw(found.node, &self.rng);
-            *row = hinted(row, found).unwrap_or(*row);
+            row = hinted(&row, found).unwrap_or(row);
             if before.replace(found) == Some(found) {
-                return Ok(());
+                return Ok(Start::known(row));
             }
             if Instant::now() >= latest {
                 self.turns.force_write();
-                return Ok(());
+                return Ok(Start::known(row));
             }
             is_checking_idle = !is_checking_idle;
             wait = if is_checking_idle {

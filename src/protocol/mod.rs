@@ -68,12 +68,11 @@ pub(crate) use self::keys::{Parent, escalated};
 use self::pending::Pending;
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
+use self::rollback::{Protection, Purpose};
 pub(crate) use self::state::Protocol;
 pub use self::state::Verify;
 use crate::error::Error;
-use crate::store::{
-    Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped, Urgency, WatermarkReport,
-};
+use crate::store::{Change, Row, StoreError, StoreErrorKind, StoreFuture, Swapped};
 use crate::values::{LamportTimestamp, Reservation};
 
 impl Protocol {
@@ -85,94 +84,75 @@ impl Protocol {
     ) -> Result<Reservation, Error> {
         let plan = |row: &Row| request(row).plan(&self.state, row);
         self.raise_outstanding(deadline).await?;
-        let moved = self.move_row(plan, Urgency::Reservation, deadline).await;
+        let moved = self.move_row(plan, Purpose::Reserve, deadline).await;
         let (range, timestamp) = self.reporting(moved, deadline).await?;
         self.counts.reservations.fetch_add(1, Ordering::Relaxed);
         Ok(Reservation { range, node: timestamp.node })
     }
 
-    /// Advances the row according to `plan`, replanning after each conflict. Returns the plan's
-    /// output and the row's new timestamp.
-    ///
-    /// Durable watermarks are not checked, so that an operator can advance a rolled-back row.
+    /// Advances the row for an [operator](Purpose::Operator), replanning after each conflict.
+    /// Returns the plan's output and the row's new timestamp.
     pub(crate) async fn propose<T>(
         &self,
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
-        let moved = self.move_row(plan, Urgency::Immediate, deadline).await;
+        let moved = self.move_row(plan, Purpose::Operator, deadline).await;
         self.reporting(moved, deadline).await
     }
 
+    /// Runs the six steps at the top of this file.
     async fn move_row<T>(
         &self,
         plan: impl Fn(&Row) -> Result<Plan<T>, Error>,
-        urgency: Urgency,
+        purpose: Purpose,
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
         let mut retry = Retry::until(deadline);
-        let mut row = match self.state.row() {
-            Some(known_row) => known_row,
+        let mut protection = Protection::new(self, purpose);
+        // 1. Start from the last known row.
+        let known = match self.state.row() {
+            Some(known) => known,
             None => self.read_row(&mut retry).await?,
         };
-        let mut is_fresh = false;
-        let mut evidence = WatermarkReport::default();
-        self.await_turn(&mut row, &mut retry).await?;
+        let mut old = self.await_turn(known, &mut retry).await?;
         loop {
-            if urgency == Urgency::Reservation {
-                // S17: read before every attempt, because the retries can span a crash.
-                self.refresh_evidence(&mut evidence, &row, &mut retry).await?;
-            }
-            self.check_stop()?;
-            row = self.state.latest(row);
-            if !is_fresh {
-                row = self.catch_up(row, &evidence);
-            }
-            // S17: never write from a row that is behind a durable watermark.
-            if evidence.contradiction(Some(&row)).is_some() {
-                row = self.read_row(&mut retry).await?;
-                self.check_evidence(&evidence, Some(&row))?;
-                is_fresh = true;
-            }
-            let (value, output, note) = match plan(&row) {
+            old = protection.before_write(old, &mut retry).await?;
+            // 2. Compute the new value.
+            let (value, output, note) = match plan(&old.row) {
                 Ok(Plan::Move { value, output, note }) => (value, output, note),
-                Ok(Plan::Keep(output)) if is_fresh => return Ok((output, row.timestamp)),
-                Err(error) if is_fresh => return Err(error),
-                // The cached row may be stale, so only a fresh read justifies not writing.
+                Ok(Plan::Keep(output)) if old.is_fresh => return Ok((output, old.row.timestamp)),
+                Err(error) if old.is_fresh => return Err(error),
+                // The known row may be stale, so only a fresh read justifies not writing.
                 Ok(Plan::Keep(_)) | Err(_) => {
                     self.check_parent(Retry::until(deadline)).await?;
-                    row = self.read_row(&mut retry).await?;
-                    is_fresh = true;
+                    old = Start::fresh(self.read_row(&mut retry).await?);
                     continue;
                 }
             };
-            is_fresh = false;
-            // S2: every attempt gets a new UUID.
-            let target = LamportTimestamp::new(value, self.rng.attempt()?);
-            let history = self.recording.sent(&row.definition(), row.timestamp.value, target);
-            let record = self.records.draft(note, row.timestamp, target);
-            let increment = row.definition().increment_by();
-            let mut pending = Pending::new(history, &self.records, record, increment);
-            let mut attempted = self.attempt(&row, target, &mut retry, &mut pending).await;
-            if matches!(attempted, Ok(Attempt::Ours)) {
-                // S18: the range is burned unless its watermark is recorded.
-                let confirmed = Row { timestamp: target, ..row };
-                attempted = self.raise_at(urgency, &confirmed, deadline).await.and(attempted);
-            }
-            pending.end(matches!(attempted, Ok(Attempt::Ours)));
-            match attempted? {
-                Attempt::Ours => return Ok((output, target)),
-                Attempt::NotOurs { row: found } => {
+            // 3. Send the write. S2: every attempt gets a new UUID.
+            let new = LamportTimestamp::new(value, self.rng.attempt()?);
+            let mut pending = Pending::begin(self, &old.row, new, note);
+            let attempt = match self.attempt(&old.row, new, &mut retry, &mut pending).await {
+                Ok(Attempt::Ours) => {
+                    let confirmed = Row { timestamp: new, ..old.row };
+                    protection.before_issue(&confirmed, deadline).await.map(|()| Attempt::Ours)
+                }
+                other => other,
+            };
+            pending.end(matches!(attempt, Ok(Attempt::Ours)));
+            // 4 to 6. Return the IDs if the client owns them, and otherwise retry.
+            old = match attempt? {
+                Attempt::Ours => return Ok((output, new)),
+                Attempt::NotOurs { row } => {
                     retry.check(&self.state)?;
-                    row = found;
-                    self.await_turn(&mut row, &mut retry).await?;
+                    self.await_turn(row, &mut retry).await?
                 }
                 Attempt::ReadAgain => {
                     retry.wait(&self.rng, &self.state).await?;
-                    row = self.read_row(&mut retry).await?;
-                    is_fresh = true;
+                    Start::fresh(self.read_row(&mut retry).await?)
                 }
-            }
+            };
         }
     }
 
@@ -338,6 +318,24 @@ impl Protocol {
 fn hinted(row: &Row, found: LamportTimestamp) -> Option<Row> {
     let ahead = row.definition().is_beyond(found.value, row.timestamp.value);
     ahead.then_some(Row { timestamp: found, ..*row })
+}
+
+/// The row that the next write is conditional on.
+#[derive(Clone, Copy)]
+struct Start {
+    row: Row,
+    /// Whether the row was just read serially, rather than remembered or hinted.
+    is_fresh: bool,
+}
+
+impl Start {
+    fn fresh(row: Row) -> Self {
+        Self { row, is_fresh: true }
+    }
+
+    fn known(row: Row) -> Self {
+        Self { row, is_fresh: false }
+    }
 }
 
 /// The outcome of one attempt.

@@ -1,10 +1,12 @@
 //! Reports an attempt's outcome to the history and to the store's reservation records.
 
+use super::Protocol;
 use crate::recording::PendingWrite;
 use crate::store::{
-    Record, RecordKind, RecordWriter, Row, Store, StoreErrorKind, StoreFuture, Swapped,
+    Record, RecordFields, RecordKind, RecordWriter, Row, Store, StoreErrorKind, StoreFuture,
+    Swapped,
 };
-use crate::values::SequenceName;
+use crate::values::{LamportTimestamp, SequenceName};
 
 /// An attempt whose outcome has not been reported yet.
 pub(super) struct Pending<'a> {
@@ -20,13 +22,22 @@ pub(super) struct Pending<'a> {
 }
 
 impl<'a> Pending<'a> {
-    pub(super) fn new(
-        history: PendingWrite,
-        records: &'a RecordWriter,
-        record: Option<Record>,
-        increment: i64,
+    /// Reports that `protocol` is about to move the row from `old` to `new`.
+    pub(super) fn begin(
+        protocol: &'a Protocol,
+        old: &Row,
+        new: LamportTimestamp,
+        note: RecordFields,
     ) -> Self {
-        Self { history, records, record, increment, is_recorded: false, has_failed: false }
+        let (definition, records) = (old.definition(), &protocol.records);
+        Self {
+            history: protocol.recording.sent(&definition, old.timestamp.value, new),
+            records,
+            record: records.draft(note, old.timestamp, new),
+            increment: definition.increment_by(),
+            is_recorded: false,
+            has_failed: false,
+        }
     }
 
     /// Writes the row and its record in one transaction. Returns `None` if that is unsupported, as

@@ -4,13 +4,88 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
-use super::{Protocol, Retry, hinted};
+use super::{Protocol, Retry, Start, hinted};
 use crate::error::{Error, StopCause};
 use crate::runtime::lock;
 use crate::store::{Row, StoreFuture, Urgency, WatermarkReport};
 
 /// The longest that publishing may delay the error for a stop.
 const PUBLISH_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Why a row is moved, which decides how it is protected against a rollback.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Purpose {
+    /// The IDs will be issued, so the row must not be behind a durable watermark (S17).
+    Reserve,
+    /// No ID is issued, so a rolled-back row may be moved. That is how it is repaired.
+    Operator,
+}
+
+/// The rollback policy of one move of a row: what happens before each write, and after the last.
+pub(super) struct Protection<'a> {
+    protocol: &'a Protocol,
+    purpose: Purpose,
+    evidence: WatermarkReport,
+}
+
+impl<'a> Protection<'a> {
+    pub(super) fn new(protocol: &'a Protocol, purpose: Purpose) -> Self {
+        Self { protocol, purpose, evidence: WatermarkReport::default() }
+    }
+
+    /// Returns the row to write from, which is behind neither the client's own watermark (S4) nor,
+    /// for a reservation, a durable one (S17).
+    pub(super) async fn before_write(
+        &mut self,
+        start: Start,
+        retry: &mut Retry,
+    ) -> Result<Start, Error> {
+        let protocol = self.protocol;
+        if self.purpose == Purpose::Reserve {
+            // S17: read before every attempt, because the retries can span a crash.
+            self.refresh_evidence(&start.row, retry).await?;
+        }
+        protocol.check_stop()?;
+        let latest = protocol.state.latest(start.row);
+        let row = if start.is_fresh { latest } else { self.catch_up(latest) };
+        if self.evidence.contradiction(Some(&row)).is_none() {
+            return Ok(Start { row, ..start });
+        }
+        let row = protocol.read_row(retry).await?;
+        protocol.check_evidence(&self.evidence, Some(&row))?;
+        Ok(Start::fresh(row))
+    }
+
+    /// Raises the durable watermarks to a confirmed row. S18: if that fails, the range is burned.
+    pub(super) async fn before_issue(&self, row: &Row, deadline: Instant) -> Result<(), Error> {
+        let urgency = match self.purpose {
+            Purpose::Reserve => Urgency::Reservation,
+            Purpose::Operator => Urgency::Immediate,
+        };
+        self.protocol.raise_at(urgency, row, deadline).await
+    }
+
+    /// Reads the watermarks again. An earlier one that contradicts `row` is kept, because its
+    /// location may have been rolled back too.
+    async fn refresh_evidence(&mut self, row: &Row, retry: &mut Retry) -> Result<(), Error> {
+        let unresolved = self.evidence.contradiction(Some(row)).cloned();
+        self.evidence = self.protocol.read_evidence(Urgency::Reservation, retry).await?;
+        self.evidence.found.extend(unresolved);
+        Ok(())
+    }
+
+    /// Moves `row` up to a watermark that another client has raised, which saves a conflict or a
+    /// serial read. If the stored row is behind that watermark, the conditional write fails.
+    fn catch_up(&self, row: Row) -> Row {
+        let Protocol { turns, rng, .. } = self.protocol;
+        self.evidence
+            .contradiction(Some(&row))
+            .filter(|found| found.watermark.row.created == row.created)
+            .and_then(|found| hinted(&row, found.watermark.row.timestamp))
+            .inspect(|row| turns.saw(row.timestamp.node, rng))
+            .unwrap_or(row)
+    }
+}
 
 impl Protocol {
     /// Like [`find`](Self::find), but fails if the result contradicts a durable watermark.
@@ -36,31 +111,6 @@ impl Protocol {
         let deadline = retry.deadline;
         let read = || Box::pin(self.locations.read(&self.state, urgency, deadline)) as _;
         self.retry_locations(retry, read).await
-    }
-
-    /// Reads the watermarks again. An earlier one that contradicts `row` is kept, because its
-    /// location may have been rolled back too.
-    pub(super) async fn refresh_evidence(
-        &self,
-        evidence: &mut WatermarkReport,
-        row: &Row,
-        retry: &mut Retry,
-    ) -> Result<(), Error> {
-        let unresolved = evidence.contradiction(Some(row)).cloned();
-        *evidence = self.read_evidence(Urgency::Reservation, retry).await?;
-        evidence.found.extend(unresolved);
-        Ok(())
-    }
-
-    /// Moves `row` up to a watermark that another client has raised, which saves a conflict or a
-    /// serial read. If the stored row is behind that watermark, the conditional write fails.
-    pub(super) fn catch_up(&self, row: Row, evidence: &WatermarkReport) -> Row {
-        evidence
-            .contradiction(Some(&row))
-            .filter(|found| found.watermark.row.created == row.created)
-            .and_then(|found| hinted(&row, found.watermark.row.timestamp))
-            .inspect(|row| self.turns.saw(row.timestamp.node, &self.rng))
-            .unwrap_or(row)
     }
 
     /// Stops the sequence if `row` contradicts `evidence`. The row must come from a serial read
@@ -93,7 +143,7 @@ impl Protocol {
         self.raise_at(Urgency::Immediate, row, deadline).await
     }
 
-    pub(super) async fn raise_at(
+    async fn raise_at(
         &self,
         mut urgency: Urgency,
         row: &Row,
