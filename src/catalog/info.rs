@@ -2,6 +2,7 @@
 
 use uuid::Uuid;
 
+use crate::error::StopCause;
 use crate::store::Row;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
@@ -24,6 +25,10 @@ pub struct SequenceInfo {
     /// Whether this is a [per-key sequence](crate::PerKeySequence). Its `timestamp` is then that of
     /// an unused key.
     pub per_key: bool,
+    /// The evidence that the sequence was rolled back, if there is any. IDs beyond `timestamp` may
+    /// then have been issued, and clients refuse the sequence until it is
+    /// [recovered](crate::Catalog::recover).
+    pub rollback: Option<StopCause>,
 }
 
 impl SequenceInfo {
@@ -41,6 +46,7 @@ impl SequenceInfo {
             retired: row.retired,
             created: row.created,
             per_key,
+            rollback: None,
         }
     }
 

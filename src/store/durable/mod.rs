@@ -4,6 +4,7 @@
 
 mod directory;
 mod entry;
+mod key_scope;
 mod location;
 mod locations;
 mod log;
@@ -15,6 +16,7 @@ use uuid::Uuid;
 
 pub use self::directory::WatermarkDirectory;
 pub use self::entry::DurableWatermark;
+pub(crate) use self::key_scope::{key_scope, parent_scope};
 pub(crate) use self::locations::{Backlog, Locations, Urgency};
 #[cfg(fuzzing)]
 pub use self::log::check_compaction;
@@ -60,6 +62,46 @@ pub trait WatermarkStore: Send + Sync {
         scope: &'a str,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>>;
+
+    /// Returns the next watermarks of a scope that holds keys, or nothing at its end. `after` is
+    /// the last name of the previous page, and the order is the location's own.
+    ///
+    /// The default reads the whole scope at once. Override it if a scope can have many keys.
+    fn scan_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        after: Option<&'a SequenceName>,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        Box::pin(async move {
+            let mut page = Vec::new();
+            if after.is_none() {
+                for name in self.list_watermarks(scope, deadline).await? {
+                    let watermarks = self.read_watermarks(scope, &name, deadline).await?;
+                    page.extend(watermarks.into_iter().map(|found| (name.clone(), found)));
+                }
+            }
+            Ok(page)
+        })
+    }
+
+    /// Returns the few keys of `scope` that were raised most recently. A restore that lost any of
+    /// the reservations recorded here lost these. The default is none.
+    fn recent_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        let _ = (scope, deadline);
+        Box::pin(std::future::ready(Ok(Vec::new())))
+    }
+
+    /// Returns `false` if this location has not been created, so that its lack of watermarks proves
+    /// nothing. The default is `true`.
+    fn exists(&self, deadline: Instant) -> StoreFuture<'_, bool> {
+        let _ = deadline;
+        Box::pin(std::future::ready(Ok(true)))
+    }
 
     /// Returns how reservations maintain this location when it is the sequence's own store. Host
     /// and independent locations are always [`Upkeep::Immediate`].
