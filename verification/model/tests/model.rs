@@ -68,6 +68,7 @@ fn per_key_properties_hold() {
 }
 
 #[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn per_key_counterexamples_disappear_under_the_unmodified_rules() {
     for case in keys::SUITE.cases().filter(|case| case.rules.is_some()) {
         assert!(case.setup.exhaust(None).violations.is_empty(), "{}", case.name);
@@ -137,7 +138,10 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
             "coalesced-write",
             "legacy-client",
             "buffered-ids",
-            "key-lost",
+            "key-evidence-elsewhere",
+            "key-rollback-in-flight",
+            "key-legacy-client",
+            "burned-by-stop",
             "key-recovered-early",
             "key-name-reused"
         ]

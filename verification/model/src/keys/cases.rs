@@ -1,7 +1,10 @@
-//! Counterexamples for S21 to S23, and the data loss that those rules do not detect.
+//! Counterexamples for the rules of keys, and the windows that those rules leave open.
 
-use super::property::{NO_FALSE_ALARM, NO_GAP, ONE_COUNTER, ORDERED, STAYS_STOPPED, UNIQUE};
-use super::setup::{Flaw, Loss, Recovery, Setup};
+use super::property::{
+    ALL_STOP, GAPLESS, NO_FALSE_ALARM, NO_GAP, ONE_COUNTER, ORDERED, PROTECTED, REPAIRED,
+    STAYS_STOPPED, UNIQUE,
+};
+use super::setup::{Claim, Flaw, Locations, Loss, Recovery, Setup};
 use crate::checker::suite::{Case, Outcome, Section};
 
 pub(super) const SECTIONS: [Section<Setup>; 2] = [
@@ -13,8 +16,113 @@ const FAULTY: Setup = Setup { faults: 1, ..Setup::BASE };
 const KEY_LOST: Setup = Setup { loss: Some(Loss::Key), ..Setup::BASE };
 const TRUNCATED: Setup = Setup { loss: Some(Loss::Table), ..Setup::BASE };
 const RECOVERED: Setup = Setup { recovery: Some(Recovery::Complete), ..TRUNCATED };
+const CRASHED: Setup = Setup { locations: Locations::Store, is_idle: true, ..KEY_LOST };
+const RESTORED: Setup =
+    Setup { loss: Some(Loss::Backup), locations: Locations::Hosts, claim: None, ..CRASHED };
+const INDEPENDENT: Setup =
+    Setup { loss: Some(Loss::Backup), locations: Locations::Independent, ..CRASHED };
+const FROM_WATERMARKS: Option<Recovery> = Some(Recovery::Watermarks);
 
-const REQUIRED: [Case<Setup>; 15] = [
+const REQUIRED: [Case<Setup>; 26] = [
+    Case {
+        name: "key-checked-on-load",
+        rule: "S17",
+        description: "a client reads a key's watermarks only when the key is not cached",
+        rules: Some(Flaw::CheckedOnlyOnLoad),
+        setup: Setup { calls: 3, ..CRASHED },
+        outcome: Outcome::Violates(PROTECTED),
+    },
+    Case {
+        name: "key-node-compared",
+        rule: "S17",
+        description: "a key row must also have the node of its watermark",
+        rules: Some(Flaw::NodeCompared),
+        setup: Setup { recovery: FROM_WATERMARKS, ..CRASHED },
+        outcome: Outcome::Violates(NO_FALSE_ALARM),
+    },
+    Case {
+        name: "recent-key-unchecked",
+        rule: "S17",
+        description: "a client opens the sequence without checking its host's latest key",
+        rules: Some(Flaw::RecentUnchecked),
+        setup: Setup { keys: 2, faults: 1, ..RESTORED },
+        outcome: Outcome::Violates(STAYS_STOPPED),
+    },
+    Case {
+        name: "key-unraised",
+        rule: "S18",
+        description: "a client issues an ID without raising the key's watermarks",
+        rules: Some(Flaw::Unraised),
+        setup: CRASHED,
+        outcome: Outcome::Violates(PROTECTED),
+    },
+    Case {
+        name: "key-unpublished",
+        rule: "S19",
+        description: "a client marks the parent, but does not publish the key's watermark",
+        rules: Some(Flaw::Unpublished),
+        setup: Setup { recovery: FROM_WATERMARKS, ..RESTORED },
+        outcome: Outcome::Violates(PROTECTED),
+    },
+    Case {
+        name: "parent-unmarked",
+        rule: "S19",
+        description: "a client publishes the key's watermark, but does not mark the parent",
+        rules: Some(Flaw::Unmarked),
+        setup: Setup { keys: 2, ..RESTORED },
+        outcome: Outcome::Violates(ALL_STOP),
+    },
+    Case {
+        name: "parent-marked-late",
+        rule: "S19",
+        description: "the mark is conditional on a parent row that was read after the key",
+        rules: Some(Flaw::MarkedLate),
+        setup: Setup { recovery: FROM_WATERMARKS, ..CRASHED },
+        outcome: Outcome::Violates(NO_FALSE_ALARM),
+    },
+    Case {
+        name: "key-resumed-unchecked",
+        rule: "S20",
+        description: "a follower resumes without reading the key that stopped it",
+        rules: Some(Flaw::ResumedUnchecked),
+        setup: Setup {
+            calls: 3,
+            faults: 1,
+            locations: Locations::Store,
+            recovery: FROM_WATERMARKS,
+            ..RESTORED
+        },
+        outcome: Outcome::Violates(PROTECTED),
+    },
+    Case {
+        name: "mark-ignored",
+        rule: "S22",
+        description: "a client compares only the parent's identity",
+        rules: Some(Flaw::MarkIgnored),
+        setup: Setup { unprotected_client: true, ..RESTORED },
+        outcome: Outcome::Violates(ALL_STOP),
+    },
+    Case {
+        name: "recovered-unmarked",
+        rule: "S22",
+        description: "recovery advances the keys without marking the parent",
+        rules: Some(Flaw::RecoveredUnmarked),
+        setup: Setup {
+            unprotected_client: true,
+            claim: None,
+            recovery: FROM_WATERMARKS,
+            ..CRASHED
+        },
+        outcome: Outcome::Violates(ALL_STOP),
+    },
+    Case {
+        name: "key-watermarks-ignored",
+        rule: "S22",
+        description: "recovery does not read the watermarks of keys",
+        rules: Some(Flaw::WatermarksIgnored),
+        setup: Setup { recovery: FROM_WATERMARKS, ..CRASHED },
+        outcome: Outcome::Violates(REPAIRED),
+    },
     Case {
         name: "insert-unconditional",
         rule: "S21",
@@ -132,19 +240,43 @@ const REQUIRED: [Case<Setup>; 15] = [
         rule: "S23",
         description: "a stop applies to one key and is evicted with it",
         rules: Some(Flaw::StopEvicted),
-        setup: Setup { calls: 3, requires_unique: false, ..KEY_LOST },
+        setup: Setup { calls: 3, faults: 1, claim: None, ..KEY_LOST },
         outcome: Outcome::Violates(STAYS_STOPPED),
     },
 ];
 
-const LIMITATIONS: [Case<Setup>; 3] = [
+const LIMITATIONS: [Case<Setup>; 6] = [
     Case {
-        name: "key-lost",
-        rule: "S23",
-        description: "a key row is lost while the parent survives",
+        name: "key-evidence-elsewhere",
+        rule: "S17",
+        description: "the only surviving evidence of a key is on another host",
         rules: None,
-        setup: KEY_LOST,
+        setup: Setup { locations: Locations::Hosts, ..INDEPENDENT },
         outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "key-rollback-in-flight",
+        rule: "S17, S18",
+        description: "a key is rolled back while a reservation is in progress",
+        rules: None,
+        setup: Setup { is_idle: false, ..INDEPENDENT },
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "key-legacy-client",
+        rule: "S17, S18",
+        description: "one client predates the watermarks of keys",
+        rules: None,
+        setup: Setup { unprotected_client: true, ..INDEPENDENT },
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "burned-by-stop",
+        rule: "S22",
+        description: "a running client learns of a mark or a recovery only after its next write",
+        rules: None,
+        setup: Setup { claim: Some(Claim::Gapless), recovery: FROM_WATERMARKS, ..INDEPENDENT },
+        outcome: Outcome::Violates(GAPLESS),
     },
     Case {
         name: "key-recovered-early",

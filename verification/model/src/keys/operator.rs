@@ -1,25 +1,103 @@
-//! Recovery from a truncation: the key first, and the parent last (S22).
+//! Recovery: mark the parent, advance the keys, and give the parent a new identity last (S22).
 
 use super::model::KeyModel;
 use super::setup::{Flaw, Recovery};
-use super::state::{Node, Phase, Row, State};
+use super::state::{
+    CLIENTS, Location, Node, Operator, Parent, Phase, Row, State, ids_through, value_of,
+};
 
 impl KeyModel {
-    pub(super) fn recover(&self, state: &mut State) -> Option<()> {
-        let recovery = self.setup.recovery?;
-        let is_parent_due = state.is_key_recovered || self.has(Flaw::ParentRestoredFirst);
-        if is_parent_due && state.parent.is_none() {
-            state.parent = Some(u8::from(!self.has(Flaw::IdentityKept)));
-            return Some(());
+    /// Returns the step that the operator takes next, once data has been lost.
+    pub(super) fn next_operation(&self, state: &State) -> Operator {
+        match (state.operator, self.setup.recovery) {
+            (Operator::Waiting, Some(Recovery::Published)) => Operator::Publishing(0),
+            (Operator::Waiting, Some(Recovery::Watermarks)) => Operator::Marking,
+            (Operator::Waiting, Some(_)) if self.has(Flaw::ParentRestoredFirst) => {
+                Operator::Renewing
+            }
+            (Operator::Waiting, Some(_)) => Operator::Advancing(0),
+            (operation, _) => operation,
         }
+    }
+
+    pub(super) fn recover(&self, state: &mut State) -> Option<()> {
+        let is_reversed = self.has(Flaw::ParentRestoredFirst);
+        state.operator = match self.next_operation(state) {
+            Operator::Publishing(host) => {
+                for key in self.setup.keys() {
+                    state.raise(
+                        Location::Store,
+                        key,
+                        state.furthest(&[Location::HOSTS[host]], key),
+                    );
+                }
+                self.mark_if_behind(state);
+                if host + 1 < CLIENTS { Operator::Publishing(host + 1) } else { Operator::Marking }
+            }
+            Operator::Marking => {
+                let is_stopped = state.parent.is_none_or(|parent| parent.is_marked);
+                if self.mark_if_behind(state) || is_stopped {
+                    Operator::Advancing(0)
+                } else {
+                    Operator::Done
+                }
+            }
+            Operator::Advancing(key) => {
+                self.advance(state, key)?;
+                if self.setup.keys().contains(&(key + 1)) {
+                    Operator::Advancing(key + 1)
+                } else if is_reversed {
+                    Operator::Done
+                } else {
+                    Operator::Renewing
+                }
+            }
+            Operator::Renewing => {
+                state.parent = Some(Parent::unmarked(u8::from(!self.has(Flaw::IdentityKept))));
+                state.ghost.is_reported = false;
+                if is_reversed { Operator::Advancing(0) } else { Operator::Done }
+            }
+            Operator::Waiting | Operator::Done => return None,
+        };
+        if state.operator == Operator::Done {
+            self.observe_recovery(state);
+        }
+        Some(())
+    }
+
+    /// Returns the value that the recovery's evidence shows for `key`.
+    fn evidence(&self, state: &State, key: usize) -> u8 {
+        match self.setup.recovery {
+            Some(Recovery::Complete | Recovery::Early) => state.ghost.highest[key],
+            _ if self.has(Flaw::WatermarksIgnored) => 0,
+            _ => value_of(state.furthest(self.setup.remote_locations(), key)),
+        }
+    }
+
+    /// Marks the parent if a key is behind its evidence, and returns whether one is.
+    fn mark_if_behind(&self, state: &mut State) -> bool {
+        let is_behind =
+            self.setup.keys().any(|key| value_of(state.rows[key]) < self.evidence(state, key));
+        if let Some(parent) = state.parent.as_mut().filter(|_| is_behind) {
+            parent.is_marked |= !self.has(Flaw::RecoveredUnmarked);
+            state.ghost.is_reported = true;
+        }
+        is_behind
+    }
+
+    /// Moves `key` to its evidence, with no margin.
+    fn advance(&self, state: &mut State, key: usize) -> Option<()> {
         let is_issuing = state.clients.iter().any(|it| matches!(it.phase, Phase::Issuing(_)));
-        if state.is_key_recovered || is_issuing && recovery == Recovery::Complete {
+        if is_issuing && self.setup.recovery == Some(Recovery::Complete) {
             return None;
         }
-        if state.row.map_or(0, |row| row.value) < state.ghost.highest {
-            state.row = Some(Row { value: state.ghost.highest, node: Node::Operator });
+        let value = self.evidence(state, key);
+        if value_of(state.rows[key]) < value {
+            state.rows[key] = Some(Row { value, node: Node::Operator });
+            state.ghost.is_host_ahead.fill(false);
+            // Skipping an ID that no client has reserved leaves a gap.
+            state.ghost.owed |= ids_through(key, value) & !state.ghost.reserved;
         }
-        state.is_key_recovered = true;
         Some(())
     }
 }
