@@ -7,7 +7,7 @@ mod address;
 mod connect;
 #[cfg(feature = "cassandra")]
 pub mod cql;
-mod durable;
+pub(crate) mod durable;
 mod handle;
 mod key_row;
 mod lease;

@@ -9,6 +9,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use crate::runtime::lock;
+use crate::store::durable::key_scope::{SCAN_PAGE, note_recent};
 use crate::store::{
     Change, DurableWatermark, LeaseChange, LeaseRow, Listed, ListedLease, Notice, Notices, Record,
     RecordPage, Records, Row, Store, StoreFuture, Swapped, WatermarkStore, day,
@@ -25,11 +26,18 @@ pub struct MemoryStore(Arc<Mutex<Tables>>);
 struct Tables {
     creations: BTreeMap<SequenceName, Uuid>,
     counters: BTreeMap<SequenceName, Row>,
-    watermarks: BTreeMap<(String, SequenceName), Vec<DurableWatermark>>,
+    watermarks: BTreeMap<String, Scope>,
     leases: BTreeMap<SequenceName, LeaseRow>,
     /// In the order they were posted.
     notices: Vec<Notice>,
     records: Vec<(SequenceName, Record)>,
+}
+
+/// The watermarks of one scope.
+#[derive(Debug, Default)]
+struct Scope {
+    watermarks: BTreeMap<SequenceName, Vec<DurableWatermark>>,
+    recent: Vec<SequenceName>,
 }
 
 impl MemoryStore {
@@ -77,6 +85,14 @@ impl MemoryStore {
         operation: impl FnOnce(&mut Tables) -> T + Send + 'a,
     ) -> StoreFuture<'a, T> {
         Box::pin(async move { Ok(operation(&mut self.lock())) })
+    }
+
+    fn read_scope<'a, T: Default>(
+        &'a self,
+        scope: &'a str,
+        read: impl FnOnce(&Scope) -> T + Send + 'a,
+    ) -> StoreFuture<'a, T> {
+        self.with_tables(move |tables| tables.watermarks.get(scope).map(read).unwrap_or_default())
     }
 }
 
@@ -257,8 +273,7 @@ impl WatermarkStore for MemoryStore {
         name: &'a SequenceName,
         _: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
-        let key = (scope.to_owned(), name.clone());
-        self.with_tables(move |tables| tables.watermarks.get(&key).cloned().unwrap_or_default())
+        self.read_scope(scope, |scope| scope.watermarks.get(name).cloned().unwrap_or_default())
     }
 
     fn raise_watermark<'a>(
@@ -268,9 +283,11 @@ impl WatermarkStore for MemoryStore {
         watermark: DurableWatermark,
         _: Instant,
     ) -> StoreFuture<'a, ()> {
-        let key = (scope.to_owned(), name.clone());
         self.with_tables(move |tables| {
-            watermark.merge_into(tables.watermarks.entry(key).or_default());
+            let scope = tables.watermarks.entry(scope.to_owned()).or_default();
+            if watermark.merge_into(scope.watermarks.entry(name.clone()).or_default()) {
+                note_recent(&mut scope.recent, name);
+            }
         })
     }
 
@@ -279,10 +296,27 @@ impl WatermarkStore for MemoryStore {
         scope: &'a str,
         _: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
-        self.with_tables(move |tables| {
-            let in_scope = tables.watermarks.keys().filter(|(found, _)| found == scope);
-            in_scope.map(|(_, name)| name.clone()).collect()
+        self.read_scope(scope, |scope| scope.watermarks.keys().cloned().collect())
+    }
+
+    fn scan_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        after: Option<&'a SequenceName>,
+        _: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        self.read_scope(scope, move |scope| {
+            let keys = page(&scope.watermarks, after, u32::MAX).take(SCAN_PAGE);
+            keys.flat_map(|(name, all)| all.iter().map(|one| (name.clone(), *one))).collect()
         })
+    }
+
+    fn recent_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        _: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        self.read_scope(scope, |scope| scope.recent.clone())
     }
 }
 

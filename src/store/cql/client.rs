@@ -39,6 +39,8 @@ pub(super) struct Client {
     pub(super) leases_checked: AtomicBool,
     /// The ID of the `counters` table at the last schema check.
     pub(super) counters_id: Mutex<Option<Uuid>>,
+    /// Whether that ID has been reported, after which it may be out of date.
+    pub(super) is_identified: AtomicBool,
     /// The product, once it has been identified and accepted.
     pub(super) product: Mutex<Option<Product>>,
 }
@@ -62,6 +64,7 @@ impl Client {
             prepared: RwLock::default(),
             leases_checked: AtomicBool::new(false),
             counters_id: Mutex::default(),
+            is_identified: AtomicBool::new(false),
             product: Mutex::default(),
         }
     }

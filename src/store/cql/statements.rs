@@ -56,6 +56,8 @@ pub(super) enum Action {
     ListFirstLeases,
     ListLeasesAfter,
     ReadWatermark,
+    ReadKeyWatermark,
+    ScanKeyWatermarks,
     RaiseWatermark,
     ListFirstWatermarks,
     ListWatermarksAfter,
@@ -96,9 +98,11 @@ impl Action {
             Self::Renew => "renewing the lease",
             Self::Free => "freeing the lease",
             Self::ListFirstLeases | Self::ListLeasesAfter => "listing the leases",
-            Self::ReadWatermark => "reading the watermark",
+            Self::ReadWatermark | Self::ReadKeyWatermark => "reading the watermark",
             Self::RaiseWatermark => "raising the watermark",
-            Self::ListFirstWatermarks | Self::ListWatermarksAfter => "listing the watermarks",
+            Self::ListFirstWatermarks | Self::ListWatermarksAfter | Self::ScanKeyWatermarks => {
+                "listing the watermarks"
+            }
             Self::ReadNotice | Self::ListNotices => "reading the notices",
             Self::WriteNotice => "writing a notice",
             Self::WriteRecord => "writing a record",
@@ -124,6 +128,8 @@ impl Action {
             | Self::ListFirstLeases
             | Self::ListLeasesAfter => Tables::LEASES,
             Self::ReadWatermark
+            | Self::ReadKeyWatermark
+            | Self::ScanKeyWatermarks
             | Self::RaiseWatermark
             | Self::ListFirstWatermarks
             | Self::ListWatermarksAfter => Tables::WATERMARKS,
@@ -230,6 +236,13 @@ impl Action {
             Self::ReadWatermark => format!(
                 "SELECT lineage, watermark FROM {table} \
                  WHERE scope = ? AND name = ? AND lineage > ? LIMIT 1"
+            ),
+            Self::ReadKeyWatermark => format!(
+                "SELECT watermark FROM {table} WHERE scope = ? AND name = ? AND lineage = ? LIMIT 1"
+            ),
+            Self::ScanKeyWatermarks => format!(
+                "SELECT lineage, watermark FROM {table} \
+                 WHERE scope = ? AND name = ? AND lineage > ? LIMIT ?"
             ),
             // A batch within one partition is atomic.
             Self::RaiseWatermark => format!(

@@ -3,13 +3,22 @@
 //! The watermarks of one lineage (a store instance and a sequence identity) are clustered furthest
 //! first, and a write deletes only those behind its own. The first row is therefore the maximum,
 //! whatever the order and timestamps of the writes.
+//!
+//! Keys share 256 partitions per scope, because listing the sequences reads every partition of the
+//! table. The `name` column holds the key's bucket, and `lineage` holds the name of its row.
 
+use std::sync::atomic::Ordering;
+
+use futures_util::future::try_join_all;
 use tokio::time::Instant;
+use uuid::Uuid;
 
+use super::schema::query::Query;
 use super::statements::Action;
 use super::tables::Tables;
 use super::{CqlStore, schema};
 use crate::runtime::lock;
+use crate::store::durable::key_scope::{bucket, list_keys, parent_scope, stored_name};
 use crate::store::{
     DurableWatermark, Store, StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Upkeep,
     WatermarkStore,
@@ -17,6 +26,15 @@ use crate::store::{
 use crate::values::SequenceName;
 
 const PAGE_SIZE: i32 = 1000;
+/// The most rows that one query reads from a bucket. Each key has a range tombstone, whose two ends
+/// count toward Cassandra's warning threshold of 1,000.
+const BUCKET_PAGE: u16 = 400;
+/// The most buckets that a scan reads concurrently.
+const CONCURRENT_BUCKETS: usize = 64;
+
+fn bucket_name(bucket: u8) -> String {
+    format!("{bucket:02x}")
+}
 
 fn add_hint(error: StoreError) -> StoreError {
     if error.kind() != StoreErrorKind::Refused {
@@ -35,13 +53,71 @@ impl CqlStore {
         deadline: Instant,
     ) -> Result<StoreIdentity, StoreError> {
         let client = &self.client;
-        if lock(&client.counters_id).is_none() {
+        let known = if client.is_identified.load(Ordering::Relaxed) {
+            self.read_counters_id(deadline).await?
+        } else {
+            *lock(&client.counters_id)
+        };
+        if known.is_none() {
             schema::check::check(client, deadline).await?;
         }
+        let instance = known.or(*lock(&client.counters_id)).unwrap_or_default();
+        client.is_identified.store(true, Ordering::Relaxed);
         let cluster = client.session.get_cluster_state();
         let (keyspace, table) = (&client.tables.keyspace, client.tables.name(Tables::COUNTERS));
         let scope = format!("{}/{keyspace}.{table}", cluster.cluster_name());
-        Ok(StoreIdentity::new(scope, lock(&client.counters_id).unwrap_or_default()))
+        Ok(StoreIdentity::new(scope, instance))
+    }
+
+    /// Reads the current ID of the `counters` table, which may have been recreated.
+    async fn read_counters_id(&self, deadline: Instant) -> Result<Option<Uuid>, StoreError> {
+        let (keyspace, table) = (&self.client.tables.keyspace, Tables::COUNTERS);
+        let cql = format!(
+            "SELECT id FROM system_schema.tables \
+             WHERE keyspace_name = '{keyspace}' AND table_name = '{}'",
+            self.client.tables.name(table)
+        );
+        let rows: Vec<(Option<Uuid>,)> = Query::new(&self.client, deadline).rows(&cql).await?;
+        Ok(rows.first().and_then(|(id,)| *id))
+    }
+
+    /// Reads the names and watermarks that follow `after` in one bucket.
+    async fn read_bucket(
+        &self,
+        scope: &str,
+        bucket: u8,
+        after: &str,
+        deadline: Instant,
+    ) -> Result<Vec<(String, String)>, StoreError> {
+        let values = (scope, bucket_name(bucket), after, i32::from(BUCKET_PAGE));
+        self.client.read(Action::ScanKeyWatermarks, None, values, deadline).await.map_err(add_hint)
+    }
+
+    /// Reads the rows that follow `after`, in the order of the buckets.
+    async fn read_buckets(
+        &self,
+        scope: &str,
+        after: Option<&SequenceName>,
+        deadline: Instant,
+    ) -> Result<Vec<(String, String)>, StoreError> {
+        let (first, limit) = (after.map_or(0, bucket), usize::from(BUCKET_PAGE));
+        let (mut buckets, mut page, mut read) = (first..=u8::MAX, Vec::new(), 0);
+        // Doubling the number of buckets passes an empty scope quickly, and wastes few rows of a
+        // full one.
+        while page.len() < limit && !buckets.is_empty() {
+            let reads = buckets.by_ref().take(read.clamp(1, CONCURRENT_BUCKETS)).map(|bucket| {
+                let after = after.filter(|_| bucket == first).map_or("", SequenceName::as_str);
+                self.read_bucket(scope, bucket, after, deadline)
+            });
+            for rows in try_join_all(reads).await? {
+                // A bucket that may have more rows fills the page, so none of them are skipped.
+                if page.len() < limit {
+                    page.extend(rows);
+                }
+                read += 1;
+            }
+        }
+        Ok(page)
     }
 }
 
@@ -57,6 +133,12 @@ impl WatermarkStore for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<DurableWatermark>> {
         Box::pin(async move {
+            if parent_scope(scope).is_some() {
+                let values = (scope, bucket_name(bucket(name)), name.as_str());
+                let read = self.client.read(Action::ReadKeyWatermark, None, values, deadline);
+                let rows: Vec<(String,)> = read.await.map_err(add_hint)?;
+                return rows.iter().map(|(watermark,)| watermark.parse()).collect();
+            }
             let (mut watermarks, mut after) = (Vec::new(), String::new());
             // Seek to the first row of each lineage, so that deleted rows are never scanned.
             loop {
@@ -78,9 +160,11 @@ impl WatermarkStore for CqlStore {
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
         Box::pin(async move {
-            let (name, lineage, position) =
-                (name.as_str(), &watermark.lineage(), watermark.position());
-            let text = watermark.to_string();
+            let (name, lineage) = &match parent_scope(scope) {
+                Some(_) => (bucket_name(bucket(name)), name.to_string()),
+                None => (name.to_string(), watermark.lineage()),
+            };
+            let (position, text) = (watermark.position(), watermark.to_string());
             let values = (scope, name, lineage, position, text, scope, name, lineage, position);
             let sent = self.client.send(Action::RaiseWatermark, None, &values, deadline).await;
             sent.map(drop).map_err(add_hint)
@@ -92,6 +176,9 @@ impl WatermarkStore for CqlStore {
         scope: &'a str,
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
+        if parent_scope(scope).is_some() {
+            return list_keys(self, scope, deadline);
+        }
         Box::pin(async move {
             let (client, mut names) = (&self.client, Vec::new());
             let first = client.read(Action::ListFirstWatermarks, None, (PAGE_SIZE,), deadline);
@@ -103,6 +190,25 @@ impl WatermarkStore for CqlStore {
                 page = client.read(Action::ListWatermarksAfter, None, values, deadline).await?;
             }
             Ok(names)
+        })
+    }
+
+    fn scan_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        after: Option<&'a SequenceName>,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        Box::pin(async move {
+            if parent_scope(scope).is_none() {
+                let message = format!("cannot scan the scope `{scope}`: it does not hold keys");
+                let hint = "use `list_watermarks` for the watermarks of sequences";
+                return Err(StoreError::new(StoreErrorKind::Refused, message).with_hint(hint));
+            }
+            let mut rows = self.read_buckets(scope, after, deadline).await?;
+            // A delayed raise leaves a row behind the first one of its key.
+            rows.dedup_by(|(name, _), (previous, _)| name == previous);
+            rows.iter().map(|(name, text)| Ok((stored_name(name)?, text.parse()?))).collect()
         })
     }
 

@@ -13,10 +13,15 @@ use crate::values::SequenceName;
 /// The watermarks in a file. It has several names only if their file names collide.
 pub(super) type Contents = BTreeMap<SequenceName, Vec<DurableWatermark>>;
 
+/// Returns the checksum of `text`.
+pub(super) fn crc(text: &str) -> u64 {
+    static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_XZ);
+    CRC.checksum(text.as_bytes())
+}
+
 /// Returns the checksum of `text` as 16 hexadecimal digits.
 pub(super) fn checksum(text: &str) -> String {
-    static CRC: Crc<u64, Table<16>> = Crc::<u64, Table<16>>::new(&CRC_64_XZ);
-    format!("{:016x}", CRC.checksum(text.as_bytes()))
+    format!("{:016x}", crc(text))
 }
 
 /// Encodes one record. Names cannot contain tabs or newlines.

@@ -4,7 +4,7 @@
 
 mod directory;
 mod entry;
-mod key_scope;
+pub(crate) mod key_scope;
 mod location;
 mod locations;
 mod log;

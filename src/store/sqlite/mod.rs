@@ -207,6 +207,11 @@ impl SqliteStoreBuilder {
     }
 }
 
+/// Returns whether SQLite's locking is safe in `directory` (S16).
+pub(super) fn is_on_local_disk(directory: &Path) -> bool {
+    mounts::refuse_network(directory).is_ok()
+}
+
 /// Runs `work` on a blocking thread, and stops waiting shortly after `deadline` if the disk hangs.
 async fn blocking<T: Send + 'static>(
     deadline: Instant,
@@ -306,6 +311,7 @@ impl Store for SqliteStore {
                 return Ok(Swapped::NotApplied { found: Some(existing.timestamp) });
             }
             tables::write(db, &name, &row)?;
+            watermarks::raise_key(db, &name, &row)?;
             Ok(Swapped::Applied)
         })
     }

@@ -9,10 +9,11 @@ use super::SqliteStore;
 use super::failure::Failure;
 use super::tables::{self, has_table};
 use crate::store::durable::OWN_SCOPE;
+use crate::store::durable::key_scope::{SCAN_PAGE, key_scope, stored_name};
 use crate::store::{
     Change, DurableWatermark, Row, Store, StoreFuture, Swapped, Upkeep, WatermarkStore,
 };
-use crate::values::SequenceName;
+use crate::values::{Key, SequenceName};
 
 const TABLE: &str = "
     CREATE TABLE IF NOT EXISTS watermarks (
@@ -31,7 +32,7 @@ const RAISE: &str = "
 ";
 
 /// Applies `change` if the row matches `expected`. A move raises the watermark in the same
-/// transaction, which saves a sync (S18). Keys have no watermarks.
+/// transaction, which saves a sync (S18).
 pub(super) fn swap_and_raise(
     connection: &Connection,
     name: &SequenceName,
@@ -39,11 +40,29 @@ pub(super) fn swap_and_raise(
     change: Change,
 ) -> Result<Swapped, Failure> {
     let swapped = tables::swap(connection, name, expected, change)?;
-    if swapped == Swapped::Applied && matches!(change, Change::Move { .. }) && !expected.is_key() {
-        let watermark = DurableWatermark::new(expected.changed(change), Uuid::nil());
-        raise(connection, OWN_SCOPE, name, &watermark)?;
+    if swapped == Swapped::Applied && matches!(change, Change::Move { .. }) {
+        let row = expected.changed(change);
+        // A move of a parent row reserves nothing: it marks the sequence as stopped (S23).
+        if !row.is_key() && !row.is_per_key() {
+            raise(connection, OWN_SCOPE, name, &DurableWatermark::new(row, Uuid::nil()))?;
+        }
+        raise_key(connection, name, &row)?;
     }
     Ok(swapped)
+}
+
+/// Raises the watermark of `row` if it is a key row, whose insert is also a reservation (S21).
+pub(super) fn raise_key(
+    connection: &Connection,
+    name: &SequenceName,
+    row: &Row,
+) -> Result<(), Failure> {
+    let parent = Key::split(name.as_str()).filter(|_| row.is_key());
+    let Some(Ok(parent)) = parent.map(|(parent, _)| SequenceName::new(parent)) else {
+        return Ok(());
+    };
+    let scope = key_scope(OWN_SCOPE, Uuid::nil(), &parent);
+    raise(connection, &scope, name, &DurableWatermark::new(*row, Uuid::nil()))
 }
 
 fn raise(
@@ -66,6 +85,24 @@ fn select(connection: &Connection, sql: &str, values: impl Params) -> Result<Vec
     }
     let mut statement = connection.prepare_cached(sql)?;
     Ok(statement.query_map(values, |row| row.get(0))?.collect::<Result<_, _>>()?)
+}
+
+fn scan(
+    connection: &Connection,
+    scope: &str,
+    after: &str,
+) -> Result<Vec<(SequenceName, DurableWatermark)>, Failure> {
+    if !has_table(connection, "watermarks")? {
+        return Ok(Vec::new());
+    }
+    let sql = "SELECT name, watermark FROM watermarks WHERE scope = ?1 AND name > ?2 ORDER BY name";
+    let mut statement = connection.prepare_cached(sql)?;
+    let rows = statement.query_map((scope, after), |row| <(String, String)>::try_from(row))?;
+    let page = rows.take(SCAN_PAGE).map(|row| {
+        let (name, watermark) = row?;
+        Ok((stored_name(&name)?, watermark.parse()?))
+    });
+    page.collect()
 }
 
 impl WatermarkStore for SqliteStore {
@@ -107,6 +144,16 @@ impl WatermarkStore for SqliteStore {
             let sql = "SELECT DISTINCT name FROM watermarks WHERE scope = ?1";
             Ok(select(db, sql, [&scope])?.into_iter().flat_map(SequenceName::new).collect())
         })
+    }
+
+    fn scan_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        after: Option<&'a SequenceName>,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        let (scope, after) = (scope.to_owned(), after.map(ToString::to_string).unwrap_or_default());
+        self.read_transaction(deadline, move |db| scan(db, &scope, &after))
     }
 
     fn upkeep(&self) -> Upkeep {

@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 36] = [
+const ALL: [Action; 38] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -27,6 +27,8 @@ const ALL: [Action; 36] = [
     Action::ReadFormat,
     Action::WriteFormat,
     Action::ReadWatermark,
+    Action::ReadKeyWatermark,
+    Action::ScanKeyWatermarks,
     Action::RaiseWatermark,
     Action::ListFirstWatermarks,
     Action::ListWatermarksAfter,

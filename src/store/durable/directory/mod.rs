@@ -1,0 +1,191 @@
+//! Watermarks on the host: a directory per scope, with a log file per sequence and one database
+//! for all keys.
+//!
+//! A key has a log only if the database could not be used, so readers combine both.
+
+mod call;
+mod create;
+#[cfg(feature = "sqlite")]
+mod database;
+mod key_logs;
+mod log_file;
+mod page;
+
+use std::fs;
+use std::path::PathBuf;
+
+use tokio::time::Instant;
+
+use self::call::{blocking, if_exists};
+use super::entry::DurableWatermark;
+use super::key_scope::{list_keys, parent_scope};
+use super::{WatermarkStore, log};
+use crate::store::StoreFuture;
+use crate::values::SequenceName;
+
+/// A [`WatermarkStore`] in a directory on a local disk, shared safely by the processes of a host.
+///
+/// Every write is synced to disk before it is acknowledged. Reading creates nothing. What root
+/// creates in another user's directory belongs to that user.
+///
+/// The watermarks of keys share one SQLite database if the `sqlite` feature is enabled. Without it,
+/// each key needs two files, and the database is not read.
+#[derive(Clone, Debug)]
+pub struct WatermarkDirectory {
+    root: PathBuf,
+    #[cfg(feature = "sqlite")]
+    databases: database::Databases,
+}
+
+impl WatermarkDirectory {
+    /// Uses the directory at `path`, which the first write creates if necessary.
+    pub fn new(path: impl Into<PathBuf>) -> Self {
+        let path = path.into();
+        Self {
+            root: std::path::absolute(&path).unwrap_or(path),
+            #[cfg(feature = "sqlite")]
+            databases: database::Databases::default(),
+        }
+    }
+
+    fn directory(&self, scope: &str) -> PathBuf {
+        self.root.join(log_file::file_name(scope))
+    }
+
+    fn log_path(&self, scope: &str, name: &SequenceName) -> PathBuf {
+        log_file::path(&self.directory(scope), name)
+    }
+
+    /// Returns the database for `scope` if that scope holds keys.
+    #[cfg(feature = "sqlite")]
+    fn database(&self, scope: &str) -> Option<std::sync::Arc<database::KeyDatabase>> {
+        parent_scope(scope).map(|parent| self.databases.get(self.directory(parent)))
+    }
+}
+
+impl WatermarkStore for WatermarkDirectory {
+    fn watermark_location(&self) -> String {
+        self.root.display().to_string()
+    }
+
+    fn read_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        Box::pin(async move {
+            let (path, logged) = (self.log_path(scope, name), name.clone());
+            let mut found = Vec::new();
+            #[cfg(feature = "sqlite")]
+            if let Some(database) = self.database(scope) {
+                let (stored, has_log) = database.read(scope, name, path.clone(), deadline).await?;
+                found.extend(stored);
+                if !has_log {
+                    return Ok(found);
+                }
+            }
+            let read = blocking(path, deadline, move |path, _| {
+                Ok(log_file::read(path)?.remove(&logged).unwrap_or_default())
+            });
+            for watermark in read.await? {
+                watermark.merge_into(&mut found);
+            }
+            Ok(found)
+        })
+    }
+
+    fn raise_watermark<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()> {
+        Box::pin(async move {
+            #[cfg(feature = "sqlite")]
+            if let Some(database) = self.database(scope)
+                && database.raise(scope, name, watermark, deadline).await?.is_some()
+            {
+                return Ok(());
+            }
+            let (is_key, raised) = (parent_scope(scope).is_some(), name.clone());
+            let append = blocking(self.log_path(scope, name), deadline, move |path, until| {
+                if is_key {
+                    key_logs::append(path, &raised, watermark, until)
+                } else {
+                    log_file::append(path, &log::record(&raised, &watermark), until)
+                }
+            });
+            append.await
+        })
+    }
+
+    fn list_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        if parent_scope(scope).is_some() {
+            return list_keys(self, scope, deadline);
+        }
+        blocking(self.directory(scope), deadline, |directory, _| {
+            let mut names = Vec::new();
+            for path in log_file::list(directory)? {
+                names.extend(log_file::read(&path?)?.into_keys());
+            }
+            Ok(names)
+        })
+    }
+
+    fn scan_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        after: Option<&'a SequenceName>,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        Box::pin(async move {
+            let start = after.cloned();
+            let logged = blocking(self.directory(scope), deadline, move |directory, _| {
+                key_logs::scan(directory, start.as_ref())
+            });
+            let found = logged.await?.into_iter();
+            #[cfg(feature = "sqlite")]
+            let found = found.chain(match self.database(scope) {
+                Some(database) => database.scan(scope, after, deadline).await?,
+                None => Vec::new(),
+            });
+            Ok(page::first(found))
+        })
+    }
+
+    fn recent_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        Box::pin(async move {
+            let mut names = Vec::new();
+            #[cfg(feature = "sqlite")]
+            if let Some(database) = self.database(scope) {
+                names = database.recent(scope, deadline).await?;
+            }
+            let logged = blocking(self.directory(scope), deadline, |directory, _| {
+                key_logs::recent(directory)
+            });
+            for name in logged.await? {
+                if !names.contains(&name) {
+                    names.push(name);
+                }
+            }
+            Ok(names)
+        })
+    }
+
+    fn exists(&self, deadline: Instant) -> StoreFuture<'_, bool> {
+        // With the final dot, anything but a directory is an error.
+        blocking(self.root.clone(), deadline, |root, _| {
+            Ok(if_exists(fs::metadata(root.join(".")))?.is_some())
+        })
+    }
+}
