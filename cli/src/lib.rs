@@ -21,6 +21,7 @@ mod logging;
 mod printer;
 mod progress;
 mod report;
+mod rollback;
 mod saved_list;
 mod scan;
 mod secret;

@@ -6,6 +6,7 @@ use lamport_seq::__private::text::{visible, visible_name};
 use lamport_seq::{Catalog, Error, SequenceName};
 use serde_json::{Value, json};
 
+use crate::client::Client;
 use crate::context::Context;
 use crate::printer::Printer;
 
@@ -34,18 +35,34 @@ pub(crate) trait Listed: Sized {
         Ok(Vec::new())
     }
 
+    /// Returns whether evidence contradicts the item.
+    fn is_rolled_back(&self) -> bool {
+        false
+    }
+
     fn columns(&self) -> String;
 
     fn object(&self) -> Value;
 }
 
-/// Prints up to `limit` items whose names start with `prefix`. Returns how many were corrupt.
-pub(crate) fn print<L: Listed>(context: &Context, prefix: &str, limit: u64) -> anyhow::Result<u64> {
-    let client = context.connect()?;
+/// The numbers of listed items that need attention.
+#[derive(Default)]
+pub(crate) struct Problems {
+    pub(crate) corrupt: u64,
+    pub(crate) rolled_back: u64,
+}
+
+/// Prints up to `limit` items whose names start with `prefix`.
+pub(crate) fn print<L: Listed>(
+    context: &Context,
+    client: &Client,
+    prefix: &str,
+    limit: u64,
+) -> anyhow::Result<Problems> {
     let is_json = context.printer.is_json();
     let mut catalog = client.catalog();
     let mut after: Option<SequenceName> = None;
-    let (mut printed, mut corrupt) = (0, 0);
+    let (mut printed, mut problems) = (0, Problems::default());
     let mut has_more_rows = true;
     loop {
         let is_last = !has_more_rows;
@@ -66,7 +83,8 @@ pub(crate) fn print<L: Listed>(context: &Context, prefix: &str, limit: u64) -> a
                 lines = Printer::heading(L::HEADING) + "\n";
             }
             printed += 1;
-            corrupt += u64::from(row.is_err());
+            problems.corrupt += u64::from(row.is_err());
+            problems.rolled_back += u64::from(row.as_ref().is_ok_and(L::is_rolled_back));
             let shown = visible_name(name.as_str());
             match row {
                 Ok(listed) if is_json => writeln!(lines, "{}", listed.object())?,
@@ -80,7 +98,7 @@ pub(crate) fn print<L: Listed>(context: &Context, prefix: &str, limit: u64) -> a
         }
         Printer::lines(&lines)?;
         if is_last || printed == limit {
-            return Ok(corrupt);
+            return Ok(problems);
         }
         // Only the first page shares its timeout with connecting.
         catalog = catalog.timeout(client.timeout());

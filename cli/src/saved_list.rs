@@ -9,7 +9,7 @@ use serde_json::{Deserializer, Value};
 
 const NIL_NODE: &str = "00000000-0000-0000-0000-000000000000";
 
-/// A name, and either its state or the reason why it was listed as corrupt.
+/// A name, and either its state or the reason why it was listed as corrupt or rolled back.
 pub(crate) type Entry = (SequenceName, Result<SavedSequence, String>);
 
 /// Parses a series of JSON objects or arrays of objects. Unknown keys are ignored.
@@ -74,6 +74,10 @@ fn entry(object: &Value) -> Result<Option<Entry>, String> {
     }
     if let Some(problem) = object["corrupt"].as_str() {
         return Ok(Some((name, Err(problem.to_owned()))));
+    }
+    if let Some(evidence) = object["rolled_back"].as_str() {
+        // The value would pass for the last ID, although later ones were issued.
+        return Ok(Some((name, Err(format!("it was rolled back: {evidence}")))));
     }
     let saved = state(object).map_err(|problem| format!("sequence `{name}`: {problem}"))?;
     Ok(Some((name, Ok(saved))))

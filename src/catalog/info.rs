@@ -1,8 +1,10 @@
 //! Argument and result types of catalog operations.
 
+use tokio::time::Instant;
 use uuid::Uuid;
 
-use crate::error::StopCause;
+use crate::error::{Error, Stop, StopCause};
+use crate::protocol::Protocol;
 use crate::store::Row;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
@@ -50,14 +52,25 @@ impl SequenceInfo {
         }
     }
 
-    pub(super) fn listed(
-        name: SequenceName,
+    /// Returns the state of a sequence or key whose row has been compared with the evidence.
+    pub(super) fn compared(name: SequenceName, row: &Row, rollback: Option<&Stop>) -> Self {
+        Self { rollback: rollback.map(|stop| stop.cause.clone()), ..Self::new(name, row) }
+    }
+
+    /// Compares the listed row of `protocol`'s sequence or key with the evidence.
+    pub(super) async fn listed(
+        protocol: &Protocol,
         row: Result<Row, String>,
-    ) -> Result<Self, CorruptSequence> {
-        match row {
-            Ok(row) => Ok(Self::new(name, &row)),
+        deadline: Instant,
+    ) -> Result<Result<Self, CorruptSequence>, Error> {
+        let name = protocol.name().clone();
+        Ok(match row {
+            Ok(row) => {
+                let rollback = protocol.rollback_of_listed(&row, deadline).await?;
+                Ok(Self::compared(name, &row, rollback.as_deref()))
+            }
             Err(problem) => Err(CorruptSequence { name, problem }),
-        }
+        })
     }
 
     /// Returns the number of IDs that no client has reserved yet.
@@ -96,6 +109,8 @@ pub struct Advance {
     pub(super) max_jump: Option<u64>,
     pub(super) dry_run: bool,
     pub(super) recreate: Option<Definition>,
+    /// Whether a recovery plan has already compared the target with the evidence.
+    pub(super) is_recovery: bool,
 }
 
 impl Advance {
@@ -103,7 +118,7 @@ impl Advance {
     ///
     /// A large jump is refused unless [`max_jump`](Self::max_jump) allows it (S12).
     pub fn above(id: i64) -> Self {
-        Self { above: id, max_jump: None, dry_run: false, recreate: None }
+        Self { above: id, max_jump: None, dry_run: false, recreate: None, is_recovery: false }
     }
 
     /// Allows the advance to skip up to `ids` IDs. Skipped IDs cannot be recovered.

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+
 use super::missing::PAGE_SIZE;
 use super::operation::Operation;
 use super::per_key::check_name;
-use super::{Advance, Advanced, Catalog, CorruptSequence, SequenceInfo};
+use super::{Advance, Advanced, CONCURRENT_READS, Catalog, CorruptSequence, SequenceInfo};
 use crate::error::Error;
-use crate::protocol::{Parent, Protocol};
+use crate::protocol::{Parent, Position, Protocol, escalated};
 use crate::runtime::{self, deadline};
 use crate::store::{Listed, Row};
 use crate::values::{Definition, InvalidName, Key, SequenceName};
@@ -36,6 +38,9 @@ pub struct KeyCatalog {
 /// A key and its stored state.
 type ListedKey = (Key, Result<SequenceInfo, CorruptSequence>);
 
+/// A key and its row, or the reason why the row is invalid.
+type KeyRow = (Key, Result<Row, String>);
+
 /// A listing of a sequence's keys in the store's order. Created by [`KeyCatalog::scan`].
 #[derive(Debug)]
 #[must_use = "nothing is read until `next_page` is called"]
@@ -49,7 +54,8 @@ impl Catalog {
     ///
     /// # Errors
     ///
-    /// [`Error::NotFound`], [`Error::NotPerKey`], or [`Error::Stopped`] if it was dropped or lost.
+    /// [`Error::NotFound`], [`Error::NotPerKey`], or [`Error::Stopped`] if it was dropped, lost or
+    /// rolled back.
     pub async fn keys<N>(&self, name: N) -> Result<KeyCatalog, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -58,8 +64,9 @@ impl Catalog {
         Ok(KeyCatalog { catalog: self.clone(), parent: Arc::new(self.run(name, open).await?) })
     }
 
-    /// Like [`keys`](Self::keys), but also works if the sequence was dropped or lost. To recover
-    /// it, advance every key and then call [`KeyCatalog::restore`].
+    /// Like [`keys`](Self::keys), but compares nothing with the watermarks, and so also works if
+    /// the sequence was dropped, lost or rolled back. To recover it, advance every key and then
+    /// call [`KeyCatalog::restore`].
     ///
     /// # Errors
     ///
@@ -73,13 +80,31 @@ impl Catalog {
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
         // S5: the sequence may have stopped on the caller's handle.
-        let catalog = Self { store: self.store.fresh(), ..self.clone() };
+        let catalog = Self { store: self.store.for_recovery(), ..self.clone() };
         let open = |operation: Operation| async move {
             check_name(operation.protocol.name())?;
             operation.check_restorable(operation.read_unchecked().await?.0, definition)?;
             Ok(Parent::unchecked(operation.protocol, definition))
         };
         Ok(KeyCatalog { parent: Arc::new(catalog.run(name, open).await?), catalog })
+    }
+
+    /// Like [`inspect`](Self::inspect), for one key. An unused key is in its initial state.
+    #[doc(hidden)]
+    pub async fn inspect_key(&self, name: &SequenceName, key: Key) -> Result<SequenceInfo, Error> {
+        self.run(name, |operation| async move {
+            let (parent, _) = operation.info().await?;
+            if !parent.per_key {
+                return Err(Error::NotPerKey { sequence: parent.name });
+            }
+            let unchecked = Arc::new(Parent::unchecked(operation.protocol, parent.definition));
+            let position =
+                Protocol::for_key(&unchecked, &key)?.position(operation.deadline).await?;
+            let rollback = position.rollback.as_deref().and_then(escalated).or(parent.rollback);
+            let timestamp = position.row.map_or(parent.timestamp, |row| row.timestamp);
+            Ok(SequenceInfo { timestamp, rollback, per_key: false, ..parent })
+        })
+        .await
     }
 }
 
@@ -94,13 +119,15 @@ impl KeyCatalog {
         self.parent.definition()
     }
 
-    /// Returns the stored state of a key from one serial read, or `None` if it has no row.
+    /// Returns the state of a key, or `None` if it is unused, after comparing its row with its
+    /// durable watermarks (S17).
     ///
     /// # Errors
     ///
-    /// [`Error::InvalidKey`], [`Error::NotAKey`], or [`Error::Stopped`] if the row is corrupt.
+    /// [`Error::InvalidKey`], [`Error::NotAKey`], or [`Error::Stopped`] if the row is corrupt or
+    /// was rolled back.
     pub async fn get(&self, key: &str) -> Result<Option<SequenceInfo>, Error> {
-        let (operation, row) = self.read(key).await?;
+        let KeyRead { operation, row, .. } = self.read(&Key::new(key)?, true).await?;
         let name = operation.protocol.name().clone();
         Ok((!row.is_absent_key()).then(|| SequenceInfo::new(name, &row)))
     }
@@ -110,21 +137,14 @@ impl KeyCatalog {
     ///
     /// # Errors
     ///
-    /// See [`get`](Self::get) and [`Catalog::advance`].
+    /// See [`get`](Self::get) and [`Catalog::advance`]. If the key was rolled back, the whole
+    /// sequence stops until it is recovered (S19).
     pub async fn advance(&self, key: &str, advance: Advance) -> Result<Advanced, Error> {
-        let (mut operation, row) = self.read(key).await?;
-        // Skipping the write path halves the cost of repeating an import.
-        let planned = operation.plan_advance(&row, advance)?;
-        if advance.dry_run || planned.after == row.timestamp.value {
-            return Ok(planned);
-        }
-        operation.record(&row);
-        let (location, deadline) = (self.catalog.store.location_arc(), operation.deadline);
-        runtime::detached(location, deadline, async move { operation.advance(advance).await }).await
+        self.read(&Key::new(key)?, advance.dry_run).await?.advance(advance).await
     }
 
-    /// Lets [followers](crate::Follower) that stopped because of a rolled-back key resume. Call it
-    /// once after advancing keys. A failure is reported by [`Catalog::notice_error`].
+    /// Asks [followers](crate::Follower) to check the sequence again. A failure is reported by
+    /// [`Catalog::notice_error`].
     pub async fn notify(&self) {
         if let Ok(deadline) = deadline(self.catalog.timeout) {
             self.catalog.notify(&self.parent.protocol, deadline).await;
@@ -132,7 +152,7 @@ impl KeyCatalog {
     }
 
     /// Completes a recovery by giving the sequence a new identity, recreating it if it was dropped
-    /// or lost. **Keys that have no row then start again from the beginning.**
+    /// or lost. **Keys that have neither a row nor a watermark then start again.**
     ///
     /// Clients with a [`Follower`](crate::Follower) resume. All others stop, and must reopen the
     /// sequence on a [fresh](crate::StoreHandle::fresh) handle.
@@ -154,30 +174,94 @@ impl KeyCatalog {
         KeyScan { keys: self.clone(), after: None }
     }
 
-    async fn read(&self, key: &str) -> Result<(Operation, Row), Error> {
-        let protocol = Protocol::for_key(&self.parent, &Key::new(key)?)?;
+    /// Reads a key and, unless the catalog is unchecked, compares it with its watermarks. A
+    /// rollback is published unless the caller `is_read_only`.
+    pub(super) async fn read(&self, key: &Key, is_read_only: bool) -> Result<KeyRead, Error> {
+        let protocol = Protocol::for_key(&self.parent, key)?;
         let deadline = deadline(self.catalog.timeout)?;
-        let row = protocol.read_key(deadline).await?;
-        Ok((Operation { protocol, deadline, recorder: self.catalog.recorder.clone() }, row))
+        let (row, lacks_watermark) = if !self.parent.is_checked {
+            (protocol.read_key_unchecked(deadline).await?, false)
+        } else if is_read_only {
+            protocol.check_stop()?;
+            let Position { row, rollback, .. } = protocol.position(deadline).await?;
+            rollback.map_or(Ok(()), Err)?;
+            (protocol.state.check_read(None, row)?, false)
+        } else {
+            let (row, evidence) = protocol.read_key(deadline).await?;
+            (row, !row.is_absent_key() && !protocol.locations.have_reached(&evidence, &row))
+        };
+        let operation = Operation { protocol, deadline, recorder: self.catalog.recorder.clone() };
+        Ok(KeyRead { operation, row, lacks_watermark })
     }
 
     /// Returns `None` unless `listed` is a key of this sequence.
-    fn listed_key(&self, Listed { name, row }: Listed) -> Option<ListedKey> {
+    fn listed_key(&self, Listed { name, row }: Listed) -> Option<KeyRow> {
         let key = Key::new(name.key_of(self.name())?).ok()?;
         if row.as_ref().is_ok_and(|row| !row.is_key()) {
             return None;
         }
-        Some((key, SequenceInfo::listed(name, row.and_then(|row| self.parent.validate_key(row)))))
+        Some((key, row.and_then(|row| self.parent.validate_key(row))))
+    }
+
+    async fn compare_listed(&self, (key, row): KeyRow) -> Result<ListedKey, Error> {
+        let name = key.row_name(self.name())?;
+        let info = match row {
+            Ok(row) if !self.parent.is_checked => Ok(SequenceInfo::new(name, &row)),
+            row => {
+                let protocol = Protocol::for_key(&self.parent, &key)?;
+                SequenceInfo::listed(&protocol, row, deadline(self.catalog.timeout)?).await?
+            }
+        };
+        Ok((key, info))
+    }
+}
+
+/// A key whose row has just been read.
+pub(super) struct KeyRead {
+    pub(super) operation: Operation,
+    pub(super) row: Row,
+    /// Whether a location is behind the row, as for a key that only an older release has used.
+    lacks_watermark: bool,
+}
+
+impl KeyRead {
+    pub(super) async fn advance(self, advance: Advance) -> Result<Advanced, Error> {
+        let Self { mut operation, row, lacks_watermark } = self;
+        // Skipping the write path halves the cost of repeating an import.
+        let planned = operation.plan_advance(&row, advance)?;
+        if advance.dry_run || planned.after == row.timestamp.value {
+            if lacks_watermark {
+                operation.protocol.raise_watermarks(&row, operation.deadline).await?;
+            }
+            return Ok(planned);
+        }
+        operation.record(&row);
+        let (location, deadline) = (operation.protocol.state.location.clone(), operation.deadline);
+        runtime::detached(&location, deadline, async move { operation.advance(advance).await })
+            .await
     }
 }
 
 impl KeyScan {
     /// Returns up to 1,000 more keys, or `None` at the end. A page before the end may be empty.
     ///
+    /// Each key is [compared with its watermarks](SequenceInfo::rollback), unless the catalog is
+    /// [unchecked](Catalog::keys_unchecked). A key that has lost its row is not listed.
+    ///
     /// # Errors
     ///
     /// [`Error::Unavailable`] or [`Error::Refused`]. Calling again retries the same page.
     pub async fn next_page(&mut self) -> Result<Option<Vec<ListedKey>>, Error> {
+        let mut next = Self { keys: self.keys.clone(), after: self.after.clone() };
+        let Some(rows) = next.next_rows().await? else { return Ok(None) };
+        let compared = stream::iter(rows).map(|row| next.keys.compare_listed(row));
+        let page = compared.buffered(CONCURRENT_READS).try_collect().await?;
+        self.after = next.after;
+        Ok(Some(page))
+    }
+
+    /// Like [`next_page`](Self::next_page), for callers that compare the rows themselves.
+    pub(super) async fn next_rows(&mut self) -> Result<Option<Vec<KeyRow>>, Error> {
         let catalog = &self.keys.catalog;
         let (rng, deadline) = catalog.begin().await?;
         let read = || catalog.store.store().list(self.after.as_ref(), PAGE_SIZE, deadline);

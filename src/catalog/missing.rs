@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use super::Catalog;
 use crate::error::Error;
 use crate::protocol::creation_grace;
+use crate::store::Listed;
 use crate::values::SequenceName;
 
 pub(super) const PAGE_SIZE: u32 = 1000;
@@ -25,12 +26,11 @@ impl Catalog {
         let mut candidates = self.created_names().await?;
         let mut after = None;
         while !candidates.is_empty() {
-            let page = self.list(after.as_ref(), PAGE_SIZE).await?;
+            let page = self.list_rows(after.as_ref(), PAGE_SIZE).await?;
             if page.is_empty() {
                 break;
             }
-            for entry in page {
-                let name = entry.map_or_else(|corrupt| corrupt.name, |info| info.name);
+            for Listed { name, .. } in page {
                 candidates.remove(&name);
                 after = Some(name);
             }
@@ -50,6 +50,20 @@ impl Catalog {
             }
         }
         Ok(missing)
+    }
+
+    /// Returns the sequences that have lost both their row and their creation record, so that only
+    /// a watermark shows that they existed.
+    #[doc(hidden)]
+    pub async fn list_lost(&self) -> Result<Vec<SequenceName>, Error> {
+        let (watermarked, _) = self.store.list_watermarks(self.timeout).await?;
+        let mut lost = Vec::new();
+        for name in watermarked.difference(&self.created_names().await?) {
+            if let Err(Error::Stopped(_)) = self.inspect(name).await {
+                lost.push(name.clone());
+            }
+        }
+        Ok(lost)
     }
 
     pub(super) async fn created_names(&self) -> Result<BTreeSet<SequenceName>, Error> {

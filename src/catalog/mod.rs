@@ -13,6 +13,7 @@ use std::fmt;
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::time::Instant;
 
 pub use self::explain::{Explained, IdStatus, RecordAuthor};
@@ -25,6 +26,9 @@ use crate::recording::MaybeRecorder;
 use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, deadline};
 use crate::store::{Listed, Notice, NoticeKind, Row, StoreHandle};
 use crate::values::{Definition, InvalidName, SequenceName};
+
+/// How many listed rows are compared with their watermarks at a time.
+const CONCURRENT_READS: usize = 32;
 
 /// Administers the sequences and leases of a store.
 ///
@@ -139,37 +143,64 @@ impl Catalog {
         .await
     }
 
-    /// Returns the stored state of a sequence, even a dropped one, using two serial reads.
+    /// Returns the state of a sequence, even a dropped one, after comparing its row with its
+    /// durable watermarks (S17).
     ///
     /// # Errors
     ///
-    /// [`Error::NotFound`], [`Error::NotAdopted`], or [`Error::Stopped`] if the sequence was
-    /// created but its row is missing or corrupt.
+    /// [`Error::NotFound`], [`Error::NotAdopted`], or [`Error::Stopped`] if the sequence was rolled
+    /// back, or was created but its row is missing or corrupt. [`evidence`](Self::evidence) reads
+    /// such a sequence.
     pub async fn get<N>(&self, name: N) -> Result<SequenceInfo, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
     {
-        self.run(name, |operation| async move { operation.info().await }).await
+        self.run(name, |operation| async move {
+            let (info, rollback) = operation.info().await?;
+            rollback.map_or(Ok(info), |stop| Err(stop.into()))
+        })
+        .await
+    }
+
+    /// Like [`get`](Self::get), but reports a rollback in [`SequenceInfo::rollback`].
+    #[doc(hidden)]
+    pub async fn inspect(&self, name: &SequenceName) -> Result<SequenceInfo, Error> {
+        self.run(name, |operation| async move { Ok(operation.info().await?.0) }).await
     }
 
     /// Lists up to `limit` sequences that follow `after` in the store's order.
     ///
-    /// Pass the last name of one page to get the next. Invalid rows appear as [`CorruptSequence`].
-    /// Keys are listed by [`KeyCatalog::scan`] instead.
+    /// Pass the last name of one page to get the next. Invalid rows appear as [`CorruptSequence`],
+    /// and every other row is [compared with its watermarks](SequenceInfo::rollback). Keys are
+    /// listed by [`KeyCatalog::scan`] instead.
     ///
     /// # Errors
     ///
-    /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
+    /// [`Error::Unavailable`] or [`Error::Refused`] if the store or a watermark location cannot be
+    /// read.
     pub async fn list(
         &self,
         after: Option<&SequenceName>,
         limit: u32,
     ) -> Result<Vec<Result<SequenceInfo, CorruptSequence>>, Error> {
+        let compare = |Listed { name, row }| async move {
+            let (rng, deadline) = self.begin().await?;
+            let protocol = Protocol::new(&self.store, &name, rng, Verify::Always);
+            SequenceInfo::listed(&protocol, row.and_then(Row::checked), deadline).await
+        };
+        let rows = stream::iter(self.list_rows(after, limit).await?);
+        rows.map(compare).buffered(CONCURRENT_READS).try_collect().await
+    }
+
+    /// Lists rows without comparing them, for callers that need only names and identities.
+    async fn list_rows(
+        &self,
+        after: Option<&SequenceName>,
+        limit: u32,
+    ) -> Result<Vec<Listed>, Error> {
         let (rng, deadline) = self.begin().await?;
         let list = || Box::pin(self.store.store().list_sequences(after, limit, deadline)) as _;
-        let listed: Vec<_> = self.store.retry_read(&rng, deadline, list).await?;
-        let info = |Listed { name, row }| SequenceInfo::listed(name, row.and_then(Row::checked));
-        Ok(listed.into_iter().map(info).collect())
+        self.store.retry_read(&rng, deadline, list).await
     }
 
     /// Advances a sequence so that later reservations lie beyond a given ID. Never moves it back.
@@ -182,7 +213,7 @@ impl Catalog {
     ///
     /// - [`Error::JumpTooFar`] for an unconfirmed large jump (S12), [`Error::InvalidOption`] for an
     ///   ID past the sequence's end, [`Error::NotFound`] or [`Error::Stopped`]: nothing was
-    ///   changed.
+    ///   changed. A rolled-back sequence is refused unless the advance passes all its watermarks.
     /// - [`Error::Unknown`]: the advance may take effect, now or later. Calling again is safe.
     pub async fn advance<N>(&self, name: N, advance: Advance) -> Result<Advanced, Error>
     where
@@ -190,6 +221,9 @@ impl Catalog {
     {
         let catalog = self.clone();
         self.run(name, |mut operation| async move {
+            if !advance.is_recovery {
+                operation.check_passes_evidence(advance).await?;
+            }
             let advanced = if let Some(definition) = advance.recreate
                 && let Some(recreated) = operation.recreate(advance, definition).await?
             {
@@ -233,7 +267,8 @@ impl Catalog {
     /// being reissued (S6).
     ///
     /// Generators with a [`Follower`](crate::Follower) are [notified](Self::notice_error) and stop.
-    /// All others still issue the IDs they have buffered.
+    /// All others still issue the IDs they have buffered. A rolled-back sequence is dropped too, so
+    /// check [`SequenceInfo::rollback`] before relying on the returned value.
     ///
     /// # Errors
     ///

@@ -1,11 +1,13 @@
 //! Administrative operations on one sequence, built on the reservation protocol.
 
+use std::sync::Arc;
+
 use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::info::{Advance, Advanced, SequenceInfo};
-use crate::error::{Error, StopCause, invalid};
-use crate::protocol::{Plan, Protocol, Retry, creation_grace};
+use crate::error::{Error, Stop, StopCause, invalid};
+use crate::protocol::{Plan, Position, Protocol, Retry, creation_grace};
 use crate::recording::MaybeRecorder;
 use crate::store::{Change, RecordFields, RecordKind, Row};
 use crate::values::{Definition, LamportTimestamp};
@@ -59,16 +61,39 @@ impl Operation {
         Ok((row, self.protocol.read_creation(self.deadline).await?))
     }
 
-    pub(super) async fn info(&self) -> Result<SequenceInfo, Error> {
-        match self.read_unchecked().await? {
-            (Some(row), Some(_)) => match row.checked() {
-                Ok(row) => Ok(SequenceInfo::new(self.protocol.name().clone(), &row)),
-                Err(problem) => Err(self.stopped(StopCause::Corrupt(problem))),
-            },
+    /// Returns the sequence's state, and the stop that its evidence calls for.
+    pub(super) async fn info(&self) -> Result<(SequenceInfo, Option<Arc<Stop>>), Error> {
+        let Position { row, rollback, .. } = self.protocol.position(self.deadline).await?;
+        match (row, self.protocol.read_creation(self.deadline).await?) {
+            (Some(row), Some(_)) => {
+                let row = row.checked().map_err(|why| self.stopped(StopCause::Corrupt(why)))?;
+                let name = self.protocol.name().clone();
+                Ok((SequenceInfo::compared(name, &row, rollback.as_deref()), rollback))
+            }
             (Some(_), None) => Err(self.protocol.not_adopted()),
             (None, Some(_)) => Err(self.stopped(StopCause::Missing)),
-            (None, None) => Err(self.protocol.not_found()),
+            (None, None) => Err(rollback.map_or_else(|| self.protocol.not_found(), Error::from)),
         }
+    }
+
+    /// Fails if the sequence was rolled back, and clients would still refuse it after `advance`.
+    pub(super) async fn check_passes_evidence(&self, advance: Advance) -> Result<(), Error> {
+        let Position { row, evidence, rollback } = self.protocol.position(self.deadline).await?;
+        let definition = row.map(|row| row.definition()).or(advance.recreate);
+        let (Some(stop), Some(definition)) = (rollback, definition) else { return Ok(()) };
+        let before = row.map_or(definition.initial_value(), |row| row.timestamp.value);
+        let after = self.target(&definition, before, advance)?;
+        // No attempt has this UUID, so it stands for the new node and the new identity.
+        let mut result = Row::unused(definition, Uuid::max());
+        result.timestamp = LamportTimestamp::new(after, Uuid::max());
+        if let Some(row) = row.filter(|row| !row.retired) {
+            result.created = row.created;
+        }
+        let mut watermarks = evidence.applicable(row.as_ref()).map(|found| found.watermark);
+        if watermarks.any(|watermark| watermark.contradicts(Some(&result))) {
+            return Err(stop.into());
+        }
+        Ok(())
     }
 
     pub(super) fn stopped(&self, cause: StopCause) -> Error {
@@ -272,10 +297,11 @@ impl Operation {
     pub(super) async fn retire(&self) -> Result<SequenceInfo, Error> {
         let mut retry = Retry::until(self.deadline);
         loop {
+            let Position { rollback, .. } = self.protocol.position(self.deadline).await?;
             let row = self.existing().await?;
             if self.try_change(&row, Change::Retire).await? {
-                let retired = row.changed(Change::Retire);
-                return Ok(SequenceInfo::new(self.protocol.name().clone(), &retired));
+                let (name, retired) = (self.protocol.name().clone(), row.changed(Change::Retire));
+                return Ok(SequenceInfo::compared(name, &retired, rollback.as_deref()));
             }
             self.back_off(&mut retry).await?;
         }
@@ -289,7 +315,7 @@ impl Operation {
 
     /// Applies `change` if the row still equals `row`, and returns whether it was applied. These
     /// changes are idempotent, so reading the row resolves an unknown outcome.
-    async fn try_change(&self, row: &Row, change: Change) -> Result<bool, Error> {
+    pub(super) async fn try_change(&self, row: &Row, change: Change) -> Result<bool, Error> {
         let (protocol, mut retry) = (&self.protocol, Retry::until(self.deadline));
         let write =
             protocol.write(&mut retry, |p, until| p.store.swap(p.name(), row, change, until));

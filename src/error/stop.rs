@@ -26,7 +26,7 @@ pub struct Stop {
     pub location: Arc<str>,
     /// The inconsistency that caused the stop.
     pub cause: StopCause,
-    /// The store's own recovery hint.
+    /// Advice for this particular case, such as the store's own recovery hint.
     pub(crate) advice: Option<String>,
     /// The last known definition.
     pub(crate) definition: Option<Definition>,
@@ -107,21 +107,24 @@ pub enum StopCause {
         /// A description of the watermark's location.
         evidence: String,
     },
-    /// A key's row is missing or contradicts what this client has seen. The whole per-key sequence
-    /// stops, because its other keys may have been rolled back too (S23).
+    /// A key's row is missing or contradicts a watermark. The whole per-key sequence stops for all
+    /// clients, because its other keys may have been rolled back too (S19).
     #[error(
-        "the row of `{name}` {}, but this client has seen {seen} (was it deleted, did the \
+        "the row of `{name}` {}, but it had reached {seen} (was it deleted, did the \
          database crash, or was a backup restored?)",
         found.map_or_else(|| "is missing".to_owned(), |found| format!("was reset and holds {found}"))
     )]
     KeyRolledBack {
         /// The key's combined name, `NAME:KEY`.
         name: SequenceName,
-        /// The most advanced value that this client has seen.
+        /// The most advanced value that the key is known to have had.
         seen: i64,
         /// The value in the row, or `None` if the row is missing.
         found: Option<i64>,
     },
+    /// A client has found a rolled-back key, or a recovery of the keys has not finished (S19).
+    #[error("a key was rolled back, and the keys have not been recovered yet")]
+    AwaitingRecovery,
 }
 
 impl StopCause {
@@ -166,6 +169,7 @@ impl Stop {
     pub fn hint(&self) -> String {
         let remedy = match (&self.advice, &self.cause) {
             (None, _) | (_, StopCause::Gone(_)) => self.remedy(),
+            (Some(advice), cause) if cause.is_rollback() => format!("{}. {advice}", self.remedy()),
             (Some(advice), _) => format!("{advice}. Then restart the clients"),
         };
         // Data missing from a replica looks like deleted data, but a repair restores it.
@@ -174,61 +178,32 @@ impl Stop {
             StopCause::Retired | StopCause::PlainWrite(_) | StopCause::Gone(_)
         );
         match repair(&self.location).filter(|_| may_be_unrepaired) {
-            Some(repair) => format!(
-                "if replicas were added, replaced or restored, first run {repair} and restart \
-                 the clients. Otherwise {remedy}"
-            ),
+            Some(repair) => {
+                format!(
+                    "{remedy}. If replicas were added, replaced or restored, first run {repair}"
+                )
+            }
             None => remedy,
         }
     }
 
     fn remedy(&self) -> String {
-        if self.is_per_key && !matches!(self.cause, StopCause::Corrupt(_)) {
-            let name = parent_of(&self.sequence).shell_argument();
-            return format!(
-                "run `lseq recover {name}` to review the fix, which needs the last number of each \
-                 key from your data (see docs/per-key.md), and restart any client that does not \
-                 resume afterward"
-            );
-        }
-        let name = self.sequence.shell_argument();
-        let recover = format!("run `lseq recover {name}` to review the evidence and the fix");
-        let advance = format!(
-            "{STOP_ALL}, find out what wrote the row, then advance the sequence beyond every ID \
-             ever issued (`lseq advance --above N {name}`) and restart the clients"
-        );
+        let sequence = if self.is_per_key { &parent_of(&self.sequence) } else { &self.sequence };
+        let name = sequence.shell_argument();
         match &self.cause {
             StopCause::Retired => format!(
                 "leave it dropped if it moved to another store or `lseq migrate rollback` \
                  dropped it, because another database issues its IDs until you migrate again. \
-                 Otherwise recreate it: `lseq advance --above N --recreate {name}` with N \
-                 beyond every ID ever issued, and restart any client that does not resume"
+                 Otherwise run `lseq recover --revive {name}` to review how to bring it back"
             ),
-            StopCause::Missing => {
-                let manually = self.recreate_instructions();
-                format!("{recover}. To recover manually, {manually}, and restart the clients")
-            }
-            StopCause::RolledBack { .. } => format!(
-                "{recover}. If this store is a clone, give it its own `--watermark-scope` instead"
-            ),
-            StopCause::Regressed { .. } | StopCause::Shadowed { .. } => {
-                format!("{recover}. To recover manually, {advance}")
-            }
             StopCause::Gone(_) => {
                 // The store's advice explains how to prevent a recurrence.
                 let advice =
                     self.advice.as_ref().map_or_else(String::new, |advice| format!("; {advice}"));
                 format!(
                     "put the file back unchanged, then restart the clients{advice}. If it is \
-                     lost or only an older copy exists, {}, do the same for its other \
-                     sequences, and restart the clients",
-                    self.recreate_instructions()
-                )
-            }
-            StopCause::Recreated { .. } => {
-                format!(
-                    "restart the clients if the sequence was deliberately recreated beyond every \
-                     ID ever issued. If not, {recover}"
+                     lost or only an older copy exists, {STOP_ALL} and follow docs/recovery.md{}",
+                    self.manual_recovery()
                 )
             }
             StopCause::Corrupt(_) => {
@@ -237,28 +212,30 @@ impl Stop {
                  never modifies a corrupt row (see docs/protocol.md for the columns)"
                     .to_owned()
             }
-            _ => advance,
+            StopCause::PlainWrite(_) => format!(
+                "{STOP_ALL}, find out what wrote the row, and run `lseq recover {name}` to review \
+                 the evidence; see docs/operations.md"
+            ),
+            // A restart would erase what this client remembers, which may be the only evidence.
+            _ => format!(
+                "run `lseq recover {name}` to review the evidence and the fix, and follow \
+                 docs/recovery.md. Do not restart clients before the recovery"
+            ),
         }
     }
 
-    /// Returns instructions for recreating the sequence beyond its issued IDs.
-    fn recreate_instructions(&self) -> String {
-        let name = self.sequence.shell_argument();
-        match &self.definition {
-            Some(definition) => {
-                let last = if definition.increment_by() > 0 { "largest" } else { "smallest" };
-                let flags = flags(definition);
-                format!(
-                    "{STOP_ALL}, find the {last} ID in your data, then run \
-                     `lseq advance --above N --recreate {flags}{name}` with N beyond it"
-                )
-            }
-            None => format!(
-                "{STOP_ALL}, find the largest ID in your data (the smallest if descending), \
-                 then run `lseq advance --above N --recreate {name}` with N beyond it and the \
-                 original `lseq create` flags"
-            ),
-        }
+    /// Returns how to recreate an ordinary sequence if its store held the only evidence.
+    fn manual_recovery(&self) -> String {
+        let Some(definition) = self.definition.filter(|_| !self.is_per_key) else {
+            return String::new();
+        };
+        let last = if definition.increment_by() > 0 { "largest" } else { "smallest" };
+        format!(
+            ". Without any evidence, find the {last} ID in your data, then run \
+             `lseq advance --above N --recreate {}{}` with N beyond it",
+            flags(&definition),
+            self.sequence.shell_argument()
+        )
     }
 }
 
@@ -292,35 +269,33 @@ mod tests {
     }
 
     #[test]
-    fn hint_recommends_repair_first_when_replicas_may_lack_data() {
+    fn hint_recommends_a_repair_when_replicas_may_lack_data() {
         let cluster = "cassandra://db1,db2:9142/shop?prefix=x_";
         let lost = StopCause::Recreated { seen: Some(Uuid::from_u128(7)), found: None };
         assert!(lost.to_string().contains("lost its identity"), "{lost}");
         for cause in [lost, StopCause::Missing, StopCause::Corrupt("created is null".to_owned())] {
             let hint = hint(cluster, cause);
-            let (before, _) = hint.split_once("Otherwise").unwrap();
-            assert!(before.contains("`nodetool repair --full shop` on every node"), "{hint}");
-            assert!(before.contains("tablets, `nodetool cluster repair"), "{hint}");
+            assert!(hint.contains("first run `nodetool repair --full shop` on every"), "{hint}");
+            assert!(hint.contains("tablets, `nodetool cluster repair"), "{hint}");
         }
         assert!(!hint(cluster, StopCause::Retired).contains("repair"));
         assert!(!hint("sqlite:/var/ids.db", StopCause::Missing).contains("repair"));
     }
 
-    /// Other clients keep issuing buffered IDs until they next read the row.
+    /// A client's memory may be the only evidence of a rollback.
     #[test]
-    fn hint_says_to_stop_all_clients_before_advancing() {
+    fn hint_for_a_rollback_leads_to_recover_before_any_restart() {
         let [seen, found] = [7, 5].map(LamportTimestamp::from);
         for cause in [
             StopCause::Missing,
             StopCause::Regressed { seen, found },
             StopCause::Shadowed { written: seen, found },
-            StopCause::PlainWrite(String::new()),
             StopCause::Redefined { seen: String::new(), found: String::new() },
-            StopCause::Gone(String::new()),
+            StopCause::AwaitingRecovery,
         ] {
-            let hint = hint("sqlite:/var/ids.db", cause);
-            let (before, _) = hint.split_once("`lseq advance").unwrap();
-            assert!(before.contains(STOP_ALL), "{hint}");
+            let hint = hint("cassandra://db1/shop", cause);
+            assert!(hint.starts_with("run `lseq recover orders`"), "{hint}");
+            assert_eq!(hint.matches("restart").count(), hint.matches("not restart").count());
         }
     }
 

@@ -96,7 +96,8 @@ impl From<&StopCause> for Cause {
             StopCause::Missing => Self::Missing,
             StopCause::Regressed { .. }
             | StopCause::RolledBack { .. }
-            | StopCause::KeyRolledBack { .. } => Self::Regressed,
+            | StopCause::KeyRolledBack { .. }
+            | StopCause::AwaitingRecovery => Self::Regressed,
             StopCause::Recreated { .. } => Self::Recreated,
             StopCause::Retired => Self::Retired,
             StopCause::Shadowed { .. } => Self::Shadowed,

@@ -72,6 +72,7 @@ impl Protocol {
     pub(crate) async fn create(&self, row: Row, deadline: Instant) -> Result<Option<Row>, Error> {
         // S17: a watermark means that the sequence was either lost or created concurrently.
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
+        let evidence = self.attribute(evidence, Some(&row), false, deadline).await?;
         if evidence.contradiction(None).is_some() && self.find_checked(deadline).await?.is_some() {
             return Ok(None);
         }

@@ -1,7 +1,7 @@
 //! The additions to the reservation protocol for the keys of a per-key sequence (S21 to S23).
 //!
-//! A key is a strict sequence without a creation record or durable watermarks. Its parent row has
-//! both, and is in the same table, so checking the parent reveals a truncated or replaced table.
+//! A key is a strict sequence without a creation record. Its parent row has
+//! one, and is in the same table, so checking the parent reveals a truncated or replaced table.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -12,7 +12,7 @@ use tokio::time::{Instant, timeout};
 
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
-use crate::store::{Locations, Row, SequenceState, Urgency};
+use crate::store::{Row, SequenceState, Urgency, WatermarkReport};
 use crate::values::{Definition, Key, SequenceName};
 
 /// How long to wait for a quorum read, which one stalled replica can delay, before reading
@@ -23,11 +23,9 @@ const QUORUM_READ_TIMEOUT: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub(crate) struct Parent {
     pub(crate) protocol: Protocol,
-    /// Has no locations, because keys have no durable watermarks.
-    pub(super) key_locations: Arc<Locations>,
     definition: Definition,
     /// `false` during a recovery, which writes keys while the parent row is lost or dropped.
-    is_checked: bool,
+    pub(crate) is_checked: bool,
     /// Held by the caller that reads the row.
     reading: Mutex<()>,
     /// The number of the latest read that was sent.
@@ -56,7 +54,6 @@ impl Parent {
     /// Returns a parent whose row is never read. Its keys must not issue IDs (S22).
     pub(crate) fn unchecked(protocol: Protocol, definition: Definition) -> Self {
         Self {
-            key_locations: Arc::new(Locations::none(protocol.store.clone())),
             protocol,
             definition,
             is_checked: false,
@@ -116,31 +113,6 @@ impl Parent {
         let Ok(Ok(Some(found))) = read.await else { return false };
         state.row().is_some_and(|known| Row { written: found.written, ..known } == found)
     }
-
-    /// S23: stops the whole sequence if evicting the stopped key would lose the evidence. Returns
-    /// the error to report.
-    async fn escalate(&self, stop: Arc<Stop>, deadline: Instant) -> Error {
-        // If the whole table was lost, that is the cause to report and to recover from.
-        drop(self.check(Retry::until(deadline)).await);
-        match escalated(&stop) {
-            Some(cause) => self.protocol.state.stop(cause).into(),
-            None => stop.into(),
-        }
-    }
-}
-
-/// Returns the cause with which a key's stop also stops its sequence. Returns `None` if any client
-/// that reads the key's row finds the same problem again.
-pub(crate) fn escalated(stop: &Stop) -> Option<StopCause> {
-    let name = stop.sequence.clone();
-    match &stop.cause {
-        StopCause::Regressed { seen, found } | StopCause::Shadowed { written: seen, found } => {
-            let found = (!found.node.is_nil()).then_some(found.value);
-            Some(StopCause::KeyRolledBack { name, seen: seen.value, found })
-        }
-        StopCause::PlainWrite(times) => Some(StopCause::PlainWrite(format!("`{name}`: {times}"))),
-        _ => None,
-    }
 }
 
 impl Protocol {
@@ -167,9 +139,21 @@ impl Protocol {
     }
 
     /// Reads a key's row, which is [absent](Row::absent_key) until its first reservation.
-    pub(crate) async fn read_key(&self, deadline: Instant) -> Result<Row, Error> {
+    pub(crate) async fn read_key_unchecked(&self, deadline: Instant) -> Result<Row, Error> {
         self.check_stop()?;
         self.read_row(&mut Retry::until(deadline)).await
+    }
+
+    /// Reads a key's watermarks and then its row, and stops the sequence if they conflict (S17).
+    pub(crate) async fn read_key(
+        &self,
+        deadline: Instant,
+    ) -> Result<(Row, WatermarkReport), Error> {
+        self.check_stop()?;
+        let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
+        let row = self.read_key_unchecked(deadline).await?;
+        self.reporting(self.check_evidence(&evidence, Some(&row)), deadline).await?;
+        Ok((row, evidence))
     }
 
     /// Fails if this sequence, or the per-key sequence that it belongs to, has stopped (S5).
@@ -200,7 +184,9 @@ impl Protocol {
     ) -> Result<T, Error> {
         match (&self.parent, result) {
             (Some(parent), Err(Error::Stopped(stop))) => {
-                Err(Box::pin(parent.escalate(stop, deadline)).await)
+                // If the whole table was lost, that is the cause to report and to recover from.
+                drop(self.check_parent(Retry::until(deadline)).await);
+                Err(Box::pin(parent.protocol.escalate(&self.state, stop, deadline)).await)
             }
             (_, result) => self.publishing(result, deadline).await,
         }

@@ -36,21 +36,23 @@
 //! | S14 | After `observe(t)`, every ID lies beyond `t` | `request.rs`, `sequence/buffer/` |
 //! | S15 | Strict IDs go only to callers that were waiting before the write was sent | `sequence/refill.rs` |
 //! | S16 | An embedded store uses one transaction per change, and its file must not be replaced | `store/sqlite/` |
-//! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `rollback.rs`, `store/durable/` |
+//! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `rollback.rs`, `position.rs`, `store/durable/` |
 //! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `rollback.rs`, `store/durable/` |
-//! | S19 | A client that detects a rollback raises every durable watermark | `rollback.rs`, `store/durable/` |
+//! | S19 | A client that detects a rollback raises every durable watermark, and marks the parent row of a key | `rollback.rs`, `key_rollback.rs`, `store/durable/` |
 //! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `follow/`, `store/notice.rs` |
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | here, `keys.rs`, `store/key_row.rs` |
 //! | S22 | The parent row is checked after a key's write and before its IDs are issued | here, `keys.rs` |
-//! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
+//! | S23 | Evicting a key loses no IDs and no stop | `key_rollback.rs`, `sequence/per_key/` |
 
 mod await_turn;
 mod confirm;
 mod create;
 mod follow;
+mod key_rollback;
 mod keys;
 mod outage;
 mod pending;
+mod position;
 mod request;
 mod retry;
 mod rollback;
@@ -64,8 +66,10 @@ use tokio::time::Instant;
 
 pub(crate) use self::create::creation_grace;
 pub use self::follow::Follower;
-pub(crate) use self::keys::{Parent, escalated};
+pub(crate) use self::key_rollback::escalated;
+pub(crate) use self::keys::Parent;
 use self::pending::Pending;
+pub(crate) use self::position::Position;
 pub(crate) use self::request::{Plan, Request};
 pub(crate) use self::retry::Retry;
 use self::rollback::{Protection, Purpose};

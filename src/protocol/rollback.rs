@@ -5,7 +5,7 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::{Protocol, Retry, Start, hinted};
-use crate::error::{Error, StopCause};
+use crate::error::Error;
 use crate::runtime::lock;
 use crate::store::{Row, StoreFuture, Urgency, WatermarkReport};
 
@@ -71,6 +71,7 @@ impl<'a> Protection<'a> {
         let unresolved = self.evidence.contradiction(Some(row)).cloned();
         self.evidence = self.protocol.read_evidence(Urgency::Reservation, retry).await?;
         self.evidence.found.extend(unresolved);
+        lock(&self.protocol.state.backlog).remember(&self.evidence, Some(row));
         Ok(())
     }
 
@@ -96,14 +97,42 @@ impl Protocol {
 
     /// Like [`find_checked`](Self::find_checked), but the caller must publish a rollback (S19).
     pub(super) async fn find_unpublished(&self, deadline: Instant) -> Result<Option<Row>, Error> {
+        let is_open = self.state.row().is_some();
         // S17: read the watermarks first, or a concurrent reservation would look like a rollback.
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
-        let row = self.find(deadline).await?;
-        self.check_evidence(&evidence, row.as_ref()).map(|()| row)
+        let found = self.find(deadline).await;
+        let known = self.state.row();
+        let evidence = self.attribute(evidence, known.as_ref(), is_open, deadline).await;
+        if let Ok(evidence) = &evidence {
+            lock(&self.state.backlog).remember(evidence, known.as_ref());
+        }
+        let (row, evidence) = (found?, evidence?);
+        self.check_evidence(&evidence, row.as_ref())?;
+        if row.is_some_and(|row| row.is_per_key()) {
+            self.check_recent_keys(deadline).await?;
+        }
+        Ok(row)
+    }
+
+    /// Determines the store instances that a sequence with this row belongs to. One that `is_open`
+    /// stays with its instance, so that its evidence never reaches a recreated store.
+    pub(super) async fn attribute(
+        &self,
+        mut evidence: WatermarkReport,
+        row: Option<&Row>,
+        is_open: bool,
+        deadline: Instant,
+    ) -> Result<WatermarkReport, Error> {
+        if !is_open {
+            let read = || Box::pin(self.locations.instance_for(&evidence, row, deadline)) as _;
+            evidence.instance = self.retry_locations(&mut Retry::until(deadline), read).await?;
+        }
+        self.locations.attribute(&self.state, &mut evidence, row);
+        Ok(evidence)
     }
 
     /// Reads the sequence's durable watermarks (S17).
-    pub(super) async fn read_evidence(
+    pub(crate) async fn read_evidence(
         &self,
         urgency: Urgency,
         retry: &mut Retry,
@@ -120,21 +149,12 @@ impl Protocol {
         evidence: &WatermarkReport,
         row: Option<&Row>,
     ) -> Result<(), Error> {
-        let Some(found) = evidence.contradiction(row) else { return Ok(()) };
-        if row.is_none() && found.watermark.row.is_per_key() {
-            // The value in a parent row's watermark is not an ID, so it would only mislead.
-            self.state.set_per_key(true);
-            return Err(self.state.describe(StopCause::Missing).into());
-        }
-        let cause = StopCause::RolledBack {
-            seen: found.watermark.row.timestamp,
-            found: row.map(|row| row.timestamp),
-            evidence: found.origin.to_string(),
-        };
+        let Some(stop) = self.compare(evidence, row) else { return Ok(()) };
+        lock(&self.state.backlog).remember(evidence, row);
         Err(Error::Stopped(match row {
-            Some(_) => self.state.stop(cause),
+            Some(_) => self.state.stop_with(stop.cause.clone(), stop.advice.clone()),
             // This handle has never seen the row, so it has no generator to stop.
-            None => self.state.describe(cause),
+            None => stop,
         }))
     }
 
@@ -201,7 +221,7 @@ impl Protocol {
 
     /// Retries a request to the watermark locations. Unlike in [`retry_read`](Self::retry_read),
     /// success does not end an outage, because the store may not have been contacted.
-    async fn retry_locations<'a, T>(
+    pub(super) async fn retry_locations<'a, T>(
         &self,
         retry: &mut Retry,
         mut request: impl FnMut() -> StoreFuture<'a, T>,

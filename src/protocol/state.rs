@@ -17,7 +17,7 @@ use crate::values::{Key, SequenceName};
 pub(crate) struct Protocol {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) state: Arc<SequenceState>,
-    pub(super) locations: Arc<Locations>,
+    pub(crate) locations: Arc<Locations>,
     pub(crate) rng: ClientRng,
     pub(super) verify: Verify,
     /// Shared by the keys of a sequence, so that an outage is logged once.
@@ -78,13 +78,12 @@ impl Protocol {
     /// the protocol frees all of the key's memory (S23).
     pub(crate) fn for_key(parent: &Arc<Parent>, key: &Key) -> Result<Self, Error> {
         let shared = &parent.protocol;
-        let location = shared.state.location.clone();
-        let state = Arc::new(SequenceState::new(key.row_name(shared.name())?, location));
+        let state = Arc::new(SequenceState::for_key(&shared.state, key.row_name(shared.name())?));
         Ok(Self {
             store: shared.store.clone(),
             records: RecordWriter::disabled(state.clone()),
             state,
-            locations: parent.key_locations.clone(),
+            locations: shared.locations.clone(),
             rng: shared.rng.clone(),
             verify: Verify::Always,
             outage: shared.outage.clone(),

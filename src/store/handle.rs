@@ -88,6 +88,12 @@ impl StoreHandle {
         self.with_watermarks(self.0.locations.options())
     }
 
+    /// Like [`fresh`](Self::fresh), but a directory that cannot be written only causes a warning.
+    /// An operator may be able to read a service's evidence without being able to add to it.
+    pub(crate) fn for_recovery(&self) -> Self {
+        self.with_watermarks(self.0.locations.options().with_optional_hosts())
+    }
+
     fn build(store: Arc<dyn Store>, clock: Arc<dyn Clock>, options: WatermarkOptions) -> Self {
         let locations = Arc::new(Locations::new(store.clone(), options));
         let location = store.location().into();
@@ -141,8 +147,9 @@ impl StoreHandle {
     /// whether they succeeded. Call this before the process exits, even after an error.
     pub async fn flush_watermarks(&self, max_wait: Duration) -> bool {
         let deadline = Instant::now() + max_wait.min(TIMEOUT);
-        let tracked: Vec<_> = lock(&self.0.states).values().cloned().collect();
-        let flushes = tracked.iter().map(|state| self.0.locations.flush(state, deadline));
+        let mut states = self.0.locations.scheduled_keys();
+        states.extend(lock(&self.0.states).values().cloned());
+        let flushes = states.iter().map(|state| self.0.locations.flush(state, deadline));
         timeout(max_wait, join_all(flushes)).await.is_ok_and(|all| all.iter().all(Result::is_ok))
     }
 
@@ -151,7 +158,15 @@ impl StoreHandle {
         self.0.locations.origins()
     }
 
-    /// Reads a sequence's durable watermarks. Locations that fail are listed in the report.
+    /// Fails if a configured watermark location does not exist. Reservations create it instead.
+    #[doc(hidden)]
+    pub async fn check_watermark_locations(&self, timeout: Duration) -> Result<(), Error> {
+        let checked = self.0.locations.check_exist(deadline(timeout)?).await;
+        checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
+    }
+
+    /// Reads a sequence's durable watermarks. Locations that fail are listed in the report, as are
+    /// configured ones that do not exist.
     ///
     /// Call this *before* reading the row, or a concurrent reservation looks like a rollback (S17).
     pub async fn read_watermarks(

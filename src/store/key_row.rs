@@ -6,13 +6,15 @@
 
 use uuid::Uuid;
 
-use super::Row;
+use super::{Change, Row};
 use crate::values::{Definition, LamportTimestamp};
 
 /// The first bytes of a parent row's identity.
 const PARENT_TAG: &[u8; 6] = b"perkey";
 /// The identity of every key row. It starts with `keyrow` in ASCII.
 pub(super) const KEY_IDENTITY: Uuid = Uuid::from_u128(0x6b65_7972_6f77_8000_8000_0000_0000_0000);
+/// The node of a parent row that awaits recovery. It starts with `stop` in ASCII.
+const STOP_NODE: Uuid = Uuid::from_u128(0x7374_6f70_0000_8000_8000_0000_0000_0000);
 
 impl Row {
     /// Returns whether this row is the counter of one key of a per-key sequence.
@@ -25,7 +27,7 @@ impl Row {
         created == KEY_IDENTITY
     }
 
-    /// Returns whether this row defines a per-key sequence. Its timestamp never changes.
+    /// Returns whether this row defines a per-key sequence. Its value never changes.
     pub fn is_per_key(&self) -> bool {
         self.created.is_some_and(Self::is_per_key_identity)
     }
@@ -44,6 +46,18 @@ impl Row {
         let end = definition.furthest(i64::MIN, i64::MAX);
         let unused = Self::unused(definition.to_strict(), Uuid::from_bytes(identity));
         Self { timestamp: LamportTimestamp::from(end), ..unused }
+    }
+
+    /// Returns the change that marks this parent row, which stops every client (S19).
+    ///
+    /// Only the node changes, which releases that predate the mark also treat as a stop (S4).
+    pub(crate) fn mark(&self) -> Change {
+        Change::Move { to: LamportTimestamp::new(self.timestamp.value, STOP_NODE) }
+    }
+
+    /// Returns whether this parent row is [marked](Self::mark) and not dropped.
+    pub(crate) fn is_awaiting_recovery(&self) -> bool {
+        self.is_per_key() && !self.retired && !self.timestamp.node.is_nil()
     }
 
     /// Returns the row that stands in for a key that has none yet. It is never stored (S21).

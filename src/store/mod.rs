@@ -33,13 +33,15 @@ use uuid::Uuid;
 #[doc(hidden)]
 pub use self::address::address;
 pub use self::connect::Connect;
+#[cfg(feature = "sqlite")]
+pub(crate) use self::durable::KeySource;
 #[cfg(fuzzing)]
 pub use self::durable::check_compaction;
 pub use self::durable::{
     DurableWatermark, FoundWatermark, StoreIdentity, Upkeep, WatermarkDirectory, WatermarkFailure,
     WatermarkKind, WatermarkOptions, WatermarkOrigin, WatermarkReport, WatermarkStore,
 };
-pub(crate) use self::durable::{Locations, Urgency};
+pub(crate) use self::durable::{KeyWatermark, Locations, Urgency};
 pub use self::handle::StoreHandle;
 pub use self::lease::{LeaseChange, LeaseRow, ListedLease};
 pub(crate) use self::lease_watch::LeaseObservation;

@@ -19,6 +19,8 @@ use crate::values::{Definition, LamportTimestamp, SequenceName};
 pub(crate) struct SequenceState {
     pub(crate) sequence: SequenceName,
     pub(crate) location: Arc<str>,
+    /// For a key, the state of its per-key sequence.
+    pub(crate) parent: Option<Arc<Self>>,
     progress: Mutex<Progress>,
     stop: OnceLock<Arc<Stop>>,
     is_superseded: AtomicBool,
@@ -50,6 +52,7 @@ impl SequenceState {
         Self {
             sequence,
             location,
+            parent: None,
             progress: Mutex::default(),
             stop: OnceLock::new(),
             is_superseded: AtomicBool::new(false),
@@ -58,6 +61,18 @@ impl SequenceState {
             recording: SharedRecording::default(),
             backlog: Mutex::default(),
         }
+    }
+
+    /// Creates the state of the key whose row is `name`.
+    pub(crate) fn for_key(parent: &Arc<Self>, name: SequenceName) -> Self {
+        let state =
+            Self { parent: Some(parent.clone()), ..Self::new(name, parent.location.clone()) };
+        state.set_per_key(true);
+        state
+    }
+
+    pub(crate) fn parent_name(&self) -> Option<&SequenceName> {
+        self.parent.as_ref().map(|parent| &parent.sequence)
     }
 
     fn lock(&self) -> MutexGuard<'_, Progress> {
@@ -115,6 +130,7 @@ impl SequenceState {
     pub(super) fn supersede(&self, row: Row) -> Self {
         let successor = Self::new(self.sequence.clone(), self.location.clone());
         successor.raise(row);
+        *lock(&successor.backlog) = lock(&self.backlog).successor();
         successor.set_per_key(row.is_per_key());
         self.is_superseded.store(true, Ordering::Release);
         successor
@@ -151,7 +167,8 @@ impl SequenceState {
         self.describe_with_hint(cause, None)
     }
 
-    fn describe_with_hint(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
+    /// Like [`describe`](Self::describe), with advice that replaces the usual hint.
+    pub(crate) fn describe_with_hint(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
         let (sequence, location) = (self.sequence.clone(), self.location.clone());
         let definition = self.row().map(|row| row.definition.unwrap_or_default());
         let is_per_key = self.is_per_key.load(Ordering::Relaxed);
@@ -163,7 +180,8 @@ impl SequenceState {
         self.stop_with(cause, None)
     }
 
-    fn stop_with(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
+    /// Like [`stop`](Self::stop), with advice that replaces the usual hint.
+    pub(crate) fn stop_with(&self, cause: StopCause, advice: Option<String>) -> Arc<Stop> {
         let mut is_first = false;
         let stop = self.stop.get_or_init(|| {
             is_first = true;
@@ -275,6 +293,11 @@ fn contradiction(seen: &Row, found: &Row) -> Option<StopCause> {
     if !definition.widens_to(&found.definition()) {
         let (seen, found) = (definition.to_string(), found.definition().to_string());
         return Some(StopCause::Redefined { seen, found });
+    }
+    if found.is_per_key() {
+        // Only a mark changes the timestamp of a parent row (S19).
+        let is_marked = found.is_awaiting_recovery() && !seen.is_awaiting_recovery();
+        return is_marked.then_some(StopCause::AwaitingRecovery);
     }
     let (was, is) = (seen.timestamp, found.timestamp);
     let regressed = definition.is_beyond(was.value, is.value);

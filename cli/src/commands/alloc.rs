@@ -16,6 +16,7 @@ use crate::history::History;
 use crate::ids::IdWriter;
 use crate::printer::OutputError;
 use crate::progress::Progress;
+use crate::rollback;
 use crate::target::{Target, TargetArgs};
 
 /// The default for `--block`.
@@ -64,6 +65,12 @@ impl Args {
         let target = self.target.parse()?;
         let history = self.history.as_deref().map(History::start).transpose()?;
         let client = if self.create { context.connect_or_create()? } else { context.connect()? };
+        if let Some(error) = rollback::check_locations(&client).err().filter(|_| !self.create) {
+            context.printer.warning(&format!(
+                "{:#}; it will be created, but holds no evidence of earlier reservations",
+                anyhow::Error::from(error)
+            ));
+        }
         let job = Job {
             args: &self,
             target: client.wait(target.resolve(&client.catalog()))?,

@@ -35,7 +35,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let name = super::name(&self.name)?;
         let client = context.connect()?;
-        let before = client.wait(client.catalog().get(&name))?.definition;
+        let before = client.wait(client.catalog().inspect(&name))?.definition;
         let (min, max) = self.bounds(&before);
         let after = client.wait(client.catalog().alter(&name, min, max))?;
         let changed = before != after;

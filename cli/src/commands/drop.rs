@@ -6,6 +6,7 @@ use super::status;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::rollback;
 
 /// Drop a sequence
 ///
@@ -34,18 +35,26 @@ impl Args {
             let object: Value = status::object(&info);
             let text = if info.per_key {
                 format!("dropped {name} and all its keys")
+            } else if info.rollback.is_some() {
+                format!("dropped {name}")
             } else {
                 format!("dropped {name} at {}", info.timestamp.value)
             };
             super::check_output(context.printer.answer(text, &object), true)?;
+            if let Some(cause) = &info.rollback {
+                context.printer.important_warning(&format!(
+                    "the sequence was rolled back, so later IDs have been issued: {cause}; {}",
+                    rollback::hint(&name)
+                ));
+            }
             let note = "running servers refuse the sequence within 5 s; stop other clients, \
                  which may still issue buffered IDs";
             super::report_notice(context, &catalog, note);
             return Ok(Exit::Done);
         }
-        let info = client.wait(catalog.get(&name))?;
+        let info = client.wait(catalog.inspect(&name))?;
         let (value, quoted) = (info.timestamp.value, name.shell_argument());
-        if info.retired && info.per_key {
+        if info.retired && (info.per_key || info.rollback.is_some()) {
             let message = format!("sequence `{name}` was already dropped");
             let hint = format!("nothing was changed; see `lseq recover --revive {quoted}`");
             return Err(Failure::refused(message).hint(hint).into());
@@ -60,6 +69,8 @@ impl Args {
         }
         let message = if info.per_key {
             format!("dropping sequence `{name}` stops all its clients, for every key")
+        } else if info.rollback.is_some() {
+            format!("dropping sequence `{name}`, which was rolled back, stops all its clients")
         } else {
             format!(
                 "dropping sequence `{name}` stops all its clients, and it can only be recreated \

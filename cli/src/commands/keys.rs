@@ -1,19 +1,20 @@
 //! `lseq keys`
 
 use lamport_seq::Key;
+use lamport_seq::recovery::KeyChange;
 use serde_json::json;
 
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::Printer;
-use crate::{key_list, target};
+use crate::{key_list, rollback, target};
 
 /// List the keys of a per-key sequence as CSV
 ///
 /// Prints each used key and its last value in store order, in the format that `lseq import` reads.
 /// Scans all rows of the store, and also works on a dropped sequence. The list is not a snapshot,
-/// and is complete only if the command exits with 0.
+/// and is complete only if the command exits with 0, which it does not if a key was rolled back.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"sequence":..,"key":..,"value":..} for each key, or {"sequence":..,"key":..,"corrupt":..}."#)]
@@ -42,7 +43,7 @@ impl Args {
     fn list(&self, context: &Context) -> anyhow::Result<()> {
         let name = super::name(&self.name)?;
         let client = context.connect()?;
-        let parent = client.wait(client.catalog().get(&name))?;
+        let parent = client.wait(client.catalog().inspect(&name))?;
         let mut scan = target::read_keys(&client, &parent)?.scan();
         let (is_json, prefix) = (context.printer.is_json(), self.prefix.as_deref().unwrap_or(""));
         if !is_json {
@@ -63,9 +64,21 @@ impl Args {
             Printer::lines(&lines)?;
         }
         super::check_parent(&client, &parent)?;
+        rollback::check(&parent)?;
         if corrupt > 0 {
             let hint = "pass --json to see the problems, and see docs/operations.md";
             return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
+        }
+        // This also finds the keys that have lost their row, which the listing cannot show.
+        let compared =
+            client.wait(client.catalog().timeout(client.timeout()).compare_keys(&name))?;
+        if let Some(KeyChange { key, evidence, .. }) = compared.examples.first() {
+            let message = format!(
+                "sequence `{name}` was rolled back: {} of its keys are missing or behind, such as \
+                 `{key}`, which had reached {evidence}",
+                compared.outdated()
+            );
+            return Err(Failure::refused(message).hint(rollback::hint(&name)).into());
         }
         Ok(())
     }

@@ -4,16 +4,18 @@ use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 use serde_json::Value;
 
 use super::status;
+use crate::client::Client;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::listing::{self, Listed, Row};
+use crate::listing::{self, Listed, Problems, Row};
+use crate::rollback;
 
 /// List sequences
 ///
 /// Lists all sequences, including dropped ones, in store order. See `lseq status --help` for USED
-/// and FULL. Sequences whose row is invalid or missing are shown as corrupt and cause exit code 1.
-/// A per-key sequence appears once; `lseq keys` lists its keys.
+/// and FULL. Sequences whose row is invalid or missing are shown as corrupt, and those that were
+/// rolled back as behind. Both cause exit code 1. A per-key sequence appears once; `lseq keys` lists its keys.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
 One object per sequence, as `lseq status` prints, or {"sequence":..,"corrupt":..}."#)]
@@ -30,14 +32,36 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (prefix, limit) = (self.prefix.unwrap_or_default(), self.limit.unwrap_or(u64::MAX));
-        let message = match listing::print::<SequenceInfo>(context, &prefix, limit)? {
-            0 => return Ok(Exit::Done),
-            1 => "1 sequence is corrupt".to_owned(),
-            corrupt => format!("{corrupt} sequences are corrupt"),
+        let client = context.connect()?;
+        let Problems { corrupt, rolled_back } =
+            listing::print::<SequenceInfo>(context, &client, &prefix, limit)?;
+        let subject = |count| {
+            if count == 1 { "1 sequence is".to_owned() } else { format!("{count} sequences are") }
         };
-        let hint = "run `lseq status NAME` for recovery steps, and see docs/operations.md";
-        Err(Failure::refused(message).hint(hint).into())
+        if corrupt > 0 {
+            let hint = "run `lseq status NAME` for recovery steps, and see docs/operations.md";
+            return Err(Failure::refused(format!("{} corrupt", subject(corrupt)))
+                .hint(hint)
+                .into());
+        }
+        // A sequence that was created after a backup has no row to list.
+        let is_complete = prefix.is_empty() && self.limit.is_none();
+        let lost = if is_complete { count_lost(&client)? } else { 0 };
+        if rolled_back + lost > 0 {
+            let message = format!("{} rolled back or lost", subject(rolled_back + lost));
+            let hint = "run `lseq recover` to review the evidence and the fix, and follow \
+                docs/recovery.md";
+            return Err(Failure::refused(message).hint(hint).into());
+        }
+        rollback::check_locations(&client)?;
+        Ok(Exit::Done)
     }
+}
+
+/// Counts the sequences of which only a watermark is left.
+fn count_lost(client: &Client) -> Result<u64, Error> {
+    let catalog = client.catalog().timeout(client.timeout());
+    Ok(client.wait(catalog.list_lost())?.len() as u64)
 }
 
 impl Listed for SequenceInfo {
@@ -62,10 +86,18 @@ impl Listed for SequenceInfo {
         catalog.list_missing().await
     }
 
+    fn is_rolled_back(&self) -> bool {
+        self.rollback.is_some()
+    }
+
     fn columns(&self) -> String {
         let (value, remaining, used) =
             (self.timestamp.value, self.remaining(), status::usage(self));
-        let state = if self.retired { "dropped" } else { "-" };
+        let state = match self {
+            Self { rollback: Some(_), .. } => "behind",
+            Self { retired: true, .. } => "dropped",
+            _ => "-",
+        };
         if self.per_key {
             return format!("{:>20} {:>20} {:>9} {:>9}  {state:<7}", "per-key", "-", "-", "-");
         }

@@ -143,7 +143,7 @@ fn warn_if_not_notified(context: &Context, catalog: &Catalog) {
 
 /// Fails if a per-key sequence has lost its row since `parent` was read, as after a truncation.
 fn check_parent(client: &Client, parent: &SequenceInfo) -> anyhow::Result<()> {
-    let current = client.wait(client.catalog().timeout(client.timeout()).get(&parent.name))?;
+    let current = client.wait(client.catalog().timeout(client.timeout()).inspect(&parent.name))?;
     if current.created != parent.created {
         let message = format!("sequence `{}` was recreated while this command ran", parent.name);
         return Err(Failure::refused(message).hint("run the command again").into());

@@ -1,16 +1,14 @@
 //! `lseq status`
 
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::store::{Row, WatermarkReport};
-use lamport_seq::{Error, Key, SequenceInfo, SequenceName};
+use lamport_seq::{Error, SequenceInfo};
 use serde_json::{Value, json};
 
-use crate::client::Client;
 use crate::context::Context;
-use crate::definition;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::target::{self, Target, TargetArgs};
+use crate::target::{Target, TargetArgs};
+use crate::{definition, rollback};
 
 /// The fullness at which `lseq status` warns of exhaustion.
 const WARN_PERCENT: f64 = 90.0;
@@ -21,14 +19,16 @@ const WARN_PERCENT: f64 = 90.0;
 /// before its start, so it shows how full a migrated column is. Warns at 90% full. The last writer
 /// is shown as a tag, which each generator picks at random when it opens.
 ///
-/// Exits with 1 if a watermark shows that the sequence was rolled back.
+/// Exits with 1 if a watermark shows that the sequence was rolled back, or if a configured
+/// watermark location is missing or cannot be read.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"sequence":..,"value":..,"node":..,"tag":..,"start_value":..,"increment_by":..,
   "min_value":..,"max_value":..,"strict":..,"defined":..,"retired":..,"remaining":..,
   "used_percent":..,"full_percent":..}.
 tag is null until the first reservation; defined is false in an adopted table. A key adds "key".
-A per-key sequence adds "per_key":true and shows the state of an unused key."#)]
+A per-key sequence adds "per_key":true and shows the state of an unused key.
+A sequence or key that was rolled back adds "rolled_back", which describes the evidence."#)]
 pub(crate) struct Args {
     #[command(flatten)]
     target: TargetArgs,
@@ -46,16 +46,10 @@ impl Args {
         let client = context.connect()?;
         let target = client.wait(target.resolve(&client.catalog()))?;
         let name = target.name.clone();
-        // S17: read the watermarks before the row.
-        let watermarks = client.wait(client.store.read_watermarks(&name, client.remaining()))?;
-        let info = client.wait(client.catalog().timeout(client.timeout()).get(&name));
-        if matches!(info, Err(Error::NotFound { .. })) {
-            check_watermarks(&name, None, &watermarks)?;
-        }
-        let sequence = info?;
-        let info = match &target.key {
-            Some(key) => key_info(&client, &sequence, key)?,
-            None => sequence.clone(),
+        let catalog = client.catalog().timeout(client.timeout());
+        let info = match target.key.clone() {
+            Some(key) => client.wait(catalog.inspect_key(&name, key))?,
+            None => client.wait(catalog.inspect(&name))?,
         };
         if info.per_key && self.fail_above.or(self.fail_full_above).is_some() {
             // The threshold would never be reached, however full the keys are.
@@ -63,13 +57,8 @@ impl Args {
         }
         let object = definition::merge([target.object(), state(&info)]);
         let shown = context.printer.answer(text(&target, &info), &object);
-        for failure in &watermarks.failures {
-            context.printer.warning(&format!("cannot read {}: {}", failure.origin, failure.error));
-        }
-        // A parent row never moves, so only its absence can contradict a watermark.
-        if !sequence.per_key {
-            check_watermarks(&name, Some(&info), &watermarks)?;
-        }
+        rollback::check(&info)?;
+        rollback::check_locations(&client)?;
         let (used, full, left) = (usage(&info), fullness(&info), info.remaining());
         let message = format!(
             "sequence `{target}` is {full} full and has used {used} of its IDs; {left} remain"
@@ -88,41 +77,6 @@ impl Args {
         shown?;
         Ok(Exit::Done)
     }
-}
-
-/// Returns the state of a key, which is the initial state if the key is unused.
-fn key_info(client: &Client, parent: &SequenceInfo, key: &Key) -> Result<SequenceInfo, Error> {
-    let mut info = parent.clone();
-    info.per_key = false;
-    if let Some(row) = client.wait(target::read_keys(client, parent)?.get(key.as_str()))? {
-        info.timestamp = row.timestamp;
-    }
-    Ok(info)
-}
-
-/// Fails if a watermark contradicts the sequence's row, or its absence.
-fn check_watermarks(
-    name: &SequenceName,
-    info: Option<&SequenceInfo>,
-    watermarks: &WatermarkReport,
-) -> Result<(), Failure> {
-    let row = info.map(|&SequenceInfo { timestamp, created, definition, retired, .. }| Row {
-        timestamp,
-        created,
-        definition: Some(definition),
-        retired,
-        written: None,
-    });
-    let Some(found) = watermarks.contradiction(row.as_ref()) else { return Ok(()) };
-    let (origin, seen) = (&found.origin, found.watermark.row.timestamp);
-    let message = if found.watermark.row.is_per_key() {
-        format!("per-key sequence `{name}` has lost its row: {origin} shows that it existed")
-    } else {
-        format!("sequence `{name}` was rolled back: {origin} records {seen}")
-    };
-    let name = name.shell_argument();
-    Err(Failure::refused(message)
-        .hint(format!("run `lseq recover {name}` to review the evidence and the fix")))
 }
 
 fn percent(text: &str) -> Result<f64, String> {
@@ -200,6 +154,7 @@ fn state(info: &SequenceInfo) -> Value {
         definition::object(&info.definition),
         rest,
         definition::kind(info.per_key),
+        rollback::object(info),
     ])
 }
 

@@ -91,6 +91,7 @@ impl Catalog {
     /// - [`Error::Refused`] if the records table is missing or unreadable, or more than 100,000
     ///   records cover the range.
     /// - [`Error::InvalidOption`] if the store does not support records, or for a per-key sequence.
+    /// - [`Error::Stopped`] for IDs beyond the row of a rolled-back sequence. Recover it first.
     /// - [`Error::NotFound`] or [`Error::Unavailable`].
     pub async fn explain<N>(&self, name: N, ids: [i64; 2]) -> Result<Vec<Explained>, Error>
     where
@@ -100,13 +101,18 @@ impl Catalog {
         if self.store.store().records().is_none() {
             return Err(invalid("this store keeps no records of reservations"));
         }
-        let info = self.get(name.clone()).await?;
+        let info = self.inspect(&name).await?;
         if info.per_key {
             return Err(invalid(format!(
                 "`{name}` is per-key, and keys have no reservation records"
             )));
         }
         let Some((grid, span)) = grid::Grid::of(&info, ids) else { return Ok(Vec::new()) };
+        let is_past_row = |id: &i64| info.definition.is_beyond(*id, info.timestamp.value);
+        if let Some(cause) = info.rollback.clone().filter(|_| ids.iter().any(is_past_row)) {
+            // The row would show IDs that may have been issued as not reserved yet.
+            return Err(self.store.track(&name).0.describe(cause).into());
+        }
         let (rng, deadline) = self.begin().await?;
         let reader = read::Reader { store: self.store.store().clone(), name, grid, span, deadline };
         let found = self.store.retry_read(&rng, deadline, || Box::pin(reader.around())).await?;

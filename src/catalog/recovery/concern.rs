@@ -66,10 +66,10 @@ pub enum Concern {
         "the sequence is not per-key, but a source says that it is; check the name and the store"
     )]
     NotPerKey,
-    /// A per-key sequence would return to service without evidence about any key.
+    /// A per-key sequence would be in service although its evidence may lack lost keys.
     #[error(
-        "no source shows which IDs the keys issued, and a lost key would restart; pass --keys, \
-         --column or --scan, or --without-keys if no key was lost"
+        "keys may have been lost that no source shows, and they would reissue their IDs; pass \
+         --keys, --column or --scan, or --without-keys if the watermarks listed above cover every key"
     )]
     NoKeyEvidence,
     /// There is no evidence about any key.
@@ -81,6 +81,17 @@ pub enum Concern {
     /// This many keys cannot be compared or advanced.
     #[error("{0} of the keys cannot be advanced; fix them, or skip them with --ignore-unreadable")]
     KeysFailed(u64),
+    /// A margin was given, but nothing is behind its evidence. Contains the way to skip the IDs.
+    #[error(
+        "--margin was not applied, because no evidence shows a rollback; to skip IDs anyway, {0}"
+    )]
+    MarginNotApplied(String),
+    /// Few IDs remain, so the default margin is only this many.
+    #[error(
+        "few IDs remain, so the margin is only {0}; if clients may have reserved more than that \
+         unseen, pass a larger --margin"
+    )]
+    SmallMargin(u64),
 }
 
 impl Concern {
@@ -104,6 +115,8 @@ impl Concern {
             Self::KeysNotChecked => "keys-not-checked",
             Self::KeysWithoutEvidence(_) => "keys-without-evidence",
             Self::KeysFailed(_) => "keys-failed",
+            Self::MarginNotApplied(_) => "margin-not-applied",
+            Self::SmallMargin(_) => "small-margin",
         }
     }
 }

@@ -8,7 +8,7 @@ use super::source::{Observation, Source, Unreadable};
 use crate::catalog::Catalog;
 use crate::error::{Error, StopCause};
 use crate::runtime::deadline;
-use crate::store::{FoundWatermark, Record, Row, WatermarkKind, WatermarkReport};
+use crate::store::{FoundWatermark, Record, Row, WatermarkKind, WatermarkOrigin, WatermarkReport};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// A sequence's row, and everything else that shows how far the sequence has advanced.
@@ -35,6 +35,11 @@ pub struct Evidence {
     pub unreadable: Vec<Unreadable>,
     /// The identity in the creation record.
     pub creation: Option<Uuid>,
+    /// The number of key watermarks that were read from each location.
+    #[doc(hidden)]
+    pub key_watermarks: Vec<(WatermarkOrigin, u64)>,
+    /// Whether the caller has supplied the last IDs of keys.
+    pub(super) has_key_values: bool,
     /// The watermarks that belong to this sequence.
     pub(super) applicable: Vec<FoundWatermark>,
 }
@@ -66,12 +71,27 @@ impl Evidence {
 
     /// Returns whether other hosts may have reserved IDs that no source shows.
     ///
-    /// Only an independent watermark rules that out, provided that every client uses it. Keys
-    /// have no watermarks.
+    /// Only an independent watermark rules that out, provided that every client uses it. For a
+    /// per-key sequence, the watermarks of its keys must have been read.
     pub fn may_be_incomplete(&self) -> bool {
-        self.is_per_key
-            || !self.unreadable.is_empty()
-            || !self.applicable.iter().any(|found| found.origin.kind == WatermarkKind::Independent)
+        let is_independent = |origin: &WatermarkOrigin| origin.kind == WatermarkKind::Independent;
+        let has_independent = if self.is_per_key {
+            self.key_watermarks.iter().any(|(origin, count)| is_independent(origin) && *count > 0)
+        } else {
+            self.applicable.iter().any(|found| is_independent(&found.origin))
+        };
+        !has_independent || !self.unreadable.is_empty()
+    }
+
+    /// Returns whether a rolled-back key has stopped this per-key sequence for all clients (S19).
+    #[doc(hidden)]
+    pub fn is_awaiting_recovery(&self) -> bool {
+        self.row.is_some_and(|row| row.is_awaiting_recovery())
+    }
+
+    /// Returns whether the row exists and is dropped.
+    pub(super) fn is_dropped(&self) -> bool {
+        self.row.is_some_and(|row| row.retired)
     }
 }
 
@@ -135,6 +155,8 @@ impl Catalog {
             observations,
             unreadable,
             creation,
+            key_watermarks: Vec::new(),
+            has_key_values: false,
             applicable,
         };
         evidence.is_per_key = evidence.shows_per_key(options);

@@ -8,6 +8,7 @@ use super::source::Unreadable;
 use crate::catalog::Catalog;
 use crate::catalog::missing::PAGE_SIZE;
 use crate::error::Error;
+use crate::store::Listed;
 use crate::values::{Key, SequenceName};
 
 /// The sequences known to a store or to its watermark locations.
@@ -36,21 +37,19 @@ impl Catalog {
         inventory.names.extend(self.created_names().await?);
         let mut after = None;
         loop {
-            let page = self.list(after.as_ref(), PAGE_SIZE).await?;
+            let page = self.list_rows(after.as_ref(), PAGE_SIZE).await?;
             if page.is_empty() {
                 self.remove_keys(&mut inventory.names).await?;
                 return Ok(inventory);
             }
-            for entry in page {
-                let (name, identity) =
-                    entry.map_or_else(|row| (row.name, None), |row| (row.name, row.created));
+            for Listed { name, row } in page {
+                let row = row.ok();
                 // An unreachable location would cost one timeout per sequence.
                 let is_reachable = !inventory.unreadable.iter().any(|u| u.error.is_transient());
-                if identity.is_some() && is_reachable {
+                if row.is_some_and(|row| row.created.is_some()) && is_reachable {
                     let report = self.store.read_watermarks(&name, self.timeout).await?;
-                    let watermarks = report.found.iter().map(|found| found.watermark);
-                    let own = watermarks.filter(|watermark| watermark.row.created == identity);
-                    inventory.instances.extend(own.map(|watermark| watermark.instance));
+                    let own = report.applicable(row.as_ref());
+                    inventory.instances.extend(own.map(|found| found.watermark.instance));
                 }
                 inventory.names.insert(name.clone());
                 after = Some(name);

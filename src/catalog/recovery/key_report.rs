@@ -17,12 +17,15 @@ pub struct KeyReport {
     /// The number of keys that cannot be advanced: the row is corrupt, an ordinary sequence has the
     /// name, or the jump needs confirmation.
     pub failed: u64,
-    /// The number of stored keys without evidence. Only a check counts them.
+    /// The number of stored keys that the caller's values lack or, if there are none, that have no
+    /// watermark. Only a check counts them.
     pub unchecked: u64,
     /// The first keys that were missing or behind, in key order.
     pub examples: Vec<KeyChange>,
     /// The problems of the first keys that failed.
     pub errors: Vec<String>,
+    /// The number of missing and behind keys that did not move only because of the margin.
+    pub(super) lost: u64,
     /// The largest jump that needs confirmation (S12).
     pub(super) large_jump: Option<u64>,
 }

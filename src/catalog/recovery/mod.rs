@@ -40,8 +40,8 @@ pub use self::plan::{Action, Plan, Target};
 pub use self::source::{Observation, Source, Unreadable};
 use super::{Advance, Catalog};
 use crate::error::Error;
-use crate::store::{Notice, NoticeKind};
-use crate::values::{InvalidName, SequenceName};
+use crate::store::{Change, Notice, NoticeKind, Row};
+use crate::values::{Definition, InvalidName, LamportTimestamp, SequenceName};
 
 impl Catalog {
     /// Asks each [`Follower`](crate::Follower) of the store to check a sequence, and to publish
@@ -62,7 +62,8 @@ impl Catalog {
         self.store.retry_read(&rng, deadline, post).await
     }
 
-    /// Gathers the evidence for a sequence and proposes a recovery. Changes nothing.
+    /// Gathers the evidence for a sequence and proposes a recovery. Changes nothing, and does not
+    /// look at the keys of a per-key sequence.
     ///
     /// # Errors
     ///
@@ -97,17 +98,23 @@ impl Catalog {
         let name = &plan.evidence.name;
         let Some(Target { value, definition, .. }) = plan.approved_target()? else { return Ok(()) };
         // S5: the sequence may have stopped on the caller's handle.
-        let catalog = Self { store: self.store.fresh(), ..self.clone() };
+        let catalog = Self { store: self.store.for_recovery(), ..self.clone() };
         if plan.keys.as_ref().is_some_and(|keys| keys.outdated() > 0) {
             return Err(plan.blocked("its keys must be advanced by `KeyRecovery::execute`"));
         }
         if plan.evidence.is_per_key {
             return catalog.recover_parent(plan, definition).await;
         }
+        if let Some(row) = plan.evidence.row.filter(|row| row.retired)
+            && plan.action == Action::Advance
+        {
+            return catalog.advance_dropped(name, row, value, definition).await;
+        }
         let (row, _) = catalog.read_row(name).await?;
         let stored = row.map_or(definition, |row| row.definition());
         // S12: planning has already checked the jump.
-        let above = |value| Advance::above(value).max_jump(u64::MAX);
+        let above =
+            |value| Advance { is_recovery: true, ..Advance::above(value).max_jump(u64::MAX) };
         // If the row has changed since planning, recreating it could undo a new drop.
         if matches!(plan.action, Action::Restore | Action::Revive) && row == plan.evidence.row {
             // A dropped sequence cannot be altered, so it returns with its stored bounds.
@@ -119,13 +126,74 @@ impl Catalog {
         }
         catalog.advance(name, above(value)).await?;
         // S18: an advance that does not move the row leaves the watermarks alone.
-        if let (Some(row), _) = catalog.read_row(name).await? {
-            let record = catalog.run(name.clone(), |operation| async move {
-                operation.protocol.raise_watermarks(&row, operation.deadline).await
-            });
-            record.await?;
-        }
+        catalog.raise_to(name, catalog.read_row(name).await?.0).await?;
         catalog.store.flush_records(self.timeout).await;
         Ok(())
+    }
+
+    /// Copies the watermarks that contradict a plan's row to every location, so that all clients
+    /// refuse the sequence and a recovery on any host finds them (S19). Moves no row.
+    #[doc(hidden)]
+    pub async fn publish(&self, plan: &Plan) -> Result<(), Error> {
+        let Evidence { name, row, applicable, .. } = &plan.evidence;
+        let watermarks = applicable.iter().map(|found| found.watermark);
+        let ahead = watermarks.filter(|watermark| watermark.contradicts(row.as_ref()));
+        let rows: Vec<_> = ahead.map(|watermark| watermark.row).collect();
+        if rows.is_empty() {
+            return Ok(());
+        }
+        let catalog = Self { store: self.store.for_recovery(), ..self.clone() };
+        catalog.raise_to(name, rows).await?;
+        self.notify_of_rollback(name).await
+    }
+
+    /// Tells followers to check a sequence, if the store has notices.
+    async fn notify_of_rollback(&self, name: &SequenceName) -> Result<(), Error> {
+        match self.request_evidence(name).await {
+            Err(Error::Refused { .. }) => Ok(()),
+            result => result,
+        }
+    }
+
+    /// Raises a sequence's watermarks to confirmed rows (S18).
+    async fn raise_to(
+        &self,
+        name: &SequenceName,
+        rows: impl IntoIterator<Item = Row>,
+    ) -> Result<(), Error> {
+        let rows = Vec::from_iter(rows);
+        self.run(name, |operation| async move {
+            for row in rows {
+                operation.protocol.raise_watermarks(&row, operation.deadline).await?;
+            }
+            Ok(())
+        })
+        .await
+    }
+
+    /// Gives the dropped `row` a later value and wider bounds. It stays dropped.
+    async fn advance_dropped(
+        &self,
+        name: &SequenceName,
+        row: Row,
+        value: i64,
+        definition: Definition,
+    ) -> Result<(), Error> {
+        self.run(name, |operation| async move {
+            let to = LamportTimestamp::new(value, operation.protocol.rng.attempt()?);
+            let widen = (definition != row.definition()).then_some(Change::Widen { definition });
+            let advance = (value != row.timestamp.value).then_some(Change::Move { to });
+            let mut row = row;
+            for change in widen.into_iter().chain(advance) {
+                if !operation.try_change(&row, change).await? {
+                    let sequence = operation.protocol.name().clone();
+                    let reason = "the sequence changed during the recovery".to_owned();
+                    return Err(Error::RecoveryBlocked { sequence, reason });
+                }
+                row = row.changed(change);
+            }
+            operation.protocol.raise_watermarks(&row, operation.deadline).await
+        })
+        .await
     }
 }

@@ -46,6 +46,8 @@ pub struct RecoveryOptions {
     pub(super) ignore_unreadable: bool,
     pub(super) per_key: bool,
     pub(super) without_keys: bool,
+    pub(super) all_keys: bool,
+    pub(super) has_lost_writes: bool,
 }
 
 impl RecoveryOptions {
@@ -90,7 +92,7 @@ impl RecoveryOptions {
     ///
     /// The default is a million IDs or ten times the last recorded block, whichever is larger, but
     /// at most 1% of the remaining IDs. For each key of a per-key sequence it is 100 IDs, but at
-    /// most 1% of the capacity.
+    /// most 1% of the capacity, or none if an independent store is the only evidence that is needed.
     pub fn margin(mut self, ids: u64) -> Self {
         self.margin = Some(ids);
         self
@@ -114,10 +116,25 @@ impl RecoveryOptions {
         self
     }
 
-    /// Sets whether to restore or revive a per-key sequence without evidence about its keys. Any
-    /// lost key then restarts and reissues its IDs.
+    /// Sets whether to put a per-key sequence into service on the evidence of its watermarks alone.
+    /// A lost key that they do not show then restarts and reissues its IDs.
     pub fn without_keys(mut self, enabled: bool) -> Self {
         self.without_keys = enabled;
+        self
+    }
+
+    /// Sets whether the margin also moves the keys that no evidence shows to be behind. Each
+    /// recovery with this option then moves every key again.
+    pub fn all_keys(mut self, enabled: bool) -> Self {
+        self.all_keys = enabled;
+        self
+    }
+
+    /// Declares that [another sequence](super::Plan::shows_lost_writes) was rolled back, so that
+    /// the store's own watermarks are no evidence that the keys are intact.
+    #[doc(hidden)]
+    pub fn after_lost_writes(mut self) -> Self {
+        self.has_lost_writes = true;
         self
     }
 

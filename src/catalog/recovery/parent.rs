@@ -3,7 +3,7 @@
 use super::{Action, Concern, Evidence, KeyReport, Plan, RecoveryOptions, Source, Target};
 use crate::catalog::Catalog;
 use crate::error::Error;
-use crate::store::Row;
+use crate::store::{Row, WatermarkKind};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// Keys buffer nothing, so the margin only covers IDs that did not reach the evidence.
@@ -30,25 +30,55 @@ impl Catalog {
         Ok(watermarks.applicable(None).any(|found| found.watermark.row.is_per_key()))
     }
 
+    /// Stops a per-key sequence for all clients until a recovery completes (S19).
+    #[doc(hidden)]
+    pub async fn stop_keys(&self, plan: &Plan) -> Result<(), Error> {
+        let Some(row) = plan.evidence.row.filter(|row| row.is_per_key() && !row.retired) else {
+            return Ok(());
+        };
+        let catalog = Self { store: self.store.for_recovery(), ..self.clone() };
+        let mark = catalog.run(&plan.evidence.name, |operation| async move {
+            // Releases that predate the mark notice it by comparing the row with this watermark.
+            operation.protocol.raise_watermarks(&row, operation.deadline).await?;
+            operation.try_change(&row, row.mark()).await
+        });
+        mark.await?;
+        self.notify_of_rollback(&plan.evidence.name).await
+    }
+
     /// Puts a per-key sequence back into service. Its keys must have been advanced first (S22).
     pub(super) async fn recover_parent(
         &self,
         plan: &Plan,
         definition: Definition,
     ) -> Result<(), Error> {
-        let name = &plan.evidence.name;
+        let Evidence { name, applicable, .. } = &plan.evidence;
         let (row, _) = self.read_row(name).await?;
+        let is_renewed = match plan.action {
+            Action::Restore | Action::Revive => true,
+            _ if plan.evidence.is_dropped() => false,
+            _ => plan.is_behind() || plan.evidence.is_awaiting_recovery(),
+        };
         let state = |row: Option<Row>| row.map(|row| (row.created, row.retired));
         // Restoring the row now could undo a new drop or hide a new truncation.
-        if state(row) != state(plan.evidence.row) {
+        if state(row) != state(plan.evidence.row)
+            || (!is_renewed && row.is_some_and(|row| row.is_awaiting_recovery()))
+        {
             return Err(plan.blocked("the sequence changed during the recovery"));
         }
         let keys = self.keys_unchecked(name, definition).await?;
-        if matches!(plan.action, Action::Restore | Action::Revive) {
+        if is_renewed {
+            // The old identities link this store instance to the key watermarks of earlier ones.
+            self.raise_to(name, applicable.iter().map(|found| found.watermark.row)).await?;
             keys.restore().await?;
         }
-        if row.is_some_and(|row| !definition.widens_to(&row.definition())) {
-            self.alter(name, Some(definition.min_value()), Some(definition.max_value())).await?;
+        if let Some(row) = row.filter(|row| !definition.widens_to(&row.definition())) {
+            if row.retired && !is_renewed {
+                self.advance_dropped(name, row, row.timestamp.value, definition).await?;
+            } else {
+                self.alter(name, Some(definition.min_value()), Some(definition.max_value()))
+                    .await?;
+            }
         }
         keys.notify().await;
         Ok(())
@@ -79,6 +109,13 @@ impl Evidence {
             .reduce(super::evidence::widen)
     }
 
+    /// Returns the number of IDs that a key skips beyond its evidence.
+    pub(super) fn key_margin(&self, definition: Definition, options: &RecoveryOptions) -> u64 {
+        let is_complete = !self.may_be_incomplete() && !self.has_key_values && !options.all_keys;
+        let usual = KEY_MARGIN_IDS.min(definition.capacity() / 100);
+        options.margin.unwrap_or(if is_complete { 0 } else { usual })
+    }
+
     /// Fails if a source describes the other kind of sequence, whose values cannot be compared.
     pub(super) fn check_kind(&self, options: &RecoveryOptions) -> Result<(), Concern> {
         let is_saved_as = |kind| options.saved.iter().any(|saved| saved.is_per_key == kind);
@@ -99,31 +136,43 @@ impl Evidence {
 }
 
 impl Plan {
-    /// Decides how to recover a per-key sequence that is meant to be in service.
+    /// Decides how to recover a per-key sequence.
     pub(super) fn decide_per_key(
         &mut self,
         definition: Definition,
+        stays_dropped: bool,
         options: &RecoveryOptions,
     ) -> Action {
-        let margin = options.margin.unwrap_or(KEY_MARGIN_IDS.min(definition.capacity() / 100));
+        let margin = self.evidence.key_margin(definition, options);
         self.target = Some(Target { value: definition.initial_value(), margin, definition });
         let is_behind = self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0);
+        let is_stopped = self.evidence.is_awaiting_recovery();
         let action = match self.evidence.row {
             None => Action::Restore,
+            Some(_) if stays_dropped => Action::Advance,
             Some(row) if row.retired => Action::Revive,
             Some(row) if row.created != self.evidence.creation => Action::Restore,
-            Some(row) if is_behind || row.definition() != definition => Action::Advance,
+            Some(row) if is_behind || is_stopped || row.definition() != definition => {
+                Action::Advance
+            }
             Some(_) => Action::Keep,
         };
         let KeyReport { total, failed, unchecked, large_jump, .. } =
             self.keys.clone().unwrap_or_default();
-        let is_stopped = matches!(action, Action::Restore | Action::Revive);
-        if total == 0 && is_stopped && !options.without_keys {
+        let may_lack_keys = match action {
+            // Any key may be gone, including those that have never had a watermark.
+            Action::Restore | Action::Revive => self.evidence.may_be_incomplete(),
+            _ => (is_stopped || options.has_lost_writes) && self.rests_on_store(),
+        };
+        if may_lack_keys && !self.evidence.has_key_values && !options.without_keys {
             self.blockers.push(Concern::NoKeyEvidence);
-        } else if total == 0 {
+        } else if total == 0 && (self.keys.is_none() || unchecked > 0) {
             self.warnings.push(Concern::KeysNotChecked);
         } else if unchecked > 0 {
             self.warnings.push(Concern::KeysWithoutEvidence(unchecked));
+        }
+        if !is_behind && options.margin > Some(0) {
+            self.warnings.push(Concern::MarginNotApplied("add --all-keys".to_owned()));
         }
         if let Some(ids) = large_jump {
             self.blockers.push(Concern::LargeJump(ids));
@@ -133,5 +182,14 @@ impl Plan {
             self.blockers.push(Concern::KeysFailed(failed));
         }
         action
+    }
+
+    /// Returns whether only the store itself shows the keys to be intact. That proves nothing after
+    /// a restore, which sets the store's watermarks back together with its rows.
+    #[doc(hidden)]
+    pub fn rests_on_store(&self) -> bool {
+        let Evidence { is_per_key, key_watermarks, has_key_values, .. } = &self.evidence;
+        let mut outside = key_watermarks.iter().filter(|(at, _)| at.kind != WatermarkKind::Store);
+        *is_per_key && !has_key_values && !self.is_behind() && outside.all(|(_, count)| *count == 0)
     }
 }

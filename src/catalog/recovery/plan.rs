@@ -4,7 +4,7 @@ use super::concern::Concern;
 use super::evidence::{Evidence, same_direction};
 use super::key_report::KeyReport;
 use super::options::RecoveryOptions;
-use super::source::Source;
+use super::source::{Observation, Source};
 use crate::error::Error;
 use crate::store::RecordKind;
 use crate::values::Definition;
@@ -18,7 +18,8 @@ const MARGIN_BLOCKS: u64 = 10;
 pub enum Action {
     /// Keeps the row, which covers all evidence or cannot move any further.
     Keep,
-    /// Moves the row past the evidence, and restores bounds that were widened.
+    /// Moves the row or the keys past the evidence, and restores bounds that were widened. A
+    /// dropped sequence stays dropped.
     Advance,
     /// Recreates a row that is missing or does not match its creation record.
     Restore,
@@ -109,6 +110,26 @@ impl Plan {
         plan
     }
 
+    /// Returns whether the store has lost writes to this sequence, and so perhaps to others.
+    #[doc(hidden)]
+    pub fn shows_lost_writes(&self) -> bool {
+        let Evidence { row, has_key_values, .. } = &self.evidence;
+        // A list or a column may describe another store, from which the sequence is being moved.
+        let is_own = |seen: &Observation| match seen.source {
+            Source::Watermark(_) | Source::Records => true,
+            _ => row.is_some(),
+        };
+        let has_lost_keys = self.keys.as_ref().is_some_and(|keys| keys.lost > 0);
+        self.evidence.contradictions().any(is_own)
+            || (has_lost_keys && (row.is_some() || !has_key_values))
+    }
+
+    /// Returns whether the row or a key has to move.
+    pub(super) fn is_behind(&self) -> bool {
+        self.evidence.contradictions().next().is_some()
+            || self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0)
+    }
+
     /// Returns the target, or an error if the plan has a blocker.
     pub(super) fn approved_target(&self) -> Result<Option<Target>, Error> {
         self.blockers.first().map_or(Ok(self.target), |blocker| Err(self.blocked(blocker)))
@@ -133,11 +154,13 @@ impl Plan {
             return Err(Concern::NoEvidence);
         }
         self.compare_definitions(definition, options)?;
-        if !options.revive && self.stays_dropped(definition, options)? {
+        let stays_dropped = !options.revive && self.stays_dropped(definition, options)?;
+        // A dropped row still moves past its evidence, because a list or a revival relies on it.
+        if stays_dropped && !(self.evidence.is_dropped() && self.is_behind()) {
             return Ok(Action::Skip);
         }
         if is_per_key {
-            return Ok(self.decide_per_key(definition, options));
+            return Ok(self.decide_per_key(definition, stays_dropped, options));
         }
         let target = self.propose(definition, options)?;
         self.target = Some(target);
@@ -146,6 +169,7 @@ impl Plan {
         }
         Ok(match row {
             None => Action::Restore,
+            Some(_) if stays_dropped => Action::Advance,
             Some(row) if row.retired => Action::Revive,
             Some(row) if row.created.is_some() && row.created != creation => Action::Restore,
             Some(row) if (row.timestamp.value, row.definition()) == (target.value, definition) => {
@@ -224,6 +248,14 @@ impl Plan {
         let current = evidence.row.map_or(definition.initial_value(), |row| row.timestamp.value);
         // Adding the margin only after a contradiction makes recovery idempotent.
         if evidence.contradictions().next().is_none() {
+            let skipped = definition.ids_after(current, options.margin.unwrap_or(0));
+            if let Some(ids) =
+                skipped.filter(|_| options.margin > Some(0) && !evidence.is_dropped())
+            {
+                let name = evidence.name.shell_argument();
+                let how = format!("run `lseq advance --above={} {name}`", ids.last());
+                self.warnings.push(Concern::MarginNotApplied(how));
+            }
             return Ok(Target { value: current, margin: 0, definition });
         }
         let (mut furthest, mut trusted) = (current, current);
@@ -242,7 +274,11 @@ impl Plan {
         let remaining = definition.remaining(furthest);
         // S17: clients refuse a row that has a watermark's value but another node.
         let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
-        let margin = options.margin.unwrap_or_else(|| self.default_margin(definition, remaining));
+        let (usual, limit) = (self.usual_margin(definition), remaining / 100);
+        if options.margin.is_none() && limit < usual && evidence.may_be_incomplete() {
+            self.warnings.push(Concern::SmallMargin(limit.max(minimum).min(remaining)));
+        }
+        let margin = options.margin.unwrap_or(usual.min(limit));
         let margin = margin.max(minimum).min(remaining);
         // S12: only the part of the jump that rests on the operator's input needs confirmation.
         let jump = definition.remaining(trusted) - remaining + options.margin.map_or(0, |_| margin);
@@ -254,12 +290,12 @@ impl Plan {
         Ok(Target { value, margin, definition })
     }
 
-    fn default_margin(&self, definition: Definition, remaining: u64) -> u64 {
+    fn usual_margin(&self, definition: Definition) -> u64 {
         let step = definition.increment_by().unsigned_abs();
         let record = self.evidence.record.as_ref();
         let block = record
             .filter(|record| record.kind != RecordKind::Advanced)
             .map_or(0, |record| (record.last.abs_diff(record.first) / step).saturating_add(1));
-        block.saturating_mul(MARGIN_BLOCKS).max(MARGIN_IDS).min(remaining / 100)
+        block.saturating_mul(MARGIN_BLOCKS).max(MARGIN_IDS)
     }
 }

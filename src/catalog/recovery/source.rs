@@ -1,5 +1,6 @@
 //! Sources of evidence, and the result of reading one.
 
+use std::error::Error as _;
 use std::fmt;
 
 use crate::store::{StoreError, WatermarkFailure, WatermarkOrigin};
@@ -74,6 +75,9 @@ impl From<WatermarkFailure> for Unreadable {
 impl fmt::Display for Unreadable {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "cannot read {}: {}", self.source, self.error)?;
+        for cause in std::iter::successors(self.error.source(), |cause| (*cause).source()) {
+            write!(f, ": {cause}")?;
+        }
         self.error.hint().map_or(Ok(()), |hint| write!(f, " ({hint})"))
     }
 }

@@ -10,6 +10,7 @@ use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
 
 use super::{CONCURRENCY, POLL_TIMEOUT};
+use crate::runtime::lock;
 use crate::store::{DurableWatermark, Row, StoreErrorKind, StoreHandle};
 use crate::values::SequenceName;
 
@@ -57,13 +58,19 @@ impl Audit {
 /// causes a stop by itself.
 async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
     let running = handle.tracked(name).filter(|state| state.check().is_ok());
-    let Some(known) = running.and_then(|state| state.row()) else { return false };
+    let Some((state, row)) = running.and_then(|state| state.row().map(|row| (state, row))) else {
+        return false;
+    };
+    // A parent row never moves, so its latest key stands in for it.
+    let last_key = lock(&state.backlog).last_key.clone();
+    let (name, known) = last_key.as_ref().map_or((name, row), |key| (&key.name, key.watermark.row));
     let (store, deadline) = (handle.store(), Instant::now() + POLL_TIMEOUT);
     let found = match store.peek(name, deadline) {
         Some(peek) => peek.await.map(|found| found.map(|timestamp| Row { timestamp, ..known })),
         None => store.read(name, deadline).await,
     };
     match found {
+        Ok(Some(row)) if row.is_awaiting_recovery() => true,
         Ok(row) => DurableWatermark::new(known, uuid::Uuid::nil()).contradicts(row.as_ref()),
         Err(error) => matches!(error.kind(), StoreErrorKind::Corrupt | StoreErrorKind::Gone),
     }

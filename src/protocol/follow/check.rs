@@ -46,11 +46,16 @@ pub(super) async fn check(
         return Outcome::Done;
     }
     let Ok(rng) = ClientRng::draw(entropy) else { return Outcome::Retry };
-    let protocol = Protocol::new(store, name, rng, Verify::Always);
+    let mut protocol = Protocol::new(store, name, rng, Verify::Always);
     let deadline = Instant::now() + CHECK_TIMEOUT;
     let mut result = protocol.refresh(reason, deadline).await;
     if reason == Reason::Change && matches!(result, Err(Error::Stopped(_))) {
         result = protocol.resume(store, deadline).await;
+        // S20: the recovery may have lacked the evidence of this client's host.
+        if result.is_ok() && protocol.state.row().is_some_and(|row| row.is_per_key()) {
+            protocol = Protocol::new(store, name, protocol.rng.clone(), Verify::Always);
+            result = protocol.check_recent_keys(deadline).await;
+        }
     }
     // S19: publish even an old stop, because a restore may have erased its evidence.
     match protocol.publishing(result, deadline).await {
@@ -93,11 +98,13 @@ impl Protocol {
         // S17: read the watermarks before the row.
         let evidence = self.read_evidence(Urgency::Immediate, &mut retry).await?;
         let found = self.read_unchecked(&mut retry).await?;
-        let Some(row) = found.filter(|row| !row.retired && row.validate().is_ok()) else {
+        let is_usable =
+            |row: &Row| !row.retired && !row.is_awaiting_recovery() && row.validate().is_ok();
+        let Some(row) = found.filter(is_usable) else {
             return Err(stop.into());
         };
         let (sequence, value) = (self.name(), row.timestamp.value);
-        // S23: a notice about other keys does not show that the rolled-back one is recovered.
+        // S20: a notice about other keys does not show that the rolled-back one is recovered.
         if let StopCause::KeyRolledBack { name, seen, .. } = &stop.cause {
             let key = self.retry_read(&mut retry, |p, until| p.store.read(name, until)).await?;
             if key.is_none_or(|key| row.definition().is_beyond(*seen, key.timestamp.value)) {
@@ -125,7 +132,10 @@ impl Protocol {
         let remembered = self.state.row();
         let is_resolved = match cause {
             // A restore must not undo a drop: another database may now issue these IDs.
-            StopCause::Retired => remembered.is_none_or(|old| old.created != row.created),
+            // S20: only a recovery ends the stop of a key, and it gives the parent a new identity.
+            StopCause::Retired | StopCause::KeyRolledBack { .. } => {
+                remembered.is_none_or(|old| old.created != row.created)
+            }
             StopCause::RolledBack { seen, .. } => {
                 !row.definition().is_beyond(seen.value, row.timestamp.value)
             }

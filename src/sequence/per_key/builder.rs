@@ -36,7 +36,7 @@ impl PerKeySequence {
 impl PerKeySequenceBuilder {
     /// Sets how many keys stay in memory, at least 1. Keys in use are kept even beyond this limit.
     ///
-    /// A cached key saves one serial read, and a rollback of its row is detected.
+    /// A cached key saves one serial read.
     pub fn cache_size(self, keys: usize) -> Self {
         Self { cache_size: keys, ..self }
     }

@@ -28,8 +28,8 @@ use crate::values::{Definition, Key, SequenceName};
 ///
 /// Clones are cheap and share one cache, which bounds memory however many keys exist.
 ///
-/// Keys have less rollback protection than ordinary sequences: a truncated or replaced table is
-/// detected, but **a single lost row looks like a new key**. See `docs/per-key.md`.
+/// Keys have durable watermarks, like ordinary sequences. A rollback of one key stops the whole
+/// sequence for all clients until it is recovered; see `docs/recovery.md`.
 ///
 /// # Examples
 ///
@@ -68,7 +68,8 @@ impl PerKeySequence {
     /// Returns the next number for `key`.
     ///
     /// This takes one conditional write and one serial read, which concurrent callers of the key
-    /// share, and one quorum read, which all keys share.
+    /// share, and one quorum read, which all keys share. The key's durable watermarks are read
+    /// before the write and raised after it.
     ///
     /// # Errors
     ///
@@ -84,7 +85,7 @@ impl PerKeySequence {
 
     /// Returns the strict generator of one key, for example to [reserve](Sequence::reserve) a range.
     ///
-    /// This writes nothing, and takes one serial read unless the key is cached. The key stays in
+    /// This writes nothing, and reads the key's watermarks and row unless it is cached. The key stays in
     /// memory until the generator is dropped.
     ///
     /// # Errors
@@ -165,7 +166,7 @@ impl PerKeySequence {
     ) -> Result<Arc<Generator>, Error> {
         let began = self.0.recorder.now();
         let mut protocol = Protocol::for_key(parent, key)?;
-        let row = protocol.read_key(deadline).await?;
+        let (row, _) = protocol.read_key(deadline).await?;
         protocol.record(&self.0.recorder, &row, began);
         let generator = Generator::new(protocol, self.0.policy.clone(), &row);
         // S23: a recovery may have missed numbers that this client remembers.

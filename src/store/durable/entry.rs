@@ -21,19 +21,26 @@ pub struct DurableWatermark {
 }
 
 impl DurableWatermark {
-    /// Creates the watermark for `row`. Write times and the dropped flag are not kept.
-    pub fn new(row: Row, instance: Uuid) -> Self {
+    /// Creates the watermark for `row`. Write times, the dropped flag and the mark of a parent row
+    /// are not kept.
+    pub fn new(mut row: Row, instance: Uuid) -> Self {
+        if row.is_per_key() {
+            row.timestamp.node = Uuid::nil();
+        }
         Self { row: Row { retired: false, written: None, ..row }, instance }
     }
 
     /// Returns whether `row` is missing, is behind this watermark, or has the same value from
     /// another attempt. That proves a rollback if the row was read serially *after* the watermark
     /// (S17).
+    ///
+    /// Keys and their parent row are compared by value alone, so that a recovery can continue a key
+    /// without a gap.
     pub fn contradicts(&self, row: Option<&Row>) -> bool {
         let Some(row) = row else { return true };
         let (seen, found) = (self.row.timestamp, row.timestamp);
         let is_behind = self.row.definition().is_beyond(seen.value, found.value);
-        if self.row.created == row.created {
+        if self.row.created == row.created && !row.is_key() && !row.is_per_key() {
             return is_behind || (seen.value == found.value && seen.node != found.node);
         }
         // A recreated sequence may keep its value under a new node. One that runs in the opposite

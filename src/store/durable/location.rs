@@ -8,10 +8,12 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::entry::DurableWatermark;
+use super::key_scope::key_scope;
 use super::report::{FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin};
 use super::{OWN_SCOPE, StoreIdentity, Upkeep, WatermarkStore};
 use crate::runtime::lock;
 use crate::store::{StoreError, StoreErrorKind};
+use crate::text::shell_word;
 use crate::values::SequenceName;
 
 /// How long an optional location is skipped after a permanent error, such as a missing table.
@@ -48,8 +50,10 @@ impl Location {
         self.origin.kind == WatermarkKind::Store
     }
 
-    pub(super) fn scope<'a>(&self, identity: &'a StoreIdentity) -> &'a str {
-        if self.is_own() { OWN_SCOPE } else { &identity.scope }
+    /// Returns the scope of a sequence or, given its parent, of a key.
+    pub(super) fn scope(&self, identity: &StoreIdentity, parent: Option<&SequenceName>) -> String {
+        let scope = if self.is_own() { OWN_SCOPE } else { &identity.scope };
+        parent.map_or_else(|| scope.to_owned(), |name| key_scope(scope, identity.instance, name))
     }
 
     pub(super) fn upkeep(&self) -> Upkeep {
@@ -71,23 +75,46 @@ impl Location {
 
     pub(super) async fn read(
         &self,
-        identity: &StoreIdentity,
+        scope: &str,
         name: &SequenceName,
         deadline: Instant,
     ) -> Result<Vec<DurableWatermark>, StoreError> {
-        let read = self.store.read_watermarks(self.scope(identity), name, deadline);
+        let read = self.store.read_watermarks(scope, name, deadline);
+        self.request("read", &self.reads_resume, read).await
+    }
+
+    /// Returns the keys in `scope` that were raised most recently.
+    pub(super) async fn recent(
+        &self,
+        scope: &str,
+        deadline: Instant,
+    ) -> Result<Vec<SequenceName>, StoreError> {
+        let read = self.store.recent_watermarks(scope, deadline);
         self.request("read", &self.reads_resume, read).await
     }
 
     pub(super) async fn raise(
         &self,
-        identity: &StoreIdentity,
+        scope: &str,
         name: &SequenceName,
         watermark: DurableWatermark,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let raise = self.store.raise_watermark(self.scope(identity), name, watermark, deadline);
+        let raise = self.store.raise_watermark(scope, name, watermark, deadline);
         self.request("write", &self.writes_resume, raise).await
+    }
+
+    /// Fails if this location is required but has not been created. An empty response would
+    /// otherwise make a mistyped path or an unmounted volume look healthy.
+    pub(super) async fn check_exists(&self, deadline: Instant) -> Result<(), StoreError> {
+        if !self.origin.is_required || self.store.exists(deadline).await? {
+            return Ok(());
+        }
+        let path = shell_word(&self.origin.location);
+        Err(StoreError::new(StoreErrorKind::Gone, "it does not exist").with_hint(format!(
+            "check the path and its volume; if this host has never reserved an ID, run \
+             `mkdir -p {path}`"
+        )))
     }
 
     /// Runs `request`. A permanent failure of an optional location counts as an empty response.

@@ -1,19 +1,20 @@
 //! Reads and raises all watermark locations of a store handle concurrently.
 
-use std::collections::BTreeSet;
-use std::sync::{Arc, Mutex, OnceLock};
+use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures_util::future::join_all;
+use futures_util::future::{join, join_all};
 use tokio::time::{Instant, sleep_until};
+use uuid::Uuid;
 
+use super::backlog::{Instances, KeyWatermark};
 use super::entry::DurableWatermark;
 use super::location::Location;
 use super::options::WatermarkOptions;
-use super::report::{WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport};
+use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
 use super::{StoreIdentity, Upkeep};
 use crate::runtime::{self, TIMEOUT, lock};
-use crate::store::{Notice, NoticeKind, Row, SequenceState, Store, StoreError};
+use crate::store::{Row, SequenceState, Store, StoreError};
 use crate::values::SequenceName;
 
 /// The shortest interval between requests for one sequence under [`Upkeep::Coalesced`].
@@ -28,49 +29,25 @@ pub(crate) enum Urgency {
     Immediate,
 }
 
-/// The coalescing state and unwritten watermarks of one sequence.
-#[derive(Debug, Default)]
-pub(crate) struct Backlog {
-    /// When the latest read of the coalesced location was sent, and its result.
-    last_read: Option<(Instant, Vec<DurableWatermark>)>,
-    /// When the latest write to the coalesced location was sent or is scheduled.
-    last_write: Option<Instant>,
-    /// Watermarks that the coalesced location has not acknowledged yet.
-    deferred: Vec<DurableWatermark>,
-    /// A confirmed row whose watermark could not be written (S18).
-    pub(crate) unraised: Option<Box<Row>>,
-    /// The furthest watermarks read so far, to publish after a rollback (S19).
-    pub(crate) evidence: Vec<DurableWatermark>,
-    /// The watermarks behind the latest rollback notice, and whether all locations had them.
-    announced: Option<(Vec<DurableWatermark>, bool)>,
-}
-
 /// The watermark locations of a store handle.
 #[derive(Debug)]
 pub(crate) struct Locations {
-    store: Arc<dyn Store>,
-    all: Vec<Arc<Location>>,
+    pub(super) store: Arc<dyn Store>,
+    pub(super) all: Vec<Arc<Location>>,
     scope: Option<String>,
-    identity: OnceLock<StoreIdentity>,
+    /// The store's identity when it was last read.
+    identity: Mutex<Option<StoreIdentity>>,
     last_raised: Mutex<Option<SequenceName>>,
+    /// The sequences and keys with a scheduled background write.
+    scheduled: Mutex<Vec<Arc<SequenceState>>>,
 }
 
 impl Locations {
     pub(crate) fn new(store: Arc<dyn Store>, options: WatermarkOptions) -> Self {
         let own = store.watermarks().map(|own| Location::optional(WatermarkKind::Store, own));
         let all = own.map(Arc::new).into_iter().chain(options.locations).collect();
-        Self {
-            store,
-            all,
-            scope: options.scope,
-            identity: OnceLock::new(),
-            last_raised: Mutex::default(),
-        }
-    }
-
-    /// Returns an empty set of locations, for the keys of a per-key sequence.
-    pub(crate) fn none(store: Arc<dyn Store>) -> Self {
-        Self { all: Vec::new(), ..Self::new(store, WatermarkOptions::default()) }
+        let (identity, last_raised, scheduled) = Default::default();
+        Self { store, all, scope: options.scope, identity, last_raised, scheduled }
     }
 
     pub(crate) fn options(&self) -> WatermarkOptions {
@@ -82,31 +59,72 @@ impl Locations {
         self.all.iter().map(|location| location.origin.clone()).collect()
     }
 
-    /// Returns the sequence whose watermarks this handle raised most recently.
+    /// Returns the sequence whose watermarks, or whose key's, this handle raised most recently.
     pub(crate) fn last_raised(&self) -> Option<SequenceName> {
         lock(&self.last_raised).clone()
     }
 
-    async fn identity(&self, deadline: Instant) -> Result<&StoreIdentity, StoreError> {
-        if let Some(identity) = self.identity.get() {
-            return Ok(identity);
-        }
-        let StoreIdentity { scope, instance } = self.store.identity(deadline).await?;
-        let scope = self.scope.clone().unwrap_or(scope);
-        Ok(self.identity.get_or_init(|| StoreIdentity { scope, instance }))
+    /// Returns the keys with a scheduled background write, which the store handle does not track.
+    pub(crate) fn scheduled_keys(&self) -> Vec<Arc<SequenceState>> {
+        lock(&self.scheduled).iter().filter(|state| state.parent.is_some()).cloned().collect()
     }
 
-    /// Reads a sequence's watermarks for a client that is about to use its row (S17).
+    /// Returns whether every location in `report` has reached `row`.
+    pub(crate) fn have_reached(&self, report: &WatermarkReport, row: &Row) -> bool {
+        self.all.iter().all(|location| report.covers(&location.origin, row))
+    }
+
+    pub(super) async fn identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
+        let known = lock(&self.identity).clone();
+        match known {
+            Some(identity) => Ok(identity),
+            None => self.read_identity(deadline).await,
+        }
+    }
+
+    async fn read_identity(&self, deadline: Instant) -> Result<StoreIdentity, StoreError> {
+        let StoreIdentity { scope, instance } = self.store.identity(deadline).await?;
+        let identity = StoreIdentity { scope: self.scope.clone().unwrap_or(scope), instance };
+        Ok(lock(&self.identity).insert(identity).clone())
+    }
+
+    /// Returns the identity of the store in which a sequence was opened, and its instances.
+    pub(super) async fn identity_of(
+        &self,
+        state: &SequenceState,
+        deadline: Instant,
+    ) -> Result<(StoreIdentity, Instances), StoreError> {
+        let StoreIdentity { scope, instance } = self.identity(deadline).await?;
+        let known = lock(&state.parent.as_deref().unwrap_or(state).backlog).instances.clone();
+        let instances = known.map_or_else(
+            || Instances { current: instance, related: vec![instance], ancestors: Vec::new() },
+            |known| *known,
+        );
+        Ok((StoreIdentity { scope, instance: instances.current }, instances))
+    }
+
+    /// Reads the watermarks of a sequence or key for a client that is about to use its row (S17).
     pub(crate) async fn read(
         &self,
         state: &SequenceState,
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<WatermarkReport, StoreError> {
-        let identity = self.identity(deadline).await?;
-        let reads = self.all.iter().map(|location| async move {
+        let (identity, instances) = &self.identity_of(state, deadline).await?;
+        let parent = state.parent_name();
+        // A sequence has one scope for all instances, and a key has one for each.
+        let scopes = if parent.is_some() { &instances.related[..] } else { &[identity.instance] };
+        let read = async |location: &Location| {
+            let mut watermarks = Vec::new();
+            for instance in scopes {
+                let scope = location.scope(&identity.with_instance(*instance), parent);
+                watermarks.extend(location.read(&scope, &state.sequence, deadline).await?);
+            }
+            Ok::<_, StoreError>(watermarks)
+        };
+        let reads = self.all.iter().map(|location| async {
             if location.upkeep() != Upkeep::Coalesced {
-                return location.read(identity, &state.sequence, deadline).await;
+                return read(location).await;
             }
             if urgency == Urgency::Reservation
                 && let Some((sent, watermarks)) = &lock(&state.backlog).last_read
@@ -115,23 +133,80 @@ impl Locations {
                 return Ok(watermarks.clone());
             }
             let sent = Instant::now();
-            let watermarks = location.read(identity, &state.sequence, deadline).await?;
+            let watermarks = read(location).await?;
             lock(&state.backlog).last_read = Some((sent, watermarks.clone()));
             Ok(watermarks)
         });
-        let mut report = WatermarkReport { instance: identity.instance, ..Default::default() };
+        let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
+        let mut report = WatermarkReport { instance, ancestors, ..Default::default() };
         for (location, read) in self.all.iter().zip(join_all(reads).await) {
             report.found.extend(location.found(read?));
-        }
-        // A watermark of another instance may come from a clone. It is never published, because it
-        // must not stop the other clients of this store.
-        for found in report.applicable(None) {
-            found.watermark.merge_into(&mut lock(&state.backlog).evidence);
         }
         Ok(report)
     }
 
-    /// Raises a sequence's watermarks to `row` (S18). One failure does not cancel the other writes.
+    /// Returns the store instance for a sequence that is being opened or created with `row`.
+    ///
+    /// The store may have been recreated since its identity was read. That is ruled out, without a
+    /// request, if the row has a watermark from the same instance.
+    pub(crate) async fn instance_for(
+        &self,
+        report: &WatermarkReport,
+        row: Option<&Row>,
+        deadline: Instant,
+    ) -> Result<Uuid, StoreError> {
+        let known = self.identity(deadline).await?.instance;
+        let mut watermarks = report.found.iter().map(|found| found.watermark);
+        let is_current = match row {
+            Some(row) => watermarks.any(|w| (w.instance, w.row.created) == (known, row.created)),
+            None => report.found.is_empty(),
+        };
+        Ok(if is_current { known } else { self.read_identity(deadline).await?.instance })
+    }
+
+    /// Remembers which store instances a sequence with this row and these watermarks belongs to.
+    pub(crate) fn attribute(
+        &self,
+        state: &SequenceState,
+        report: &mut WatermarkReport,
+        row: Option<&Row>,
+    ) {
+        let own = report.found.iter().filter(|found| found.origin.kind == WatermarkKind::Store);
+        report.ancestors = own.map(|found| found.watermark.instance).collect();
+        let (related, ancestors) = (report.related_instances(row), report.ancestors.clone());
+        let mut backlog = lock(&state.backlog);
+        backlog.instances =
+            Some(Box::new(Instances { current: report.instance, related, ancestors }));
+        backlog.is_raised = row.is_some_and(|row| self.have_reached(report, row));
+    }
+
+    /// Returns the keys of `parent` that this handle and its host raised most recently, and for
+    /// each whether its watermark may come from a clone.
+    pub(crate) async fn recent_keys(
+        &self,
+        parent: &SequenceState,
+        deadline: Instant,
+    ) -> Result<Vec<(KeyWatermark, bool)>, StoreError> {
+        let (identity, instances) = self.identity_of(parent, deadline).await?;
+        let last = lock(&parent.backlog).last_key.clone();
+        let mut keys = Vec::from_iter(last.map(|key| (*key, false)));
+        for location in self.all.iter().filter(|at| at.origin.kind == WatermarkKind::Host) {
+            for instance in &instances.related {
+                let may_be_clone =
+                    *instance != instances.current && !instances.ancestors.contains(instance);
+                let scope =
+                    location.scope(&identity.with_instance(*instance), Some(&parent.sequence));
+                for name in location.recent(&scope, deadline).await? {
+                    for watermark in location.read(&scope, &name, deadline).await? {
+                        keys.push((KeyWatermark { name: name.clone(), watermark }, may_be_clone));
+                    }
+                }
+            }
+        }
+        Ok(keys)
+    }
+
+    /// Raises the watermarks of a sequence or key to `row` (S18).
     pub(crate) async fn raise(
         self: &Arc<Self>,
         state: &Arc<SequenceState>,
@@ -139,15 +214,54 @@ impl Locations {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let identity = self.identity(deadline).await?;
-        *lock(&self.last_raised) = Some(state.sequence.clone());
-        let watermark = DurableWatermark::new(*row, identity.instance);
-        let writes = self.all.iter().map(|location| async move {
+        let (identity, _) = &self.identity_of(state, deadline).await?;
+        let (name, watermark) = (&state.sequence, DurableWatermark::new(*row, identity.instance));
+        *lock(&self.last_raised) = Some(state.parent_name().unwrap_or(name).clone());
+        // One failure does not cancel the other writes.
+        let writes = join_all(self.all.iter().map(|location| async move {
             match (urgency, location.upkeep()) {
                 (Urgency::Reservation, Upkeep::Transactional) => Ok(()),
                 (Urgency::Reservation, Upkeep::Coalesced) if self.defer(state, watermark) => Ok(()),
-                _ => location.raise(identity, &state.sequence, watermark, deadline).await,
+                _ => {
+                    let scope = location.scope(identity, state.parent_name());
+                    location.raise(&scope, name, watermark, deadline).await
+                }
             }
+        }));
+        let Some(parent) = &state.parent else { return writes.await.into_iter().collect() };
+        lock(&parent.backlog).last_key =
+            Some(Box::new(KeyWatermark { name: name.clone(), watermark }));
+        let (own, parent) = join(writes, self.raise_parent(identity, parent, deadline)).await;
+        own.into_iter().chain([parent]).collect()
+    }
+
+    /// Gives every location the watermark of a parent row. After a restore, it tells which
+    /// sequences have keys there, and which store instances those belong to.
+    async fn raise_parent(
+        &self,
+        identity: &StoreIdentity,
+        parent: &SequenceState,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let is_raised = lock(&parent.backlog).is_raised;
+        let Some(row) = parent.row().filter(|_| !is_raised) else { return Ok(()) };
+        let watermark = DurableWatermark::new(row, identity.instance);
+        self.raise_everywhere(identity, None, &parent.sequence, watermark, deadline).await?;
+        lock(&parent.backlog).is_raised = true;
+        Ok(())
+    }
+
+    /// Writes `watermark` to every location at once.
+    pub(super) async fn raise_everywhere(
+        &self,
+        identity: &StoreIdentity,
+        parent: Option<&SequenceName>,
+        name: &SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        let writes = self.all.iter().map(|location| async move {
+            location.raise(&location.scope(identity, parent), name, watermark, deadline).await
         });
         join_all(writes).await.into_iter().collect()
     }
@@ -164,16 +278,21 @@ impl Locations {
         if last <= now {
             let due = *backlog.last_write.insert(last + COALESCING_INTERVAL);
             let (locations, state) = (self.clone(), state.clone());
+            lock(&self.scheduled).push(state.clone());
             runtime::spawn(async move {
                 sleep_until(due).await;
                 // After a failure, the next reservation or flush covers the watermark.
                 drop(locations.write_deferred(&state, Instant::now() + TIMEOUT).await);
+                let mut scheduled = lock(&locations.scheduled);
+                if let Some(index) = scheduled.iter().position(|other| Arc::ptr_eq(other, &state)) {
+                    scheduled.swap_remove(index);
+                }
             });
         }
         true
     }
 
-    async fn write_deferred(
+    pub(super) async fn write_deferred(
         &self,
         state: &SequenceState,
         deadline: Instant,
@@ -181,89 +300,11 @@ impl Locations {
         let Some(own) = self.all.iter().find(|location| location.is_own()) else { return Ok(()) };
         let deferred = lock(&state.backlog).deferred.clone();
         for watermark in deferred {
-            own.raise(self.identity(deadline).await?, &state.sequence, watermark, deadline).await?;
+            let identity = self.identity(deadline).await?.with_instance(watermark.instance);
+            let scope = own.scope(&identity, state.parent_name());
+            own.raise(&scope, &state.sequence, watermark, deadline).await?;
             lock(&state.backlog).deferred.retain(|waiting| *waiting != watermark);
         }
         Ok(())
-    }
-
-    /// Raises every location to the furthest rows that this handle knows of (S19), and notifies
-    /// followers.
-    pub(crate) async fn publish(
-        self: &Arc<Self>,
-        state: &Arc<SequenceState>,
-        deadline: Instant,
-    ) -> Result<(), StoreError> {
-        let mut known = lock(&state.backlog).evidence.clone();
-        if let Some(row) = state.row() {
-            DurableWatermark::new(row, self.identity(deadline).await?.instance)
-                .merge_into(&mut known);
-        }
-        let writes =
-            known.iter().map(|known| self.raise(state, &known.row, Urgency::Immediate, deadline));
-        let raised: Result<(), _> = join_all(writes).await.into_iter().collect();
-        // S20: announce only news, or followers would answer each other's notices forever.
-        let news = Some((known, raised.is_ok()));
-        if lock(&state.backlog).announced != news {
-            match Notice::post(&*self.store, NoticeKind::Rollback, &state.sequence, deadline).await
-            {
-                Err(error) if error.is_transient() => return Err(error),
-                // Notices are optional, so a missing table or privilege is not a failure.
-                _ => lock(&state.backlog).announced = news,
-            }
-        }
-        raised
-    }
-
-    /// Completes the background writes for a sequence.
-    pub(crate) async fn flush(
-        self: &Arc<Self>,
-        state: &Arc<SequenceState>,
-        deadline: Instant,
-    ) -> Result<(), StoreError> {
-        match state.check() {
-            // S19: callers see a stop before the task that detected it has finished publishing.
-            Err(stop) if stop.cause.is_rollback() => self.publish(state, deadline).await,
-            _ => self.write_deferred(state, deadline).await,
-        }
-    }
-
-    /// Reads a sequence's watermarks for an operator, reporting every failure.
-    pub(crate) async fn inspect(
-        &self,
-        name: &SequenceName,
-        deadline: Instant,
-    ) -> Result<WatermarkReport, StoreError> {
-        let identity = self.identity(deadline).await?;
-        let reads = self.all.iter().map(|location| {
-            location.store.read_watermarks(location.scope(identity), name, deadline)
-        });
-        let mut report = WatermarkReport { instance: identity.instance, ..Default::default() };
-        for (location, read) in self.all.iter().zip(join_all(reads).await) {
-            match read {
-                Ok(watermarks) => report.found.extend(location.found(watermarks)),
-                Err(error) => report.failures.push(location.failure(error)),
-            }
-        }
-        Ok(report)
-    }
-
-    pub(crate) async fn list(
-        &self,
-        deadline: Instant,
-    ) -> Result<(BTreeSet<SequenceName>, Vec<WatermarkFailure>), StoreError> {
-        let identity = self.identity(deadline).await?;
-        let lists = self
-            .all
-            .iter()
-            .map(|location| location.store.list_watermarks(location.scope(identity), deadline));
-        let (mut names, mut failures) = (BTreeSet::new(), Vec::new());
-        for (location, list) in self.all.iter().zip(join_all(lists).await) {
-            match list {
-                Ok(listed) => names.extend(listed),
-                Err(error) => failures.push(location.failure(error)),
-            }
-        }
-        Ok((names, failures))
     }
 }

@@ -2,22 +2,27 @@
 //!
 //! `protocol/rollback.rs` decides when to read and raise them. See `docs/rollback-protection.md`.
 
+mod backlog;
 mod directory;
 mod entry;
+mod inspect;
 pub(crate) mod key_scope;
 mod location;
 mod locations;
 mod log;
 mod options;
+mod publish;
 mod report;
 
 use tokio::time::Instant;
 use uuid::Uuid;
 
+pub(crate) use self::backlog::{Backlog, KeyWatermark};
 pub use self::directory::WatermarkDirectory;
 pub use self::entry::DurableWatermark;
-pub(crate) use self::key_scope::{key_scope, parent_scope};
-pub(crate) use self::locations::{Backlog, Locations, Urgency};
+#[cfg(feature = "sqlite")]
+pub(crate) use self::inspect::KeySource;
+pub(crate) use self::locations::{Locations, Urgency};
 #[cfg(fuzzing)]
 pub use self::log::check_compaction;
 pub use self::options::WatermarkOptions;
@@ -136,5 +141,9 @@ impl StoreIdentity {
     /// Creates an identity.
     pub fn new(scope: impl Into<String>, instance: Uuid) -> Self {
         Self { scope: scope.into(), instance }
+    }
+
+    fn with_instance(&self, instance: Uuid) -> Self {
+        Self::new(&*self.scope, instance)
     }
 }

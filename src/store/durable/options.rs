@@ -61,6 +61,15 @@ impl WatermarkOptions {
         self
     }
 
+    /// Makes the locations on this host optional.
+    pub(crate) fn with_optional_hosts(mut self) -> Self {
+        for location in self.locations.iter_mut().filter(|at| at.origin.kind == WatermarkKind::Host)
+        {
+            *location = Arc::new(Location::optional(WatermarkKind::Host, location.store.clone()));
+        }
+        self
+    }
+
     fn with(mut self, location: Location) -> Self {
         self.locations.push(Arc::new(location));
         self

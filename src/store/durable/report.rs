@@ -80,25 +80,21 @@ pub struct WatermarkReport {
     pub failures: Vec<WatermarkFailure>,
     /// The current [instance](crate::store::StoreIdentity::instance) of the store.
     pub instance: Uuid,
+    /// Earlier instances that the store's own watermarks show, and which it therefore descends from.
+    pub(super) ancestors: Vec<Uuid>,
 }
 
 impl WatermarkReport {
     /// Returns the watermarks that belong to the sequence whose row is `row`.
     ///
-    /// These come from the current store instance, or from one that held a sequence with the row's
-    /// identity and was therefore restored into this one. The others belong to an unrelated store
+    /// These come from the current store instance, or from one that is linked to it by the identity
+    /// of a sequence and was therefore restored into it. The others belong to an unrelated store
     /// with the same name, such as an earlier development cluster.
     pub fn applicable<'a>(
         &'a self,
         row: Option<&Row>,
     ) -> impl Iterator<Item = &'a FoundWatermark> + use<'a> {
-        let identity = row.and_then(|row| row.created);
-        let watermarks = self.found.iter().map(|found| &found.watermark);
-        let instances: Vec<_> = watermarks
-            .filter(|watermark| identity.is_some() && watermark.row.created == identity)
-            .map(|watermark| watermark.instance)
-            .chain([self.instance])
-            .collect();
+        let instances = self.related_instances(row);
         self.found.iter().filter(move |found| instances.contains(&found.watermark.instance))
     }
 
@@ -108,5 +104,43 @@ impl WatermarkReport {
         self.applicable(row)
             .filter(|found| found.watermark.contradicts(row))
             .max_by_key(|found| found.watermark.position())
+    }
+
+    /// Returns whether `found` may come from a clone of this store rather than from its past. Such
+    /// evidence is never published, because it must not stop the other clients (S19).
+    pub(crate) fn may_be_from_clone(&self, found: &FoundWatermark) -> bool {
+        let instance = found.watermark.instance;
+        instance != self.instance && !self.ancestors.contains(&instance)
+    }
+
+    /// Returns whether the location `origin` has a watermark of the current instance for `row`.
+    pub(super) fn covers(&self, origin: &WatermarkOrigin, row: &Row) -> bool {
+        let wanted = DurableWatermark::new(*row, self.instance);
+        self.found.iter().any(|FoundWatermark { origin: at, watermark }| {
+            at == origin
+                && (watermark.instance, watermark.row.created) == (self.instance, row.created)
+                && watermark.position() >= wanted.position()
+        })
+    }
+
+    /// Returns the current instance, and those that share an identity with `row` or with each
+    /// other. A recovery gives a sequence a new identity, so the link may be indirect.
+    pub(super) fn related_instances(&self, row: Option<&Row>) -> Vec<Uuid> {
+        let mut instances = vec![self.instance];
+        let mut identities = Vec::from_iter(row.and_then(|row| row.created));
+        loop {
+            let known = (instances.len(), identities.len());
+            for DurableWatermark { row, instance } in self.found.iter().map(|f| &f.watermark) {
+                let Some(identity) = row.created else { continue };
+                match (instances.contains(instance), identities.contains(&identity)) {
+                    (true, false) => identities.push(identity),
+                    (false, true) => instances.push(*instance),
+                    _ => {}
+                }
+            }
+            if known == (instances.len(), identities.len()) {
+                return instances;
+            }
+        }
     }
 }

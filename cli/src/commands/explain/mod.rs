@@ -59,7 +59,7 @@ impl Args {
         let client = context.connect_existing()?;
         let Target { name, key } =
             client.wait(Target { name, key: None }.resolve(&client.catalog()))?;
-        if key.is_some() || client.wait(client.catalog().get(&name))?.per_key {
+        if key.is_some() || client.wait(client.catalog().inspect(&name))?.per_key {
             let message = format!("`{name}` is a per-key sequence, which keeps no records");
             let hint = format!("`lseq keys {}` shows each key's last ID", name.shell_argument());
             return Err(Failure::refused(message).hint(hint).into());

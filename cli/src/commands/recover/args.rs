@@ -14,18 +14,18 @@ use crate::scan::ScanArgs;
 ///
 /// Compares each row with its watermarks, its reservation records and any evidence you add. A row
 /// that is behind moves past the evidence plus a margin, and a missing one is restored with its
-/// definition. Changes nothing without --execute. Safe to repeat or interrupt.
-///
-/// The keys of a per-key sequence are checked only against --keys, --column or --scan.
+/// definition. The same applies to each key of a per-key sequence. Changes no row without --execute,
+/// and is safe to repeat or interrupt. See docs/recovery.md for the procedure.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json, one object per sequence:
   {"sequence":..,"action":..,"before":..,"after":..,"next":..,"margin":..,"changed":..,
-  "dry_run":..,"definition":..,"may_be_incomplete":..,
+  "dry_run":..,"definition":..,"may_be_incomplete":..,"sources":[..],
   "evidence":[{"kind":..,"source":..,"value":..,"contradicts":..}],
   "blockers":[{"id":..,"message":..}],"warnings":[{"id":..,"message":..}]}.
 action is keep, advance, restore, revive, skip or blocked. A blocked sequence causes exit code 1.
 A per-key sequence has no before, after, next or evidence, and adds "per_key":true and "keys":
-null, or the counts and lists of `lseq import` plus "unchecked"."#)]
+null, or the counts and lists of `lseq import` plus "unchecked".
+With --publish: {"sequence":..,"published":..,"sources":[..]}."#)]
 #[expect(clippy::struct_excessive_bools, reason = "independent command-line flags")]
 pub(crate) struct Args {
     /// Sequence names [default: every sequence that any source knows]
@@ -34,6 +34,12 @@ pub(crate) struct Args {
     /// Apply the proposed changes
     #[arg(long)]
     pub(super) execute: bool,
+    /// Copy this host's evidence of a rollback to the store, so that all clients refuse and a
+    /// recovery on any host finds it; advances nothing
+    #[arg(long, conflicts_with_all = [
+        "execute", "from", "keys", "without_keys", "all_keys", "above", "margin", "revive", "yes",
+    ])]
+    pub(super) publish: bool,
     /// Use the saved output of `lseq --json list` as evidence; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) from: Vec<PathBuf>,
@@ -41,20 +47,24 @@ pub(crate) struct Args {
     /// standard input; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) keys: Vec<PathBuf>,
-    /// Restore or revive the named per-key sequences without evidence about their keys; a lost key
-    /// then reissues its IDs
-    #[arg(long, requires = "names")]
-    without_keys: bool,
+    /// Recover per-key sequences without a key list; a lost key that no watermark shows then
+    /// reissues its IDs
+    #[arg(long)]
+    pub(super) without_keys: bool,
+    /// Move every key by the margin, even if no evidence shows it to be behind; each run moves the
+    /// keys again
+    #[arg(long)]
+    pub(super) all_keys: bool,
     /// Use an ID that you know was issued as evidence
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     above: Option<i64>,
     /// IDs to skip beyond the evidence [default: the larger of a million and ten blocks, at most 1%
-    /// of those remaining; 100 for a key]
+    /// of those remaining; for a key 100, or 0 if --watermark-store is the only evidence needed]
     #[arg(long, value_name = "N", allow_negative_numbers = true)]
     margin: Option<u64>,
     /// Bring the named sequences back even if they were dropped
     #[arg(long, requires = "names")]
-    revive: bool,
+    pub(super) revive: bool,
     /// Also use watermarks that appear to belong to another store with the same name
     #[arg(long)]
     all_watermarks: bool,
@@ -73,7 +83,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     pub(super) scan: ScanArgs,
     #[command(flatten)]
-    definition: DefinitionArgs,
+    pub(super) definition: DefinitionArgs,
     /// Restore a per-key sequence, if no source knows its kind
     #[arg(long)]
     per_key: bool,
@@ -93,7 +103,8 @@ impl Args {
         }
         let mut options = RecoveryOptions::default()
             .revive(self.revive)
-            .per_key(self.per_key || self.without_keys)
+            .per_key(self.per_key || (self.without_keys && self.names.len() == 1))
+            .all_keys(self.all_keys)
             .without_keys(self.without_keys)
             .all_watermarks(self.all_watermarks)
             .ignore_unreadable(self.ignore_unreadable);

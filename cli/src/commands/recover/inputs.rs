@@ -89,7 +89,8 @@ impl<'a> Inputs<'a> {
             options = match state {
                 Ok(saved) => options.saved(file, *saved),
                 Err(problem) => {
-                    let message = format!("the sequence is listed as corrupt: {problem}");
+                    let message =
+                        format!("the sequence is listed as corrupt or rolled back: {problem}");
                     let error = StoreError::new(StoreErrorKind::Corrupt, message);
                     options.unreadable(Source::Saved(file.clone()), error)
                 }

@@ -1,32 +1,44 @@
 //! Recovery of a per-key sequence.
 
 use lamport_seq::SequenceName;
-use lamport_seq::recovery::{Action, KeyValues, Plan, RecoveryOptions, Source};
+use lamport_seq::recovery::{Action, Concern, KeyValues, Plan, RecoveryOptions, Source};
 
 use super::Recovery;
 use crate::key_list::KeyFile;
 use crate::key_report::progress_bar;
 
 impl Recovery<'_> {
-    /// Recovers a sequence that the operator has supplied key lists or key columns for.
+    /// Recovers a sequence that is per-key, or that the operator has supplied keys for.
     pub(super) fn recover_keys(
         &self,
         name: &SequenceName,
         options: RecoveryOptions,
     ) -> anyhow::Result<Plan> {
-        let Self { client, catalog, context, .. } = self;
+        let Self { client, catalog, context, args, .. } = self;
         let options = options.per_key(true);
         let draft = client.wait(catalog.plan_recovery(name, &options))?;
-        let Some(target) = draft.target else { return Ok(draft) };
-        let mut values = KeyValues::new(target.definition)?;
+        let Some(definition) = draft.evidence.definition.filter(|_| draft.evidence.is_per_key)
+        else {
+            return Ok(draft);
+        };
+        let mut values = KeyValues::new(definition)?;
         self.read_key_lists(name, &mut values)?;
         let options = self.scan_keys(name, &mut values, options);
-        let progress = progress_bar(context.printer);
-        let recovery = client.wait(catalog.plan_key_recovery(name, &options, values, progress))?;
-        if self.args.execute && recovery.plan().action != Action::Blocked {
-            return Ok(client.wait(recovery.execute(progress_bar(context.printer)))?);
+        let progress = || progress_bar(context.printer);
+        let recovery =
+            client.wait(catalog.plan_key_recovery(name, &options, values, progress()))?;
+        if args.publish {
+            return Ok(client.wait(recovery.publish(progress()))?);
         }
-        Ok(recovery.plan().clone())
+        let plan = recovery.plan();
+        if args.execute && plan.action != Action::Blocked {
+            return Ok(client.wait(recovery.execute(progress()))?);
+        }
+        if args.execute && plan.blockers.iter().any(|why| matches!(why, Concern::NoKeyEvidence)) {
+            // Keys that may be lost must stay out of service, even once nothing else shows the loss.
+            client.wait(catalog.stop_keys(plan))?;
+        }
+        Ok(plan.clone())
     }
 
     fn read_key_lists(&self, name: &SequenceName, values: &mut KeyValues) -> anyhow::Result<()> {

@@ -4,33 +4,33 @@ mod args;
 mod inputs;
 mod keys;
 mod output;
+mod summary;
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use lamport_seq::recovery::{Action, Plan, RecoveryOptions};
+use lamport_seq::recovery::{Action, Concern, Evidence, Plan, RecoveryOptions, Source};
 use lamport_seq::store::WatermarkKind;
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::{Catalog, Error, SequenceName};
 
 pub(crate) use self::args::Args;
 use self::inputs::Inputs;
+use self::summary::Summary;
 use crate::client::Client;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::printer::OutputError;
 use crate::report;
 use crate::target::Target;
 
 /// The time within which a running server reacts to a notice (S20).
 const FOLLOWER_DELAY: Duration = Duration::from_secs(5);
 
-const INCOMPLETE: &str = "the evidence may be incomplete: other hosts may have reserved later IDs. \
-    Stop all clients first, and add evidence with --scan, --from or --above, or run this on each \
-    client host";
-const INCOMPLETE_KEYS: &str = "only the keys in the evidence were checked; a lost key that it does \
-    not contain restarts and reissues its IDs";
+/// After this many sequences in a row time out, the store is taken to be unavailable. Each of the
+/// others would wait for the same timeout.
+const MAX_TIMEOUTS: usize = 2;
+
 const RETRY: &str = "resolve the problem and run the command again; recovered sequences do not \
     move twice";
 
@@ -39,6 +39,10 @@ impl Args {
         let names = self.names.iter().map(|name| super::name(name));
         let names = names.collect::<Result<_, _>>()?;
         let (options, inputs) = (self.options()?, Inputs::read(&self, context)?);
+        if self.publish && (inputs.names().next().is_some() || self.definition.is_given()) {
+            let message = "--publish copies only watermarks, and takes no other evidence";
+            return Err(Failure::usage(message).hint("pass that evidence with --execute").into());
+        }
         let client = context.connect_existing()?;
         let catalog = client.catalog().timeout(client.timeout());
         let mut recovery =
@@ -103,45 +107,85 @@ impl Recovery<'_> {
     }
 
     fn run(&self) -> anyhow::Result<Exit> {
-        if self.names.is_empty() {
+        if self.names.is_empty() && !self.args.publish {
             let message = format!("found no sequences for {}", self.client.store.location());
             let hint = "check the store and the watermark options, or pass a list with --from";
             return Err(Failure::refused(message).hint(hint).into());
         }
         let mut summary = Summary::default();
+        let mut unverified = Vec::new();
         for name in &self.names {
-            match self.recover(name) {
-                Ok(plan) => self.print(&plan, &mut summary),
-                // Each remaining sequence would wait for the same timeout.
-                Err(error) if error.downcast_ref::<Error>().is_some_and(is_transient) => {
-                    let exit = if self.args.execute { Exit::Unknown } else { Exit::Unavailable };
-                    let message = format!("recovery stopped at sequence `{name}`");
-                    return Err(Failure::new(exit, message).source(error).hint(RETRY).into());
+            match self.recover(name, self.options.clone()) {
+                // Whether that is enough depends on what the other sequences show.
+                Ok(plan) if plan.rests_on_store() && plan.action == Action::Keep => {
+                    unverified.push(plan);
                 }
-                // An invalid key list, which is only accepted with a single name.
-                Err(error) if error.is::<Failure>() => return Err(error),
-                Err(error) => {
-                    let error = error.context(format!("cannot recover `{name}`"));
-                    report::report_as(&error, self.context, |_| Exit::Refused);
-                    summary.failures += 1;
-                }
+                result => self.report(name, result, &mut summary)?,
             }
+        }
+        for plan in unverified {
+            let name = plan.evidence.name.clone();
+            let result = if summary.has_lost_writes && !self.args.publish {
+                self.recover(&name, self.options.clone().after_lost_writes())
+            } else {
+                Ok(plan)
+            };
+            self.report(&name, result, &mut summary)?;
         }
         self.finish(summary)
     }
 
-    fn recover(&self, name: &SequenceName) -> anyhow::Result<Plan> {
+    fn recover(&self, name: &SequenceName, options: RecoveryOptions) -> anyhow::Result<Plan> {
+        let Self { client, catalog, args, inputs, .. } = self;
         self.reject_key(name)?;
-        let options = self.inputs.add_saved(name, self.options.clone());
-        if !self.args.keys.is_empty() || self.inputs.has_keys(name) {
+        let options = inputs.add_saved(name, options);
+        if !args.keys.is_empty() || inputs.has_keys(name) {
             return self.recover_keys(name, options);
         }
-        let options = self.inputs.add_data(&self.client, name, options)?;
-        let plan = self.client.wait(self.catalog.plan_recovery(name, &options))?;
-        if self.args.execute && plan.action != Action::Blocked {
-            self.client.wait(self.catalog.recover(&plan))?;
+        let options = inputs.add_data(client, name, options)?;
+        let plan = client.wait(catalog.plan_recovery(name, &options))?;
+        if plan.evidence.is_per_key {
+            return self.recover_keys(name, options);
+        }
+        if args.publish {
+            client.wait(catalog.publish(&plan))?;
+        } else if args.execute && plan.action != Action::Blocked {
+            client.wait(catalog.recover(&plan))?;
         }
         Ok(plan)
+    }
+
+    /// Prints the result for one sequence. Fails only if the others cannot be recovered either.
+    fn report(
+        &self,
+        name: &SequenceName,
+        result: anyhow::Result<Plan>,
+        summary: &mut Summary,
+    ) -> anyhow::Result<()> {
+        let error = match result {
+            Ok(plan) => {
+                self.print(&plan, summary);
+                summary.timeouts_in_a_row = 0;
+                return Ok(());
+            }
+            // An invalid key list, which is only accepted with a single name.
+            Err(error) if error.is::<Failure>() => return Err(error),
+            Err(error) => error,
+        };
+        let mut exit = Exit::Refused;
+        if error.downcast_ref::<Error>().is_some_and(is_transient) {
+            exit = if self.args.execute { Exit::Unknown } else { Exit::Unavailable };
+            summary.timeouts_in_a_row += 1;
+            if summary.timeouts_in_a_row >= MAX_TIMEOUTS.min(self.names.len()) {
+                let message = format!("recovery stopped at sequence `{name}`");
+                return Err(Failure::new(exit, message).source(error).hint(RETRY).into());
+            }
+            summary.outage = Some(exit);
+        }
+        let error = error.context(format!("cannot recover `{name}`"));
+        report::report_as(&error, self.context, |_| exit);
+        summary.failures += 1;
+        Ok(())
     }
 
     /// Fails for the name of a key, which must not be restored as an ordinary sequence.
@@ -154,57 +198,47 @@ impl Recovery<'_> {
     }
 
     fn print(&self, plan: &Plan, summary: &mut Summary) {
-        let Args { execute, ref names, .. } = *self.args;
-        let is_refused = plan.action == Action::Skip && !names.is_empty();
-        summary.failures += usize::from(is_refused || plan.action == Action::Blocked);
-        summary.has_changes |= plan.action.is_change();
-        summary.may_be_incomplete |=
-            plan.target.is_some() && !plan.evidence.is_per_key && plan.evidence.may_be_incomplete();
-        summary.has_checked_keys |= plan.keys.is_some();
-        let (text, object) = (output::text(plan, execute), output::object(plan, execute));
+        let Args { execute, publish, ref names, .. } = *self.args;
+        let sources = self.sources(plan);
+        let (is_failure, (text, object)) = if publish {
+            let is_unread = |blocker: &Concern| matches!(blocker, Concern::Unreadable(_));
+            (plan.blockers.iter().any(is_unread), output::published(plan, &sources))
+        } else {
+            let is_refused = plan.action == Action::Skip && !names.is_empty();
+            let output =
+                (output::text(plan, &sources, execute), output::object(plan, &sources, execute));
+            (is_refused || plan.action == Action::Blocked, output)
+        };
+        summary.add(plan, is_failure);
         // A closed pipe must not leave the remaining sequences unrecovered.
         if let Err(error) = self.context.printer.answer(text, &object) {
             summary.output_error = Some(error);
         }
     }
 
-    fn finish(&self, summary: Summary) -> anyhow::Result<Exit> {
-        let printer = self.context.printer;
-        if summary.may_be_incomplete {
-            printer.warning(INCOMPLETE);
-        }
-        if summary.has_checked_keys {
-            printer.warning(INCOMPLETE_KEYS);
-        }
-        if summary.has_changes && !self.args.execute {
-            printer.note("nothing was changed: this was a dry run; pass --execute to apply it");
-        } else if summary.has_changes || self.catalog.notice_error().is_some() {
-            let note = "running servers resume within 5 s; restart clients that do not follow the \
-                store, including older releases";
-            super::report_notice(self.context, &self.catalog, note);
-        }
-        if summary.failures > 0 {
-            let message = format!(
-                "{} of {} sequences cannot be recovered",
-                summary.failures,
-                self.names.len()
-            );
-            return Err(Failure::refused(message).hint(RETRY).into());
-        }
-        super::check_output(summary.output_error.map_or(Ok(()), Err), self.args.execute)?;
-        Ok(Exit::Done)
+    /// Returns every source that was read for a sequence, whether or not it held evidence.
+    fn sources(&self, plan: &Plan) -> Vec<Source> {
+        let Evidence { name, is_per_key, observations, unreadable, .. } = &plan.evidence;
+        let watermarks = self.client.store.watermark_origins().into_iter().map(Source::Watermark);
+        let records =
+            (!is_per_key && plan.evidence.definition.is_some()).then_some(Source::Records);
+        let lists = self.args.from.iter().chain(&self.args.keys);
+        let mut sources: Vec<_> = watermarks
+            .chain(records)
+            .chain(lists.map(|path| Source::Saved(path.display().to_string())))
+            .chain(self.inputs.columns(name).map(|column| Source::Data(column.to_string())))
+            .chain(
+                observations
+                    .iter()
+                    .map(|seen| seen.source.clone())
+                    .filter(|s| *s == Source::Operator),
+            )
+            .collect();
+        sources.retain(|source| unreadable.iter().all(|failed| failed.source != *source));
+        sources
     }
 }
 
 fn is_transient(error: &Error) -> bool {
     error.is_retryable() || error.is_unknown()
-}
-
-#[derive(Default)]
-struct Summary {
-    failures: usize,
-    has_changes: bool,
-    may_be_incomplete: bool,
-    has_checked_keys: bool,
-    output_error: Option<OutputError>,
 }

@@ -1,18 +1,17 @@
 //! Formats a recovery plan as text or JSON.
 
 use lamport_seq::__private::text::{one_line, visible_name};
-use lamport_seq::recovery::{Action, Concern, Plan};
+use lamport_seq::recovery::{Action, Concern, Plan, Source};
 use serde_json::{Value, json};
 
 use crate::{definition, key_report};
 
-pub(super) fn text(plan: &Plan, is_executed: bool) -> String {
+pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String {
     let Plan { evidence, action, .. } = plan;
     let verdict = match (action, is_executed) {
-        (Action::Keep, _) if evidence.is_per_key => match &plan.keys {
-            Some(keys) if keys.total > keys.failed => "no rollback found in the checked keys",
-            _ => "keys not checked",
-        },
+        (Action::Keep, _) if plan.warnings.iter().any(|w| matches!(w, Concern::KeysNotChecked)) => {
+            "keys not checked"
+        }
         (Action::Keep, _) if evidence.contradictions().next().is_some() => "cannot advance",
         (Action::Keep, _) => "no rollback found",
         (Action::Advance, false) => "would advance",
@@ -25,12 +24,11 @@ pub(super) fn text(plan: &Plan, is_executed: bool) -> String {
         _ => action.as_str(),
     };
     let mut lines = vec![format!("{}: {verdict}", visible_name(evidence.name.as_str()))];
-    let mut add =
-        |label: &str, text: String| lines.push(format!("  {label:<12}{}", one_line(&text)));
+    let mut add = |label: &str, text: String| lines.push(line(label, &text));
     if evidence.is_per_key {
-        describe_keys(plan, &mut add);
+        describe_keys(plan, sources, &mut add);
     } else {
-        describe_row(plan, &mut add);
+        describe_row(plan, sources, &mut add);
     }
     for (label, concerns) in [("warning", &plan.warnings), ("blocker", &plan.blockers)] {
         for concern in concerns {
@@ -40,12 +38,17 @@ pub(super) fn text(plan: &Plan, is_executed: bool) -> String {
     lines.join("\n")
 }
 
-fn describe_row(plan: &Plan, add: &mut impl FnMut(&str, String)) {
+fn describe_row(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, String)) {
     let Plan { evidence, action, target, .. } = plan;
     add("row", evidence.row.map_or("missing".to_owned(), |row| row.timestamp.value.to_string()));
     for observation in &evidence.observations {
         let label = if evidence.is_contradiction(observation) { "conflict" } else { "evidence" };
         add(label, format!("{} from {}", observation.value, observation.source));
+    }
+    let is_empty =
+        |source: &&Source| evidence.observations.iter().all(|seen| seen.source != **source);
+    for source in sources.iter().filter(is_empty) {
+        add("evidence", format!("none from {source}"));
     }
     if let Some(target) = target.filter(|_| *action != Action::Keep) {
         if evidence.row.map(|row| row.definition()) != Some(target.definition) {
@@ -57,10 +60,24 @@ fn describe_row(plan: &Plan, add: &mut impl FnMut(&str, String)) {
     }
 }
 
-fn describe_keys(plan: &Plan, add: &mut impl FnMut(&str, String)) {
+fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, String)) {
     let row = plan.evidence.row;
-    let state = row.map_or("missing", |row| if row.retired { "dropped" } else { "present" });
+    let state = match row {
+        None => "missing",
+        Some(row) if row.retired => "dropped",
+        Some(_) if plan.evidence.is_awaiting_recovery() => "stopped after the rollback of a key",
+        Some(_) => "present",
+    };
     add("parent row", state.to_owned());
+    for source in sources {
+        let mut counts = plan.evidence.key_watermarks.iter();
+        match counts.find(|(origin, _)| matches!(source, Source::Watermark(at) if at == origin)) {
+            Some((_, 0)) => add("evidence", format!("none from {source}")),
+            Some((_, 1)) => add("evidence", format!("1 key from {source}")),
+            Some((_, count)) => add("evidence", format!("{count} keys from {source}")),
+            None => add("evidence", format!("from {source}")),
+        }
+    }
     let Some(target) = plan.target else { return };
     if row.map(|row| row.definition()) != Some(target.definition) {
         add("definition", format!("{} per-key", target.definition));
@@ -78,7 +95,7 @@ fn describe_keys(plan: &Plan, add: &mut impl FnMut(&str, String)) {
     }
 }
 
-pub(super) fn object(plan: &Plan, is_executed: bool) -> Value {
+pub(super) fn object(plan: &Plan, sources: &[Source], is_executed: bool) -> Value {
     let Plan { evidence, action, target, .. } = plan;
     let observations = evidence.observations.iter().map(|observation| {
         json!({
@@ -99,6 +116,7 @@ pub(super) fn object(plan: &Plan, is_executed: bool) -> Value {
         "dry_run": !is_executed,
         "definition": evidence.definition.as_ref().map(definition::object),
         "may_be_incomplete": evidence.may_be_incomplete(),
+        "sources": names(sources),
         "evidence": observations.collect::<Value>(),
         "blockers": concerns(&plan.blockers),
         "warnings": concerns(&plan.warnings),
@@ -112,6 +130,34 @@ pub(super) fn object(plan: &Plan, is_executed: bool) -> Value {
     // The values of a parent row and its watermarks are not IDs.
     let cleared = json!({ "before": null, "after": null, "next": null, "evidence": [] });
     definition::merge([object, cleared, json!({ "per_key": true, "keys": keys })])
+}
+
+/// Returns the text and the JSON for a sequence whose evidence was published.
+pub(super) fn published(plan: &Plan, sources: &[Source]) -> (String, Value) {
+    let (name, is_published) = (plan.evidence.name.as_str(), plan.shows_lost_writes());
+    let verdict = if is_published { "rolled back, and published" } else { "nothing to publish" };
+    let read = sources.iter().map(|source| line("read", &source.to_string()));
+    let concerns = plan.blockers.iter().chain(&plan.warnings).filter(|concern| {
+        matches!(
+            concern,
+            Concern::Unreadable(_) | Concern::ForeignWatermark(_) | Concern::KeysFailed(_)
+        )
+    });
+    let lines: Vec<_> = [format!("{}: {verdict}", visible_name(name))]
+        .into_iter()
+        .chain(read)
+        .chain(concerns.map(|concern| line("warning", &concern.to_string())))
+        .collect();
+    let object = json!({ "sequence": name, "published": is_published, "sources": names(sources) });
+    (lines.join("\n"), object)
+}
+
+fn line(label: &str, text: &str) -> String {
+    format!("  {label:<12}{}", one_line(text))
+}
+
+fn names(sources: &[Source]) -> Value {
+    sources.iter().map(ToString::to_string).collect()
 }
 
 fn concerns(concerns: &[Concern]) -> Value {

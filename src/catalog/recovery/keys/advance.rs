@@ -3,6 +3,7 @@
 use crate::catalog::recovery::{KeyChange, KeyReport};
 use crate::catalog::{Advance, KeyCatalog};
 use crate::error::{Error, StopCause};
+use crate::store::Row;
 use crate::values::{Definition, Key};
 
 /// Options for [`KeyValues::advance`](super::KeyValues::advance).
@@ -10,14 +11,26 @@ use crate::values::{Definition, Key};
 #[must_use]
 pub struct KeyAdvance {
     pub(super) concurrency: u8,
-    margin: u64,
-    max_jump: u64,
-    dry_run: bool,
+    pub(super) margin: u64,
+    pub(super) max_jump: u64,
+    /// Whether the margin also moves keys that are not behind.
+    pub(super) all_keys: bool,
+    pub(super) mode: Mode,
+}
+
+/// What happens to a key that is behind.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Mode {
+    Advance,
+    Report,
+    /// The key's watermarks are raised to its evidence, and its row stays behind (S19).
+    Publish,
 }
 
 impl Default for KeyAdvance {
     fn default() -> Self {
-        Self { concurrency: Self::DEFAULT_CONCURRENCY, margin: 0, max_jump: 0, dry_run: false }
+        let concurrency = Self::DEFAULT_CONCURRENCY;
+        Self { concurrency, margin: 0, max_jump: 0, all_keys: false, mode: Mode::Advance }
     }
 }
 
@@ -45,7 +58,7 @@ impl KeyAdvance {
 
     /// Sets whether to report the result without changing any key.
     pub fn dry_run(mut self, enabled: bool) -> Self {
-        self.dry_run = enabled;
+        self.mode = if enabled { Mode::Report } else { Mode::Advance };
         self
     }
 
@@ -71,22 +84,37 @@ impl KeyAdvance {
 
     async fn try_apply(self, keys: &KeyCatalog, key: Key, evidence: i64) -> Result<Outcome, Error> {
         let definition = keys.definition();
-        let before = keys.get(key.as_str()).await?.map(|row| row.timestamp.value);
-        let from = before.unwrap_or(definition.initial_value());
+        let read = keys.read(&key, self.mode == Mode::Report).await?;
+        let from = read.row.timestamp.value;
+        let before = (!read.row.is_absent_key()).then_some(from);
         // Adding the margin only to a key that is behind makes this idempotent.
-        let Some(id) = definition.align(evidence).filter(|id| definition.is_beyond(*id, from))
-        else {
+        let lost = definition.align(evidence).filter(|id| definition.is_beyond(*id, from));
+        let base = lost.or(self.all_keys.then_some(from));
+        let skip = |id| definition.ids_after(id, self.margin).map_or(id, |ids| ids.last());
+        let mut after = base.map_or(from, skip);
+        if after == from {
+            // This moves nothing, but gives the key the watermarks that it lacks (S18).
+            if self.mode == Mode::Advance && !definition.is_beyond(from, definition.end()) {
+                read.advance(Advance::above(from)).await?;
+            }
             return Ok(Outcome::Current);
-        };
-        let mut after = definition.ids_after(id, self.margin).map_or(id, |ids| ids.last());
+        }
         if let Some(ids) = self.large_jump(&definition, from, after) {
             return Ok(Outcome::LargeJump(key, ids));
         }
-        if !self.dry_run {
-            let advance = Advance::above(after).max_jump(u64::MAX);
-            after = keys.advance(key.as_str(), advance).await?.after;
+        match self.mode {
+            Mode::Advance => {
+                after = read.advance(Advance::above(after).max_jump(u64::MAX)).await?.after;
+            }
+            Mode::Publish => {
+                let (operation, row) =
+                    (read.operation, Row { timestamp: after.into(), ..read.row });
+                operation.protocol.raise_watermarks(&row, operation.deadline).await?;
+            }
+            Mode::Report => {}
         }
-        Ok(Outcome::Changed(KeyChange { key, before, evidence, after }))
+        let change = KeyChange { key, before, evidence, after };
+        Ok(Outcome::Changed { change, is_lost: lost.is_some() })
     }
 }
 
@@ -100,7 +128,7 @@ fn affects_one_key(error: &Error) -> bool {
 /// The result for one key.
 pub(super) enum Outcome {
     Current,
-    Changed(KeyChange),
+    Changed { change: KeyChange, is_lost: bool },
     LargeJump(Key, u64),
     Failed(String),
 }
@@ -109,7 +137,8 @@ impl Outcome {
     pub(super) fn add_to(self, report: &mut KeyReport) {
         match self {
             Self::Current => {}
-            Self::Changed(change) => {
+            Self::Changed { change, is_lost } => {
+                report.lost += u64::from(is_lost);
                 report.missing += u64::from(change.before.is_none());
                 report.behind += u64::from(change.before.is_some());
                 report.examples.push(change);

@@ -1,14 +1,16 @@
 //! Recovery of the keys of a per-key sequence.
 //!
-//! Keys have no watermarks or records, so all evidence about them comes from the caller.
+//! The evidence is the keys' watermarks and the caller's values. Keys have no reservation records.
 
 mod advance;
 mod table;
 mod values;
+mod watermarks;
 
 pub use self::advance::KeyAdvance;
+use self::advance::Mode;
 pub use self::values::KeyValues;
-use super::{Concern, Plan, RecoveryOptions};
+use super::{Action, Concern, KeyReport, Plan, RecoveryOptions, Source, Unreadable};
 use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
 use crate::values::{InvalidName, SequenceName};
@@ -24,8 +26,10 @@ pub struct KeyRecovery {
 }
 
 impl Catalog {
-    /// Compares the keys of a per-key sequence with `values` and proposes a recovery. Changes
-    /// nothing. `on_progress` receives the number of keys done and their total.
+    /// Compares the keys of a per-key sequence with their watermarks and with `values`, which may
+    /// be empty, and proposes a recovery. Changes nothing.
+    ///
+    /// `on_progress` receives the number of keys done and their total.
     ///
     /// # Errors
     ///
@@ -46,17 +50,62 @@ impl Catalog {
         let catalog = Self { store: self.store.fresh(), ..self.clone() };
         let mut plan = catalog.plan_recovery(name, &options).await?;
         let mut advance = KeyAdvance::default().max_jump(options.max_jump);
-        if let Some(target) = plan.target {
-            if target.definition != values.definition {
+        let is_skipped_as_dropped = plan.evidence.is_per_key && plan.evidence.is_dropped();
+        let definition = plan.evidence.definition;
+        if let Some(definition) =
+            definition.filter(|_| plan.target.is_some() || is_skipped_as_dropped)
+        {
+            if definition != values.definition {
                 return Err(invalid("the key values were collected for another definition"));
             }
-            advance = advance.margin(target.margin);
-            let keys = catalog.keys_unchecked(&plan.evidence.name, target.definition).await?;
+            let mut evidence = plan.evidence;
+            catalog.read_key_watermarks(&mut evidence, &mut values).await?;
+            evidence.definition = Some(values.definition);
+            evidence.has_key_values = values.has_supplied;
+            advance = advance.margin(evidence.key_margin(values.definition, &options));
+            advance.all_keys = options.all_keys;
+            let keys = catalog.keys_unchecked(&evidence.name, values.definition).await?;
             let report = values.check(&keys, advance, on_progress).await?;
-            plan = Plan::new(plan.evidence, Some(report), &options);
+            plan = Plan::new(evidence, Some(report), &options);
         }
         let ignore_unreadable = options.ignore_unreadable;
         Ok(KeyRecovery { catalog, plan, values, advance, ignore_unreadable })
+    }
+
+    /// Compares every key of a per-key sequence with its watermarks. Changes nothing.
+    ///
+    /// # Errors
+    ///
+    /// [`Error::NotPerKey`], or [`Error::Refused`] if a location cannot be read. The store's own
+    /// table and the default directory count only if they exist.
+    #[doc(hidden)]
+    pub async fn compare_keys(&self, name: &SequenceName) -> Result<KeyReport, Error> {
+        let mut evidence = self.evidence(name).await?;
+        let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
+            return Err(Error::NotPerKey { sequence: name.clone() });
+        };
+        // Keys have no records, and clients skip an optional location that is refused.
+        evidence.unreadable.retain(|Unreadable { source, error }| {
+            matches!(source, Source::Watermark(at) if at.is_required || error.is_transient())
+        });
+        let skipped = evidence.watermarks.failures.iter().map(|failure| failure.origin.clone());
+        let skipped: Vec<_> = skipped.filter(|at| !at.is_required).map(Source::Watermark).collect();
+        let mut values = KeyValues::new(definition)?;
+        if evidence.unreadable.is_empty() {
+            self.read_key_watermarks(&mut evidence, &mut values).await?;
+            evidence.unreadable.retain(|unreadable| !skipped.contains(&unreadable.source));
+        }
+        if let Some(Unreadable { source, error }) = evidence.unreadable.pop() {
+            let kind = error.kind();
+            let error = error.context(kind, &format!("cannot read {source}"));
+            return Err(Error::from_read_error(
+                self.store.location_arc().clone(),
+                self.timeout,
+                error,
+            ));
+        }
+        let keys = self.keys_unchecked(name, values.definition).await?;
+        values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await
     }
 }
 
@@ -66,22 +115,42 @@ impl KeyRecovery {
         &self.plan
     }
 
-    /// Advances the keys, and then restores the parent row if needed (S22). Returns the plan with
-    /// the changes that were made to the keys.
+    /// Stops the sequence if a key is behind, advances the keys, and then puts the sequence back
+    /// into service (S19, S22). Returns the plan with the changes that were made to the keys.
     ///
     /// # Errors
     ///
-    /// See [`Catalog::recover`]. After an interruption, a lost or dropped sequence stays stopped.
+    /// See [`Catalog::recover`]. After an interruption, the sequence stays stopped.
     pub async fn execute(self, on_progress: impl FnMut(u64, u64) + Send) -> Result<Plan, Error> {
         let Self { catalog, mut plan, mut values, advance, ignore_unreadable } = self;
         let Some(target) = plan.approved_target()? else { return Ok(plan) };
         let keys = catalog.keys_unchecked(&plan.evidence.name, target.definition).await?;
+        if plan.action == Action::Advance && plan.is_behind() {
+            catalog.stop_keys(&plan).await?;
+        }
         let report = values.advance(&keys, advance, on_progress).await?;
         if report.failed > 0 && !ignore_unreadable {
             return Err(plan.blocked(Concern::KeysFailed(report.failed)));
         }
-        plan.keys = Some(report);
         catalog.recover_parent(&plan, target.definition).await?;
+        plan.keys = Some(report);
+        Ok(plan)
+    }
+
+    /// Like [`Catalog::publish`], but also copies the watermarks of the keys that are behind, and
+    /// then stops the sequence (S19).
+    #[doc(hidden)]
+    pub async fn publish(self, on_progress: impl FnMut(u64, u64) + Send) -> Result<Plan, Error> {
+        let Self { catalog, plan, mut values, .. } = self;
+        catalog.publish(&plan).await?;
+        if plan.keys.as_ref().is_some_and(|keys| keys.outdated() + keys.failed > 0) {
+            let keys = catalog.keys_unchecked(&plan.evidence.name, values.definition).await?;
+            let publish = KeyAdvance { mode: Mode::Publish, ..KeyAdvance::default() };
+            if values.advance(&keys, publish.max_jump(u64::MAX), on_progress).await?.outdated() > 0
+            {
+                catalog.stop_keys(&plan).await?;
+            }
+        }
         Ok(plan)
     }
 }

@@ -9,7 +9,16 @@ use crate::values::Key;
 
 /// A 16 MiB cache, and one transaction that is never committed.
 const SETUP: &str = "PRAGMA cache_size = -16384; PRAGMA journal_mode = OFF; BEGIN; \
-    CREATE TABLE keys (key TEXT PRIMARY KEY, value INTEGER NOT NULL) WITHOUT ROWID";
+    CREATE TABLE keys (key TEXT PRIMARY KEY, value INTEGER NOT NULL, is_supplied INTEGER NOT NULL) \
+    WITHOUT ROWID";
+
+/// The evidence for one key.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) struct Entry {
+    pub(super) value: i64,
+    /// Whether the caller has supplied a value, in addition to any watermark.
+    pub(super) is_supplied: bool,
+}
 
 #[derive(Debug)]
 pub(super) struct KeyTable(Connection);
@@ -22,15 +31,16 @@ impl KeyTable {
         Ok(Self(connection))
     }
 
-    pub(super) fn get(&self, key: &Key) -> Result<Option<i64>, Error> {
-        let select = self.0.prepare_cached("SELECT value FROM keys WHERE key = ?");
-        let value =
-            select.and_then(|mut select| select.query_row([key.as_str()], |row| row.get(0)));
-        value.optional().map_err(failed)
+    pub(super) fn get(&self, key: &Key) -> Result<Option<Entry>, Error> {
+        let select = self.0.prepare_cached("SELECT value, is_supplied FROM keys WHERE key = ?");
+        let entry = |row: &Row<'_>| Ok(Entry { value: row.get(0)?, is_supplied: row.get(1)? });
+        let found = select.and_then(|mut select| select.query_row([key.as_str()], entry));
+        found.optional().map_err(failed)
     }
 
-    pub(super) fn set(&self, key: &Key, value: i64) -> Result<(), Error> {
-        self.execute("REPLACE INTO keys VALUES (?, ?)", (key.as_str(), value))
+    pub(super) fn set(&self, key: &Key, entry: Entry) -> Result<(), Error> {
+        let values = (key.as_str(), entry.value, entry.is_supplied);
+        self.execute("REPLACE INTO keys VALUES (?, ?, ?)", values)
     }
 
     pub(super) fn remove(&self, key: &Key) -> Result<(), Error> {

@@ -3,10 +3,12 @@
 use futures_util::{StreamExt as _, stream};
 
 use super::advance::KeyAdvance;
-use super::table::KeyTable;
+use super::table::{Entry, KeyTable};
 use crate::catalog::KeyCatalog;
 use crate::catalog::recovery::KeyReport;
+use crate::catalog::recovery::evidence::widen;
 use crate::error::{Error, invalid};
+use crate::store::Row;
 use crate::values::{Definition, Key};
 
 /// The furthest known ID of each key of a per-key sequence.
@@ -22,6 +24,7 @@ pub struct KeyValues {
     /// The keys that may be behind.
     table: KeyTable,
     total: u64,
+    pub(super) has_supplied: bool,
     /// The number of keys that `check` has found to be current and removed from the table.
     current: u64,
     /// The number of stored keys for which `check` had no value.
@@ -31,7 +34,8 @@ pub struct KeyValues {
 impl KeyValues {
     /// Creates an empty set for a sequence with this definition.
     pub fn new(definition: Definition) -> Result<Self, Error> {
-        Ok(Self { definition, table: KeyTable::new()?, total: 0, current: 0, unchecked: 0 })
+        let table = KeyTable::new()?;
+        Ok(Self { definition, table, total: 0, has_supplied: false, current: 0, unchecked: 0 })
     }
 
     /// Returns the definition of the sequence.
@@ -51,9 +55,24 @@ impl KeyValues {
                 "key `{key}` has ID {id}, but the sequence ends at {end}"
             )));
         }
+        self.has_supplied = true;
+        self.merge(key, Entry { value: id, is_supplied: true })
+    }
+
+    /// Adds a key's watermark, whose bounds prove any widening that the parent row has lost.
+    pub(super) fn add_watermark(&mut self, key: &Key, row: &Row) -> Result<(), Error> {
+        self.definition = widen(self.definition, row.definition());
+        self.merge(key, Entry { value: row.timestamp.value, is_supplied: false })
+    }
+
+    fn merge(&mut self, key: &Key, new: Entry) -> Result<(), Error> {
         let known = self.table.get(key)?;
-        if known.is_none_or(|known| self.definition.is_beyond(id, known)) {
-            self.table.set(key, id)?;
+        let merged = known.map_or(new, |known| Entry {
+            value: self.definition.furthest(known.value, new.value),
+            is_supplied: known.is_supplied || new.is_supplied,
+        });
+        if known != Some(merged) {
+            self.table.set(key, merged)?;
         }
         self.total += u64::from(known.is_none());
         Ok(())
@@ -77,15 +96,20 @@ impl KeyValues {
         mut on_progress: impl FnMut(u64, u64) + Send,
     ) -> Result<KeyReport, Error> {
         let mut scan = keys.scan();
-        while let Some(page) = scan.next_page().await? {
+        while let Some(page) = scan.next_rows().await? {
             for (key, row) in page {
-                match (self.table.get(&key)?, row) {
-                    (None, _) => self.unchecked += 1,
-                    (Some(id), Ok(row)) if !self.definition.is_beyond(id, row.timestamp.value) => {
-                        self.table.remove(&key)?;
-                        self.current += 1;
-                    }
-                    (Some(_), _) => {}
+                let entry = self.table.get(&key)?;
+                // A key that the caller's values lack may be spelled differently there.
+                let is_known = entry.is_some_and(|entry| entry.is_supplied || !self.has_supplied);
+                self.unchecked += u64::from(!is_known);
+                let Ok(Row { timestamp, .. }) = row else { continue };
+                let is_current =
+                    |entry: Entry| !self.definition.is_beyond(entry.value, timestamp.value);
+                if options.all_keys {
+                    self.merge(&key, Entry { value: timestamp.value, is_supplied: false })?;
+                } else if entry.is_some_and(is_current) {
+                    self.table.remove(&key)?;
+                    self.current += 1;
                 }
             }
             on_progress(self.current, self.total);

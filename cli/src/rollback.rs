@@ -1,0 +1,33 @@
+//! Reports a rollback that a command has found in the state of a sequence or key.
+
+use lamport_seq::{Error, SequenceInfo, SequenceName};
+use serde_json::{Value, json};
+
+use crate::client::Client;
+use crate::failure::Failure;
+
+/// Returns the JSON member that marks a rolled-back sequence. It is absent from the others.
+pub(crate) fn object(info: &SequenceInfo) -> Value {
+    info.rollback
+        .as_ref()
+        .map_or_else(|| json!({}), |why| json!({ "rolled_back": why.to_string() }))
+}
+
+/// Fails if the evidence contradicts `info`.
+pub(crate) fn check(info: &SequenceInfo) -> Result<(), Failure> {
+    let Some(cause) = &info.rollback else { return Ok(()) };
+    let message = format!("sequence `{}` was rolled back: {cause}", info.name);
+    Err(Failure::refused(message).hint(hint(&info.name)))
+}
+
+pub(crate) fn hint(name: &SequenceName) -> String {
+    let name = name.shell_argument();
+    format!(
+        "run `lseq recover {name}` to review the evidence and the fix, and follow docs/recovery.md"
+    )
+}
+
+/// Fails if a configured watermark location does not exist, since its silence proves nothing.
+pub(crate) fn check_locations(client: &Client) -> Result<(), Error> {
+    client.wait(client.store.check_watermark_locations(client.timeout()))
+}
