@@ -81,6 +81,9 @@ impl Operation {
         let Position { row, evidence, rollback } = self.protocol.position(self.deadline).await?;
         let definition = row.map(|row| row.definition()).or(advance.recreate);
         let (Some(stop), Some(definition)) = (rollback, definition) else { return Ok(()) };
+        if stop.is_per_key {
+            return Err(Error::KeyRequired { sequence: self.protocol.name().clone() });
+        }
         let before = row.map_or(definition.initial_value(), |row| row.timestamp.value);
         let after = self.target(&definition, before, advance)?;
         // No attempt has this UUID, so it stands for the new node and the new identity.

@@ -176,10 +176,12 @@ async fn s17_refusal_lasts_until_the_row_is_past_the_watermark() {
     let (cluster, host, backup) = used().await;
     cluster.restore(backup).await;
     // At 20, the row has the watermark's value but another node.
-    for above in [15, 20, 21] {
-        assert_rolled_back(alloc(&cluster.on(&host)).await, "host", 20);
-        Catalog::new(&cluster.on(&host)).advance("orders", Advance::above(above)).await.unwrap();
+    let catalog = || Catalog::new(&cluster.on(&host));
+    for above in [15, 20] {
+        assert_rolled_back(catalog().advance("orders", Advance::above(above)).await, "host", 20);
+        assert_eq!(cluster.row().await, backup);
     }
+    catalog().advance("orders", Advance::above(21)).await.unwrap();
     assert_eq!(host.value("test").await, 21);
     assert_eq!(alloc(&cluster.on(&host)).await.unwrap(), 22);
 }
@@ -221,9 +223,9 @@ async fn s17_a_lost_sequence_is_not_created_again() {
     let catalog = Catalog::new(&emptied.on(&host));
     assert_rolled_back(catalog.create("orders", Definition::default()).await, "host", 20);
     assert_rolled_back(alloc(&emptied.on(&host)).await, "host", 20);
-    catalog.advance("orders", Advance::above(15).recreate(Definition::default())).await.unwrap();
-    assert_rolled_back(alloc(&emptied.on(&host)).await, "host", 20);
-    catalog.advance("orders", Advance::above(20)).await.unwrap();
+    let recreate = |above| Advance::above(above).recreate(Definition::default());
+    assert_rolled_back(catalog.advance("orders", recreate(15)).await, "host", 20);
+    catalog.advance("orders", recreate(20)).await.unwrap();
     assert_eq!(alloc(&emptied.on(&host)).await.unwrap(), 21);
 }
 
@@ -302,6 +304,79 @@ async fn s17_a_copy_in_new_tables_is_refused_unless_it_has_its_own_scope() {
     assert_rolled_back(alloc(&copy.on(&host)).await, "host", 20);
     let staging = WatermarkOptions::default().host(host).scope("staging");
     assert_eq!(alloc(&copy.handle().with_watermarks(staging)).await.unwrap(), 11);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s17_no_catalog_call_reports_a_rolled_back_row_as_healthy() {
+    let (cluster, host, backup) = used().await;
+    cluster.restore(backup).await;
+    let catalog = Catalog::new(&cluster.on(&host));
+    assert_rolled_back(catalog.get("orders").await, "host", 20);
+    let listed = catalog.list(None, 10).await.unwrap().remove(0).unwrap();
+    let dropped = catalog.drop("orders").await.unwrap();
+    for info in [listed, dropped] {
+        assert!(matches!(info.rollback, Some(StopCause::RolledBack { .. })), "{info:?}");
+    }
+}
+
+/// Returns a copy of `original` in new tables, including its watermark table.
+async fn copy_of(original: &Cluster, row: Row) -> Cluster {
+    let copy = Cluster::another();
+    copy.restore(row).await;
+    let watermark = DurableWatermark::new(row, original.instance);
+    copy.table.memory.raise_watermark("", &orders(), watermark, Instant::now()).await.unwrap();
+    copy
+}
+
+#[tokio::test(start_paused = true)]
+async fn s19_a_rollback_into_new_tables_reaches_other_hosts() {
+    let (original, host, backup) = used().await;
+    let restored = copy_of(&original, backup).await;
+    let error = alloc(&restored.on(&host)).await.unwrap_err();
+    assert!(!error.hint().unwrap().contains("--watermark-scope"), "{error:?}");
+    assert_rolled_back(alloc(&restored.handle()).await, "store", 20);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s19_the_evidence_of_a_clone_never_stops_the_original() {
+    let (original, host, _) = used().await;
+    let clone = copy_of(&original, original.row().await).await;
+    assert_eq!(alloc(&clone.on(&host)).await.unwrap(), 21);
+    let error = alloc(&original.on(&host)).await.unwrap_err();
+    assert!(error.hint().unwrap().contains("--watermark-scope"), "{error:?}");
+    assert_eq!(alloc(&original.handle()).await.unwrap(), 21);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s17_a_client_that_outlives_a_recreated_store_raises_no_false_alarm() {
+    /// A connection whose store can be replaced.
+    struct Recreatable([Cluster; 2], Arc<AtomicU32>);
+
+    impl Recreatable {
+        fn current(&self) -> &Cluster {
+            &self.0[self.1.load(Ordering::Relaxed) as usize]
+        }
+    }
+
+    impl Interceptor for Recreatable {
+        fn inner(&self) -> &dyn Store {
+            &self.current().rows
+        }
+
+        fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
+            self.current().identity(deadline)
+        }
+    }
+
+    let (old, host, _) = used().await;
+    let (new, generation) = (Cluster::another(), Arc::new(AtomicU32::new(0)));
+    let server = StoreHandle::new(Intercepted(Recreatable([old, new.clone()], generation.clone())))
+        .with_watermarks(WatermarkOptions::default().host(host.clone()));
+    Catalog::new(&server).create("other", Definition::default()).await.unwrap();
+    generation.store(1, Ordering::Relaxed);
+    assert_eq!(alloc(&new.on(&host)).await.unwrap(), 1);
+    assert_eq!(alloc(&server).await.unwrap(), 11);
+    assert_eq!(alloc(&new.on(&host)).await.unwrap(), 21);
 }
 
 #[tokio::test(start_paused = true)]

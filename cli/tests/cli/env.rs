@@ -108,7 +108,7 @@ impl TestEnv {
     /// Renames a sequence directly in `ids.db`, to get a name that only earlier versions accepted.
     pub(crate) fn rename(&self, sequence: &str, name: &str) {
         let file = rusqlite::Connection::open(self.path("ids.db")).unwrap();
-        for table in ["counters", "sequences"] {
+        for table in ["counters", "sequences", "watermarks"] {
             let update = format!("UPDATE {table} SET name = ?2 WHERE name = ?1");
             assert_eq!(file.execute(&update, [sequence, name]).unwrap(), 1);
         }

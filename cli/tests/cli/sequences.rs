@@ -78,7 +78,7 @@ fn corrupt_and_missing_rows_are_reported() {
     --- exit 1
     error: sequence `c` in sqlite:[FOLDER]/ids.db has stopped: its row is missing (was it deleted, truncated, expired or not restored?); buffered IDs are burned
 
-    hint: run `lseq recover c` to review the evidence and the fix. To recover manually, stop all clients (some may still issue buffered IDs), find the largest ID in your data (the smallest if descending), then run `lseq advance --above N --recreate c` with N beyond it and the original `lseq create` flags, and restart the clients
+    hint: run `lseq recover c` to review the evidence and the fix, and follow docs/recovery.md. Do not restart clients before the recovery
     ");
     assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "1s"]), env.run(&["status", "c"]));
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900", "--dry-run"]), @"
@@ -374,7 +374,7 @@ fn dropped_sequence_is_recreated_beyond_its_old_value() {
     --- exit 1
     error: sequence `o'brien` in sqlite:[FOLDER]/ids.db has stopped: it was dropped; buffered IDs are burned
 
-    hint: leave it dropped if it moved to another store or `lseq migrate rollback` dropped it, because another database issues its IDs until you migrate again. Otherwise recreate it: `lseq advance --above N --recreate 'o'\''brien'` with N beyond every ID ever issued, and restart any client that does not resume
+    hint: leave it dropped if it moved to another store or `lseq migrate rollback` dropped it, because another database issues its IDs until you migrate again. Otherwise run `lseq recover --revive 'o'\''brien'` to review how to bring it back
     ");
     for refused in [&["drop", "--yes"][..], &["create"], &["advance", "--above", "50"]] {
         assert_eq!(env.run(&[refused, &["o'brien"]].concat()), dropped);

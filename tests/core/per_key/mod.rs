@@ -3,6 +3,7 @@
 mod allocation;
 mod catalog;
 mod rollback;
+mod watermarks;
 
 use std::time::Duration;
 

@@ -49,7 +49,7 @@ async fn s22_no_client_issues_a_number_after_a_truncation() {
             assert_eq!(stop_cause(client.next_id("acme").await), StopCause::Missing);
         }
         let error = PerKeySequence::open(&store.handle(), "tickets").await.unwrap_err();
-        assert_contains!(error.hint().unwrap(), "lseq recover tickets", "each key");
+        assert_contains!(error.hint().unwrap(), "lseq recover tickets");
         let recreate = Advance::above(9).recreate(Definition::default());
         let recreated = operator(&store).advance("tickets", recreate).await;
         assert_matches!(recreated, Err(Error::KeyRequired { .. }));
@@ -111,26 +111,47 @@ async fn s22_a_drop_stops_every_key_and_a_restore_continues_them() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn s23_a_rolled_back_key_stops_all_keys_until_it_is_advanced() {
+async fn s19_a_rolled_back_key_stops_all_clients_until_a_recovery() {
     let (store, tickets, mut follower) = followed().await;
+    let (running, keys) = (open(&store.handle()).await, operator(&store).keys("tickets").await);
     set_row(&store, "tickets:acme", None);
     let cause = stop_cause(tickets.next_id("acme").await);
     assert_matches!(cause, StopCause::KeyRolledBack { seen: 3, found: None, .. });
     assert_eq!(stop_cause(tickets.next_id("globex").await), cause);
-    let keys = operator(&store).keys("tickets").await.unwrap();
-    for (value, is_ready) in [(2, false), (3, true)] {
-        keys.advance("acme", Advance::above(value)).await.unwrap();
-        keys.notify().await;
-        follower.poll().await;
-        assert_eq!(matches!(tickets.state(), State::Ready), is_ready, "at {value}");
-    }
+    assert_eq!(stop_cause(running.next_id("globex").await), StopCause::AwaitingRecovery);
+    let restarted = PerKeySequence::open(&store.handle(), "tickets").await;
+    assert_eq!(stop_cause(restarted), StopCause::AwaitingRecovery);
+    assert!(keys.unwrap().advance("acme", Advance::above(3)).await.is_err());
+
+    let keys = operator(&store).keys_unchecked("tickets", Definition::default()).await.unwrap();
+    keys.advance("acme", Advance::above(3)).await.unwrap();
+    keys.notify().await;
+    follower.poll().await;
+    assert_matches!(tickets.state(), State::Stopped { .. });
+    keys.restore().await.unwrap();
+    follower.poll().await;
+    assert_eq!(tickets.next_id("acme").await.unwrap(), 4);
+}
+
+#[tokio::test(start_paused = true)]
+async fn s20_a_recovery_that_missed_a_key_is_stopped_again() {
+    let (store, tickets, mut follower) = followed().await;
+    truncate(&store);
+    store.memory.clear_watermarks();
+    recover(&store, 1).await;
+    follower.poll().await;
+    assert_matches!(stop_cause(operator(&store).get("tickets").await), StopCause::AwaitingRecovery);
+    recover(&store, 3).await;
+    follower.poll().await;
     assert_eq!(tickets.next_id("acme").await.unwrap(), 4);
 }
 
 #[tokio::test(start_paused = true)]
 async fn s23_a_cached_key_skips_numbers_that_a_recovery_missed() {
     let (store, tickets, mut follower) = followed().await;
-    truncate(&store);
+    tickets.next_id("globex").await.unwrap();
+    set_row(&store, "tickets:acme", None);
+    store.memory.clear_watermarks();
     recover(&store, 1).await;
     follower.poll().await;
     assert_eq!(tickets.next_id("acme").await.unwrap(), 4);
@@ -149,7 +170,7 @@ async fn a_corrupt_row_affects_only_its_own_key() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn documented_limit_a_lost_key_that_is_not_cached_starts_again() {
+async fn documented_limit_a_lost_key_starts_again_in_a_store_without_watermarks() {
     let (store, ..) = followed().await;
     set_row(&store, "tickets:acme", None);
     assert_eq!(open(&store.handle()).await.next_id("acme").await.unwrap(), 1);

@@ -119,6 +119,8 @@ fn s22_interrupted_recovery_leaves_the_sequence_stopped() {
 fn unchecked_keys_are_not_reported_as_safe() {
     let env = truncated(&[]);
     ok(&env, "alloc tickets:later");
+    // Keys of release 4e7dc60d have no watermarks.
+    env.execute("DELETE FROM watermarks WHERE name LIKE 'tickets:%'");
     env.execute("UPDATE counters SET value = 1 WHERE name = 'tickets:acme'");
     prints(&env, "tickets: keys not checked", "recover --execute");
     prints(&env, "2 checked, 0 missing, 1 behind, 1 without evidence", RECOVER);
@@ -133,7 +135,7 @@ fn dropped_sequence_is_revived_with_its_keys() {
     ok(&env, "drop tickets --yes");
     fails(&env, 1, "skipped", RECOVER);
     fails(&env, 1, "--without-keys", "recover tickets --revive --execute");
-    prints(&env, "no key was checked", "recover tickets --revive --without-keys --execute");
+    prints(&env, "2 checked, 0 missing", "recover tickets --revive --without-keys --execute");
     assert_eq!(ok(&env, "alloc tickets:acme"), "6\n");
 }
 
@@ -190,6 +192,6 @@ fn s20_stopped_server_resumes_after_the_recovery() {
             response = client.request("INCR tickets:acme");
             !response.starts_with('-')
         });
-        assert_eq!(response, ":106");
+        assert_eq!(response, ":107");
     }
 }

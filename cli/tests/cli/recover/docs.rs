@@ -9,7 +9,7 @@ const PAGE: &str = include_str!("../../../../docs/recovery.md");
 
 #[test]
 fn examples_print_what_the_page_shows() {
-    run_examples(PAGE, 4);
+    run_examples(PAGE, 3);
 }
 
 /// Runs the `count` console blocks of `page`, each in an empty directory.

@@ -1,6 +1,8 @@
 //! End-to-end tests of `lseq recover`.
 
+mod commands;
 pub(crate) mod docs;
+mod hosts;
 mod lists;
 mod live;
 #[cfg(all(unix, feature = "serve"))]
@@ -36,10 +38,11 @@ fn only_execute_changes_the_named_sequence_and_only_once() {
       conflict    50 from the reservation records
       new value   1000050 (margin 1000000, next ID 1000051)
     --- exit 0
-    warning: the evidence may be incomplete: other hosts may have reserved later IDs. Stop all clients first, and add evidence with --scan, --from or --above, or run this on each client host
+    warning: the evidence may be incomplete: it lacks the reservations of other hosts, unless `lseq recover --publish` has succeeded on each of them or a list was saved after all clients had stopped. If a host is lost, add evidence with --scan, --from or --above
+    warning: the store has lost writes, so other sequences may be affected; run `lseq recover` without a name
     note: nothing was changed: this was a dry run; pass --execute to apply it
     ");
-    assert_snapshot!(env.run(&["recover", "orders", "--execute", "--json", "-q"]), @r#"{"sequence":"orders","action":"advance","before":10,"after":1000050,"next":1000051,"margin":1000000,"changed":true,"dry_run":false,"definition":{"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false},"may_be_incomplete":true,"evidence":[{"kind":"watermark","source":"the store watermark in sqlite:[FOLDER]/ids.db","value":50,"contradicts":true},{"kind":"records","source":"the reservation records","value":50,"contradicts":true}],"blockers":[],"warnings":[]}"#);
+    assert_snapshot!(env.run(&["recover", "orders", "--execute", "--json", "-q"]), @r#"{"sequence":"orders","action":"advance","before":10,"after":1000050,"next":1000051,"margin":1000000,"changed":true,"dry_run":false,"definition":{"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false},"may_be_incomplete":true,"sources":["the store watermark in sqlite:[FOLDER]/ids.db","the reservation records"],"evidence":[{"kind":"watermark","source":"the store watermark in sqlite:[FOLDER]/ids.db","value":50,"contradicts":true},{"kind":"records","source":"the reservation records","value":50,"contradicts":true}],"blockers":[],"warnings":[]}"#);
     assert!(env.ok(&["recover", "orders", "--execute"]).contains("no rollback found"));
     assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
     env.fails(1, "lseq recover invoices", &["alloc", "invoices"]);

@@ -61,9 +61,9 @@ fn hint_for_a_lost_row_keeps_a_sequence_descending() {
         let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
         file.execute("DELETE FROM counters", ()).unwrap();
     });
-    assert!(hint.contains("find the smallest ID in your data"), "{hint}");
-    follow(&env, &hint, last);
-    assert_eq!((last, next(&env)), (985, 980));
+    assert!(hint.contains("`lseq recover orders`"), "{hint}");
+    env.ok(&["recover", "orders", "--execute"]);
+    assert_eq!((last, next(&env)), (985, 975));
 }
 
 #[test]

@@ -1,0 +1,69 @@
+//! Recovery of a restored store whose evidence is spread over several hosts.
+
+use crate::env::TestEnv;
+
+/// Returns the arguments of `command` on the host whose watermark directory is `host`.
+fn on<'a>(host: &'a str, command: &'a str) -> Vec<&'a str> {
+    command.split(' ').chain(["--watermark-dir", host]).collect()
+}
+
+/// Backs up a store with `orders` and `tickets`, runs `commands` on their hosts, and restores it.
+fn restored(commands: &[(&str, &str)]) -> TestEnv {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&on("off", "create tickets --per-key --type int"));
+    env.ok(&on("off", "alloc tickets:acme --count 10"));
+    std::fs::copy(env.path("ids.db"), env.path("backup.db")).unwrap();
+    for (host, command) in commands {
+        env.ok(&on(host, command));
+    }
+    std::fs::copy(env.path("backup.db"), env.path("ids.db")).unwrap();
+    env
+}
+
+#[test]
+fn published_evidence_is_recovered_from_any_host() {
+    let env = restored(&[
+        ("a", "alloc tickets:acme --count 30"),
+        ("b", "alloc tickets:new --count 7"),
+        ("b", "alloc orders --count 50"),
+        ("b", "alloc later --key x --create --count 3"),
+    ]);
+    env.ok(&on("a", "recover --publish"));
+    env.fails(1, "has stopped", &on("off", "alloc tickets:new"));
+    env.ok(&on("b", "recover --publish"));
+    env.ok(&on("off", "recover --margin 0 --without-keys --execute"));
+    for (name, next) in [("tickets:acme", 41), ("tickets:new", 8), ("orders", 52), ("later:x", 4)] {
+        assert_eq!(env.ok(&on("a", &format!("alloc {name}"))), format!("{next}\n"));
+    }
+}
+
+#[test]
+fn keys_without_outside_evidence_stay_stopped_once_a_loss_is_known() {
+    let env = restored(&[("off", "alloc tickets:acme --count 30"), ("a", "alloc orders")]);
+    // The second run no longer finds `orders` behind.
+    for _ in 0..2 {
+        env.fails(1, "--without-keys", &on("a", "recover --execute"));
+        env.fails(1, "has stopped", &on("off", "alloc tickets:acme"));
+    }
+    env.ok(&on("a", "recover --all-keys --execute"));
+    assert_eq!(env.ok(&on("off", "alloc tickets:acme")), "111\n");
+}
+
+#[test]
+fn key_watermarks_restore_a_lost_widening() {
+    let env = restored(&[
+        ("a", "alter tickets --type bigint"),
+        ("a", "advance tickets:acme --above 3000000000"),
+    ]);
+    env.ok(&on("a", "recover --margin 0 --execute"));
+    assert_eq!(env.ok(&on("a", "alloc tickets:acme")), "3000000001\n");
+}
+
+#[test]
+fn import_gives_existing_keys_their_watermarks() {
+    let env = restored(&[]);
+    env.write("keys.csv", &env.ok(&["keys", "tickets"]));
+    env.ok(&on("a", "import tickets keys.csv"));
+    env.execute("DELETE FROM counters WHERE name = 'tickets:acme'; DELETE FROM watermarks");
+    env.fails(1, "had reached 10", &on("a", "alloc tickets:acme"));
+}
