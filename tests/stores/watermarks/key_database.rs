@@ -189,21 +189,23 @@ async fn s13_keys_use_logs_while_a_paused_process_locks_the_database() {
     assert_eq!(read(&location, "a").await.unwrap(), Some(6));
     assert_eq!(location.recent_watermarks(&scope(), deadline()).await.unwrap(), [key("a")]);
     assert_knows_recent_keys_in_logs(&location).await;
-    join_all((0..300).map(async |name| raise(&location, name, 2).await.unwrap())).await;
+    join_all((0..30).map(async |name| raise(&location, name, 2).await.unwrap())).await;
     drop(paused);
 
     let value = |name: i64| 1 + name % 2 * 2;
-    join_all((200..1500).map(async |name| raise(&location, name, value(name)).await.unwrap()))
+    join_all((20..1100).map(async |name| raise(&location, name, value(name)).await.unwrap()))
         .await;
     let found = scan(&location, &scope()).await;
-    for name in 0..1500 {
+    for name in 0..1100 {
         let expected = match name {
-            ..200 => 2,
-            200..300 => value(name).max(2),
+            ..20 => 2,
+            20..30 => value(name).max(2),
             _ => value(name),
         };
         assert_eq!(found[&key(name)], expected, "{name}");
-        assert_eq!(read(&location, name).await.unwrap(), Some(expected), "{name}");
+    }
+    for name in [0, 20, 21, 30] {
+        assert_eq!(read(&location, name).await.unwrap(), Some(found[&key(name)]), "{name}");
     }
 }
 

@@ -36,6 +36,11 @@ async fn child() {
     match role.split_once(' ') {
         Some(("count", name)) => count(&location, name).await,
         Some(("write", value)) => write(&root, value.parse().unwrap()).await,
+        None if role == "crash" => {
+            raise(&location, "a", 1).await.unwrap();
+            super::raise(&root, 1, TIMEOUT).await.unwrap();
+            std::process::exit(0);
+        }
         None if role == "read" => {
             assert_eq!((read(&location, "a").await.unwrap(), value(&root).await), (Some(1), 1));
             assert_eq!(scan(&location, &scope()).await, [(key("a"), 1)].into());
@@ -126,10 +131,14 @@ async fn s18_killed_processes_lose_no_acknowledged_raise() {
 #[test]
 fn a_read_only_directory_can_be_read_and_later_written() {
     let host = Host::new();
-    let root = host.state("state", SERVICE, 0o700);
-    host.run(SERVICE, "write 1", &root);
-    chmod(&root, "a-w");
-    host.run(SERVICE, "read", &root);
+    for (role, is_wal_empty) in [("write 1", true), ("crash", false)] {
+        let root = host.state(role, SERVICE, 0o700);
+        host.run(SERVICE, role, &root);
+        let wal = database(&root).with_extension("db-wal");
+        assert_eq!(wal.metadata().unwrap().len() == 0, is_wal_empty);
+        chmod(&root, "a-w");
+        host.run(SERVICE, "read", &root);
+    }
 }
 
 #[tokio::test]

@@ -56,9 +56,11 @@ pub(super) fn recent(directory: &Path) -> io::Result<Vec<SequenceName>> {
     Ok(String::from_utf8_lossy(&bytes).lines().flat_map(SequenceName::new).collect())
 }
 
-/// Returns the watermarks of at least a page of the keys that follow `after`, or of all of them.
-pub(super) fn scan(directory: &Path, after: Option<&SequenceName>) -> io::Result<Page> {
+/// Returns the watermarks of at least a page of the keys that follow `after`, or of all of them
+/// up to the rank `end`.
+pub(super) fn scan(directory: &Path, after: Option<&SequenceName>, end: i64) -> io::Result<Page> {
     let after = after.map(|name| (rank(name), name));
+    let ranks = after.map_or(i64::MIN, |(rank, _)| rank)..=end;
     let (mut page, mut keys, mut last) = (Page::new(), 0, None);
     loop {
         let mut logs = BTreeSet::new();
@@ -66,7 +68,7 @@ pub(super) fn scan(directory: &Path, after: Option<&SequenceName>) -> io::Result
             let path = path?;
             let Some(checksum) = log_file::checksum(&path) else { continue };
             let log = (checksum.cast_signed(), path);
-            if after.is_none_or(|(rank, _)| log.0 >= rank) && Some(&log) > last.as_ref() {
+            if ranks.contains(&log.0) && Some(&log) > last.as_ref() {
                 logs.insert(log);
             }
             // More than a page, because a log may be empty.
@@ -118,7 +120,8 @@ mod tests {
             fs::write(log_file::path(directory.path(), &name), text).unwrap();
         }
         expected.sort_by_key(|(name, _)| rank(name));
-        let next = |after| page::first(scan(directory.path(), after).unwrap().into_iter());
+        let next =
+            |after| page::first(scan(directory.path(), after, i64::MAX).unwrap().into_iter());
         assert_eq!(next(None), expected[..SCAN_PAGE]);
         assert_eq!(next(Some(&expected[SCAN_PAGE - 1].0)), expected[SCAN_PAGE..]);
         assert_eq!(next(Some(&expected[1099].0)), []);

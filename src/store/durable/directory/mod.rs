@@ -145,17 +145,17 @@ impl WatermarkStore for WatermarkDirectory {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
         Box::pin(async move {
-            let start = after.cloned();
-            let logged = blocking(self.directory(scope), deadline, move |directory, _| {
-                key_logs::scan(directory, start.as_ref())
-            });
-            let found = logged.await?.into_iter();
+            let stored = page::Page::new();
             #[cfg(feature = "sqlite")]
-            let found = found.chain(match self.database(scope) {
+            let stored = match self.database(scope) {
                 Some(database) => database.scan(scope, after, deadline).await?,
-                None => Vec::new(),
+                None => stored,
+            };
+            let (after, end) = (after.cloned(), page::end(&stored));
+            let logged = blocking(self.directory(scope), deadline, move |directory, _| {
+                key_logs::scan(directory, after.as_ref(), end)
             });
-            Ok(page::first(found))
+            Ok(page::first(logged.await?.into_iter().chain(stored)))
         })
     }
 

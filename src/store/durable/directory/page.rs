@@ -14,6 +14,11 @@ pub(super) fn rank(name: &SequenceName) -> i64 {
     log::crc(name.as_str()).cast_signed()
 }
 
+/// Returns the highest rank that can remain in `page` when more keys are merged into it.
+pub(super) fn end(page: &Page) -> i64 {
+    page.get(SCAN_PAGE - 1).map_or(i64::MAX, |(name, _)| rank(name))
+}
+
 /// Returns the first page of the watermarks in `found`, keeping the furthest one of each key.
 pub(super) fn first(found: impl Iterator<Item = (SequenceName, DurableWatermark)>) -> Page {
     let mut merged = BTreeMap::<_, Vec<_>>::new();
