@@ -151,23 +151,24 @@ async fn s18_a_database_that_lost_one_of_its_files_is_refused() {
 
 #[tokio::test]
 async fn a_damaged_or_newer_database_is_an_error() {
+    type Damage<'a> = &'a dyn Fn(&Path);
     let execute = |sql: &'static str| {
         move |path: &Path| rusqlite::Connection::open(path).unwrap().execute_batch(sql).unwrap()
     };
-    let damages: [(&dyn Fn(&Path), &str); 5] = [
+    let cases: [(Damage<'_>, &str); 5] = [
         (&|path| fs::write(path, "").unwrap(), "the file is empty"),
         (&|path| fs::write(path, [b'x'; 8192]).unwrap(), "not a database"),
         (&execute("PRAGMA user_version = 2"), "has format 2"),
         (&execute("PRAGMA application_id = 7"), "not a database of watermarks"),
         (&execute("DROP TABLE watermarks"), "no such table"),
     ];
-    for (damage, message) in damages {
+    for (damage, message) in cases {
         let (directory, root, _location) = in_use().await;
         execute("PRAGMA wal_checkpoint(TRUNCATE)")(&database(&root));
-        let damaged = directory.path().join("damaged");
-        copy(&root, &damaged);
-        damage(&database(&damaged));
-        let location = WatermarkDirectory::new(damaged);
+        let copied = directory.path().join("damaged");
+        copy(&root, &copied);
+        damage(&database(&copied));
+        let location = WatermarkDirectory::new(copied);
         let scanned = location.scan_watermarks(&scope(), None, deadline()).await.err();
         for error in
             [scanned, read(&location, "a").await.err(), raise(&location, "a", 6).await.err()]
@@ -193,8 +194,7 @@ async fn s13_keys_use_logs_while_a_paused_process_locks_the_database() {
     drop(paused);
 
     let value = |name: i64| 1 + name % 2 * 2;
-    join_all((20..1100).map(async |name| raise(&location, name, value(name)).await.unwrap()))
-        .await;
+    join_all((20..1100).map(async |name| raise(&location, name, value(name)).await.unwrap())).await;
     let found = scan(&location, &scope()).await;
     for name in 0..1100 {
         let expected = match name {

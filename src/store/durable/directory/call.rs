@@ -46,7 +46,8 @@ pub(super) async fn response<T, E>(
         ),
         ErrorKind::StaleNetworkFileHandle => (
             StoreErrorKind::Refused,
-            "stop the clients on this host, and move or restore only whole watermark directories",
+            "restart the clients on this host; if the database itself was replaced, remove its \
+             -wal and -shm files while they are stopped",
         ),
         _ => (
             StoreErrorKind::Refused,
