@@ -1,4 +1,4 @@
-//! Measures how one server's memory, speed and metrics depend on the number of keys.
+//! Measures how the memory and speed of one server, and of a recovery, depend on the number of keys.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -11,9 +11,10 @@ use anyhow::{Context as _, ensure};
 use clap::value_parser;
 
 use crate::server::Server;
-use crate::{exec, interrupt, out};
+use crate::{exec, interrupt, out, paths};
 
 const TIMEOUT: Duration = Duration::from_secs(60);
+const RECOVERY_TIMEOUT: Duration = Duration::from_secs(4 * 3600);
 /// The number of early keys that are used again at the end, after their eviction.
 const REVISITED: u32 = 100;
 
@@ -29,45 +30,109 @@ pub(crate) struct Options {
     #[arg(long, value_delimiter = ',', default_value = "100000,1000000")]
     #[arg(value_parser = value_parser!(u32).range(1..))]
     keys: Vec<u32>,
+    /// Then restore the store to before the first key and measure `lseq recover`; requires GNU time
+    #[arg(long)]
+    recover: bool,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
-    out::result(format_args!("| Keys | Peak RSS | Time per key | `/metrics` |\n|---|---|---|---|"));
+    out::result(format_args!(
+        "| Process | Keys | Peak RSS | Time per key | `/metrics` |\n|---|---|---|---|---|"
+    ));
     for &keys in &options.keys {
         let dir = options.dir.join(format!("key-bench-{:016x}", fastrand::u64(..)));
         fs::create_dir(&dir).with_context(|| format!("cannot create {}", dir.display()))?;
-        measure(&options.lseq, &dir, keys)
+        Bench { program: &options.lseq, dir: &dir, keys }
+            .measure(options.recover)
             .with_context(|| format!("the run failed; its files are in {}", dir.display()))?;
         fs::remove_dir_all(dir)?;
     }
     Ok(())
 }
 
-/// Sends all keys through one connection, and prints a row of the table.
-fn measure(program: &Path, dir: &Path, keys: u32) -> anyhow::Result<()> {
-    let lseq = || {
-        let mut command = Command::new(program);
-        command.env_clear().env("LSEQ_WATERMARK_DIR", dir.join("watermarks"));
-        command.arg(format!("--store=sqlite:{}", dir.join("ids.db").display()));
+/// One run, with its own store and watermark directory.
+struct Bench<'a> {
+    program: &'a Path,
+    dir: &'a Path,
+    keys: u32,
+}
+
+impl Bench<'_> {
+    fn measure(&self, recover: bool) -> anyhow::Result<()> {
+        let (store, backup) = (self.store(), self.dir.join("backup.db"));
+        paths::make_empty(&self.dir.join("store"))?;
+        exec::capture(self.lseq().arg("init"), TIMEOUT)?;
+        exec::capture(self.lseq().args(["create", "tickets", "--per-key"]), TIMEOUT)?;
+        fs::copy(&store, &backup)?;
+        self.measure_server()?;
+        if recover {
+            // This also removes SQLite's write-ahead log.
+            paths::make_empty(&self.dir.join("store"))?;
+            fs::rename(backup, store)?;
+            self.measure_recovery()?;
+        }
+        Ok(())
+    }
+
+    /// Sends all keys through one connection, and prints a row of the table.
+    fn measure_server(&self) -> anyhow::Result<()> {
+        let keys = self.keys;
+        let (mut server, mut client) = self.serve()?;
+        let started = Instant::now();
+        (0..keys).try_for_each(|key| increment(&mut client, key, 1))?;
+        let micros = (started.elapsed() / keys).as_micros();
+        (0..keys.min(REVISITED)).try_for_each(|key| increment(&mut client, key, 2))?;
+        let [.., http] = server.ports;
+        let metrics = metrics(http)?;
+        let (lines, bytes) = (metrics.lines().count(), metrics.len());
+        let mib = peak_rss_kib(server.id())? / 1024.0;
+        out::result(format_args!(
+            "| serve | {keys} | {mib:.1} MiB | {micros} µs | {lines} lines, {bytes} bytes |"
+        ));
+        Ok(())
+    }
+
+    /// Recovers every key from the host's watermarks, and prints a row of the table.
+    fn measure_recovery(&self) -> anyhow::Result<()> {
+        let (keys, peak) = (self.keys, self.dir.join("peak"));
+        let mut time = Command::new("time");
+        time.arg("--format=%M").arg("--output").arg(&peak).arg(self.program);
+        let mut recover = self.configure(time);
+        recover.args(["recover", "tickets", "--margin=0", "--execute"]);
+        let started = Instant::now();
+        exec::capture(&mut recover, RECOVERY_TIMEOUT)?;
+        let micros = (started.elapsed() / keys).as_micros();
+        let mib = fs::read_to_string(peak)?.trim().parse::<f64>()? / 1024.0;
+        let (_server, mut client) = self.serve()?;
+        for key in (0..keys).step_by(keys.div_ceil(REVISITED) as usize) {
+            increment(&mut client, key, if key < REVISITED { 3 } else { 2 })?;
+        }
+        out::result(format_args!("| recover | {keys} | {mib:.1} MiB | {micros} µs | |"));
+        Ok(())
+    }
+
+    /// Starts a server and connects to its Redis port.
+    fn serve(&self) -> anyhow::Result<(Server, BufReader<TcpStream>)> {
+        let server = Server::start(&mut self.lseq(), &[], &self.dir.join("serve.log"))?;
+        let [redis, ..] = server.ports;
+        Ok((server, BufReader::new(connect(redis)?)))
+    }
+
+    fn store(&self) -> PathBuf {
+        self.dir.join("store/ids.db")
+    }
+
+    fn lseq(&self) -> Command {
+        self.configure(Command::new(self.program))
+    }
+
+    /// Selects the store and the watermark directory for a command that runs `lseq`.
+    fn configure(&self, mut command: Command) -> Command {
+        command.env_clear().env("LSEQ_WATERMARK_DIR", self.dir.join("watermarks"));
+        command.arg(format!("--store=sqlite:{}", self.store().display()));
         command
-    };
-    exec::capture(lseq().arg("init"), TIMEOUT)?;
-    exec::capture(lseq().args(["create", "tickets", "--per-key"]), TIMEOUT)?;
-    let mut server = Server::start(&mut lseq(), &[], &dir.join("serve.log"))?;
-    let [redis, _, http] = server.ports;
-    let mut client = BufReader::new(connect(redis)?);
-    let started = Instant::now();
-    (0..keys).try_for_each(|key| increment(&mut client, key, 1))?;
-    let micros = (started.elapsed() / keys).as_micros();
-    (0..keys.min(REVISITED)).try_for_each(|key| increment(&mut client, key, 2))?;
-    let metrics = metrics(http)?;
-    let (lines, bytes) = (metrics.lines().count(), metrics.len());
-    let mib = peak_rss_kib(server.id())? / 1024.0;
-    out::result(format_args!(
-        "| {keys} | {mib:.1} MiB | {micros} µs | {lines} lines, {bytes} bytes |"
-    ));
-    Ok(())
+    }
 }
 
 fn connect(port: u16) -> anyhow::Result<TcpStream> {

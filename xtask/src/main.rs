@@ -3,6 +3,7 @@
 mod cargo;
 mod clients;
 mod cluster;
+mod compare;
 mod compatibility;
 mod conda;
 mod daemon;
@@ -61,6 +62,8 @@ enum Command {
     ScanBench(scan_bench::Options),
     /// Measure the memory, speed and metrics of a server under many keys; requires Linux
     KeyBench(key_bench::Options),
+    /// Compare the throughput of two `lseq` binaries in alternating runs of `lseq bench`
+    Compare(compare::Options),
     /// Apply each mutation in turn and check that the tests catch it
     #[command(alias = "planted-bugs")]
     Mutations(mutations::Options),
@@ -92,6 +95,7 @@ fn main() -> ExitCode {
         Command::Regions(options) => regions::run(&options),
         Command::ScanBench(options) => scan_bench::run(&options),
         Command::KeyBench(options) => key_bench::run(&options),
+        Command::Compare(options) => compare::run(&options),
         Command::Mutations(options) => mutations::run(&options),
         Command::Soak(options) => soak::run(&options),
         Command::KeySoak(options) => soak::keys::run(&options),

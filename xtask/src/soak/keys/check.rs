@@ -75,6 +75,15 @@ pub(super) fn too_few_ids(calls: &[Call], minimum: u32) -> Option<String> {
     (ids < minimum as usize).then(|| format!("only {ids} of {minimum} required IDs{cause}"))
 }
 
+/// Describes the first call that found its sequence stopped. A server that refuses to open a
+/// sequence records no stop in its history.
+pub(super) fn false_alarm(calls: &[Call]) -> Option<String> {
+    calls.iter().find_map(|call| {
+        let error = call.result.as_ref().err().filter(|error| error.contains("has stopped"))?;
+        Some(format!("server {} refused, although no data was lost: {error}", call.server))
+    })
+}
+
 #[cfg(test)]
 mod tests {
     use std::ops::Range;
@@ -114,6 +123,13 @@ mod tests {
         for ids in [[1, 3], [2, 3], [0, 1]] {
             assert_eq!(Issued::new(&ids.map(|id| call(7, id, 0..1))).gaps().len(), 1, "{ids:?}");
         }
+    }
+
+    #[test]
+    fn only_a_stop_is_a_false_alarm() {
+        let error = "-ERR sequence `faults` in sqlite:ids.db has stopped: its row is missing";
+        assert_eq!(false_alarm(&[call(7, 1, 0..1), failed()]), None);
+        assert!(false_alarm(&[Call { result: Err(error.to_owned()), ..failed() }]).is_some());
     }
 
     #[test]

@@ -27,8 +27,9 @@ keys. Redis clients request IDs for new, evicted and hot keys in three phases:
   faults     The nemesis of `cargo xtask soak` runs, with the servers as its clients.
 
 In every phase, each key's IDs must be unique and linearizable, every key must work at the end,
-and `lseq check` must accept the servers' histories. The last phase must also issue at least as
-many IDs as there are keys, and meet the progress and coverage criteria of `cargo xtask soak`.")]
+no server may report a rollback, and `lseq check` must accept the servers' histories. The last
+phase must also issue at least as many IDs as there are keys, and meet the progress and coverage
+criteria of `cargo xtask soak`.")]
 pub(crate) struct Options {
     /// Length of the phase with faults, such as 90s or 10m
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
@@ -46,6 +47,9 @@ pub(crate) struct Options {
     /// Use this `lseq` instead of building a release binary
     #[arg(long, value_name = "FILE", value_parser = paths::existing_file)]
     binary: Option<PathBuf>,
+    /// Run the first server with this binary, such as an earlier release
+    #[arg(long, value_name = "FILE", value_parser = paths::existing_file)]
+    other_binary: Option<PathBuf>,
     /// Cassandra version
     #[arg(long, value_enum, default_value_t)]
     version: Version,

@@ -10,7 +10,7 @@ use rustix::process::Signal;
 
 use super::Options;
 use super::callers::{Callers, HOT_KEYS};
-use super::check::{Call, Issued, too_few_ids};
+use super::check::{Call, Issued, false_alarm, too_few_ids};
 use super::servers::{Config, SERVERS, Servers};
 use crate::cluster::{self, ClusterSpec, Fault};
 use crate::soak::fault::missing_faults;
@@ -72,7 +72,14 @@ impl KeySoak<'_> {
         std::fs::create_dir(&dir)?;
         self.lseq.create_per_key(name)?;
         let recorder = Recorder::to_file(dir.join("nemesis.jsonl"))?;
-        let servers = Servers::start(Config { lseq: self.lseq, dir, key_cache: keys / 10, wait })?;
+        let other_binary = self.options.other_binary.clone();
+        let servers = Servers::start(Config {
+            lseq: self.lseq,
+            other_binary,
+            dir,
+            key_cache: keys / 10,
+            wait,
+        })?;
         let callers = Callers { servers, sequence: name, keys, seed: self.seed, recorder };
         let Results { mut lines, problems, .. } = run(self, &callers)?;
         lines.push(("problems", problems.len().to_string()));
@@ -150,6 +157,7 @@ impl KeySoak<'_> {
         problems.extend(shortfall.map(|shortfall| format!("not every key works: {shortfall}")));
         let violations = report["violations"].as_array().into_iter().flatten();
         problems.extend(violations.map(|it| format!("{}: {}", it["property"], it["problem"])));
+        problems.extend(false_alarm(&calls));
         if count("stops") > 0 {
             problems.push(format!("{} stops, although no data was lost", count("stops")));
         }

@@ -19,6 +19,8 @@ const EXIT_TIMEOUT: Duration = Duration::from_secs(60);
 /// How the servers are started.
 pub(super) struct Config<'a> {
     pub(super) lseq: &'a Lseq,
+    /// The binary of the first server, if it differs.
+    pub(super) other_binary: Option<PathBuf>,
     /// The directory for histories and logs.
     pub(super) dir: PathBuf,
     pub(super) key_cache: u32,
@@ -36,14 +38,18 @@ pub(super) struct Servers<'a> {
 impl<'a> Servers<'a> {
     pub(super) fn start(config: Config<'a>) -> anyhow::Result<Self> {
         let mut servers = Self { config, running: Vec::new(), starts: AtomicU16::new(0) };
-        for _ in 0..SERVERS {
-            servers.running.push(Mutex::new(servers.spawn()?));
+        for number in 1..=SERVERS {
+            servers.running.push(Mutex::new(servers.spawn(number)?));
         }
         Ok(servers)
     }
 
-    fn spawn(&self) -> anyhow::Result<Server> {
-        let Config { lseq, key_cache, wait, .. } = self.config;
+    fn spawn(&self, number: u16) -> anyhow::Result<Server> {
+        let Config { key_cache, wait, .. } = self.config;
+        let mut lseq = self.config.lseq.clone();
+        if let Some(other) = self.config.other_binary.clone().filter(|_| number == 1) {
+            lseq.program = other;
+        }
         let history = self.history(self.starts.fetch_add(1, Ordering::Relaxed));
         let (key_cache, path) = (key_cache.to_string(), history.to_string_lossy());
         let options = ["--key-cache", &key_cache, "--wait", wait, "--history", &path];
@@ -68,7 +74,7 @@ impl<'a> Servers<'a> {
     pub(super) fn restart(&self, number: u16, signal: Signal) -> anyhow::Result<()> {
         let mut server = self.lock(number);
         stop(&mut server, signal)?;
-        *server = self.spawn()?;
+        *server = self.spawn(number)?;
         Ok(())
     }
 
