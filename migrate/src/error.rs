@@ -61,6 +61,12 @@ impl Error {
         Self::new(ErrorKind::Unavailable, message)
     }
 
+    /// Converts a failure that affects the whole store.
+    pub(crate) fn from_store(error: &lamport_seq::Error) -> Self {
+        let kind = if error.is_retryable() { ErrorKind::Unavailable } else { ErrorKind::Refused };
+        Self { hint: error.hint(), ..Self::new(kind, error.to_string()) }
+    }
+
     /// Prefixes the message with the affected columns.
     pub(crate) fn about(mut self, supply: &Supply) -> Self {
         self.message = format!("{supply}: {}", self.message);
@@ -98,10 +104,13 @@ impl Problem {
     }
 
     pub(crate) fn from_store(what: &dyn fmt::Display, error: &lamport_seq::Error) -> Self {
-        let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
-        let is_unknown = error.is_unknown();
-        Self { is_unknown, ..Self::new(what, format!("{error}{hint}")) }
+        Self { is_unknown: error.is_unknown(), ..Self::new(what, with_hint(error)) }
     }
+}
+
+/// Formats an error of the store, followed by its hint.
+pub(crate) fn with_hint(error: &lamport_seq::Error) -> String {
+    error.hint().map_or_else(|| error.to_string(), |hint| format!("{error}; {hint}"))
 }
 
 impl fmt::Display for Problem {

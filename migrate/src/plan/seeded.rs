@@ -3,8 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lamport_seq::__private::text::shell_word;
+
 use super::{Plan, Planned};
 use crate::supply::dotted;
+
+const OTHER_SEQUENCE: &str = "this store has another sequence of that name";
 
 /// The store that a plan was seeded into, and the sequences seeded there.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
@@ -136,6 +140,62 @@ impl Plan {
         }
     }
 
+    /// Returns whether the entry was seeded with an identity other than `identity`.
+    pub(crate) fn is_replaced(&self, planned: &Planned, identity: &str) -> bool {
+        self.seed_record(planned).is_some_and(|record| record.identity != identity)
+    }
+
+    /// Returns whether the entry was seeded and its start has not been edited since.
+    pub(crate) fn has_seeded_start(&self, planned: &Planned) -> bool {
+        let start = self.seed_record(planned).and_then(|record| record.start(planned));
+        start == Some(planned.definition.start_value())
+    }
+
+    /// Fails if the store at `location` has another sequence in place of the seeded one.
+    pub(crate) fn check_identity(
+        &self,
+        planned: &Planned,
+        identity: &str,
+        location: &str,
+    ) -> Result<(), String> {
+        let Some(seeded) = self.seeded.as_ref().filter(|_| self.is_replaced(planned, identity))
+        else {
+            return Ok(());
+        };
+        Err(if seeded.store == location {
+            format!("{OTHER_SEQUENCE}: {}", self.replaced_hint())
+        } else {
+            let (store, hint) = (&seeded.store, self.other_store_hint(location));
+            format!("{OTHER_SEQUENCE}, and the plan was seeded into {store}: {hint}")
+        })
+    }
+
+    /// Returns advice for a sequence whose identity has changed in the store that it was seeded into.
+    pub(crate) fn replaced_hint(&self) -> String {
+        format!(
+            "if `lseq recover` restored it, run `{}`; if another plan recreated it, continue with \
+             that plan",
+            self.command("seed --adopt")
+        )
+    }
+
+    /// Returns advice for a store at `location` that the plan was not seeded into.
+    pub(crate) fn other_store_hint(&self, location: &str) -> String {
+        format!(
+            "if the sequences were moved to this store or recovered in it, set `store = {}` under \
+             [seeded] in the plan and run `{}`; otherwise select the seeded store with --store",
+            super::file::value(location),
+            self.command("seed --adopt")
+        )
+    }
+
+    /// Returns the command that executes `step` with this plan.
+    pub(crate) fn command(&self, step: &str) -> String {
+        let path = self.file.to_string_lossy();
+        let separator = if path.starts_with('-') { "-- " } else { "" };
+        format!("lseq migrate {step} --execute {separator}{}", shell_word(&path))
+    }
+
     /// Checks that the entry and the stored sequence both match the record. `found` is the identity
     /// of the stored sequence, if it exists.
     pub(crate) fn check_seed_record(
@@ -154,10 +214,9 @@ impl Plan {
             (Some(_), None) => Err(format!(
                 "the sequence does not exist in this store: the plan was seeded into {store}"
             )),
-            (Some((record, _)), Some(found)) if record.identity != found => Err(format!(
-                "this store has another sequence of that name: the plan was seeded into {store}; \
-                 if that is this store, another plan has recreated the sequence"
-            )),
+            (Some((record, _)), Some(found)) if record.identity != found => {
+                Err(OTHER_SEQUENCE.to_owned())
+            }
             (Some((_, start)), _) if start != planned.definition.start_value() => Err(format!(
                 "the sequence was seeded to start at {start}, and the plan was edited since: \
                  revert the edit, or run `lseq migrate seed` again"

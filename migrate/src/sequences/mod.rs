@@ -34,8 +34,24 @@ impl Sequences {
         Self { store: store.clone(), options: options.clone() }
     }
 
+    /// Like [`new`](Self::new), but first [checks the watermark locations](Self::check_locations).
+    pub(crate) async fn checked(
+        store: &StoreHandle,
+        options: &SourceOptions,
+    ) -> Result<Self, crate::Error> {
+        let sequences = Self::new(store, options);
+        sequences.check_locations().await.map(|()| sequences)
+    }
+
     pub(crate) fn catalog(&self) -> Catalog {
         Catalog::new(&self.store).timeout(self.options.timeout)
+    }
+
+    /// Fails if a configured watermark location is missing, because a rollback of the store could
+    /// then go undetected.
+    async fn check_locations(&self) -> Result<(), crate::Error> {
+        let checked = self.store.check_watermark_locations(self.options.timeout).await;
+        checked.map_err(|error| crate::Error::from_store(&error))
     }
 
     /// Reads the sequence of each plan entry.

@@ -8,7 +8,7 @@ use lamport_seq::{Error as StoreError, SequenceName};
 use super::place::is_missing;
 use super::stored::{is_unused, starts_before};
 use super::{Lookup, Placed, Placement, STORE_UNAVAILABLE, Sequences, StoredSequence, stored};
-use crate::error::{Error, Problem};
+use crate::error::{Error, Problem, with_hint};
 use crate::plan::{Plan, Planned, SeedRecord, Seeded};
 use crate::source::{Limit, Source};
 
@@ -19,36 +19,38 @@ const LISTING_LIMIT: u32 = 1000;
 pub(crate) type SeedResult<'p> = (&'p Planned, Option<&'p StoredSequence>, Placement);
 
 impl Sequences {
-    /// Looks up the plan's sequences. Fails if the plan was seeded into a different store.
-    pub(crate) async fn lookup_plan(&self, plan: &Plan) -> Result<Vec<Lookup>, Error> {
-        let Some(seeded) = &plan.seeded else {
-            if let Some(all_absent) = self.all_absent(plan).await {
-                return Ok(all_absent);
-            }
-            return Ok(self.lookup(plan.sequences.iter()).await);
-        };
+    /// Looks up the plan's sequences. Fails if the plan was seeded into a different store, or,
+    /// without `adopt`, if a sequence has a new identity.
+    pub(crate) async fn lookup_plan(&self, plan: &Plan, adopt: bool) -> Result<Vec<Lookup>, Error> {
+        if plan.seeded.is_none()
+            && let Some(all_absent) = self.all_absent(plan).await
+        {
+            return Ok(all_absent);
+        }
         let lookups = self.lookup(plan.sequences.iter()).await;
-        let mut matches = plan.sequences.iter().zip(&lookups).filter_map(|(planned, lookup)| {
-            Some(plan.seed_record(planned)?.identity == stored(lookup)?.identity)
-        });
+        // As with `lseq create`, the first sequence creates the watermark directory.
+        if !lookups.iter().all(|lookup| matches!(lookup, Some(Err(StoreError::NotFound { .. })))) {
+            self.check_locations().await?;
+        }
+        let Some(seeded) = &plan.seeded else { return Ok(lookups) };
+        let (replaced, kept): (Vec<_>, Vec<_>) = (plan.sequences.iter().zip(&lookups))
+            .filter(|(planned, _)| plan.seed_record(planned).is_some())
+            .filter_map(|(planned, lookup)| Some((planned, stored(lookup)?)))
+            .partition(|(planned, stored)| plan.is_replaced(planned, &stored.identity));
         let location = self.store.location();
-        // Compare URLs only when there are no sequence identities to compare.
-        let is_same_store = matches
-            .next()
-            .map_or(seeded.store == location, |first| first && matches.all(|matches| matches));
-        if is_same_store {
-            return Ok(lookups);
+        // Several URLs can name one store, so compare them only if no identity matches.
+        if kept.is_empty() && seeded.store != location {
+            let message =
+                format!("the plan was seeded into {}, but this store is {location}", seeded.store);
+            let hint = format!("nothing was changed: {}", plan.other_store_hint(location));
+            return Err(Error::refused(message).with_hint(hint));
         }
-        if seeded.store == location {
-            let message = "another plan has recreated this plan's sequences";
-            return Err(Error::refused(message).with_hint(
-                "nothing was changed: continue with that plan, or roll it back and discover again",
-            ));
+        if let Some((Planned { name, .. }, _)) = replaced.first().filter(|_| !adopt) {
+            let message = format!("sequence `{name}` was recreated after this plan seeded it");
+            let hint = format!("nothing was changed: {}", plan.replaced_hint());
+            return Err(Error::refused(message).with_hint(hint));
         }
-        let message =
-            format!("the plan was seeded into {}, but this store is {location}", seeded.store);
-        Err(Error::refused(message)
-            .with_hint("nothing was changed: select that store with --store, or discover again"))
+        Ok(lookups)
     }
 
     /// Returns `NotFound` for every entry if one listing shows that none of them exists.
@@ -128,9 +130,10 @@ impl Sequences {
             };
             let checked = match lookup {
                 Some(Ok(now)) => confirm_record(plan, planned, *before, *placed, now),
-                Some(Err(error)) => {
-                    Err(format!("the sequence was seeded, but reading it back failed: {error}"))
-                }
+                Some(Err(error)) => Err(format!(
+                    "the sequence was seeded, but reading it back failed: {}",
+                    with_hint(&error)
+                )),
                 None => Err(STORE_UNAVAILABLE.to_owned()),
             };
             match checked {
@@ -174,6 +177,12 @@ pub(crate) async fn check_ownership(
                 .to_owned())
         }
         Some(Ok(stored)) if is_owned(plan, planned, stored) => Ok(()),
+        // `lookup_plan` has required `--adopt`.
+        Some(Ok(stored))
+            if plan.is_replaced(planned, &stored.identity) && plan.has_seeded_start(planned) =>
+        {
+            check_recovered(plan, planned, stored, source).await
+        }
         Some(Ok(stored)) => {
             let (last, value) = (planned.last_of_source(), stored.info.timestamp.value);
             let boundary = planned.direction().furthest(last, value);
@@ -210,7 +219,7 @@ pub(crate) async fn check_ownership(
         }
         // `--recreate` decides later whether a missing row is restored.
         Some(Err(error)) if is_missing(error) => Ok(()),
-        Some(Err(error)) => Err(error.to_string()),
+        Some(Err(error)) => Err(with_hint(error)),
         None => Err(STORE_UNAVAILABLE.to_owned()),
     }
 }
@@ -225,6 +234,36 @@ fn is_owned(plan: &Plan, planned: &Planned, stored: &StoredSequence) -> bool {
     let is_at_start = !planned.direction().is_beyond(planned.last_of_source(), value);
     (is_at_start && plan.check_seed_record(planned, Some(&stored.identity)).is_ok())
         || plan.is_pending_at(planned, value)
+}
+
+/// Checks that a sequence with a new identity can continue the one that the plan seeded.
+async fn check_recovered(
+    plan: &Plan,
+    planned: &Planned,
+    stored: &StoredSequence,
+    source: &mut Source,
+) -> Result<(), String> {
+    if stored.info.retired {
+        return Err(format!(
+            "the sequence was dropped: run `{}`, then discover again",
+            plan.command("rollback")
+        ));
+    }
+    if !stored.may_be_recovered(planned) {
+        return Err("the sequence was created anew, so it may reissue the IDs of the one that \
+                    this plan seeded: recover the original store, which has the only record of them"
+            .to_owned());
+    }
+    let (Planned { supply, fence, .. }, boundary) = (planned, planned.last_of_source());
+    let nearer = boundary.saturating_sub(planned.direction().unit());
+    // A plan with an earlier boundary has issued IDs that this one would leave to the source.
+    if starts_before(&stored.info.definition, planned)
+        && source.holds(supply, *fence, Limit::Fence(nearer)).await
+        && !source.holds(supply, *fence, Limit::Close(boundary)).await
+    {
+        return Err("the source is fenced by another plan: continue with that plan".to_owned());
+    }
+    Ok(())
 }
 
 const FINISH_ROLLBACK_HINT: &str = "finish `lseq migrate rollback` with the plan that dropped \
@@ -313,7 +352,12 @@ fn confirm_record(
         Placed::Created | Placed::Unchanged => now.info.timestamp.value,
     };
     let is_untouched = before.is_some_and(|stored| stored.info.timestamp.value == found);
-    let is_safe = is_owned || is_untouched || plan.is_pending_at(planned, found);
+    // Clients may keep using a recovered sequence while it is adopted.
+    let is_adopted = plan.has_seeded_start(planned)
+        && before.is_some_and(|stored| {
+            stored.identity == now.identity && stored.may_be_recovered(planned)
+        });
+    let is_safe = is_owned || is_adopted || is_untouched || plan.is_pending_at(planned, found);
     if starts_before(&now.info.definition, planned) && !is_safe {
         return Err(
             "another client created or used the sequence during seeding: inspect it with `lseq \

@@ -11,10 +11,19 @@ pub(crate) struct StoredSequence {
 }
 
 impl StoredSequence {
-    /// Reads a sequence. A per-key sequence is an error, because it cannot supply a column.
+    /// Reads a sequence, and fails if it is behind a watermark. A per-key sequence is an error,
+    /// because it cannot supply a column.
     pub(crate) async fn get(catalog: &Catalog, name: &SequenceName) -> Result<Self, Error> {
         let info = catalog.get(name).await?;
         if info.per_key { Err(Error::KeyRequired { sequence: info.name }) } else { Ok(info.into()) }
+    }
+
+    /// Returns whether `lseq recover` could have made this sequence from one that was seeded for
+    /// `planned`. A recovery never leaves a sequence unused or behind its boundary.
+    pub(crate) fn may_be_recovered(&self, planned: &Planned) -> bool {
+        let value = self.info.timestamp.value;
+        let is_behind = planned.direction().is_beyond(planned.last_of_source(), value);
+        !self.info.retired && !is_unused(&self.info) && !is_behind
     }
 
     /// Returns whether the sequence may have issued IDs that the source can still issue.

@@ -85,6 +85,7 @@ impl Sequences {
         let planned = plan.sequences.iter().find(|planned| planned.name == *name);
         let planned = planned
             .ok_or_else(|| Problem::new(name, "the target's sequence is not in the plan"))?;
+        self.check_locations().await.map_err(|error| Problem::new(name, error.in_one_line()))?;
         let direction = planned.direction();
         let furthest = self.furthest(session, target, direction).await;
         let furthest = furthest.map_err(|problem| Problem::new(name, problem))?;

@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use lamport_seq::{Error as StoreError, StoreHandle};
+use lamport_seq::Error as StoreError;
 
 use super::measure::{Measured, measure_plan};
-use crate::error::{Error, ErrorKind, Problem};
+use crate::error::{Error, ErrorKind, Problem, with_hint};
 use crate::plan::{Plan, Planned, acceptance};
 use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, is_compatible};
 use crate::source::{Found, Source, Survey};
@@ -184,22 +184,22 @@ fn is_table_fenced_or_accepted(planned: &Planned) -> bool {
     planned.fence == Fence::Table || planned.accepted.is_some()
 }
 
-/// The target's watermark and the source's measurement, or the problem with a plan entry.
+/// The target's value and the source's measurement, or the problem with a plan entry.
 type Checked = Result<(i64, Measured), String>;
 
 /// Checks every plan entry against the source and the store.
 pub(super) async fn check_entries<'p>(
     source: &mut Source,
     plan: &'p Plan,
-    store: &StoreHandle,
+    sequences: &Sequences,
     over: Duration,
 ) -> Result<Vec<(&'p Planned, Checked)>, Error> {
     let readings = measure_plan(source, &plan.sequences, over).await?;
-    let lookups = Sequences::new(store, &source.options).lookup(plan.sequences.iter()).await;
+    let lookups = sequences.lookup(plan.sequences.iter()).await;
     let checked = plan.sequences.iter().zip(readings).zip(lookups);
     let checked = checked.map(|((planned, measured), lookup)| {
         let checked = measured.map_err(|error| read_failure(planned, error)).and_then(|measured| {
-            let value = value(plan, planned, lookup)?;
+            let value = value(plan, planned, lookup, sequences.store.location())?;
             // The store was read after the source, so `value` covers every target ID in its rows.
             let measured = measured.without_target_ids(source, planned, value);
             planned
@@ -230,8 +230,8 @@ pub(super) fn check_bounds(planned: &Planned, survey: &Survey) -> Result<(), Str
     own.find_map(|found| range_problem(planned, found)).map_or(Ok(()), Err)
 }
 
-/// Returns the watermark of a target sequence after checking that it matches its plan entry.
-fn value(plan: &Plan, planned: &Planned, lookup: Lookup) -> Result<i64, String> {
+/// Returns the value of a target sequence after checking that it matches its plan entry.
+fn value(plan: &Plan, planned: &Planned, lookup: Lookup, location: &str) -> Result<i64, String> {
     let StoredSequence { info, identity } = match lookup {
         Some(Ok(known)) => known,
         Some(Err(StoreError::NotFound { .. })) if plan.seed_record(planned).is_some() => {
@@ -239,7 +239,7 @@ fn value(plan: &Plan, planned: &Planned, lookup: Lookup) -> Result<i64, String> 
             return Err("the sequence does not exist".to_owned());
         }
         Some(Err(StoreError::NotFound { .. })) => return Err("it was not seeded".to_owned()),
-        Some(Err(error)) => return Err(error.to_string()),
+        Some(Err(error)) => return Err(with_hint(&error)),
         None => return Err(STORE_UNAVAILABLE.to_owned()),
     };
     let (direction, start) = (planned.direction(), planned.definition.start_value());
@@ -250,6 +250,7 @@ fn value(plan: &Plan, planned: &Planned, lookup: Lookup) -> Result<i64, String> 
             --add-to`"
             .to_owned());
     }
+    plan.check_identity(planned, &identity, location)?;
     if !is_compatible(&info.definition, &planned.definition) {
         return Err(format!(
             "the sequence is defined as {}, but its columns need {}",
@@ -258,7 +259,7 @@ fn value(plan: &Plan, planned: &Planned, lookup: Lookup) -> Result<i64, String> 
     }
     let is_behind = direction.is_beyond(planned.last_of_source(), value);
     match plan.check_seed_record(planned, Some(&identity)) {
-        // A plan edited after seeding is the more useful explanation of a low watermark.
+        // A plan edited after seeding is the more useful explanation of a low value.
         Err(problem) if plan.seed_record(planned).is_some() => Err(problem),
         _ if is_behind => Err(format!(
             "the sequence is at {value} but must start at {start}: run `lseq migrate seed`"

@@ -48,8 +48,8 @@ pub struct Closed {
 /// # Errors
 ///
 /// - [`Invalid`](crate::ErrorKind::Invalid) if `only` names a sequence that is not in the plan.
-/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source, or `in_use` is set
-///   for PostgreSQL.
+/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source, a configured
+///   watermark location is missing, or `in_use` is set for PostgreSQL.
 /// - [`Unavailable`](crate::ErrorKind::Unavailable) if the source does not respond.
 pub async fn cutover(
     plan: &Plan,
@@ -68,15 +68,16 @@ pub async fn cutover(
         ));
     }
     let survey = plan.survey(source).await?;
+    let sequences = Sequences::checked(store, &source.options).await?;
     let mut blockers = coverage_problems(plan, &survey);
-    blockers.extend(Sequences::new(store, &source.options).orphaned(plan).await);
+    blockers.extend(sequences.orphaned(plan).await);
     let advice = if source.limits_counters() {
         ""
     } else {
         ": stop its writers, or pass `--in-use` if they can supply IDs from now on"
     };
     let mut ready = Vec::new();
-    for (planned, status) in check_entries(source, plan, store, *over).await? {
+    for (planned, status) in check_entries(source, plan, &sequences, *over).await? {
         if !chosen.contains(&planned) {
             continue;
         }

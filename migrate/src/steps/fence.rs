@@ -8,6 +8,7 @@ use super::checks::check_entries;
 use super::{Change, Measured, Report};
 use crate::error::Error;
 use crate::plan::Plan;
+use crate::sequences::Sequences;
 use crate::source::{Limit, Source};
 
 /// The result of [`fence()`] for one sequence.
@@ -30,7 +31,8 @@ pub struct Fenced {
 ///
 /// # Errors
 ///
-/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source.
+/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source, or a configured
+///   watermark location is missing.
 /// - [`Unavailable`](crate::ErrorKind::Unavailable) if the source does not respond.
 pub async fn fence(
     plan: &Plan,
@@ -40,8 +42,9 @@ pub async fn fence(
     over: Duration,
 ) -> Result<Report<Fenced>, Error> {
     plan.survey(source).await?;
+    let sequences = Sequences::checked(store, &source.options).await?;
     let mut report = Report::new();
-    for (planned, status) in check_entries(source, plan, store, over).await? {
+    for (planned, status) in check_entries(source, plan, &sequences, over).await? {
         let fenced = async {
             let (_, measured) = status?;
             let limit = Limit::Fence(planned.last_of_source());

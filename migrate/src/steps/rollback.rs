@@ -1,5 +1,8 @@
 //! The `rollback` step: returns ID allocation to the source.
 
+use std::fmt::Display;
+
+use lamport_seq::recovery::Observation;
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
 use super::checks::entry_problem;
@@ -29,10 +32,14 @@ pub struct Returned {
 /// beforehand. The source counter is then advanced and its fence removed. A new plan can recreate
 /// the sequences later.
 ///
+/// A sequence whose row is missing or behind any evidence is refused until it is
+/// [recovered](lamport_seq::Catalog::recover).
+///
 /// # Errors
 ///
 /// - [`Invalid`](crate::ErrorKind::Invalid) if `only` names a sequence that is not in the plan.
-/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source.
+/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source, or a configured
+///   watermark location is missing.
 /// - [`Unavailable`](crate::ErrorKind::Unavailable) if the source does not respond.
 pub async fn rollback(
     plan: &Plan,
@@ -43,7 +50,7 @@ pub async fn rollback(
 ) -> Result<Report<Returned>, Error> {
     let chosen = plan.chosen(only)?;
     let survey = plan.survey(source).await?;
-    let sequences = Sequences::new(store, &source.options);
+    let sequences = Sequences::checked(store, &source.options).await?;
     let mut report = Report::new();
     for planned in chosen {
         // After a schema change, the plan may name a counter that no longer feeds the column.
@@ -70,6 +77,7 @@ async fn roll_back_entry(
     let refused = |error: Error| Problem::new(&planned.name, error.in_one_line());
     let Some(stored) = seeded_sequence(plan, planned, sequences).await? else { return Ok(None) };
     let name = &planned.name;
+    check_evidence(plan, name, sequences).await?;
     if stored.info.retired && has_resumed(planned, source, &stored.info).await.map_err(refused)? {
         let reserved = last_used_id(planned, source, &stored.info).await.map_err(refused)?;
         return Ok(Some(Returned { sequence: name.clone(), reserved, statements: Vec::new() }));
@@ -86,7 +94,12 @@ async fn roll_back_entry(
     }
     let info = if change.execute && !stored.info.retired {
         let dropped = sequences.catalog().drop(name).await;
-        dropped.map_err(|error| Problem::from_store(name, &error))?
+        let dropped = dropped.map_err(|error| Problem::from_store(name, &error))?;
+        // The store may have lost writes since the last check, and a drop succeeds regardless.
+        if let Some(cause) = &dropped.rollback {
+            return Err(needs_recovery(plan, name, cause));
+        }
+        dropped
     } else {
         stored.info
     };
@@ -104,6 +117,31 @@ async fn roll_back_entry(
     })?;
     let reserved = last_used_id(planned, source, &info).await.map_err(refused)?;
     Ok(Some(Returned { sequence: name.clone(), reserved, statements }))
+}
+
+/// Fails if any evidence is beyond the row. Unlike a lookup, this also reads the reservation
+/// records. Those are optional, so a failure to read them is ignored.
+async fn check_evidence(
+    plan: &Plan,
+    name: &SequenceName,
+    sequences: &Sequences,
+) -> Result<(), Problem> {
+    let evidence = sequences.catalog().evidence(name).await;
+    let evidence = evidence.map_err(|error| Problem::from_store(name, &error))?;
+    let Some(Observation { source, value, .. }) = evidence.contradictions().next() else {
+        return Ok(());
+    };
+    Err(needs_recovery(plan, name, &format!("its row is behind {value}, found in {source}")))
+}
+
+fn needs_recovery(plan: &Plan, name: &SequenceName, cause: &dyn Display) -> Problem {
+    let problem = format!(
+        "the store has lost reservations of the sequence: {cause}. The source was not changed. Run \
+         `lseq recover {}` to review the fix, apply it, and then run `{}`",
+        name.shell_argument(),
+        plan.command("rollback")
+    );
+    Problem::new(name, problem)
 }
 
 /// Returns the last reserved ID, or the source's last ID if the sequence is unused.
@@ -164,6 +202,9 @@ async fn seeded_sequence(
     let refused = |problem: String| Problem::new(&planned.name, problem);
     if !is_owned {
         let identity = stored.as_ref().map(|stored| &*stored.identity);
+        if let Some(identity) = identity {
+            plan.check_identity(planned, identity, sequences.store.location()).map_err(refused)?;
+        }
         plan.check_seed_record(planned, identity).map_err(refused)?;
     }
     stored.map(Some).ok_or_else(|| refused("the sequence does not exist".to_owned()))

@@ -7,7 +7,7 @@ use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 use super::Report;
 use super::checks::check_bounds;
 use super::measure::{Measured, measure_plan};
-use crate::error::{Error, Problem};
+use crate::error::{Error, Problem, with_hint};
 use crate::plan::{Plan, Planned};
 use crate::sequences::{
     Lookup, Placed, PriorState, STORE_UNAVAILABLE, Sequences, WriteMode, check_ownership, stored,
@@ -19,7 +19,8 @@ use crate::source::{Source, Survey};
 pub struct Seed {
     /// Whether to apply the changes. `false` is a dry run.
     pub execute: bool,
-    /// Whether to take over unused sequences that an earlier plan for the same database created.
+    /// Whether to take over unused sequences that an earlier plan for the same database created,
+    /// and this plan's own sequences after a recovery has given them a new identity.
     pub adopt: bool,
     /// Whether to restore sequences whose row is missing, for example after an interrupted
     /// creation. Only safe if they have issued no ID at or after the planned start.
@@ -53,8 +54,8 @@ pub struct Seeded {
 ///
 /// # Errors
 ///
-/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source or store, or its file
-///   cannot be written.
+/// - [`Refused`](crate::ErrorKind::Refused) if the plan is for another source or store, if its file
+///   cannot be written, or if a configured watermark location is missing.
 ///
 /// Failures of individual sequences are returned in the report.
 pub async fn seed(
@@ -67,7 +68,7 @@ pub async fn seed(
     let survey = plan.survey(source).await?;
     let sequences = Sequences::new(store, &source.options);
     let before = loop {
-        let before = sequences.lookup_plan(plan).await?;
+        let before = sequences.lookup_plan(plan, adopt).await?;
         // A concurrent run updates the plan before and after seeding. Retry until the lookups and
         // the plan are consistent.
         if !plan.refresh(source.options().timeout) {
@@ -131,7 +132,8 @@ async fn ready<'b>(
         let checked = async {
             let measured = measured.map_err(|error| error.in_one_line())?;
             let measured = measured.without_target_ids(source, planned, reserved);
-            planned.check_boundary(measured.furthest)?;
+            let boundary = planned.check_boundary(measured.furthest);
+            boundary.map_err(|problem| explain_crossing(plan, planned, lookup, problem))?;
             check_bounds(planned, survey)?;
             check_ownership(plan, planned, lookup, measured.furthest, adopt, source).await?;
             Ok::<_, String>(measured)
@@ -144,6 +146,24 @@ async fn ready<'b>(
         }
     }
     Ok(ready)
+}
+
+/// Explains why the source appears to have crossed its boundary.
+fn explain_crossing(plan: &Plan, planned: &Planned, lookup: &Lookup, problem: String) -> String {
+    match lookup {
+        // The source's rows may hold IDs from the reservations that the store has lost.
+        Some(Err(error)) if error.stop().is_some() => with_hint(error),
+        // The plan cannot adopt this sequence, but it can roll back a dropped one.
+        Some(Ok(stored)) if plan.is_replaced(planned, &stored.identity) && !stored.info.retired => {
+            format!(
+                "{problem}. Unless another plan uses the sequence, first run `lseq drop --yes {}` \
+                 and `{}`",
+                planned.name.shell_argument(),
+                plan.command("rollback")
+            )
+        }
+        _ => problem,
+    }
 }
 
 impl Ready<'_> {

@@ -31,7 +31,8 @@ pub struct Verified {
 ///
 /// # Errors
 ///
-/// - [`Refused`](crate::ErrorKind::Refused): the plan is for another source.
+/// - [`Refused`](crate::ErrorKind::Refused): the plan is for another source, or a configured
+///   watermark location is missing.
 /// - [`Unavailable`](crate::ErrorKind::Unavailable): the source is unreachable.
 pub async fn verify(
     plan: &Plan,
@@ -39,14 +40,15 @@ pub async fn verify(
     store: &StoreHandle,
 ) -> Result<Report<Verified>, Error> {
     let survey = plan.survey(source).await?;
+    let sequences = Sequences::checked(store, &source.options).await?;
     let mut report = Report { done: Vec::new(), problems: coverage_problems(plan, &survey) };
     // Check the fences first, so that the readings include every ID issued before they existed.
     let mut fences = Vec::with_capacity(plan.sequences.len());
     for planned in &plan.sequences {
         fences.push(check_fence(planned, source).await);
     }
-    report.problems.extend(Sequences::new(store, &source.options).orphaned(plan).await);
-    let checked = check_entries(source, plan, store, Duration::ZERO).await?;
+    report.problems.extend(sequences.orphaned(plan).await);
+    let checked = check_entries(source, plan, &sequences, Duration::ZERO).await?;
     for ((planned, checked), fence) in checked.into_iter().zip(fences) {
         let verified = checked.and_then(|(value, measured)| {
             let furthest = measured.furthest;

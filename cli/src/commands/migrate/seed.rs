@@ -25,7 +25,8 @@ pub(crate) struct Args {
     /// Apply the changes (the default is a dry run)
     #[arg(long)]
     execute: bool,
-    /// Take over unused sequences that an earlier plan for the same database created
+    /// Take over unused sequences that an earlier plan for the same database created, and
+    /// this plan's own sequences after `lseq recover` has restored or moved them
     #[arg(long)]
     adopt: bool,
     /// Restore sequences whose row is missing, for example after an interrupted creation

@@ -22,7 +22,7 @@ With --json: {\"sequence\":..,\"value\":..,\"furthest\":..} for each verified se
 pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
-    /// Also check that a target table has no ID beyond its sequence's watermark (repeatable)
+    /// Also check that a target table has no ID that its sequence has not reserved (repeatable)
     ///
     /// Scans the whole table, which must be in the same cluster as the sequences.
     #[arg(long = "target", value_name = "SEQUENCE=KEYSPACE.TABLE.COLUMN")]

@@ -17,6 +17,7 @@ mod pooled;
 mod postgres;
 mod privileges;
 mod random;
+mod recovery;
 mod rollback;
 mod round_trip;
 mod schema_changes;

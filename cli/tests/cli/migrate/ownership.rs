@@ -3,15 +3,15 @@
 use super::{FENCE, ROLLBACK, SEED, VERIFY, change, csv, shop};
 use crate::env::{TestEnv, assert_distinct, ids};
 
-const ORDERS: &str = "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x);
+pub(super) const ORDERS: &str = "CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x);
     INSERT INTO orders (x) VALUES (1), (1), (1), (1), (1), (1), (1), (1), (1), (1);";
 
-fn discover(env: &TestEnv, plan: &str) {
+pub(super) fn discover(env: &TestEnv, plan: &str) {
     env.ok(&["migrate", "discover", "--headroom", "5", "-o", plan]);
 }
 
 /// Inserts up to `limit` rows, stopping at the first error, and returns their IDs.
-fn insert(env: &TestEnv, limit: usize) -> Vec<i64> {
+pub(super) fn insert(env: &TestEnv, limit: usize) -> Vec<i64> {
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     let insert = || source.execute("INSERT INTO orders (x) VALUES (1)", ()).ok();
     (0..limit).map_while(|_| insert().map(|_| source.last_insert_rowid())).collect()
