@@ -10,8 +10,9 @@ use rustix::process::Signal;
 use test_support::{Fault, assert_distinct, contact_points, nodetool};
 
 use super::Served;
+use super::tickets::Tickets;
 use crate::env::{TestEnv, ids, signal, wait_until};
-use crate::live::{Live, plain};
+use crate::live::{Live, column, plain};
 
 fn node_dir(node: usize) -> PathBuf {
     format!("{}/../target/cassandra/n{node}", env!("CARGO_MANIFEST_DIR")).into()
@@ -19,6 +20,11 @@ fn node_dir(node: usize) -> PathBuf {
 
 fn node_count() -> usize {
     contact_points().split(',').count()
+}
+
+/// Returns the number in an environment variable, or `default`.
+fn setting(name: &str, default: usize) -> usize {
+    std::env::var(name).map_or(default, |text| text.parse().unwrap())
 }
 
 /// Creates a keyspace with a replica on every node, and the sequence `orders`.
@@ -54,19 +60,25 @@ fn wait_for_recovery(server: &Served, issued: &mut Vec<i64>) {
     issued.extend((0..200).map(|_| incr(server).unwrap()));
 }
 
-/// Kills all nodes under a busy client, restarts them, and returns the IDs that it printed.
-fn crash_under_load(env: &TestEnv) -> Vec<i64> {
+/// Kills all nodes, a busy client and a server with busy `keys`. Restarts the nodes, and returns
+/// the IDs that the client printed.
+fn crash_under_load(env: &TestEnv, tickets: &Tickets, keys: &[String]) -> Vec<i64> {
+    let server = Served::start(env, &[]);
     let mut command = env.command(&["alloc", "orders", "--count", "900000", "--block", "10"]);
     let mut client = command.stdout(File::create(env.path("ids")).unwrap()).spawn().unwrap();
     let printed = || ids(&fs::read(env.path("ids")).unwrap());
-    wait_until("the client is busy", || printed().len() > 2000);
-    // Freeze all nodes at the same instant: a brief survivor would sync its commit log.
-    for node in 1..=node_count() {
-        let record = fs::read_to_string(node_dir(node).join("pid")).unwrap();
-        signal(record.split(' ').next().unwrap().parse().unwrap(), Signal::STOP);
-    }
-    // The client dies too, so only its host's state directory remembers the lost writes.
-    client.kill().unwrap();
+    // The clients die too, so only their host's state directory remembers the lost writes.
+    tickets.load_and_kill(server, keys, || {
+        wait_until("the clients are busy", || {
+            printed().len() > 1000 && keys.iter().all(|key| tickets.last(key) > 1)
+        });
+        // Freeze all nodes at the same instant: a brief survivor would sync its commit log.
+        for node in 1..=node_count() {
+            let record = fs::read_to_string(node_dir(node).join("pid")).unwrap();
+            signal(record.split(' ').next().unwrap().parse().unwrap(), Signal::STOP);
+        }
+        client.kill().unwrap();
+    });
     let faults: Vec<_> = (1..=node_count()).map(Fault::kill).collect();
     thread::scope(|scope| {
         for fault in faults {
@@ -77,35 +89,69 @@ fn crash_under_load(env: &TestEnv) -> Vec<i64> {
     printed()
 }
 
-/// `LSEQ_TEST_TRIALS` sets the number of crashes that must lose acknowledged writes.
+/// Counts the numbers that `keys` have issued but their rows do not cover.
+fn lost_numbers(live: &Live, tickets: &Tickets, keys: &[String]) -> i64 {
+    let lost = |key: &String| {
+        let table = format!("\"{}\".counters", live.keyspace());
+        let row = column(format!("SELECT value FROM {table} WHERE name = 'tickets:{key}'"));
+        (tickets.last(key) - row.unwrap().first().unwrap_or(&0)).max(0)
+    };
+    keys.iter().map(lost).sum()
+}
+
+/// `LSEQ_TEST_TRIALS` sets the number of crashes that must lose acknowledged writes: of an ordinary
+/// sequence and, on a single node, also of keys.
 #[test]
 #[ignore = "stock: needs a Cassandra cluster with default settings"]
 fn stock_files_crash_reissues_no_id() {
-    let wanted: usize = std::env::var("LSEQ_TEST_TRIALS").map_or(1, |text| text.parse().unwrap());
+    let wanted = setting("LSEQ_TEST_TRIALS", 1);
     let live = keyspace();
-    let env = &live.env;
-    let (mut issued, mut rollbacks) = (BTreeSet::new(), 0);
+    let (env, tickets) = (&live.env, Tickets::create(&live.env));
+    let (mut issued, mut rollbacks, mut key_rollbacks) = (BTreeSet::new(), 0, 0);
     // Only a crash that loses writes exercises the protection: about one in four on three nodes.
     for crashes in 1..=10 * wanted + 40 {
-        let mut new = crash_under_load(env);
+        let keys: Vec<_> =
+            (0..2).flat_map(|key| [format!("old-{key}"), format!("new-{crashes}-{key}")]).collect();
+        let mut new = crash_under_load(env, &tickets, &keys);
         let output = env.output(&["alloc", "orders", "--count", "100"]);
         new.extend(ids(&output.stdout));
         if !output.status.success() {
             assert_refuses(env);
             assert_refuses(&live.new_env());
-            env.ok(&["recover", "--execute"]);
             rollbacks += 1;
+        }
+        let server = Served::start(env, &["--wait=30s"]);
+        let use_keys =
+            || keys.iter().try_for_each(|key| tickets.next(&mut server.client(), key).map(drop));
+        let refusal = use_keys().err();
+        if let Some(refusal) = &refusal {
+            assert!(refusal.contains("lseq recover"), "{refusal}");
+            live.new_env().fails(1, "lseq recover", &["alloc", "tickets:unused"]);
+            let lost = lost_numbers(&live, &tickets, &keys);
+            println!("crash {crashes} lost {lost} issued numbers of keys");
+            key_rollbacks += usize::from(lost > 0);
+        }
+        if !output.status.success() || refusal.is_some() {
+            env.ok(&["recover", "--execute"]);
+            wait_until("the server recovers", || use_keys().is_ok());
         }
         new.extend(alloc(env));
         for id in new {
             assert!(issued.insert(id), "ID {id} was reissued after crash {crashes}");
         }
-        if rollbacks == wanted {
-            println!("{crashes} crashes, {rollbacks} rollbacks, {} unique IDs", issued.len());
+        if rollbacks >= wanted && (key_rollbacks >= wanted || node_count() > 1) {
+            println!(
+                "{crashes} crashes, {rollbacks} rollbacks of `orders`, {key_rollbacks} of keys, {} \
+                 unique IDs",
+                issued.len()
+            );
             return;
         }
     }
-    panic!("only {rollbacks} crashes lost writes; is the commit log periodic?");
+    panic!(
+        "only {rollbacks} crashes lost writes of `orders`, and {key_rollbacks} of keys; is the \
+         commit log periodic?"
+    );
 }
 
 #[test]
@@ -161,6 +207,7 @@ fn restore_snapshot(keyspace: &str) {
     }
 }
 
+/// `LSEQ_TEST_KEYS` sets the number of keys.
 #[test]
 #[ignore = "stock: needs one Cassandra node with default settings"]
 fn stock_files_snapshot_restore_is_refused_until_recovered() {
@@ -170,20 +217,40 @@ fn stock_files_snapshot_restore_is_refused_until_recovered() {
     let hosts = [(); 4].map(|()| live.new_env().with("LSEQ_WATERMARK_STORE", &independent));
     let [first_host, lost_host, fresh_host, operator] = &hosts;
     let mut issued = alloc(first_host);
+    let [first, lost] = [first_host, lost_host].map(|env| Served::start(env, &["--wait=30s"]));
+    let tickets = Tickets::create(first_host);
+    let keys: Vec<_> = (0..setting("LSEQ_TEST_KEYS", 16)).map(|key| format!("k{key}")).collect();
+    // The first quarter is used only before the snapshot, and the second half only after it.
+    let quarter = keys.len() / 4;
+    tickets.assert_continue(&first, &keys[..2 * quarter]);
     nodetool("1", ["snapshot", "--tag", live.keyspace(), live.keyspace()]);
 
-    let [first, lost] = [first_host, lost_host].map(|env| Served::start(env, &[]));
+    tickets.assert_continue(&first, &keys[quarter..3 * quarter]);
+    tickets.assert_continue(&lost, &keys[2 * quarter..]);
     for server in [&first, &lost] {
         issued.extend((0..300).map(|_| incr(server).unwrap()));
     }
     drop(lost);
     restore_snapshot(live.keyspace());
 
-    let replacement = Served::start(fresh_host, &[]);
+    let replacement = Served::start(fresh_host, &["--wait=30s"]);
+    // Only the lost host has used the last key.
+    for key in [keys.last().unwrap(), &keys[quarter], &keys[0]] {
+        for server in [&replacement, &first] {
+            let refusal = tickets.next(&mut server.client(), key).unwrap_err();
+            assert!(refusal.contains("lseq recover"), "{refusal}");
+        }
+    }
     assert!(incr(&replacement).unwrap_err().contains("lseq recover"));
     wait_for_refusal(&first, &mut issued);
     operator.ok(&["recover", "--execute"]);
     wait_for_recovery(&first, &mut issued);
     wait_for_recovery(&replacement, &mut issued);
+    for (server, keys) in
+        [&first, &replacement].into_iter().zip(keys.chunks(keys.len().div_ceil(2)))
+    {
+        wait_until("the keys recover", || tickets.next(&mut server.client(), "unused").is_ok());
+        tickets.assert_continue(server, keys);
+    }
     assert_distinct(issued);
 }
