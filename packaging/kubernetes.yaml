@@ -36,6 +36,7 @@ spec:
             - {name: postgres, containerPort: 7432}
             - {name: http, containerPort: 7080}
           # Readiness does not depend on the cluster: buffered IDs outlast a short outage.
+          # A pod with stopped sequences stays alive, so that `kubectl exec` can run `lseq recover`.
           # With --tls-cert, add `scheme: HTTPS` to both probes.
           readinessProbe:
             httpGet: {path: /readyz, port: http}
@@ -55,9 +56,13 @@ spec:
           volumeMounts:
             - {name: passwords, mountPath: /run/secrets/lseq, readOnly: true}
             - {name: state, mountPath: /var/lib/lseq}
+            # `lseq recover` needs a temporary file for a sequence with many keys.
+            - {name: tmp, mountPath: /tmp}
       volumes:
         - name: passwords
           secret: {secretName: lseq}
+        - name: tmp
+          emptyDir: {}
   volumeClaimTemplates:
     - metadata: {name: state}
       spec:

@@ -61,11 +61,14 @@ impl Status {
         let sequences: Vec<_> = sequences
             .into_iter()
             .map(|(name, (stored, open))| {
+                let problem = problem(stored, open, refused.get(name));
+                // The position in a rolled-back row is behind IDs that were issued.
+                let stored = stored.filter(|info| info.rollback.is_none());
                 let sequence = json!({
                     "name": name.as_str(),
                     "store": stored.map(describe),
                     "server": open.map(|sequence| self.local_statistics(sequence)),
-                    "problem": problem(stored, open, refused.get(name)),
+                    "problem": problem,
                 });
                 sequence.to_string()
             })
@@ -124,16 +127,25 @@ fn state(state: &State) -> &'static str {
     }
 }
 
-/// Describes a stopped, degraded or exhausted sequence and the suggested fix.
+/// Describes a stopped, rolled-back, degraded or exhausted sequence and the suggested fix.
 fn problem(
     stored: Option<&SequenceInfo>,
     open: Option<&Generator>,
     refused: Option<&Arc<Stop>>,
 ) -> Option<Value> {
     let refused = refused.map(|stop| State::Stopped { cause: stop.clone() });
-    let (kind, detail, hint, since) = match open.map(Generator::state).or(refused) {
-        Some(State::Stopped { cause }) => ("stopped", cause.to_string(), Some(cause.hint()), None),
-        Some(State::Degraded { since, cause }) => {
+    let rollback = stored.and_then(|info| Some((&info.name, info.rollback.as_ref()?)));
+    let (kind, detail, hint, since) = match (open.map(Generator::state).or(refused), rollback) {
+        (Some(State::Stopped { cause }), _) => {
+            ("stopped", cause.to_string(), Some(cause.hint()), None)
+        }
+        (_, Some((name, cause))) => {
+            let detail = format!("sequence `{name}` was rolled back: {cause}");
+            let name = name.shell_argument();
+            let hint = format!("run `lseq recover {name}` to review the evidence and the fix");
+            ("stopped", detail, Some(hint), None)
+        }
+        (Some(State::Degraded { since, cause }), _) => {
             let hint = cause.hint().map(str::to_owned);
             ("degraded", cause.to_string(), hint, Some(since.elapsed().as_secs()))
         }

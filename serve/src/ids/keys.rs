@@ -24,6 +24,7 @@ impl Ids {
         key: &str,
     ) -> Result<SequenceInfo, AllocError> {
         let parent = self.parent(sequence, key).await?;
+        super::check_position(parent.state())?;
         let catalog = self.catalog();
         let open = |is_stale| {
             self.key_catalogs.get_or_open(sequence, is_stale, catalog.keys(parent.name()))

@@ -168,7 +168,7 @@ impl Ids {
         if let Some((prefix, _)) = Key::split(view.name.as_str())
             && let Ok(prefix) = SequenceName::new(prefix)
         {
-            match self.catalog().get(prefix).await {
+            match self.catalog().inspect(prefix).await {
                 Ok(info) if info.per_key && !info.retired => {
                     return Err(AllocError::ViewIsKey {
                         name: view.name.clone(),
@@ -179,7 +179,7 @@ impl Ids {
                 _ => {}
             }
         }
-        match self.catalog().get(&view.name).await {
+        match self.catalog().inspect(&view.name).await {
             Ok(info) if !info.retired => {
                 Err(AllocError::NameTaken { name: info.name, sequence: view.sequence.clone() })
             }
@@ -264,9 +264,16 @@ impl Ids {
         }
     }
 
-    /// Reads the stored state of a sequence or key without allocating an ID.
+    /// Reads the stored state of a sequence or key without allocating an ID. Fails if it was rolled
+    /// back.
     pub(crate) async fn lookup(&self, name: &str) -> Result<SequenceInfo, AllocError> {
-        let ordinary = Box::pin(async { Ok(self.catalog().get(self.allowed(name)?).await?) });
+        let ordinary = Box::pin(async {
+            let sequence = self.allowed(name)?;
+            let ordinary = self.get_open(name).map(|open| open.state());
+            let state = ordinary.or_else(|| self.per_key.get(name).map(|open| open.state()));
+            state.map_or(Ok(()), check_position)?;
+            Ok(self.catalog().get(sequence).await?)
+        });
         let Some((prefix, key)) = self.split(name) else { return ordinary.await };
         self.ordinary_or_key(prefix, ordinary, Box::pin(self.lookup_key(prefix, key))).await
     }
@@ -280,6 +287,7 @@ impl Ids {
     }
 
     /// Reads the named sequences, omitting any that are missing, dropped, corrupt or not served.
+    /// A rolled-back sequence is included, with [`SequenceInfo::rollback`] set.
     pub(crate) async fn list_named(
         &self,
         names: &[SequenceName],
@@ -292,7 +300,7 @@ impl Ids {
             let mut reads = JoinSet::new();
             for &name in batch {
                 let (catalog, name) = (self.catalog(), name.clone());
-                reads.spawn(async move { catalog.get(name).await });
+                reads.spawn(async move { catalog.inspect(name).await });
             }
             for result in reads.join_all().await {
                 match result {
@@ -379,6 +387,15 @@ impl Ids {
 /// Returns whether a sequence has stopped because it was dropped.
 pub(crate) fn is_dropped(state: &State) -> bool {
     matches!(state, State::Stopped { cause } if cause.cause == StopCause::Retired)
+}
+
+/// Fails if a generator has stopped for a reason other than a drop. Its row may then be behind IDs
+/// that only this server knows of.
+fn check_position(state: State) -> Result<(), Error> {
+    match state {
+        State::Stopped { cause } if cause.cause != StopCause::Retired => Err(Error::Stopped(cause)),
+        _ => Ok(()),
+    }
 }
 
 /// Returns whether an error concerns one sequence rather than the store as a whole.

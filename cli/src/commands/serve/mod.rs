@@ -5,8 +5,10 @@ mod arguments;
 mod system;
 mod values;
 
-use std::io;
+use std::path::Path;
+use std::{fs, io};
 
+use lamport_seq::store::WatermarkKind;
 use lamport_seq::{Definition, Error, SequenceName, StopCause};
 use lamport_seq_serve::{Options, Server, View};
 use signal_hook::consts::{SIGHUP, SIGINT, SIGTERM};
@@ -48,6 +50,7 @@ impl Args {
         let history = self.history(&file).map(History::start).transpose()?;
         options.history = history.map(|history| history.recorder);
         let client = Client::on(runner, context.settings()?, !created.is_empty())?;
+        create_watermark_directory(&client);
         let config = self.server_config(&file, options.clone())?;
         let bound = client.wait(Server::bind_with(client.store.clone(), config));
         let server = bound.map_err(to_failure)?;
@@ -55,6 +58,32 @@ impl Args {
         let signals = listen_for(&[SIGINT, SIGTERM])?;
         announce(context.printer, &server, &options, created)?;
         Ok(client.wait(until_stopped(server, signals, hangups)))
+    }
+}
+
+/// Creates the host's watermark directory, so that `lseq recover` does not report it as missing on
+/// a host that has reserved nothing yet.
+fn create_watermark_directory(client: &Client) {
+    for origin in client.store.watermark_origins() {
+        let (path, directory) = (Path::new(&*origin.location), &origin.location);
+        if origin.kind != WatermarkKind::Host || path.exists() {
+            continue;
+        }
+        match (fs::create_dir_all(path), origin.is_required) {
+            (Ok(()), true) => tracing::warn!(
+                %directory,
+                hint = "unless this host is new, check the path and that its volume is mounted",
+                "created the watermark directory, so this host has no record of earlier reservations"
+            ),
+            (Err(error), true) => tracing::warn!(
+                %directory,
+                %error,
+                hint = "make the directory writable, or choose another with `--watermark-dir`",
+                "cannot create the watermark directory, so reservations will fail"
+            ),
+            // The first reservation reports a default directory that cannot be used.
+            (_, false) => {}
+        }
     }
 }
 
@@ -68,7 +97,11 @@ fn create(client: &Client, name: &SequenceName) -> Result<(), Error> {
         Err(Error::Stopped(stop))
             if matches!(
                 stop.cause,
-                StopCause::Missing | StopCause::RolledBack { .. } | StopCause::Recreated { .. }
+                StopCause::Missing
+                    | StopCause::RolledBack { .. }
+                    | StopCause::Recreated { .. }
+                    | StopCause::KeyRolledBack { .. }
+                    | StopCause::AwaitingRecovery
             ) =>
         {
             tracing::warn!(sequence = %name, error = %stop, hint = stop.hint(), "not ready yet");

@@ -9,6 +9,7 @@ const UNIT: &str = include_str!("../../../../packaging/lseq.service");
 const CONFIGURATION: &str = include_str!("../../../../packaging/lseq.toml");
 const IMAGE: &str = include_str!("../../../../packaging/Dockerfile");
 const KUBERNETES: &str = include_str!("../../../../packaging/kubernetes.yaml");
+const MANUAL: &str = include_str!("../../../../docs/serve.md");
 const COMPOSE: &str = include_str!("../../../../docker-compose.yml");
 
 /// Returns the rest of each line that starts with `key`.
@@ -39,6 +40,37 @@ fn systemd_unit_starts_with_the_packaged_configuration() {
         start_and_stop(&env, line.split(' '));
         assert!(env.ok(&["list", "--config", "lseq.toml"]).contains("orders"));
     }
+}
+
+#[test]
+fn packaged_service_is_recovered_with_the_documented_command() {
+    let env = TestEnv::bare();
+    let directory = env.path("").display().to_string();
+    let local =
+        |text: &str| text.replace("/var/lib/lseq/", &directory).replace("/etc/lseq/", &directory);
+    env.write("lseq.toml", &local(CONFIGURATION));
+    let server = Served::start(&env, &["--config=lseq.toml"]);
+    let last = server.client().id();
+    drop(server);
+    env.execute("UPDATE counters SET value = 0; DELETE FROM watermarks; DELETE FROM reservations");
+    let server = Served::start(&env, &["--config=lseq.toml"]);
+    assert!(server.client().request("INCR orders").contains("lseq recover"));
+    let line = local(values(MANUAL, "| Debian, Ubuntu | `sudo lseq ")[0].trim_end_matches("` |"));
+    for step in ["--publish", "--execute"] {
+        env.ok(&line.split(' ').chain([step]).collect::<Vec<_>>());
+    }
+    wait_until("the server resumes", || server.client().request("INCR orders").starts_with(':'));
+    assert!(server.client().id() > last + 1);
+}
+
+/// A new pod must not count as a missing watermark location.
+#[test]
+fn server_creates_its_watermark_directory() {
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_WATERMARK_DIR", "volume/watermarks");
+    env.fails(1, "volume/watermarks", &["recover", "--publish"]);
+    let server = Served::start(&env, &[]);
+    server.wait_for_log("created the watermark directory", 1);
+    env.ok(&["recover", "--publish"]);
 }
 
 #[test]

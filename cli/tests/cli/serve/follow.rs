@@ -1,6 +1,7 @@
 //! A running server follows operator commands without a restart (S20).
 
 use rustix::process::Signal;
+use serde_json::Value;
 use sqlx::{Connection as _, PgConnection};
 use tokio::runtime::Runtime;
 
@@ -55,9 +56,33 @@ impl Connections {
 
     /// Waits for the `stopped` metric, without requesting an ID.
     fn wait_for_stopped(&mut self, value: u8) {
-        let sample = format!("lamport_seq_stopped{{sequence=\"orders\"}} {value}");
-        wait_until(&sample, || self.http.http("GET /metrics", "").1.contains(&sample));
+        wait_for_stopped(&mut self.http, "orders", value);
     }
+}
+
+fn wait_for_stopped(http: &mut Client, sequence: &str, value: u8) {
+    let sample = format!("lamport_seq_stopped{{sequence=\"{sequence}\"}} {value}");
+    wait_until(&sample, || http.http("GET /metrics", "").1.contains(&sample));
+}
+
+/// Asserts that no request presents the position of `name`, a rolled-back `sequence` or its key.
+fn assert_reports_rollback(server: &Served, sequence: &str, name: &str) {
+    let (mut http, advice) = (Client::connect(server.http), format!("lseq recover {sequence}"));
+    let status: Value = serde_json::from_str(&http.http("GET /v1/sequences", "").1).unwrap();
+    let mut listed = status["sequences"].as_array().unwrap().iter();
+    let listed = listed.find(|listed| listed["name"] == sequence).unwrap();
+    assert!(listed["store"].is_null() && listed["problem"]["kind"] == "stopped", "{listed}");
+    assert!(listed["problem"]["hint"].as_str().unwrap().contains(&advice), "{listed}");
+    for name in [sequence, name] {
+        let (status, body) = http.http(&format!("GET /v1/sequences/{name}"), "");
+        assert!(status == 500 && body.contains(&advice), "{name}: {body}");
+        let reply = server.client().request(&format!("GET {name}"));
+        assert!(reply.starts_with("-ERR") && reply.contains(&advice), "{name}: {reply}");
+    }
+    let Connections { mut postgres, runtime, .. } = Connections::open(server);
+    let query = "SELECT sequence_name FROM information_schema.sequences WHERE sequence_name = $1";
+    let found = sqlx::query_scalar::<_, String>(query).bind(sequence).fetch_all(&mut postgres);
+    assert_eq!(runtime.block_on(found).unwrap(), [sequence]);
 }
 
 fn execute(env: &TestEnv, sql: &str) {
@@ -131,6 +156,56 @@ fn s20_server_starts_on_a_rolled_back_sequence_and_resumes_after_recovery() {
         env.ok(&["recover", "--execute"]);
         connections.wait_for_stopped(0);
         assert!(connections.allocate() > 50, "{damage}");
+    }
+}
+
+#[test]
+fn rolled_back_position_is_not_reported_as_healthy() {
+    for options in [&[][..], &["--only=invoices"]] {
+        let env = TestEnv::embedded();
+        env.ok(&["alloc", "invoices", "--create", "--count", "50"]);
+        execute(&env, "UPDATE counters SET value = 10");
+        assert_reports_rollback(&Served::start(&env, options), "invoices", "invoices");
+    }
+}
+
+#[test]
+fn s23_servers_report_a_stop_by_another_client_and_resume_after_recovery() {
+    let env = TestEnv::with_sequence(&["tickets", "--per-key"]);
+    let running = Served::start(&env, &[]);
+    assert_eq!(running.client().request("INCR tickets:other"), ":1");
+    env.ok(&["alloc", "tickets:acme", "--count", "40"]);
+    execute(&env, "UPDATE counters SET value = 10 WHERE name = 'tickets:acme'");
+    env.fails(1, "lseq recover tickets", &["alloc", "tickets:acme"]);
+    let [unopened, preloaded] =
+        ["--create=tickets", "--only=tickets"].map(|option| Served::start(&env, &[option]));
+    assert_reports_rollback(&unopened, "tickets", "tickets:other");
+    let servers = [running, unopened, preloaded];
+    for server in &servers {
+        let reply = server.client().request("INCR tickets:new");
+        assert!(reply.contains("lseq recover tickets"), "{reply}");
+        wait_for_stopped(&mut Client::connect(server.http), "tickets", 1);
+        assert_reports_rollback(server, "tickets", "tickets:acme");
+        assert!(server.get("/healthz").contains("200"));
+    }
+
+    env.ok(&["recover", "tickets", "--margin=0", "--execute"]);
+    for (server, number) in servers.iter().zip(41..) {
+        wait_for_stopped(&mut Client::connect(server.http), "tickets", 0);
+        assert_eq!(server.client().request("INCR tickets:acme"), format!(":{number}"));
+        assert_eq!(server.client().request("GET tickets:acme"), "$2");
+    }
+}
+
+#[test]
+fn view_cannot_shadow_a_rolled_back_sequence_or_its_key() {
+    let env = TestEnv::with_sequence(&["tickets", "--per-key"]);
+    env.ok(&["alloc", "orders", "--create", "--count", "40"]);
+    env.ok(&["alloc", "tickets:acme", "--count", "40"]);
+    execute(&env, "UPDATE counters SET value = 10 WHERE name IN ('orders', 'tickets:acme')");
+    env.fails(1, "lseq recover tickets", &["alloc", "tickets:acme"]);
+    for view in ["--view=orders=other:10", "--view=tickets:new=other:10"] {
+        env.fails(2, "rename the view", &["serve", "--postgres=127.0.0.1:0", view]);
     }
 }
 
