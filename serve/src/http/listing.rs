@@ -5,17 +5,23 @@ use std::time::Duration;
 
 use lamport_seq::SequenceInfo;
 use tokio::sync::Mutex;
-use tokio::time::{Instant, timeout};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, timeout_at};
 
-use crate::ids::Ids;
+use crate::ids::{AllocError, Ids};
 
 const CACHE_TTL: Duration = Duration::from_secs(10);
 /// Kept short so that the rest of the status stays available during an outage.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_SEQUENCES: usize = 10_000;
 
-#[derive(Default)]
-pub(super) struct ListingCache(Mutex<Listing>);
+/// At most one refresh, which yields its result and the time at which it finished.
+type Refresh = JoinSet<(Result<Vec<SequenceInfo>, AllocError>, Instant)>;
+
+pub(super) struct ListingCache {
+    ids: Arc<Ids>,
+    state: Mutex<(Listing, Refresh)>,
+}
 
 #[derive(Clone, Default)]
 pub(super) struct Listing {
@@ -28,21 +34,62 @@ pub(super) struct Listing {
 }
 
 impl ListingCache {
+    pub(super) fn new(ids: Arc<Ids>) -> Self {
+        Self { ids, state: Mutex::default() }
+    }
+
     /// Returns the listing, refreshing it if stale. A failed refresh keeps the previous listing.
-    pub(super) async fn get(&self, ids: &Ids) -> Listing {
-        let mut last = self.0.lock().await;
-        if last.tried.is_none_or(|tried| tried.elapsed() >= CACHE_TTL) {
-            let response = timeout(READ_TIMEOUT, ids.list(MAX_SEQUENCES)).await;
+    ///
+    /// Comparing thousands of rows with their watermarks can take longer than a request may wait,
+    /// so an unfinished refresh continues, and a later call collects its result.
+    pub(super) async fn get(&self) -> Listing {
+        let (last, refresh) = &mut *self.state.lock().await;
+        if refresh.is_empty() && last.tried.is_none_or(|tried| tried.elapsed() >= CACHE_TTL) {
+            let ids = self.ids.clone();
+            refresh.spawn(async move { (ids.list(MAX_SEQUENCES).await, Instant::now()) });
             last.tried = Some(Instant::now());
-            last.problem = match response {
-                Ok(Ok(sequences)) => {
-                    (last.read, last.sequences) = (last.tried, Arc::new(sequences));
-                    None
-                }
-                Ok(Err(error)) => Some(error.to_string()),
-                Err(_) => Some(format!("no response within {} s", READ_TIMEOUT.as_secs())),
-            };
+        }
+        let deadline = last.tried.unwrap_or_else(Instant::now) + READ_TIMEOUT;
+        match timeout_at(deadline, refresh.join_next()).await {
+            Ok(None) => {}
+            Ok(Some(Ok((Ok(sequences), read)))) => {
+                let (read, sequences) = (Some(read), Arc::new(sequences));
+                *last = Listing { tried: read, read, sequences, problem: None };
+            }
+            Ok(Some(Ok((Err(error), tried)))) => {
+                (last.tried, last.problem) = (Some(tried), Some(error.to_string()));
+            }
+            Ok(Some(Err(error))) => last.problem = Some(error.to_string()),
+            Err(_) => {
+                last.problem = Some(format!("no response within {} s", READ_TIMEOUT.as_secs()))
+            }
         }
         last.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use lamport_seq::testing::MemoryStore;
+    use lamport_seq::{Catalog, Definition, StoreHandle};
+
+    use super::*;
+    use crate::config::Config;
+    use crate::options::Options;
+
+    #[tokio::test(start_paused = true)]
+    async fn slow_refresh_is_collected_by_a_later_request() {
+        let store = StoreHandle::new(MemoryStore::new());
+        Catalog::new(&store).create("orders", Definition::default()).await.unwrap();
+        let ids = Arc::new(Ids::new(store, &Config::new(Options::default())));
+        let cache = ListingCache::new(ids.clone());
+        cache.state.lock().await.1.spawn(async move {
+            tokio::time::sleep(READ_TIMEOUT * 2).await;
+            (ids.list(MAX_SEQUENCES).await, Instant::now())
+        });
+        assert_eq!(cache.get().await.problem.unwrap(), "no response within 2 s");
+        tokio::time::sleep(READ_TIMEOUT * 2).await;
+        let listing = cache.get().await;
+        assert_eq!((listing.sequences.len(), listing.problem), (1, None));
     }
 }

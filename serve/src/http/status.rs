@@ -24,7 +24,7 @@ pub(super) struct Status {
 
 impl Status {
     pub(super) fn new(ids: Arc<Ids>) -> Self {
-        let rates = Arc::<Rates>::default();
+        let (listing, rates) = (ListingCache::new(ids.clone()), Arc::<Rates>::default());
         let mut sampler = JoinSet::new();
         let measured = rates.clone();
         sampler.spawn(async move {
@@ -34,17 +34,12 @@ impl Status {
                 tokio::time::sleep(SAMPLE_INTERVAL).await;
             }
         });
-        Self {
-            listing: ListingCache::default(),
-            diagnostics: Diagnostics::default(),
-            rates,
-            _sampler: sampler,
-        }
+        Self { listing, diagnostics: Diagnostics::default(), rates, _sampler: sampler }
     }
 
     /// Renders the status of all sequences as JSON, sorted by name.
     pub(super) async fn render(&self, ids: &Ids, stage: Stage) -> String {
-        let listing = self.listing.get(ids).await;
+        let listing = self.listing.get().await;
         let mut sequences = BTreeMap::<&SequenceName, (Option<_>, Option<_>)>::new();
         for info in listing.sequences.iter() {
             sequences.entry(&info.name).or_default().0 = Some(info);
@@ -142,7 +137,10 @@ fn problem(
         (_, Some((name, cause))) => {
             let detail = format!("sequence `{name}` was rolled back: {cause}");
             let name = name.shell_argument();
-            let hint = format!("run `lseq recover {name}` to review the evidence and the fix");
+            let hint = format!(
+                "run `lseq recover {name}` to review the evidence and the fix, and follow \
+                 docs/recovery.md"
+            );
             ("stopped", detail, Some(hint), None)
         }
         (Some(State::Degraded { since, cause }), _) => {

@@ -168,7 +168,7 @@ impl Ids {
         if let Some((prefix, _)) = Key::split(view.name.as_str())
             && let Ok(prefix) = SequenceName::new(prefix)
         {
-            match self.catalog().inspect(prefix).await {
+            match self.catalog().inspect(&prefix).await {
                 Ok(info) if info.per_key && !info.retired => {
                     return Err(AllocError::ViewIsKey {
                         name: view.name.clone(),
@@ -300,7 +300,7 @@ impl Ids {
             let mut reads = JoinSet::new();
             for &name in batch {
                 let (catalog, name) = (self.catalog(), name.clone());
-                reads.spawn(async move { catalog.inspect(name).await });
+                reads.spawn(async move { catalog.inspect(&name).await });
             }
             for result in reads.join_all().await {
                 match result {

@@ -54,9 +54,11 @@ impl Tickets {
             // Owned by this closure, so that a panic also ends the clients.
             let server = server;
             for (mut client, keys) in connect(&server, keys) {
-                scope.spawn(move || {
-                    keys.iter().cycle().any(|key| self.next(&mut client, key).is_err())
-                });
+                scope.spawn(
+                    move || {
+                        while keys.iter().all(|key| self.next(&mut client, key).is_ok()) {}
+                    },
+                );
             }
             work();
         });
