@@ -64,7 +64,7 @@ impl Error {
     /// Converts a failure that affects the whole store.
     pub(crate) fn from_store(error: &lamport_seq::Error) -> Self {
         let kind = if error.is_retryable() { ErrorKind::Unavailable } else { ErrorKind::Refused };
-        Self { hint: error.hint(), ..Self::new(kind, error.to_string()) }
+        Self { hint: error.hint(), ..Self::new(kind, with_cause(error)) }
     }
 
     /// Prefixes the message with the affected columns.
@@ -108,9 +108,14 @@ impl Problem {
     }
 }
 
-/// Formats an error of the store, followed by its hint.
+/// Formats an error of the store, followed by its cause and its hint.
 pub(crate) fn with_hint(error: &lamport_seq::Error) -> String {
-    error.hint().map_or_else(|| error.to_string(), |hint| format!("{error}; {hint}"))
+    let hint = error.hint().map(|hint| format!("; {hint}")).unwrap_or_default();
+    with_cause(error) + &hint
+}
+
+fn with_cause(error: &dyn std::error::Error) -> String {
+    error.source().map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
 }
 
 impl fmt::Display for Problem {

@@ -78,10 +78,8 @@ pub async fn seed(
     let mut report = Report::new();
     let ready = ready(plan, source, &survey, &before, adopt, &mut report).await?;
     if execute && !ready.is_empty() {
-        let new = ready
-            .iter()
-            .filter(|ready| stored(ready.before).is_none_or(|stored| stored.info.retired));
-        sequences.record_pending(plan, new.map(|ready| &ready.planned))?;
+        let new: Vec<_> = ready.iter().filter(|ready| ready.is_new(plan)).collect();
+        sequences.record_pending(plan, new.iter().map(|ready| &ready.planned))?;
     }
     let planned = ready.iter().map(|ready| (&ready.planned, ready.before()));
     let results = sequences.place(planned, WriteMode { execute, recreate }).await;
@@ -167,6 +165,15 @@ fn explain_crossing(plan: &Plan, planned: &Planned, lookup: &Lookup, problem: St
 }
 
 impl Ready<'_> {
+    /// Returns whether to record the sequence as pending. One that was seeded and then lost its row
+    /// keeps its record, because a pending record would accept any sequence of that name.
+    fn is_new(&self, plan: &Plan) -> bool {
+        match stored(self.before) {
+            Some(stored) => stored.info.retired,
+            None => plan.seed_record(&self.planned).is_none(),
+        }
+    }
+
     fn before(&self) -> PriorState {
         match self.before {
             Some(Err(StoreError::NotFound { .. })) => PriorState::Absent,
