@@ -19,6 +19,8 @@ mod lease;
 mod live;
 #[cfg(feature = "migrate")]
 mod migrate;
+#[cfg(all(unix, feature = "migrate", feature = "serve"))]
+mod operator;
 mod output;
 mod per_key;
 mod readme;
@@ -26,6 +28,8 @@ mod recover;
 #[cfg(all(unix, feature = "bench", feature = "migrate", feature = "serve", feature = "tls"))]
 mod reference;
 mod released;
+#[cfg(feature = "migrate")]
+mod seeds;
 mod sequences;
 #[cfg(all(unix, feature = "serve"))]
 mod serve;

@@ -53,7 +53,7 @@ impl Served {
     }
 
     /// Waits until a spawned server listens.
-    fn attach(mut child: Child) -> Self {
+    pub(crate) fn attach(mut child: Child) -> Self {
         let stderr = BufReader::new(child.stderr.take().unwrap());
         let log = Arc::<Mutex<String>>::default();
         let sink = log.clone();

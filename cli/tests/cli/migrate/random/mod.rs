@@ -7,22 +7,13 @@ mod kinds;
 mod migration;
 mod triggers;
 
-use std::ops::Range;
-
 use self::kinds::{Kind, MARIADB, MYSQL, POSTGRES, SQLITE};
 use self::migration::migrate;
 use super::server::{Database, Session};
 use crate::env::TestEnv;
+use crate::seeds::{report, seeds};
 
 const DEFAULT_SEEDS: u64 = 24;
-
-fn seeds(default: u64) -> Range<u64> {
-    let number = |name: &str| std::env::var(name).ok().map(|text| text.parse::<u64>().unwrap());
-    match number("LSEQ_TEST_SEED") {
-        Some(seed) => seed..seed + 1,
-        None => 0..number("LSEQ_TEST_SEEDS").unwrap_or(default),
-    }
-}
 
 /// Migrates a fresh database for each seed. A refusal fails the test unless the seed provokes it.
 fn run<D>(kinds: &'static [Kind], open: impl Fn() -> D, fixture: impl Fn(&D) -> Fixture<'_>) {
@@ -36,11 +27,6 @@ fn run<D>(kinds: &'static [Kind], open: impl Fn() -> D, fixture: impl Fn(&D) -> 
     }
     report(&format!("{verified} of {total} migrations were verified"));
     assert!(total == 1 || verified * 5 > total, "too few migrations were verified");
-}
-
-#[expect(clippy::print_stderr, reason = "long runs report their results")]
-fn report(line: &str) {
-    eprintln!("{line}");
 }
 
 /// A source database and the directory for its plan.

@@ -1,0 +1,255 @@
+//! The hosts, their servers and the SQLite files. Every action is recorded as a shell command.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::process::{Command, ExitStatus, Stdio};
+
+use anyhow::{Result, ensure};
+use rusqlite::backup::Progress;
+use rusqlite::{Connection, MAIN_DB};
+use rustix::process::Signal;
+
+use crate::env::{LSEQ, TestEnv};
+use crate::serve::Served;
+
+/// A host's name, which is also the name of its watermark directory.
+pub(super) type Host = char;
+
+pub(super) const SOURCE: &str = "shop.db";
+const INDEPENDENT_STORE: &str = "sqlite:independent.db";
+const SERVE: &str = "serve --json --redis 127.0.0.1:0 --postgres 127.0.0.1:0 --http 127.0.0.1:0 \
+    --block-size 10..100 --timeout 3s --wait 10s --linger 0s";
+
+/// The result of a command.
+pub(super) struct Output {
+    pub(super) is_success: bool,
+    pub(super) stdout: String,
+    /// Standard output, followed by standard error.
+    pub(super) text: String,
+}
+
+pub(super) struct Deployment {
+    pub(super) hosts: Vec<Host>,
+    pub(super) has_independent_store: bool,
+    /// The file that holds the sequences.
+    pub(super) store: String,
+    /// Whether rows were deleted since the last recovery procedure.
+    pub(super) has_missing_rows: bool,
+    stores: usize,
+    servers: BTreeMap<Host, Served>,
+    transcript: Vec<String>,
+    env: TestEnv,
+}
+
+impl Deployment {
+    pub(super) fn new(hosts: Vec<Host>, has_independent_store: bool) -> Self {
+        let (store, has_missing_rows, stores, servers, transcript) = Default::default();
+        let env = TestEnv::bare();
+        Self {
+            hosts,
+            has_independent_store,
+            store,
+            has_missing_rows,
+            stores,
+            servers,
+            transcript,
+            env,
+        }
+    }
+
+    /// Creates the watermark locations and the first store.
+    pub(super) fn install(&mut self) -> Result<()> {
+        self.log(format!("declare -A pid; export LSEQ_SOURCE=sqlite:{SOURCE}"));
+        for host in self.hosts.clone() {
+            self.log(format!("mkdir {host}; {host}() {{ LSEQ_CONFIG={host}.toml \"$@\"; }}"));
+            fs::create_dir(self.env.path(&host.to_string()))?;
+        }
+        if self.has_independent_store {
+            self.write("a.toml", &format!("store = \"{INDEPENDENT_STORE}\"\n"));
+            self.succeed('a', "init")?;
+        }
+        self.switch_to_new_store()
+    }
+
+    /// Initializes an empty store, and configures every host to use it.
+    pub(super) fn switch_to_new_store(&mut self) -> Result<()> {
+        self.stores += 1;
+        self.store = format!("ids{}.db", self.stores);
+        for host in self.hosts.clone() {
+            let mut lines = vec![
+                format!("store = \"sqlite:{}\"", self.store),
+                format!("watermark_dir = \"{host}\""),
+                "timeout = \"1m\"".to_owned(),
+                "doctor.accept = [\"exhaustion\"]\n".to_owned(),
+            ];
+            if self.has_independent_store {
+                lines.insert(1, format!("watermark_store = \"{INDEPENDENT_STORE}\""));
+            }
+            self.write(&format!("{host}.toml"), &lines.join("\n"));
+        }
+        self.succeed('a', "init").map(drop)
+    }
+
+    fn command(&self, host: Host, arguments: &str) -> Command {
+        let binary = std::env::var_os("LSEQ_TEST_BINARY").unwrap_or_else(|| LSEQ.into());
+        let mut command = self.env.isolate(Command::new(binary));
+        command.env("LSEQ_CONFIG", format!("{host}.toml"));
+        command.env("LSEQ_SOURCE", format!("sqlite:{SOURCE}"));
+        command.args(arguments.split_whitespace().map(|word| word.trim_matches('\'')));
+        command
+    }
+
+    /// Runs `lseq` on a host. Fails unless it succeeds or refuses.
+    pub(super) fn lseq(&mut self, host: Host, arguments: &str) -> Result<Output> {
+        // Most commands wait half of the timeout for a missing row to appear.
+        let is_hurried = self.has_missing_rows && !arguments.starts_with("recover");
+        let timeout = if is_hurried { " --timeout 3s" } else { "" };
+        let (mut exit, mut output) = self.run(host, &format!("{arguments}{timeout}"))?;
+        // The machine is busy, and the hint says to retry with a longer timeout.
+        if is_hurried && matches!(exit.code(), Some(3 | 4)) {
+            (exit, output) = self.run(host, arguments)?;
+        }
+        ensure!(matches!(exit.code(), Some(0 | 1)), "`lseq {arguments}` ended with {exit}");
+        Ok(output)
+    }
+
+    fn run(&mut self, host: Host, arguments: &str) -> Result<(ExitStatus, Output)> {
+        self.log(format!("{host} lseq {arguments}"));
+        let output = self.command(host, arguments).output()?;
+        let stdout = String::from_utf8(output.stdout)?;
+        let text = format!("{stdout}{}", String::from_utf8(output.stderr)?);
+        self.log_output(&text);
+        Ok((output.status, Output { is_success: output.status.success(), stdout, text }))
+    }
+
+    /// Runs `lseq` on a host, and returns its standard output. Fails unless it succeeds.
+    pub(super) fn succeed(&mut self, host: Host, arguments: &str) -> Result<String> {
+        let output = self.lseq(host, arguments)?;
+        ensure!(output.is_success, "`lseq {arguments}` failed");
+        Ok(output.stdout)
+    }
+
+    /// Saves the standard output of the last command.
+    pub(super) fn redirect(&mut self, output: &Output, file: &str) {
+        let mut commands = self.transcript.iter_mut().filter(|line| !line.starts_with('#'));
+        commands.next_back().unwrap().extend([" > ", file]);
+        self.env.write(file, &output.stdout);
+    }
+
+    pub(super) fn write(&mut self, file: &str, text: &str) {
+        self.log(format!("printf '{}' > {file}", text.replace('\n', "\\n")));
+        self.env.write(file, text);
+    }
+
+    pub(super) fn remove(&mut self, file: &str) -> Result<()> {
+        self.log(format!("rm {file}"));
+        Ok(fs::remove_file(self.env.path(file))?)
+    }
+
+    /// Replaces the lines of a file that start with `prefix`.
+    pub(super) fn replace_line(&mut self, file: &str, prefix: &str, new: &str) -> Result<()> {
+        let text = fs::read_to_string(self.env.path(file))?;
+        let lines =
+            text.lines().flat_map(|old| [if old.starts_with(prefix) { new } else { old }, "\n"]);
+        self.env.write(file, &lines.collect::<String>());
+        self.log(format!("sed -i 's|^{prefix}.*|{}|' {file}", self.relative(new, "'$PWD'/")));
+        Ok(())
+    }
+
+    /// Returns the hosts that are running a server.
+    pub(super) fn serving(&self) -> Vec<Host> {
+        self.servers.keys().copied().collect()
+    }
+
+    pub(super) fn start_server(&mut self, host: Host) {
+        self.log(format!(
+            "LSEQ_CONFIG={host}.toml lseq {} & pid[{host}]=$!; sleep 1",
+            SERVE.replacen(":0", &format!(":{}", transcript_port(host)), 1)
+        ));
+        let mut command = self.command(host, SERVE);
+        let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        self.servers.insert(host, Served::attach(child));
+    }
+
+    pub(super) fn stop_server(&mut self, host: Host, signal: Signal) {
+        let Some(server) = self.servers.remove(&host) else { return };
+        self.log(format!("kill -{} ${{pid[{host}]}}; wait ${{pid[{host}]}}", signal.as_raw()));
+        server.signal(signal);
+        self.log_output(&server.wait().1);
+    }
+
+    /// Requests an ID from a host's server, and returns the error reply if there is none.
+    pub(super) fn request(&mut self, host: Host, counter: &str) -> Result<i64, String> {
+        let reply = self.servers[&host].client().request(&format!("INCR {counter}"));
+        let line = format!("redis-cli -p {} INCR {counter}  # {reply}", transcript_port(host));
+        if self.transcript.last() == Some(&line) {
+            self.log("sleep 5".to_owned());
+        } else if !self.transcript.ends_with(&[line.clone(), "sleep 5".to_owned()]) {
+            self.log(line);
+        }
+        reply.strip_prefix(':').and_then(|id| id.parse().ok()).ok_or(reply)
+    }
+
+    /// Runs a statement, and returns the first value that it produces.
+    pub(super) fn sql(&mut self, file: &str, statement: &str) -> rusqlite::Result<Option<i64>> {
+        let connection = Connection::open(self.env.path(file))?;
+        let mut query = connection.prepare(statement)?;
+        let result: rusqlite::Result<Vec<i64>> = query.query_map([], |row| row.get(0))?.collect();
+        self.log(format!("sqlite3 {file} \"{statement}\"  # {result:?}"));
+        Ok(result?.first().copied())
+    }
+
+    pub(super) fn back_up(&mut self, backup: &str) -> Result<()> {
+        self.log(format!("sqlite3 {} '.backup {backup}'", self.store));
+        let store = Connection::open(self.env.path(&self.store))?;
+        Ok(store.backup(MAIN_DB, self.env.path(backup), None::<fn(Progress)>)?)
+    }
+
+    /// Restores a backup through SQLite's backup API, which is safe while servers run.
+    pub(super) fn restore_online(&mut self, backup: &str) -> Result<()> {
+        self.log(format!("sqlite3 {} '.restore {backup}'", self.store));
+        let mut store = Connection::open(self.env.path(&self.store))?;
+        Ok(store.restore(MAIN_DB, self.env.path(backup), None::<fn(Progress)>)?)
+    }
+
+    /// Replaces the store's file with a backup. No server may be running.
+    pub(super) fn replace_file(&mut self, backup: &str) -> Result<()> {
+        self.log(format!("rm {0}*; cp {backup} {0}", self.store));
+        for suffix in ["", "-wal", "-shm"] {
+            let path = self.env.path(&format!("{}{suffix}", self.store));
+            if path.try_exists()? {
+                fs::remove_file(path)?;
+            }
+        }
+        fs::copy(self.env.path(backup), self.env.path(&self.store))?;
+        Ok(())
+    }
+
+    pub(super) fn log(&mut self, line: String) {
+        self.transcript.push(line);
+    }
+
+    /// Replaces the temporary directory in `text`.
+    fn relative(&self, text: &str, directory: &str) -> String {
+        text.replace(&self.env.path("").display().to_string(), directory)
+    }
+
+    fn log_output(&mut self, text: &str) {
+        let text = self.relative(text, "");
+        let lines = text.lines().filter(|line| !line.is_empty());
+        self.transcript.extend(lines.map(|line| format!("#   {line}")));
+    }
+
+    /// Returns a Bash script of everything that was done, ending with the servers' logs.
+    pub(super) fn transcript(&mut self) -> String {
+        for host in self.serving() {
+            self.stop_server(host, Signal::KILL);
+        }
+        self.transcript.join("\n") + "\n"
+    }
+}
+
+/// Returns the Redis port that stands for a server's ephemeral port in the transcript.
+fn transcript_port(host: Host) -> u32 {
+    7379 + u32::from(host) - u32::from('a')
+}

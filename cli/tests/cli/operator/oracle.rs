@@ -1,0 +1,146 @@
+//! Tracks every issued ID and the places where evidence of it must survive.
+//!
+//! The oracle follows `docs/rollback-protection.md`. It sees only what the operator did and what
+//! the clients answered, and never reads a row or a watermark.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::ops::RangeInclusive;
+
+use anyhow::{Result, bail};
+
+use super::deployment::Host;
+
+/// A sequence's name, or the combined name of a key.
+pub(super) type Counter = &'static str;
+
+pub(super) fn sequence_of(counter: Counter) -> &'static str {
+    counter.split(':').next().unwrap()
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Client {
+    Command(Host),
+    Server(Host),
+    /// The database that is being migrated.
+    Source,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+enum Place {
+    /// The row or the store's own watermarks.
+    Store,
+    IndependentStore,
+    Host(Host),
+    Source,
+}
+
+/// The IDs of which a backup has evidence.
+#[derive(Clone)]
+pub(super) struct Snapshot(BTreeSet<(Counter, i64)>);
+
+pub(super) struct Oracle {
+    has_independent_store: bool,
+    issued: BTreeMap<(Counter, i64), BTreeSet<Place>>,
+    /// Servers that may still buffer IDs of a sequence whose reservation the store has lost.
+    stale_buffers: BTreeSet<(Host, &'static str)>,
+}
+
+impl Oracle {
+    pub(super) fn new(has_independent_store: bool) -> Self {
+        Self { has_independent_store, issued: BTreeMap::new(), stale_buffers: BTreeSet::new() }
+    }
+
+    /// Returns the places that a client checks before it issues an ID, and updates afterward.
+    fn places(&self, client: Client, counter: Counter) -> BTreeSet<Place> {
+        let (host, is_stale) = match client {
+            Client::Source => return [Place::Source].into(),
+            Client::Command(host) => (host, false),
+            Client::Server(host) => (host, self.stale_buffers.contains(&(host, counter))),
+        };
+        let store = (!is_stale).then_some(Place::Store);
+        let independent = self.has_independent_store.then_some(Place::IndependentStore);
+        [Some(Place::Host(host)), store, independent].into_iter().flatten().collect()
+    }
+
+    /// Records an ID. Fails if the client had evidence that it was already issued.
+    pub(super) fn issue(&mut self, client: Client, counter: Counter, id: i64) -> Result<()> {
+        let places = self.places(client, counter);
+        let evidence = self.issued.entry((counter, id)).or_default();
+        if let Some(place) = evidence.intersection(&places).next() {
+            bail!("duplicate: {client:?} reissued {counter} {id} despite evidence in {place:?}");
+        }
+        evidence.extend(places);
+        Ok(())
+    }
+
+    /// Records IDs that another system has issued, after `advance` or `import` has skipped them.
+    pub(super) fn skip(&mut self, counter: Counter, ids: RangeInclusive<i64>) {
+        let mut places = BTreeSet::from([Place::Store]);
+        places.extend(self.has_independent_store.then_some(Place::IndependentStore));
+        self.issued.extend(ids.map(|id| ((counter, id), places.clone())));
+    }
+
+    /// Returns the issued ID that is furthest from zero, or zero.
+    pub(super) fn last_id(&self, counter: Counter) -> i64 {
+        let ids = self.issued.range((counter, i64::MIN)..=(counter, i64::MAX));
+        ids.map(|((_, id), _)| *id).max_by_key(|id| id.abs()).unwrap_or(0)
+    }
+
+    /// Fails if a host reports a position although it has evidence of a later ID.
+    pub(super) fn check_position(&self, host: Host, counter: Counter, value: i64) -> Result<()> {
+        let places = self.places(Client::Command(host), counter);
+        for ((_, id), evidence) in self.issued.range((counter, i64::MIN)..=(counter, i64::MAX)) {
+            if id.abs() > value.abs() && !evidence.is_disjoint(&places) {
+                bail!("{host} reported {counter} at {value} despite evidence of {id}");
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds `to` to the IDs of a sequence that have evidence in any of `from`.
+    fn copy(&mut self, sequence: &str, from: &BTreeSet<Place>, to: &BTreeSet<Place>) {
+        for ((counter, _), evidence) in &mut self.issued {
+            if sequence_of(counter) == sequence && !evidence.is_disjoint(from) {
+                evidence.extend(to);
+            }
+        }
+    }
+
+    /// Records that a command has copied a host's evidence about a sequence to the store.
+    pub(super) fn publish(&mut self, host: Host, sequence: &'static str) {
+        self.copy(sequence, &self.places(Client::Command(host), sequence), &[Place::Store].into());
+    }
+
+    /// Records that a migration step has moved `to` past the IDs of which `from` has evidence.
+    pub(super) fn hand_over(&mut self, sequence: &'static str, from: Client, to: Client) {
+        self.copy(sequence, &self.places(from, sequence), &self.places(to, sequence));
+    }
+
+    /// Records the end of the recovery procedure, after which no client may reissue any ID.
+    pub(super) fn complete_recovery(&mut self) {
+        for evidence in self.issued.values_mut() {
+            evidence.insert(Place::Store);
+        }
+    }
+
+    pub(super) fn back_up(&self) -> Snapshot {
+        let stored = self.issued.iter().filter(|(_, evidence)| evidence.contains(&Place::Store));
+        Snapshot(stored.map(|(id, _)| *id).collect())
+    }
+
+    pub(super) fn restore(&mut self, snapshot: &Snapshot) {
+        for (id, evidence) in &mut self.issued {
+            evidence.remove(&Place::Store);
+            evidence.extend(snapshot.0.contains(id).then_some(Place::Store));
+        }
+    }
+
+    /// Records whether a server may hold IDs that it reserved before a restore.
+    pub(super) fn set_stale(&mut self, host: Host, sequence: &'static str, is_stale: bool) {
+        if is_stale {
+            self.stale_buffers.insert((host, sequence));
+        } else {
+            self.stale_buffers.remove(&(host, sequence));
+        }
+    }
+}
