@@ -57,7 +57,11 @@ fn s21_s22_s23_per_key_simulations_are_deterministic_and_find_no_violations() {
         "ID after resuming",
         "name taken by an ordinary sequence",
         "ordinary creation lost to a key",
-        "duplicate from a lost key",
+        "client without watermarks",
+        "key rolled back",
+        "backup restored",
+        "refusal for a recent key",
+        "refusal for a mark",
     ] {
         assert!(happened.contains(event), "{event} is missing from {happened:?}");
     }

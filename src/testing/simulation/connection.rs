@@ -9,13 +9,12 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::store::{Delivery, REQUEST_TIMEOUT, Servers};
-use super::watermarks::SimulatedWatermarks;
+use super::watermarks::{RecentKeys, SimulatedWatermarks};
 use crate::runtime::{self, BoxFuture, lock};
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Row, Store, StoreError,
     StoreErrorKind, StoreFuture, Swapped, Upkeep, WatermarkStore, WriteTimes,
 };
-use crate::testing::MemoryStore;
 use crate::values::{LamportTimestamp, SequenceName};
 
 /// One client's connection to a [`SimulatedStore`](super::SimulatedStore). Clones share it.
@@ -80,15 +79,6 @@ impl SimulatedConnection {
     /// Lets the client post and follow notices.
     pub(super) fn enable_notices(&self) {
         self.state().has_notices = true;
-    }
-
-    /// Returns a watermark location that is reached through this connection.
-    pub(super) fn watermarks_in(
-        &self,
-        storage: &MemoryStore,
-        upkeep: Upkeep,
-    ) -> Arc<dyn WatermarkStore> {
-        Arc::new(SimulatedWatermarks { connection: self.clone(), storage: storage.clone(), upkeep })
     }
 
     /// Sends a request at most once and waits for the response.
@@ -165,7 +155,8 @@ impl Store for SimulatedConnection {
 
     fn watermarks(&self) -> Option<Arc<dyn WatermarkStore>> {
         let upkeep = self.state().upkeep?;
-        Some(self.watermarks_in(&self.0.servers.memory, upkeep))
+        let (storage, recent) = (self.0.servers.memory.clone(), RecentKeys::default());
+        Some(Arc::new(SimulatedWatermarks { connection: self.clone(), storage, recent, upkeep }))
     }
 
     fn notices(&self) -> Option<&dyn Notices> {

@@ -32,6 +32,7 @@ mod connection;
 mod context;
 pub mod keys;
 pub mod leases;
+mod location;
 mod notices;
 mod operator;
 mod rng;

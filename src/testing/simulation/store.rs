@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
+use futures_util::FutureExt as _;
 use tokio::time::Instant;
 
 use super::connection::SimulatedConnection;
@@ -102,6 +103,11 @@ impl SimulatedStore {
     /// Returns every version of a sequence's row, oldest first.
     pub fn past(&self, name: &SequenceName) -> Vec<Row> {
         self.0.past(name)
+    }
+
+    /// Returns the current row, without a delay or a fault.
+    pub(super) fn current(&self, name: &SequenceName) -> Option<Row> {
+        self.0.memory.read(name, Instant::now()).now_or_never()?.ok()?
     }
 
     /// Replaces the row with an earlier version, simulating a restore from backup.

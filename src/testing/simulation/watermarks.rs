@@ -1,16 +1,42 @@
 //! Watermark locations with fault injection.
 
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+
 use tokio::time::Instant;
 
 use super::connection::SimulatedConnection;
+use crate::runtime::lock;
 use crate::store::{DurableWatermark, StoreFuture, Upkeep, WatermarkStore};
 use crate::testing::MemoryStore;
 use crate::values::SequenceName;
+
+/// The keys that a location raised most recently, oldest first. Clones share them.
+#[derive(Clone, Default)]
+pub(super) struct RecentKeys(Arc<Mutex<VecDeque<SequenceName>>>);
+
+impl RecentKeys {
+    const LIMIT: usize = 3;
+
+    fn push(&self, name: SequenceName) {
+        let mut names = lock(&self.0);
+        names.retain(|other| *other != name);
+        if names.len() == Self::LIMIT {
+            names.pop_front();
+        }
+        names.push_back(name);
+    }
+
+    pub(super) fn names(&self) -> Vec<SequenceName> {
+        lock(&self.0).iter().cloned().collect()
+    }
+}
 
 /// A location whose requests suffer the faults of a client's connection, including its crash.
 pub(super) struct SimulatedWatermarks {
     pub(super) connection: SimulatedConnection,
     pub(super) storage: MemoryStore,
+    pub(super) recent: RecentKeys,
     pub(super) upkeep: Upkeep,
 }
 
@@ -39,7 +65,11 @@ impl WatermarkStore for SimulatedWatermarks {
         deadline: Instant,
     ) -> StoreFuture<'a, ()> {
         let (storage, scope, name) = (self.storage.clone(), scope.to_owned(), name.clone());
+        let recent = self.recent.clone();
         self.connection.call(deadline, |_| async move {
+            if watermark.row.is_key() {
+                recent.push(name.clone());
+            }
             storage.raise_watermark(&scope, &name, watermark, Instant::now()).await
         })
     }
@@ -53,6 +83,28 @@ impl WatermarkStore for SimulatedWatermarks {
         self.connection.call(deadline, |_| async move {
             storage.list_watermarks(&scope, Instant::now()).await
         })
+    }
+
+    fn scan_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        after: Option<&'a SequenceName>,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        let (storage, scope, after) = (self.storage.clone(), scope.to_owned(), after.cloned());
+        self.connection.call(deadline, |_| async move {
+            storage.scan_watermarks(&scope, after.as_ref(), Instant::now()).await
+        })
+    }
+
+    /// Ignores the scope, because a simulation has only one that holds keys.
+    fn recent_watermarks<'a>(
+        &'a self,
+        _: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        let recent = self.recent.clone();
+        self.connection.call(deadline, |_| async move { Ok(recent.names()) })
     }
 
     fn upkeep(&self) -> Upkeep {

@@ -1,25 +1,38 @@
 //! Short-lived client processes, each with a follower, a tiny cache and concurrent callers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, sleep_until, timeout, timeout_at};
 
+use super::rollback::recover_completely;
 use super::{Loss, SEQUENCE, SETTLING_TIME, Scenario};
-use crate::error::Error;
+use crate::error::{Error, Stop, StopCause};
 use crate::protocol::Follower;
 use crate::runtime::lock;
 use crate::sequence::{PerKeySequence, Statistics};
 use crate::store::StoreHandle;
 use crate::testing::simulation::SimulatedConnection;
 use crate::testing::simulation::buffer::SharedBuffer;
+use crate::testing::simulation::location::{Location, Snapshot};
+use crate::values::Key;
+
+/// How many recoveries a stopped follower may need. Each client can have evidence that is only in
+/// its memory, and stops the sequence again when it finds that a recovery has missed it.
+const RECOVERIES: usize = 8;
 
 struct Process<'a> {
     scenario: &'a Scenario,
+    handle: StoreHandle,
+    /// The locations that every reservation must read and raise.
+    locations: Vec<Location>,
     sequence: PerKeySequence,
+    /// The keys that may have a reservation in flight, which a new call can join.
+    busy: Mutex<BTreeMap<u64, Busy>>,
     has_stopped: AtomicBool,
     /// The keys whose latest call failed after a write with an unknown outcome.
     in_doubt: Mutex<BTreeSet<u64>>,
@@ -27,12 +40,34 @@ struct Process<'a> {
     _follower: JoinSet<()>,
 }
 
+struct Busy {
+    /// The calls that have not succeeded. The reservation of a failed call may outlive it.
+    calls: u32,
+    /// Captured when the first of them began.
+    snapshot: Snapshot,
+}
+
+/// Where a client keeps watermarks.
+#[derive(Clone, Copy)]
+enum Host<'a> {
+    /// Nowhere, like a release that predates the watermarks of keys.
+    Unprotected,
+    /// In the store, in any independent store, and in this location, if any.
+    Protected(Option<&'a Location>),
+}
+
 /// Runs one process after another until faults end. The last one must then still work.
 pub(super) async fn run_client(scenario: Arc<Scenario>, history: SharedBuffer) {
     let sim = &scenario.sim;
+    let host = if sim.rng.happens(200) {
+        scenario.count("client without watermarks");
+        Host::Unprotected
+    } else {
+        Host::Protected(sim.rng.choose(&scenario.hosts).filter(|_| sim.rng.happens(700)))
+    };
     while !sim.is_healed() {
         let connection = scenario.connect();
-        let Ok(process) = Process::start(&scenario, &connection, &history).await else {
+        let Ok(process) = Process::start(&scenario, &connection, host, &history).await else {
             sleep(sim.rng.millis(10..=500)).await;
             continue;
         };
@@ -40,7 +75,9 @@ pub(super) async fn run_client(scenario: Arc<Scenario>, history: SharedBuffer) {
         if end >= sim.heals_at {
             process.run_until(sim.heals_at).await;
             sleep_until(sim.heals_at + SETTLING_TIME).await;
-            if scenario.loss != Some(Loss::Key) {
+            if scenario.loss == Some(Loss::Keys) {
+                process.await_recovery().await;
+            } else {
                 process.expect_id(0).await;
             }
         } else if scenario.is_reliable {
@@ -55,11 +92,16 @@ pub(super) async fn run_client(scenario: Arc<Scenario>, history: SharedBuffer) {
     }
 }
 
-/// Checks that a new process can use every key. This also reveals a gap after a key's last ID.
+/// Checks that a new process can use every key, and respects the evidence of all hosts. This also
+/// reveals a gap after a key's last ID.
 pub(super) async fn use_every_key(scenario: &Scenario, history: &SharedBuffer) {
     sleep_until(scenario.sim.heals_at + SETTLING_TIME).await;
-    match Process::start(scenario, &scenario.connect(), history).await {
-        Ok(process) => {
+    if scenario.loss == Some(Loss::Keys) {
+        recover_completely(scenario, None).await;
+    }
+    match Process::start(scenario, &scenario.connect(), Host::Protected(None), history).await {
+        Ok(mut process) => {
+            process.locations.extend(scenario.hosts.iter().cloned());
             for key in scenario.monitor.keys().into_iter().chain([0]) {
                 process.expect_id(key).await;
             }
@@ -68,26 +110,62 @@ pub(super) async fn use_every_key(scenario: &Scenario, history: &SharedBuffer) {
     }
 }
 
+/// Returns the rolled-back key that caused `stop`, and the value that it had reached.
+fn lost_key(stop: &Stop) -> Option<(Key, i64)> {
+    let StopCause::KeyRolledBack { name, seen, .. } = &stop.cause else { return None };
+    let (_, key) = name.as_str().split_once(':')?;
+    Some((Key::new(key).ok()?, *seen))
+}
+
 impl<'a> Process<'a> {
     async fn start(
         scenario: &'a Scenario,
         connection: &SimulatedConnection,
+        host: Host<'_>,
         history: &SharedBuffer,
     ) -> Result<Self, Error> {
-        let (rng, handle) = (&scenario.sim.rng, StoreHandle::new(connection.clone()));
+        let rng = &scenario.sim.rng;
+        let ((handle, locations), host) = match host {
+            Host::Unprotected => ((StoreHandle::new(connection.clone()), Vec::new()), None),
+            Host::Protected(host) => (scenario.attach(connection, host), host),
+        };
+        let keys_behind = || host.map(|host| scenario.recent_keys_behind(host)).unwrap_or_default();
         let mut follower = JoinSet::new();
         follower.spawn(Follower::with_entropy(&handle, Arc::new(rng.clone())).await.run());
         let recorder = history.recorder("client", rng.uuid(), &scenario.sim.clock);
         // A short timeout abandons writes that are still in flight.
         let is_hasty = !scenario.is_reliable && !scenario.sim.is_healed() && rng.happens(600);
+        let behind = keys_behind();
         let sequence = PerKeySequence::open(&handle, SEQUENCE)
             .cache_size(rng.choose(&[1, 2, 4]).copied().unwrap_or(1))
             .timeout(rng.millis(if is_hasty { 150..=400 } else { 1000..=3000 }))
             .entropy(Arc::new(rng.clone()))
             .record(&recorder.expect("writing to memory cannot fail"))
-            .await?;
-        let (has_stopped, in_doubt) = Default::default();
-        Ok(Self { scenario, sequence, has_stopped, in_doubt, _follower: follower })
+            .await
+            .inspect_err(|error| {
+                if let Error::Stopped(stop) = error {
+                    scenario.monitor.stopped(stop);
+                    scenario.count(match stop.cause {
+                        StopCause::KeyRolledBack { .. } => "refusal for a recent key",
+                        StopCause::AwaitingRecovery => "refusal for a mark",
+                        _ => "refusal for a lost parent",
+                    });
+                }
+            })?;
+        if let Some(key) = keys_behind().into_iter().find(|key| behind.contains(key)) {
+            scenario.monitor.report(format!("the sequence opened although key {key} is behind"));
+        }
+        let (busy, has_stopped, in_doubt) = Default::default();
+        Ok(Self {
+            scenario,
+            handle,
+            locations,
+            sequence,
+            busy,
+            has_stopped,
+            in_doubt,
+            _follower: follower,
+        })
     }
 
     /// Starts calls until `end`, and waits for the last of them.
@@ -119,23 +197,62 @@ impl<'a> Process<'a> {
         }
     }
 
+    /// Checks that this process issues an ID after a few recoveries at most, without a restart.
+    async fn await_recovery(&self) {
+        for _ in 0..RECOVERIES {
+            let Err(error) = self.call(0).await else { return };
+            // A client without locations can report its evidence only in the error.
+            let reported = match &error {
+                Error::Stopped(stop) if self.handle.watermark_origins().is_empty() => {
+                    lost_key(stop)
+                }
+                _ => None,
+            };
+            recover_completely(self.scenario, reported).await;
+            sleep(Follower::INTERVAL * 3).await;
+        }
+        self.expect_id(0).await;
+    }
+
     async fn call(&self, key: u64) -> Result<(), Error> {
-        self.allocate(key).await.inspect_err(|error| match error {
-            Error::Stopped(stop) => {
-                self.scenario.monitor.stopped(stop);
+        let (scenario, result) = (self.scenario, self.allocate(key).await);
+        match &result {
+            Err(Error::Stopped(stop)) => {
+                scenario.monitor.stopped(stop);
                 if !self.has_stopped.swap(true, Ordering::Relaxed) {
-                    self.scenario.count("stop");
+                    scenario.count("stop");
+                    if lost_key(stop).is_some() && scenario.is_reliable {
+                        self.handle.flush_watermarks(Duration::from_secs(1)).await;
+                        scenario.monitor.published();
+                    }
                 }
             }
-            Error::NotAKey { .. } => self.scenario.count("name taken by an ordinary sequence"),
+            Err(Error::NotAKey { .. }) => scenario.count("name taken by an ordinary sequence"),
             _ => {}
-        })
+        }
+        result
+    }
+
+    /// Counts a new call for `key`, and returns a snapshot that precedes its reservation.
+    fn enter(&self, key: u64) -> Snapshot {
+        let mut keys = lock(&self.busy);
+        let idle = || Busy { calls: 0, snapshot: Snapshot::of(&self.locations, key) };
+        let busy = keys.entry(key).or_insert_with(idle);
+        busy.calls += 1;
+        busy.snapshot.clone()
+    }
+
+    fn succeed(&self, key: u64) {
+        lock(&self.busy).retain(|other, busy| {
+            busy.calls -= u32::from(*other == key);
+            busy.calls > 0
+        });
     }
 
     async fn allocate(&self, key: u64) -> Result<(), Error> {
         let (scenario, name) = (self.scenario, key.to_string());
         let was_stopped = self.has_stopped.load(Ordering::Relaxed);
-        let call = scenario.monitor.begin(key, was_stopped);
+        let call = scenario.monitor.begin(key, was_stopped, self.enter(key));
         let generator = self.sequence.key(&name).await?;
         let before = generator.statistics();
         if lock(&self.in_doubt).remove(&key) && before == Statistics::default() && !was_stopped {
@@ -156,6 +273,7 @@ impl<'a> Process<'a> {
             scenario.monitor.issued(&call, id);
             scenario.count(if was_stopped { "ID after resuming" } else { "ID" });
         }
+        self.succeed(key);
         Ok(())
     }
 }

@@ -1,24 +1,32 @@
-//! Deterministic simulation of a per-key sequence (S21 to S23).
+//! Deterministic simulation of a per-key sequence (S17 to S23).
 //!
 //! Clients with tiny caches race for new keys and return to evicted ones. Depending on the seed,
 //! they also suffer network faults and crashes, compete with a client that predates keys, or lose
-//! the table or one key. A run checks that:
+//! the table, the latest writes of one key, or every write since a backup. Their watermark
+//! locations vary, and some keep none. A run checks that:
 //!
-//! - each key's IDs are unique and linearizable, unless that key alone was lost;
-//! - only an unknown outcome or an abandoned call leaves a gap;
+//! - each key's IDs are unique and linearizable, unless that key was rolled back;
+//! - no client issues an ID that one of its watermark locations should have evidence of;
+//! - a client cannot open the sequence while one of its host's latest keys is behind;
+//! - a client that detects a rollback marks the parent, and no later call returns an ID;
+//! - only an unknown outcome, an abandoned call or a stop leaves a gap, and a recovery does not;
 //! - no name issues IDs both as a key and as an ordinary sequence;
 //! - a client stops only after data loss, and then stays stopped until a recovery;
 //! - every key works in the end, and followers resume after a recovery;
 //! - the history checker accepts runs without data loss or a client that predates keys.
+//!
+//! Keys are rolled back only with the `sqlite` feature, which their recovery needs.
 
 mod client;
 mod legacy;
 mod monitor;
 mod operator;
+mod rollback;
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use tokio::sync::Mutex;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
@@ -26,9 +34,10 @@ use self::monitor::Monitor;
 use super::buffer::SharedBuffer;
 use super::context::Simulation;
 pub use super::leases::Run;
+use super::location::{Location, attach};
 use super::{Chance, SimulatedConnection, SimulatedStore, finish, in_virtual_time};
 use crate::history::{Options, Source, check};
-use crate::store::Upkeep;
+use crate::store::{Row, StoreHandle, Upkeep};
 use crate::values::{Definition, SequenceName};
 
 const SEQUENCE: &str = "tickets";
@@ -44,14 +53,20 @@ struct Scenario {
     /// Whether the network is reliable, no call is canceled, and every restart is graceful.
     is_reliable: bool,
     loss: Option<Loss>,
+    /// The watermarks in the sequence's own store.
+    own: Location,
+    hosts: [Location; 2],
+    independent: Option<Location>,
+    /// Held by the one operator who is recovering the sequence.
+    operator: Mutex<()>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Loss {
     /// The table is truncated and then recovered.
     Table,
-    /// One key row is deleted and never recovered.
-    Key,
+    /// Key rows are rolled back while the parent survives, and then recovered from watermarks.
+    Keys,
 }
 
 /// Runs the simulation for `seed`.
@@ -78,8 +93,8 @@ async fn simulate(seed: u64) -> Run {
         tasks.spawn(legacy::run_client(scenario.clone()));
     } else if scenario.loss == Some(Loss::Table) {
         tasks.spawn(operator::truncate_and_recover(scenario.clone()));
-    } else if scenario.loss == Some(Loss::Key) {
-        tasks.spawn(operator::delete_key(scenario.clone()));
+    } else if scenario.loss == Some(Loss::Keys) {
+        tasks.spawn(rollback::roll_back_and_recover(scenario.clone()));
     }
     let histories: Vec<_> = (0..sim.rng.number(2..=3)).map(|_| SharedBuffer::default()).collect();
     for history in &histories {
@@ -88,8 +103,8 @@ async fn simulate(seed: u64) -> Run {
     finish(tasks, sim.heals_at + Duration::from_secs(600), |message| monitor.report(message)).await;
 
     client::use_every_key(&scenario, &histories[0]).await;
+    monitor.check_gaps(scenario.definition);
     if scenario.loss.is_none() {
-        monitor.check_gaps(scenario.definition);
         check_histories(&histories, monitor);
     }
     Run { seed, violations: monitor.violations(), happened: sim.store.happened() }
@@ -107,6 +122,10 @@ fn check_histories(histories: &[SharedBuffer], monitor: &Monitor) {
     }
 }
 
+fn parent_name() -> SequenceName {
+    SEQUENCE.parse().expect("the name is valid")
+}
+
 fn row_name(key: u64) -> SequenceName {
     format!("{SEQUENCE}:{key}").parse().expect("the name is valid")
 }
@@ -117,9 +136,13 @@ impl Scenario {
         store.enable_slow_responses();
         let increment = rng.choose(&[1, 1, 3, -1]).copied().unwrap_or(1);
         let definition = Definition::builder().increment_by(increment).strict(true).build();
-        let losses = [None, None, Some(Loss::Table), Some(Loss::Table), Some(Loss::Key)];
+        let losses = [None, Some(Loss::Table), cfg!(feature = "sqlite").then_some(Loss::Keys)];
         Self {
             monitor: Monitor::new(store.clone()),
+            own: Location::new(store.servers().memory.clone()),
+            hosts: Default::default(),
+            independent: rng.happens(300).then(Location::default),
+            operator: Mutex::default(),
             sim: Arc::new(Simulation::new(rng.clone(), store, vec![], rng.millis(2_000..=6_000))),
             definition: definition.expect("the definition is valid"),
             start: Instant::now(),
@@ -130,9 +153,32 @@ impl Scenario {
 
     fn connect(&self) -> SimulatedConnection {
         let connection = self.sim.store.connect();
-        connection.enable_watermarks(Upkeep::Immediate);
         connection.enable_notices();
         connection
+    }
+
+    /// Returns a handle on `host`, and the locations that every reservation must read and raise.
+    fn attach(
+        &self,
+        connection: &SimulatedConnection,
+        host: Option<&Location>,
+    ) -> (StoreHandle, Vec<Location>) {
+        let upkeep = if self.sim.rng.happens(500) { Upkeep::Coalesced } else { Upkeep::Immediate };
+        attach(connection, (&self.own, upkeep), host, self.independent.as_ref())
+    }
+
+    fn row(&self, key: u64) -> Option<Row> {
+        self.sim.store.current(&row_name(key))
+    }
+
+    /// Returns the keys that `host` raised last and whose rows are behind an ID that it has issued.
+    fn recent_keys_behind(&self, host: &Location) -> Vec<u64> {
+        let (recent, mut keys) = (host.recent.names(), self.monitor.keys());
+        keys.retain(|key| {
+            let value = || self.row(*key).map_or(0, |row| row.timestamp.value.unsigned_abs());
+            recent.contains(&row_name(*key)) && value() < host.protected(*key)
+        });
+        keys
     }
 
     /// Picks a key. Most callers want the newest, which changes four times per second. Rarely used

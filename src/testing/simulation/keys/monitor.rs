@@ -5,9 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Mutex;
 
+use super::parent_name;
 use crate::error::Stop;
 use crate::runtime::lock;
+use crate::store::Row;
 use crate::testing::simulation::SimulatedStore;
+use crate::testing::simulation::location::Snapshot;
 use crate::values::Definition;
 
 pub(super) struct Monitor {
@@ -28,7 +31,7 @@ struct KeyState {
     issued: BTreeSet<u64>,
     /// The calls that were abandoned, saw an unknown outcome or are still in progress.
     unresolved: u32,
-    is_lost: bool,
+    is_rolled_back: bool,
     is_ordinary: bool,
 }
 
@@ -37,6 +40,10 @@ pub(super) struct Call {
     key: u64,
     furthest: u64,
     was_stopped: bool,
+    /// The parent row, if it was marked.
+    mark: Option<Row>,
+    /// Captured no later than the start of the reservation that serves the call.
+    snapshot: Snapshot,
 }
 
 impl Monitor {
@@ -53,22 +60,39 @@ impl Monitor {
         lock(&self.state).is_data_lost = true;
     }
 
-    pub(super) fn key_lost(&self, key: u64) {
+    pub(super) fn rolled_back(&self, key: u64) {
         let mut state = lock(&self.state);
         state.is_data_lost = true;
-        state.keys.entry(key).or_default().is_lost = true;
+        state.keys.entry(key).or_default().is_rolled_back = true;
     }
 
     pub(super) fn recovery_started(&self) {
         lock(&self.state).is_recovery_started = true;
     }
 
+    fn mark(&self) -> Option<Row> {
+        self.store.current(&parent_name()).filter(Row::is_awaiting_recovery)
+    }
+
+    /// Checks that a client which has finished publishing the rollback of a key has stopped all
+    /// others (S19).
+    pub(super) fn published(&self) {
+        let is_unmarked = self.store.current(&parent_name()).is_some() && self.mark().is_none();
+        let mut state = lock(&self.state);
+        if is_unmarked && !state.is_recovery_started {
+            state
+                .violations
+                .push("a key was found behind, but the parent is not marked".to_owned());
+        }
+    }
+
     /// Begins a call. `was_stopped` is whether its process has already reported a stop.
-    pub(super) fn begin(&self, key: u64, was_stopped: bool) -> Call {
+    pub(super) fn begin(&self, key: u64, was_stopped: bool, snapshot: Snapshot) -> Call {
         let mut state = lock(&self.state);
         let known = state.keys.entry(key).or_default();
         known.unresolved += 1;
-        Call { key, furthest: known.issued.last().copied().unwrap_or(0), was_stopped }
+        let furthest = known.issued.last().copied().unwrap_or(0);
+        Call { key, furthest, was_stopped, mark: self.mark(), snapshot }
     }
 
     /// Records that a call has ended without a reason to leave a gap.
@@ -80,13 +104,18 @@ impl Monitor {
         let state = &mut *lock(&self.state);
         let known = state.keys.entry(call.key).or_default();
         let is_duplicate = !known.issued.insert(id.unsigned_abs());
+        call.snapshot.protect(id.unsigned_abs());
         let problem = if call.was_stopped && !state.is_recovery_started {
             "after a stop"
+        } else if call.mark.is_some() && call.mark == self.mark() {
+            "while the sequence awaited recovery"
+        } else if id.unsigned_abs() <= call.snapshot.protected() {
+            "despite the evidence in a location"
         } else if known.is_ordinary {
             "although an ordinary sequence has the name"
-        } else if known.is_lost {
+        } else if known.is_rolled_back {
             if is_duplicate {
-                self.store.servers().count("duplicate from a lost key");
+                self.store.servers().count("duplicate without evidence");
             }
             return;
         } else if is_duplicate {

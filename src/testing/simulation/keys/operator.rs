@@ -1,26 +1,26 @@
-//! Network faults, data loss and recovery.
+//! Network faults, and a truncation with its recovery.
 
 use std::sync::Arc;
 
 use futures_util::future::try_join_all;
 use tokio::time::{sleep, sleep_until};
 
-use super::{SEQUENCE, Scenario, row_name};
+use super::{SEQUENCE, Scenario, parent_name, row_name};
 use crate::catalog::{Advance, Catalog};
 use crate::error::Error;
-use crate::store::StoreHandle;
 use crate::testing::simulation::Faults;
+use crate::testing::simulation::location::Location;
 use crate::testing::simulation::operator::inject_network_faults;
 
-fn catalog(scenario: &Scenario) -> Catalog {
+pub(super) fn catalog(scenario: &Scenario, host: Option<&Location>) -> Catalog {
     let rng = &scenario.sim.rng;
-    Catalog::new(&StoreHandle::new(scenario.connect()))
+    Catalog::new(&scenario.attach(&scenario.connect(), host).0)
         .timeout(rng.millis(500..=3000))
         .entropy(Arc::new(rng.clone()))
 }
 
 pub(super) async fn create(scenario: &Scenario) -> Result<(), Error> {
-    catalog(scenario).create_per_key(SEQUENCE, scenario.definition).await.map(drop)
+    catalog(scenario, None).create_per_key(SEQUENCE, scenario.definition).await.map(drop)
 }
 
 /// Injects either changing faults and outages, or a steady mix that causes many unknown outcomes.
@@ -35,13 +35,6 @@ pub(super) async fn inject_faults(scenario: Arc<Scenario>) {
     sim.store.heal();
 }
 
-pub(super) async fn delete_key(scenario: Arc<Scenario>) {
-    sleep(scenario.sim.rng.millis(200..=1500)).await;
-    let key = scenario.pick_key();
-    scenario.monitor.key_lost(key);
-    scenario.sim.store.delete(&row_name(key));
-}
-
 pub(super) async fn truncate_and_recover(scenario: Arc<Scenario>) {
     let Scenario { sim, monitor, .. } = &*scenario;
     sleep(sim.rng.millis(200..=1500)).await;
@@ -51,7 +44,11 @@ pub(super) async fn truncate_and_recover(scenario: Arc<Scenario>) {
         lost.extend(sim.store.past(&row_name(key)).last().map(|row| (key, row.timestamp.value)));
         sim.store.delete(&row_name(key));
     }
-    sim.store.delete(&SEQUENCE.parse().expect("the name is valid"));
+    sim.store.delete(&parent_name());
+    // Surviving watermarks could hide a violation of S22.
+    if sim.rng.happens(700) {
+        scenario.own.lose_data();
+    }
     monitor.truncated();
     scenario.count("truncation");
 
@@ -65,7 +62,7 @@ pub(super) async fn truncate_and_recover(scenario: Arc<Scenario>) {
 
 /// Recovers the sequence and returns whether its followers were notified.
 async fn recover(scenario: &Scenario, lost: &[(u64, i64)]) -> Result<bool, Error> {
-    let catalog = catalog(scenario);
+    let catalog = catalog(scenario, None);
     let keys = &catalog.keys_unchecked(SEQUENCE, scenario.definition).await?;
     let advances = lost.iter().map(|(key, value)| async move {
         keys.advance(&key.to_string(), Advance::above(*value)).await

@@ -6,11 +6,11 @@ use std::time::Duration;
 use tokio::time::{sleep, timeout};
 
 use super::Scenario;
-use super::monitor::{Location, Snapshot};
 use crate::error::Error;
 use crate::sequence::Sequence;
-use crate::store::{StoreHandle, Upkeep, WatermarkOptions};
+use crate::store::{StoreHandle, Upkeep};
 use crate::testing::simulation::SimulatedConnection;
+use crate::testing::simulation::location::{Location, Snapshot, attach};
 
 pub(super) struct Process<'a> {
     scenario: &'a Scenario,
@@ -44,25 +44,10 @@ pub(super) async fn run_client(scenario: Arc<Scenario>) {
 impl<'a> Process<'a> {
     pub(super) fn new(scenario: &'a Scenario, host: Option<&Location>) -> Self {
         let connection = scenario.sim.store.connect();
-        let (mut options, mut locations) = (WatermarkOptions::default(), Vec::new());
-        if scenario.sim.rng.happens(500) {
-            // A coalesced location may lag, so the monitor does not rely on it.
-            connection.enable_watermarks(Upkeep::Coalesced);
-        } else {
-            connection.enable_watermarks(Upkeep::Immediate);
-            locations.push(scenario.cluster.clone());
-        }
-        let mut attach = |location: &Location| {
-            locations.push(location.clone());
-            connection.watermarks_in(&location.storage, Upkeep::Immediate)
-        };
-        if let Some(host) = host {
-            options = options.host(attach(host));
-        }
-        if let Some(independent) = &scenario.independent {
-            options = options.independent(attach(independent));
-        }
-        let handle = StoreHandle::new(connection.clone()).with_watermarks(options);
+        let upkeep =
+            if scenario.sim.rng.happens(500) { Upkeep::Coalesced } else { Upkeep::Immediate };
+        let (handle, locations) =
+            attach(&connection, (&scenario.cluster, upkeep), host, scenario.independent.as_ref());
         Self { scenario, connection, handle, locations }
     }
 
@@ -73,7 +58,7 @@ impl<'a> Process<'a> {
     }
 
     pub(super) fn snapshot(&self) -> Snapshot {
-        Snapshot::of(&self.locations)
+        Snapshot::of(&self.locations, 0)
     }
 
     pub(super) async fn open(&self) -> Result<Sequence, Error> {

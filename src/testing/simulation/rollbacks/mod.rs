@@ -16,9 +16,10 @@ use std::time::Duration;
 
 use tokio::task::JoinSet;
 
-use self::monitor::{Location, Monitor};
+use self::monitor::Monitor;
 use super::context::Simulation;
 pub use super::leases::Run;
+use super::location::Location;
 use super::operator::inject_network_faults;
 use super::{Chance, SimulatedStore, finish, in_virtual_time};
 use crate::values::{Definition, SequenceName};

@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use super::Scenario;
 use super::client::Process;
-use super::monitor::Location;
 use crate::catalog::Catalog;
 use crate::catalog::recovery::RecoveryOptions;
 use crate::error::Error;
+use crate::testing::simulation::location::Location;
 
 fn catalog(scenario: &Scenario, host: Option<&Location>) -> Catalog {
     Catalog::new(&Process::new(scenario, host).handle).entropy(Arc::new(scenario.sim.rng.clone()))
