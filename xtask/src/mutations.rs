@@ -33,7 +33,7 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 53] = [
+const MUTATIONS: [(&str, CaughtBy); 60] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("conflict-claimed", CaughtBy::Simulation),
@@ -46,16 +46,23 @@ const MUTATIONS: [(&str, CaughtBy); 53] = [
     ("durable-write-failure-ignored", CaughtBy::RuleTests),
     ("follower-keeps-buffer", CaughtBy::RuleTests),
     ("follower-resumes-unchecked", CaughtBy::RuleTests),
+    ("get-trusts-row", CaughtBy::RuleTests),
     ("hint-raises-watermark", CaughtBy::Simulation),
     ("key-conflict-claimed", CaughtBy::KeySimulation),
     ("key-evicted-in-flight", CaughtBy::RuleTests),
     ("key-identity-kept", CaughtBy::RuleTests),
     ("key-late-insert-claimed", CaughtBy::KeySimulation),
+    ("key-mark-ignored", CaughtBy::KeySimulation),
     ("key-ordinary-row-accepted", CaughtBy::KeySimulation),
     ("key-parent-read-early", CaughtBy::RuleTests),
     ("key-parent-unchecked-on-timeout", CaughtBy::KeySimulation),
     ("key-parent-unchecked-on-update", CaughtBy::KeySimulation),
+    ("key-parent-unmarked", CaughtBy::KeySimulation),
+    ("key-recent-unchecked", CaughtBy::KeySimulation),
+    ("key-recovery-ignores-watermarks", CaughtBy::KeySimulation),
     ("key-stop-evicted", CaughtBy::KeySimulation),
+    ("key-unchecked", CaughtBy::RuleTests),
+    ("key-unraised", CaughtBy::KeySimulation),
     ("last-range-unclipped", CaughtBy::Simulation),
     ("lease-any-renewal", CaughtBy::LeaseSimulation),
     ("lease-held-from-response", CaughtBy::LeaseSimulation),
