@@ -7,7 +7,7 @@ use lamport_seq::__private::text::visible_name;
 use lamport_seq::store::Listed;
 use serde::Serialize;
 
-use crate::checks::{CHECKS, DATA_AHEAD, UNTESTED_SERVER};
+use crate::checks::{CHECKS, DATA_AHEAD, NEED_LOCAL_READS, READ_BALANCING, UNTESTED_SERVER};
 use crate::facts::{ColumnScan, Counters, Facts, Node};
 use crate::finding::{Finding, Level};
 use crate::format::{count, join_names};
@@ -113,10 +113,12 @@ impl Report {
         self.findings.iter().any(is_incomplete_scan)
     }
 
-    /// Returns the IDs of the checks that passed.
+    /// Returns the IDs of the checks that passed. A replica comparison does not pass while a node
+    /// may forward reads, even if that finding is accepted.
     pub fn passed(&self) -> impl Iterator<Item = &'static str> {
         let found = |id| self.findings.iter().chain(&self.accepted).any(|found| found.id == id);
-        self.checks.iter().map(|(id, _)| *id).filter(move |id| !found(*id))
+        let is_incomplete = move |id| NEED_LOCAL_READS.contains(&id) && found(READ_BALANCING);
+        self.checks.iter().map(|(id, _)| *id).filter(move |id| !found(*id) && !is_incomplete(*id))
     }
 
     /// Summarizes the report.

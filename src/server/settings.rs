@@ -30,6 +30,46 @@ pub fn read_balancing(product: Product) -> Option<&'static str> {
     }
 }
 
+/// Names the class that orders the replicas of a read on Cassandra.
+pub const SNITCH: &str = "endpoint_snitch";
+
+/// Takes the place of [`SNITCH`] since Cassandra 6.0. A node has one or the other.
+pub const PROXIMITY: &str = "node_proximity";
+
+/// The order in which a Cassandra node asks the replicas of a read, without the dynamic snitch.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum ReplicaOrder {
+    /// A replica asks itself first.
+    LocalFirst,
+    /// Every node asks the same replica, because of this setting.
+    Ring(&'static str),
+    /// The node uses this class, whose behavior is unknown, or did not report one.
+    Unknown(Option<String>),
+}
+
+/// Returns the order that a Cassandra node's snitch gives to replicas.
+pub fn replica_order(settings: &Settings) -> ReplicaOrder {
+    // Some versions report an unset value as the text `null`.
+    let configured = |name| Some((name, settings.get(name).filter(|class| *class != "null")?));
+    let Some((setting, class)) = configured(SNITCH).or_else(|| configured(PROXIMITY)) else {
+        return ReplicaOrder::Unknown(None);
+    };
+    match class.strip_prefix("org.apache.cassandra.locator.").unwrap_or(class) {
+        "SimpleSnitch" | "NoOpProximity" => ReplicaOrder::Ring(setting),
+        "GossipingPropertyFileSnitch"
+        | "PropertyFileSnitch"
+        | "RackInferringSnitch"
+        | "Ec2Snitch"
+        | "Ec2MultiRegionSnitch"
+        | "GoogleCloudSnitch"
+        | "AzureSnitch"
+        | "AlibabaCloudSnitch"
+        | "CloudstackSnitch"
+        | "NetworkTopologyProximity" => ReplicaOrder::LocalFirst,
+        _ => ReplicaOrder::Unknown(Some(class.clone())),
+    }
+}
+
 /// An edit of a node's configuration file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Edit {

@@ -1,5 +1,6 @@
 //! The checks: pure functions from [`Facts`] to findings.
 
+mod forwarding;
 mod key_data;
 mod keyspace;
 mod nodes;
@@ -13,6 +14,7 @@ mod settings;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use self::forwarding::{NEED_LOCAL_READS, READ_BALANCING};
 pub(crate) use self::replicas::lagging_replicas;
 pub(crate) use self::rollbacks::DATA_AHEAD;
 pub(crate) use self::servers::UNTESTED_SERVER;
@@ -115,7 +117,7 @@ pub(crate) const CHECKS: [Check; 44] = [
     advice("repair-old", repairs::repair_old),
     advice("vnode-topology", servers::vnode_topology),
     advice("tablet-migration", servers::tablet_migration),
-    advice("read-balancing", settings::read_balancing),
+    advice(READ_BALANCING, forwarding::read_balancing),
     advice("two-datacenters", keyspace::two_datacenters),
     advice("simple-strategy", keyspace::simple_strategy),
     advice("mixed-versions", nodes::mixed_versions),

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lamport_seq::__private::server::settings::{
-    self, CACHE_READ_BALANCING, COMMIT_LOG, DYNAMIC_SNITCH, PAXOS, Settings, batch_commit_log,
-    has_nonlinearizable_reads, has_periodic_commit_log, uses_paxos_v1,
+    CACHE_READ_BALANCING, COMMIT_LOG, DYNAMIC_SNITCH, PAXOS, PROXIMITY, SNITCH, Settings,
+    batch_commit_log, has_nonlinearizable_reads, has_periodic_commit_log, uses_paxos_v1,
 };
 use lamport_seq::__private::server::{Product, Server};
 
@@ -15,7 +15,7 @@ use crate::finding::{Draft, Fix};
 use crate::format::{format_duration, join_names, verb};
 
 /// The settings to read. A server omits those that it does not have.
-pub(crate) const READ: [&str; 15] = [
+pub(crate) const READ: [&str; 17] = [
     COMMIT_LOG,
     "commitlog_sync_period",
     "commitlog_sync_period_in_ms",
@@ -30,6 +30,8 @@ pub(crate) const READ: [&str; 15] = [
     "write_request_timeout",
     "write_request_timeout_in_ms",
     DYNAMIC_SNITCH,
+    SNITCH,
+    PROXIMITY,
     CACHE_READ_BALANCING,
 ];
 
@@ -279,22 +281,5 @@ pub(super) fn slow_server(facts: &Facts) -> CheckResult {
             problem,
             Fix::manual(format!("set `request_timeout={longer}s` in every store URL")),
         )
-    }))
-}
-
-/// Has its own ID, so that accepting it does not hide what the replica comparison does find.
-pub(super) fn read_balancing(facts: &Facts) -> CheckResult {
-    let cluster = cluster_if(facts, |cluster| cluster.keyspace.total_replicas() > 1)?;
-    let name = applicable(settings::read_balancing(cluster.product))?;
-    let balances = |settings: &Settings| (!is(settings, name, "false")).then_some(());
-    Ok(by_settings(cluster, balances, |(), nodes| {
-        let problem = format!(
-            "{} may forward reads to another replica, so the replica comparison can miss a \
-             restored node or name the wrong one",
-            join_names(nodes)
-        );
-        let fix = Fix::settings(cluster.product, nodes, &[&format!("{name}: false")], &[]);
-        let fix = fix.and("or repair after every restore, and pass `--accept read-balancing`");
-        Draft::new(problem, fix).unseen()
     }))
 }

@@ -2,6 +2,7 @@
 
 use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq_doctor::Level::{Advice, Danger, Outage, Unseen};
+use lamport_seq_doctor::Report;
 use test_support::assert_contains;
 use test_support::mock_cql::{Cluster, SAFE, bigint, now_ms};
 
@@ -29,8 +30,13 @@ async fn version_3_11_gets_warnings_without_a_settings_table() {
 
 #[tokio::test]
 async fn paxos_v2_is_not_advised_until_every_node_has_it() {
-    let mut cluster = cassandra("4.0.18")
-        .each(|node| node.settings(&[("commitlog_sync", "batch"), ("dynamic_snitch", "false")]));
+    let mut cluster = cassandra("4.0.18").each(|node| {
+        node.settings(&[
+            ("commitlog_sync", "batch"),
+            ("dynamic_snitch", "false"),
+            ("endpoint_snitch", "GossipingPropertyFileSnitch"),
+        ])
+    });
     cluster.nodes[0].local("release_version", "4.1.10");
     cluster.nodes[0].settings(&[("paxos_variant", "v1")]);
     let report = examine(cluster).await;
@@ -82,4 +88,45 @@ async fn dynamic_snitch_weakens_the_replica_comparison() {
     let finding = finding(&report, "read-balancing", Unseen);
     assert_eq!(finding.nodes.len(), 1);
     assert_eq!(finding.mend, ["dynamic_snitch: false"]);
+}
+
+/// Examines a cluster that has no dynamic snitch, and these additional settings.
+async fn with_snitch(settings: &[(&str, &str)]) -> Report {
+    let others: Vec<_> = SAFE.into_iter().filter(|(name, _)| *name != "endpoint_snitch").collect();
+    examine(cassandra("5.0.9").each(|node| node.settings(&[&others, settings].concat()))).await
+}
+
+#[tokio::test]
+async fn replica_comparison_passes_only_if_the_snitch_prefers_the_local_replica() {
+    let gossiping = "endpoint_snitch: GossipingPropertyFileSnitch";
+    for (settings, mend, how) in [
+        (&[("endpoint_snitch", "SimpleSnitch")][..], &[gossiping][..], "`dc=datacenter1`"),
+        (
+            &[
+                ("endpoint_snitch", "org.apache.cassandra.locator.SimpleSnitch"),
+                ("dynamic_snitch", "true"),
+            ],
+            &[gossiping, "dynamic_snitch: false"],
+            "`rack=rack1`",
+        ),
+        (
+            &[("endpoint_snitch", "null"), ("node_proximity", "NoOpProximity")],
+            &["node_proximity: NetworkTopologyProximity"],
+            "restart",
+        ),
+        (&[("endpoint_snitch", "com.example.Ec2Snitch")], &[], "com.example.Ec2Snitch"),
+        (&[], &[], "not among the reported settings"),
+    ] {
+        let mut report = with_snitch(settings).await;
+        let finding = finding(&report, "read-balancing", Unseen);
+        assert_eq!(finding.mend, mend);
+        assert_contains!(finding.how, how);
+        report.accept(&["read-balancing"]);
+        assert!(!report.passed().any(|id| matches!(id, "replica-behind" | "two-histories")));
+    }
+    for setting in
+        [("endpoint_snitch", "Ec2Snitch"), ("node_proximity", "NetworkTopologyProximity")]
+    {
+        assert!(with_snitch(&[setting]).await.passed().any(|id| id == "replica-behind"));
+    }
 }

@@ -40,6 +40,7 @@ fn node(number: u8) -> Node {
         ("commit_failure_policy", "stop"),
         ("paxos_variant", "v2"),
         ("dynamic_snitch", "false"),
+        ("endpoint_snitch", "GossipingPropertyFileSnitch"),
         ("paxos_repair_enabled", "true"),
         ("paxos_state_purging", "legacy"),
         ("skip_paxos_repair_on_topology_change", "false"),

@@ -56,6 +56,7 @@ fn cassandra_4_0() {
         let settings = [
             ("commitlog_sync", "batch"),
             ("dynamic_snitch", "false"),
+            ("endpoint_snitch", "GossipingPropertyFileSnitch"),
             ("write_request_timeout_in_ms", "2000"),
         ];
         node.settings = Ok(settings.map(|(k, v)| (k.to_owned(), v.to_owned())).into());

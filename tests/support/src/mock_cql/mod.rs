@@ -22,8 +22,12 @@ pub use self::frames::{Cell, bigint, collection, tablet_replicas};
 pub use self::node::{MockNode, now_ms};
 
 /// Cassandra settings that produce no warnings.
-pub const SAFE: [(&str, &str); 3] =
-    [("commitlog_sync", "batch"), ("paxos_variant", "v2"), ("dynamic_snitch", "false")];
+pub const SAFE: [(&str, &str); 4] = [
+    ("commitlog_sync", "batch"),
+    ("paxos_variant", "v2"),
+    ("dynamic_snitch", "false"),
+    ("endpoint_snitch", "GossipingPropertyFileSnitch"),
+];
 
 /// The relevant features of ScyllaDB 2025.4 and later.
 pub const LWT_ON_TABLETS: &str = "LWT,LWT_WITH_TABLETS,TABLETS";
