@@ -16,12 +16,14 @@ GRANT MODIFY ON lseq.watermarks TO lseq_client;
 -- Notices. Without these grants, servers need a restart after `advance`, `drop` or `recover`.
 GRANT SELECT ON lseq.notices TO lseq_client;
 GRANT MODIFY ON lseq.notices TO lseq_client;
--- Reservation records. Without this grant IDs are issued, but `lseq explain` cannot trace them.
+-- Reservation records. Without this grant IDs are issued, but `lseq explain` cannot trace them,
+-- and `lseq recover` has less evidence.
 GRANT MODIFY ON lseq.reservations TO lseq_client;
--- Only for a role that runs `lseq explain`:
+-- Only for a role that runs `lseq recover`, `lseq doctor` or `lseq explain`:
 GRANT SELECT ON lseq.reservations TO lseq_client;
 
--- Only for a role that creates or recreates sequences (`lseq create`, `alloc --create`):
+-- Only for a role that creates or recreates sequences (`lseq create`, `alloc --create`,
+-- `lseq recover`):
 GRANT MODIFY ON lseq.sequences TO lseq_client;
 
 -- Only for a role that may also hold leases (`lseq lease run`):

@@ -83,7 +83,7 @@ CREATE TABLE IF NOT EXISTS lseq.notices (
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
--- Reservation records for `lseq explain`, written in the background. To keep them for ten years:
+-- Reservation records for `lseq explain` and `lseq recover`. To keep them for ten years:
 -- WITH default_time_to_live = 315360000 AND compaction = {..., 'compaction_window_size': 90}
 CREATE TABLE IF NOT EXISTS lseq.reservations (
     name text,

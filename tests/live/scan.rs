@@ -94,3 +94,34 @@ async fn live_scan_retries_a_failed_page_and_never_returns_a_partial_result() {
     let partial = summarize(&client.session, &column, options().timeout(REQUEST_TIMEOUT)).await;
     assert!(partial.is_err(), "{partial:?}");
 }
+
+/// Returns `count` numbers that follow `after`, separated by commas.
+fn numbers(after: u32, count: u32) -> String {
+    (after + 1..=after + count).map(|number| number.to_string()).collect::<Vec<_>>().join(",")
+}
+
+/// By default, Cassandra aborts a read at 100,000 tombstones.
+#[tokio::test]
+#[ignore = "live: needs a Cassandra cluster"]
+async fn live_scan_gets_past_tombstones_in_other_columns() {
+    let keyspace = Keyspace::shared().await;
+    let table = format!("{}.tagged", keyspace.name);
+    let columns = "p int, id int, tags set<int>, live int, PRIMARY KEY (p, id)";
+    keyspace.execute(&format!("CREATE TABLE {table} ({columns})")).await;
+    let remove_tags = async |tags: String, ids: String| {
+        let set = format!("SET live = 1, tags = tags - {{{tags}}}");
+        keyspace.execute(&format!("UPDATE {table} {set} WHERE p = 0 AND id IN ({ids})")).await;
+    };
+    let column = Column::new(&keyspace.name, "tagged", "id");
+    // One large write could exceed the server's timeout.
+    for after in (0..1000).step_by(25) {
+        remove_tags(numbers(0, 110), numbers(after, 25)).await;
+    }
+    assert_eq!(summarize(&keyspace.session, &column, options()).await.unwrap(), (1000, 1, 1000));
+
+    for after in (110..100_000).step_by(2500) {
+        remove_tags(numbers(after, 2500), numbers(0, 1)).await;
+    }
+    let error = summarize(&keyspace.session, &column, options()).await.unwrap_err();
+    assert!(error.hint().unwrap().contains("tombstone_failure_threshold"), "{error:?}");
+}

@@ -135,10 +135,47 @@ fn unreachable(label: &str, error: &ConnectionPoolError) -> StoreError {
     reason.into_error(&message)
 }
 
+const TOO_MANY_TOMBSTONES: &str = "the server aborted a read of too many tombstones";
+const READ_FAILED: &str = "a replica failed the read";
+
+/// The driver's protocol version has no failure codes, so the message is matched. Cassandra 3.11
+/// does not give a reason.
+fn mentions_tombstones(reason: &str) -> bool {
+    reason.to_ascii_lowercase().contains("tombstones")
+}
+
+/// Returns whether a read exceeded the server's `tombstone_failure_threshold`.
+pub(super) fn is_tombstone_limit(error: &StoreError) -> bool {
+    error.to_string().ends_with(TOO_MANY_TOMBSTONES)
+}
+
+/// Returns whether a replica failed a read, for [this](is_tombstone_limit) or any other reason.
+pub(super) fn is_read_failure(error: &StoreError) -> bool {
+    is_tombstone_limit(error) || error.to_string().ends_with(READ_FAILED)
+}
+
+/// Adds `hint` to a rejection, unless a guardrail caused it, which has its own hint.
+pub(super) fn hint_if_refused(error: StoreError, hint: &str) -> StoreError {
+    if error.kind() != StoreErrorKind::Refused || error.hint() == Some(GUARDRAIL_HINT) {
+        return error;
+    }
+    error.with_hint(hint)
+}
+
+const GUARDRAIL_HINT: &str =
+    "a guardrail forbids this statement; change the named guardrail in cassandra.yaml";
+
 fn attempt_failed(label: &str, kind: StoreErrorKind, error: &RequestAttemptError) -> StoreError {
     let what = match (error, kind) {
         (RequestAttemptError::DbError(..), StoreErrorKind::Refused) => {
             "the server rejected the statement"
+        }
+        (RequestAttemptError::DbError(DbError::ReadFailure { .. }, reason), _) => {
+            if mentions_tombstones(reason) {
+                TOO_MANY_TOMBSTONES
+            } else {
+                READ_FAILED
+            }
         }
         (RequestAttemptError::DbError(..), _) => "the server reported a failure",
         (RequestAttemptError::BrokenConnectionError(_), _) => "the connection was lost",
@@ -184,6 +221,14 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
             "the node discarded the statement right after preparing it; check its log for \
              discarded statements, and its `prepared_statements_cache_size`",
         ),
+        DbError::Invalid if reason.starts_with("guardrail") => Some(GUARDRAIL_HINT),
+        DbError::ReadFailure { .. } if mentions_tombstones(&reason) => Some(
+            "raise `tombstone_failure_threshold` in cassandra.yaml, or compact the table once the \
+             tombstones are older than its `gc_grace_seconds`",
+        ),
+        DbError::ReadFailure { .. } => {
+            Some("check the logs of the replicas; a common cause is `tombstone_failure_threshold`")
+        }
         DbError::Unauthorized => Some("ask a superuser to grant the privileges in cql/grants.cql"),
         DbError::Invalid if reason.contains("unconfigured table") => Some(
             "`lseq init` creates empty tables; if the tables held sequences, restore them first or \
@@ -406,6 +451,36 @@ mod tests {
         let (message, source, _) = described(&pool);
         assert_eq!(message, "updating the row: no node can be reached");
         assert_eq!(source, "connection refused");
+    }
+
+    #[test]
+    fn read_failures_name_their_cause() {
+        let failure = |reason| {
+            let error = DbError::ReadFailure {
+                consistency: Consistency::Quorum,
+                received: 0,
+                required: 2,
+                numfailures: 1,
+                data_present: false,
+            };
+            failed("reading", &db_with_message(error, reason), Duration::ZERO)
+        };
+        let tombstones = failure("1 failures: READ_TOO_MANY_TOMBSTONES from /10.0.0.1:7000");
+        assert!(is_tombstone_limit(&tombstones) && is_read_failure(&tombstones));
+        assert!(tombstones.hint().unwrap().contains("compact"));
+        let other = failure("1 failures: UNKNOWN from /10.0.0.1:7000");
+        assert!(!is_tombstone_limit(&other) && is_read_failure(&other));
+    }
+
+    #[test]
+    fn a_guardrail_is_not_mistaken_for_a_missing_grant() {
+        let hint = |reason| {
+            let error =
+                failed("writing", &db_with_message(DbError::Invalid, reason), Duration::ZERO);
+            hint_if_refused(error, "grant it").hint().unwrap().to_owned()
+        };
+        assert_eq!(hint("Guardrail maximum_timestamp violated: ..."), GUARDRAIL_HINT);
+        assert_eq!(hint("table notices does not exist"), "grant it");
     }
 
     #[test]

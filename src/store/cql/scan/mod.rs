@@ -128,7 +128,8 @@ async fn for_each_page(
 fn token_range(index: u64) -> Cursor {
     let width = u64::MAX / TOKEN_RANGES + 1;
     let start = i64::MIN.saturating_add_unsigned(width * index);
-    Cursor { start, end: start.saturating_add_unsigned(width), state: PagingState::start() }
+    let end = start.saturating_add_unsigned(width);
+    Cursor { start, end, state: PagingState::start(), page_size: reader::PAGE_SIZE }
 }
 
 /// Limits the rows read per second. Unused time is not saved up, so no burst follows a stall.

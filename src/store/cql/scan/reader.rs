@@ -14,14 +14,14 @@ use super::column::Column;
 use super::options::ScanOptions;
 use super::summary::INTEGER_TYPES;
 use crate::store::cql::client::{Values, decoded};
-use crate::store::cql::failure;
+use crate::store::cql::failure::{self, is_read_failure};
 use crate::store::cql::statements::apply_safe_defaults;
 use crate::store::cql::tables::quoted;
 use crate::store::{StoreError, StoreErrorKind};
 
 const LABEL: &str = "scanning the table";
 /// Smaller than the driver's default, because a server may load whole rows to return one column.
-const PAGE_SIZE: i32 = 1000;
+pub(super) const PAGE_SIZE: i32 = 1000;
 /// The CQL types of key columns, which have one conventional text form.
 const KEY_TYPES: [&str; 9] =
     ["text", "ascii", "uuid", "timeuuid", "date", "tinyint", "smallint", "int", "bigint"];
@@ -32,6 +32,7 @@ pub(super) struct Cursor {
     pub(super) start: i64,
     pub(super) end: i64,
     pub(super) state: PagingState,
+    pub(super) page_size: i32,
 }
 
 /// Reads one column by token range.
@@ -100,15 +101,25 @@ impl Reader {
         cursor: Cursor,
     ) -> Result<(Vec<Row>, Option<Cursor>), StoreError> {
         let Self { session, options, select, key } = self;
-        let Cursor { start, end, state } = cursor;
+        let Cursor { start, end, state, mut page_size } = cursor;
         // Unprepared, because preparing waits for every node, including a stalled one (S13).
         let mut statement = Statement::new(format!(
             "{select} WHERE token({key}) > {start} AND token({key}) <= {end}"
         ));
         statement.set_consistency(options.consistency);
-        statement.set_page_size(PAGE_SIZE);
-        let (rows, next) = fetch_page(session, statement, &(), state, options.timeout).await?;
-        Ok((rows, next.map(|state| Cursor { start, end, state })))
+        let (rows, next) = loop {
+            statement.set_page_size(page_size);
+            match fetch_page(session, statement.clone(), &(), state.clone(), options.timeout).await
+            {
+                // The tombstone limit applies to each page, and counts unselected columns too.
+                Err(error) if is_read_failure(&error) && page_size > 1 => {
+                    page_size = (page_size / 10).max(1);
+                }
+                result => break result?,
+            }
+        };
+        let page_size = (page_size * 2).min(PAGE_SIZE);
+        Ok((rows, next.map(|state| Cursor { start, end, state, page_size })))
     }
 }
 
@@ -172,7 +183,13 @@ where
                 "check that the table exists and that this role has the SELECT privilege on it",
             ));
         }
-        if Instant::now() + 2 * RETRY_DELAY >= deadline {
+        let is_late = Instant::now() + 2 * RETRY_DELAY >= deadline;
+        // A smaller page may succeed, and the same one cannot get past its tombstones.
+        let is_final = statement.get_page_size() > 1 || failure::is_tombstone_limit(&error);
+        if is_read_failure(&error) && (is_final || is_late) {
+            return Err(error);
+        }
+        if is_late {
             return Err(error.with_hint(
                 "check that all nodes are up, or retry with a longer timeout or a lower rate",
             ));
