@@ -120,7 +120,20 @@ impl Client {
         values: Values<'a>,
         deadline: Instant,
     ) -> StoreFuture<'a, QueryResult> {
-        Box::pin(self.send_once(action, key, values, deadline))
+        Box::pin(self.send_once(action, key, values, None, deadline))
+    }
+
+    /// Sends an unconditional write with this timestamp, in microseconds.
+    ///
+    /// It is sent as the request's timestamp, because a guardrail can forbid `USING TIMESTAMP`.
+    pub(super) fn send_at<'a>(
+        self: &'a Arc<Self>,
+        action: Action,
+        values: Values<'a>,
+        timestamp: i64,
+        deadline: Instant,
+    ) -> StoreFuture<'a, QueryResult> {
+        Box::pin(self.send_once(action, None, values, Some(timestamp), deadline))
     }
 
     async fn send_once(
@@ -128,6 +141,7 @@ impl Client {
         action: Action,
         key: Option<&SequenceName>,
         values: Values<'_>,
+        timestamp: Option<i64>,
         deadline: Instant,
     ) -> Result<QueryResult, StoreError> {
         let prepared = self.prepared(action, deadline).await?;
@@ -144,11 +158,13 @@ impl Client {
         };
         let route = Route::new(self.suspects.clone(), partition);
         let response = if let Some(mut statement) = prepared {
+            statement.set_timestamp(timestamp);
             statement.set_request_timeout(Some(timeout));
             statement.set_load_balancing_policy(Some(route.clone()));
             self.session.execute_unpaged(&statement, values).await
         } else {
             let mut statement = action.statement(&self.tables);
+            statement.set_timestamp(timestamp);
             statement.set_request_timeout(Some(timeout));
             statement.set_load_balancing_policy(Some(route.clone()));
             self.session.query_unpaged(statement, values).await

@@ -4,17 +4,16 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 use super::CqlStore;
+use super::failure::hint_if_refused;
 use super::statements::Action;
 use crate::runtime::{Clock as _, OsClock};
-use crate::store::{Notice, NoticeKind, Notices, StoreError, StoreErrorKind, StoreFuture};
+use crate::store::{Notice, NoticeKind, Notices, StoreError, StoreFuture};
 
 const PAGE_SIZE: i32 = 1000;
 
 fn add_hint(error: StoreError) -> StoreError {
-    if error.kind() != StoreErrorKind::Refused {
-        return error;
-    }
-    error.with_hint(
+    hint_if_refused(
+        error,
         "run `lseq init` to create the `notices` table, and grant the privileges in cql/grants.cql",
     )
 }
@@ -42,8 +41,8 @@ impl CqlStore {
         let previous = self.read_notice(kind, name, deadline).await?;
         let now = i64::try_from(OsClock.time_of_day().as_micros()).unwrap_or_default();
         let timestamp = previous.map_or(now, |(_, written)| now.max(written.saturating_add(1)));
-        let values = (timestamp, id, kind, name);
-        let sent = self.client.send(Action::WriteNotice, None, &values, deadline).await;
+        let values = (id, kind, name);
+        let sent = self.client.send_at(Action::WriteNotice, &values, timestamp, deadline).await;
         sent.map(drop).map_err(add_hint)
     }
 }

@@ -38,6 +38,7 @@ pub(super) enum Action {
     ReadCreation,
     ConfirmNoCreation,
     WriteCreation,
+    RestoreCreation,
     ReplaceCreation,
     ListFirst,
     ListAfter,
@@ -88,7 +89,9 @@ impl Action {
             Self::Revive(_) => "recreating the row",
             Self::Insert => "inserting the row",
             Self::ReadCreation => "reading the creation record",
-            Self::WriteCreation | Self::ReplaceCreation => "writing the creation record",
+            Self::WriteCreation | Self::RestoreCreation | Self::ReplaceCreation => {
+                "writing the creation record"
+            }
             Self::ListFirst | Self::ListAfter | Self::ListNamed => "listing the rows",
             Self::ListFirstCreations | Self::ListCreationsAfter => "listing the creation records",
             Self::ReadFormat => "reading the format version",
@@ -115,6 +118,7 @@ impl Action {
             Self::ReadCreation
             | Self::ConfirmNoCreation
             | Self::WriteCreation
+            | Self::RestoreCreation
             | Self::ListFirstCreations
             | Self::ListCreationsAfter
             | Self::ReplaceCreation => Tables::SEQUENCES,
@@ -191,6 +195,10 @@ impl Action {
                 "INSERT INTO {table} (name, created, created_at) \
                  VALUES (?, ?, toTimestamp(now())) IF NOT EXISTS"
             ),
+            // `created_at` stays null, because reservation records before that time are not read.
+            Self::RestoreCreation => {
+                format!("INSERT INTO {table} (name, created) VALUES (?, ?) IF NOT EXISTS")
+            }
             Self::ReplaceCreation => {
                 format!("UPDATE {table} SET created = ? WHERE name = ? IF created = ?")
             }
@@ -264,7 +272,7 @@ impl Action {
                 format!("SELECT id, WRITETIME(id) FROM {table} WHERE kind = ? AND name = ?")
             }
             Self::WriteNotice => {
-                format!("UPDATE {table} USING TIMESTAMP ? SET id = ? WHERE kind = ? AND name = ?")
+                format!("UPDATE {table} SET id = ? WHERE kind = ? AND name = ?")
             }
             Self::ListNotices => {
                 format!("SELECT name, id FROM {table} WHERE kind = ? AND name > ? LIMIT ?")

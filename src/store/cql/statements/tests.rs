@@ -1,7 +1,7 @@
 use super::*;
 use crate::values::LamportTimestamp;
 
-const ALL: [Action; 38] = [
+const ALL: [Action; 39] = [
     Action::Read,
     Action::Peek,
     Action::ConfirmNoRow,
@@ -19,6 +19,7 @@ const ALL: [Action; 38] = [
     Action::ReadCreation,
     Action::ConfirmNoCreation,
     Action::WriteCreation,
+    Action::RestoreCreation,
     Action::ReplaceCreation,
     Action::ListFirst,
     Action::ListAfter,
