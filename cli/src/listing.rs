@@ -30,8 +30,8 @@ pub(crate) trait Listed: Sized {
         limit: u32,
     ) -> Result<Vec<Row<Self>>, Error>;
 
-    /// Returns the names that should have a row but do not. They are listed last, as corrupt.
-    async fn missing(_catalog: &Catalog) -> Result<Vec<SequenceName>, Error> {
+    /// Returns the damaged items that no page contains. They are listed last.
+    async fn missing(_catalog: &Catalog) -> Result<Vec<Row<Self>>, Error> {
         Ok(Vec::new())
     }
 
@@ -69,8 +69,7 @@ pub(crate) fn print<L: Listed>(
         let page = if has_more_rows {
             client.wait(L::page(&catalog, after.as_ref(), PAGE_SIZE))?
         } else {
-            let missing = client.wait(L::missing(&catalog))?.into_iter();
-            missing.map(|name| (name, Err("its row is missing".to_owned()))).collect()
+            client.wait(L::missing(&catalog))?
         };
         has_more_rows = page.len() >= PAGE_SIZE as usize;
         after = page.last().map(|(name, _)| name.clone());

@@ -8,6 +8,7 @@ mod missing;
 mod operation;
 mod per_key;
 pub mod recovery;
+mod unrecorded;
 
 use std::fmt;
 use std::sync::{Arc, OnceLock};

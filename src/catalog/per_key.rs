@@ -16,7 +16,9 @@ impl Catalog {
     /// In addition to the errors of [`create`](Self::create):
     ///
     /// - [`Error::InvalidOption`] if the name contains a colon or exceeds 64 bytes.
-    /// - [`Error::NotAKey`] if the name of an ordinary sequence starts with `NAME:`.
+    /// - [`Error::NotAKey`] if the name of an ordinary sequence starts with `NAME:`. If that
+    ///   sequence was dropped, the creation succeeds and logs a warning: its name can never be used
+    ///   as a key.
     pub async fn create_per_key<N>(
         &self,
         name: N,
@@ -83,14 +85,21 @@ impl Catalog {
     /// Fails if an ordinary sequence has the name of one of `parent`'s keys. Uniqueness does not
     /// depend on this check (S21), but that key would be unusable.
     async fn check_prefix_is_free(&self, parent: &SequenceName) -> Result<(), Error> {
-        let has_prefix = |name: &SequenceName| name.key_of(parent).is_some();
-        // Creation records also cover a sequence that has lost its row (S6).
-        for name in self.created_names().await?.into_iter().filter(has_prefix) {
+        for name in self.unusable_keys(parent).await? {
             if !self.get(&name).await?.retired {
                 return Err(Error::NotAKey { name });
             }
+            tracing::warn!("`{name}` is a dropped sequence, so it cannot be a key of `{parent}`");
         }
         Ok(())
+    }
+
+    /// Returns the combined names that belong to ordinary sequences instead of keys of `parent`.
+    #[doc(hidden)]
+    pub async fn unusable_keys(&self, parent: &SequenceName) -> Result<Vec<SequenceName>, Error> {
+        // Creation records also cover a sequence that has lost its row (S6).
+        let names = self.created_names().await?.into_iter();
+        Ok(names.filter(|name| name.key_of(parent).is_some()).collect())
     }
 }
 

@@ -61,11 +61,11 @@ pub enum Error {
         /// The store's location.
         location: Arc<str>,
     },
-    /// The row has no creation record, because its table was created manually and has not been
-    /// adopted. Nothing was changed.
+    /// The row has no creation record, because the record was lost, or the table was created
+    /// manually and has not been adopted. Nothing was changed.
     #[error(
-        "sequence `{sequence}` in {location} has a row but no creation record; its table was \
-         created manually"
+        "sequence `{sequence}` in {location} has a row but no creation record; the record was \
+         lost, or its table was created manually"
     )]
     NotAdopted {
         /// The sequence's name.
@@ -355,8 +355,8 @@ impl Error {
                 )
             }
             Self::NotAdopted { location, .. } => {
-                let adopt = "`lseq init --adopt` writes the creation records; review its \
-                     output first";
+                let adopt = "run `lseq init --adopt` to write the missing creation records; add \
+                     --dry-run to review the change first";
                 match repair(location) {
                     Some(repair) => {
                         format!("if replicas were added, run {repair}. Otherwise {adopt}")
@@ -409,7 +409,9 @@ impl Error {
                 "a key starts at its first use; give an ordinary sequence another prefix".to_owned()
             }
             Self::NotAKey { .. } => {
-                "use that sequence by its full name, or choose another name or key".to_owned()
+                "use that sequence by its full name, or choose another name or key; dropping the \
+                 sequence does not free its name"
+                    .to_owned()
             }
             Self::Stopped(stop) => stop.hint(),
             Self::Refused { source, .. } | Self::Unknown { source, .. } => {

@@ -34,12 +34,21 @@ impl Args {
         let name = super::name(&self.name)?;
         let client = context.connect_or_create()?;
         let catalog = client.catalog();
+        // Read first, so that a failure leaves the store unchanged.
+        let unusable =
+            if self.per_key { client.wait(catalog.unusable_keys(&name))? } else { Vec::new() };
         let created = match (self.per_key, self.if_not_exists) {
             (false, false) => client.wait(catalog.create(&name, definition)).map(|_| true),
             (false, true) => client.wait(catalog.create_if_missing(&name, definition)),
             (true, false) => client.wait(catalog.create_per_key(&name, definition)).map(|_| true),
             (true, true) => client.wait(catalog.create_per_key_if_missing(&name, definition)),
         }?;
+        for taken in unusable.iter().filter(|_| created) {
+            context.printer.warning(&format!(
+                "`{taken}` can never be used as a key, because a dropped sequence has that name; \
+                 use another key, or a per-key sequence with another name"
+            ));
+        }
         let verb = if created { "created" } else { "found" };
         let object = json!({ "sequence": name.as_str(), "created": created });
         let object = definition::merge([

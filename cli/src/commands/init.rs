@@ -38,7 +38,8 @@ pub(crate) struct Args {
     /// Replication factor per datacenter of a new keyspace, such as dc1=3,dc2=3
     #[arg(long, value_name = "DC=N,...", value_parser = datacenters)]
     replication: Option<Replication>,
-    /// Adopt an existing `counters` table with the columns (name text, node uuid, value bigint)
+    /// Write missing creation records, and adopt an existing `counters` table with the columns
+    /// (name text, node uuid, value bigint)
     #[arg(long)]
     adopt: bool,
     /// Print the statements without running them
@@ -60,15 +61,20 @@ impl Args {
     }
 
     fn file(&self, context: &Context, settings: Settings, path: &Path) -> anyhow::Result<()> {
-        if self.rf.is_some() || self.replication.is_some() || self.adopt {
-            let message = "a SQLite store does not support replication or adoption";
-            let hint = "--rf, --replication and --adopt are for cassandra:// and scylla://";
+        if self.rf.is_some() || self.replication.is_some() {
+            let message = "a SQLite store does not support replication";
+            let hint = "--rf and --replication are for cassandra:// and scylla://";
             return Err(Failure::usage(message).hint(hint).into());
         }
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         let existed = path.exists();
         if existed || !self.dry_run {
-            context.connect_with(settings, true)?;
+            let client = context.connect_with(settings, true)?;
+            if self.adopt {
+                let count = client.wait(client.catalog().restore_creations(self.dry_run))?;
+                let verb = if self.dry_run { "to write" } else { "written" };
+                context.printer.note(&format!("creation records {verb}: {count}"));
+            }
         }
         let what = match (existed, self.dry_run) {
             (true, _) => "already exists",

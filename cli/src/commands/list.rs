@@ -82,8 +82,12 @@ impl Listed for SequenceInfo {
         Ok(page.collect())
     }
 
-    async fn missing(catalog: &Catalog) -> Result<Vec<SequenceName>, Error> {
-        catalog.list_missing().await
+    async fn missing(catalog: &Catalog) -> Result<Vec<Row<Self>>, Error> {
+        let lacking = |names: Vec<SequenceName>, part: &'static str| {
+            names.into_iter().map(move |name| (name, Err(format!("its {part} is missing"))))
+        };
+        let without_row = lacking(catalog.list_missing().await?, "row");
+        Ok(without_row.chain(lacking(catalog.list_omitted().await?, "creation record")).collect())
     }
 
     fn is_rolled_back(&self) -> bool {

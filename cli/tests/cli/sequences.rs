@@ -14,9 +14,9 @@ fn init_is_idempotent() {
     assert_snapshot!(env.run(&["init", "--json"]), @r#"{"file":"[FOLDER]/ids.db","created":false}"#);
     assert_snapshot!(env.run(&["init", "--rf", "3"]), @"
     --- exit 2
-    error: a SQLite store does not support replication or adoption
+    error: a SQLite store does not support replication
 
-    hint: --rf, --replication and --adopt are for cassandra:// and scylla://
+    hint: --rf and --replication are for cassandra:// and scylla://
     ");
     assert_snapshot!(env.run(&["list"]), @"");
 }

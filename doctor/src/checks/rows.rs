@@ -126,15 +126,16 @@ pub(super) fn unborn_row(facts: &Facts) -> CheckResult {
 
 /// Returns the fix for a missing or mismatched creation record.
 fn restore_record(facts: &Facts, name: &str, row: &Row, is_missing: bool) -> Fix {
-    let Some(cluster) = facts.cluster.as_ref().filter(|_| is_missing) else {
+    if !is_missing {
         return after_repair(facts, &format!("find out what wrote the row; then {RESTORE}"));
-    };
+    }
+    let Some(cluster) = &facts.cluster else { return Fix::run(["lseq init --adopt".to_owned()]) };
     let Some(created) = row.created else {
         return after_repair(facts, "review `lseq init --adopt --dry-run`, then adopt the row");
     };
+    // With `created_at` set to now, earlier reservation records would no longer be read.
     let insert = format!(
-        "INSERT INTO {} (name, created, created_at) VALUES ('{}', {created}, toTimestamp(now())) \
-         IF NOT EXISTS;",
+        "INSERT INTO {} (name, created) VALUES ('{}', {created}) IF NOT EXISTS;",
         cluster.keyspace.sequences,
         name.replace('\'', "''")
     );

@@ -220,7 +220,7 @@ fn rows_and_creation_records_are_compared() {
     outage  missing-row: lost was created, but the row is missing: allocation fails
             restore the row with `lseq recover lost`
     outage  unborn-row: unborn has a row but no creation record: clients refuse to open it
-            find out what wrote the row; then stop all clients, restore from a backup, and run `lseq recover`
+            lseq init --adopt
     2 outages; all 7 checks ran
     --- exit 1
     ");

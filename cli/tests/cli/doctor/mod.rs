@@ -2,6 +2,7 @@
 
 mod advice;
 mod cassandra_6;
+mod creation_records;
 mod file;
 mod fixes;
 mod live;
@@ -11,3 +12,4 @@ mod nodes;
 mod per_key;
 mod privileges;
 mod rollbacks;
+mod tombstones;

@@ -73,12 +73,17 @@ enum Step {
     WriteFormat(String),
     /// Writes a creation record for each adopted row.
     WriteCreations(String),
+    /// Rewrites each lost creation record from the identity in its row.
+    RestoreCreations(String),
 }
 
 impl Step {
     fn text(&self) -> &str {
         match self {
-            Self::Ddl(text) | Self::WriteFormat(text) | Self::WriteCreations(text) => text,
+            Self::Ddl(text)
+            | Self::WriteFormat(text)
+            | Self::WriteCreations(text)
+            | Self::RestoreCreations(text) => text,
         }
     }
 }
@@ -146,7 +151,7 @@ impl Schema {
     /// `replication` applies only to a new keyspace, and is optional for a single-node cluster.
     /// With `adopt`, an existing `counters` table of the form
     /// `(name text primary key, node uuid, value bigint)` gets the missing columns, and its rows
-    /// get creation records.
+    /// get creation records. So does any sequence that has lost its creation record.
     ///
     /// # Errors
     ///
@@ -246,9 +251,11 @@ impl Schema {
                 require_supported.map_err(|error| self.store.error(error, Instant::now()))?;
             }
         }
-        let exists =
-            SEQUENCE_TABLES[0].validate(&self.layout, self.tables()) != TableStatus::Missing;
-        if adopt && exists {
+        let counters = SEQUENCE_TABLES[0].validate(&self.layout, self.tables());
+        if adopt && counters == TableStatus::Valid {
+            plan.steps.push(Step::RestoreCreations(Action::RestoreCreation.text(self.tables())));
+        }
+        if adopt && counters != TableStatus::Missing {
             let text = Action::WriteCreation.text(self.tables());
             plan.steps.push(Step::WriteCreations(text));
             plan.notes.extend(warnings::for_adoption(self.tables()));
@@ -345,12 +352,15 @@ impl Schema {
                 }
                 Ok(0)
             }
-            Step::WriteCreations(_) => self.write_creations(deadline).await,
+            Step::WriteCreations(_) => self.write_creations(Action::WriteCreation, deadline).await,
+            Step::RestoreCreations(_) => {
+                self.write_creations(Action::RestoreCreation, deadline).await
+            }
         }
     }
 
-    /// Writes a creation record for each adopted row that lacks one (S6).
-    async fn write_creations(&self, deadline: Instant) -> Result<u64, StoreError> {
+    /// Writes a creation record for each row that lacks one and that `action` applies to (S6).
+    async fn write_creations(&self, action: Action, deadline: Instant) -> Result<u64, StoreError> {
         let client = &self.store.client;
         let no_entropy =
             |error: Error| StoreError::new(StoreErrorKind::NotApplied, error.to_string());
@@ -363,19 +373,19 @@ impl Schema {
                 return Ok(written);
             };
             last = Some(end);
-            for listed in rows.iter().filter(|listed| is_adopted(&listed.row)) {
-                let created = rng.creation().map_err(no_entropy)?;
+            // S21: keys have no creation records.
+            for listed in rows.iter().filter(|listed| !listed.is_key()) {
+                let created = match (action, listed.row.as_ref().map(|row| row.created)) {
+                    (Action::WriteCreation, Ok(None)) => rng.creation().map_err(no_entropy)?,
+                    (Action::RestoreCreation, Ok(Some(created))) => created,
+                    _ => continue,
+                };
                 let (name, values) = (&listed.name, (listed.name.as_str(), created));
-                let outcome =
-                    client.write(Action::WriteCreation, Some(name), values, deadline).await?;
+                let outcome = client.write(action, Some(name), values, deadline).await?;
                 written += u64::from(outcome == Swapped::Applied);
             }
         }
     }
-}
-
-fn is_adopted(row: &Result<crate::store::Row, String>) -> bool {
-    row.as_ref().is_ok_and(|row| row.created.is_none())
 }
 
 async fn datacenters(query: &Query) -> Result<BTreeMap<String, u32>, StoreError> {
