@@ -82,6 +82,7 @@ impl Facts {
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Rollbacks {
     pub(crate) found: Vec<Rollback>,
+    pub(crate) keys: Vec<KeyRollback>,
     /// The failed reads, each with the sequences that it affects.
     pub(crate) unreadable: BTreeMap<Unreadable, Vec<SequenceName>>,
     pub(crate) unavailable: Vec<UnavailableLocation>,
@@ -96,11 +97,23 @@ pub(crate) struct Rollback {
     pub(crate) sources: Vec<(Source, i64)>,
 }
 
+/// A per-key sequence that needs a recovery of its keys.
+#[derive(Clone, Debug)]
+pub(crate) struct KeyRollback {
+    pub(crate) name: SequenceName,
+    /// Whether the parent row is marked, which stops all clients.
+    pub(crate) is_stopped: bool,
+    /// The comparison of the keys with their watermarks. Empty if it failed.
+    pub(crate) keys: KeyReport,
+}
+
 /// A watermark location that could not be listed.
 #[derive(Clone, Debug)]
 pub(crate) struct UnavailableLocation {
     /// Whether clients refuse to allocate without the location.
     pub(crate) is_required: bool,
+    /// The advice for a configured directory that does not exist, which clients create instead.
+    pub(crate) if_missing: Option<String>,
     pub(crate) cause: Unreadable,
 }
 

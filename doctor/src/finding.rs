@@ -121,6 +121,12 @@ impl Draft {
         self
     }
 
+    /// Raises the level to danger.
+    pub(crate) fn danger(mut self) -> Self {
+        self.level = Some(Level::Danger);
+        self
+    }
+
     /// Lowers the level to advice if `is_advice` is true.
     pub(crate) fn advice_if(mut self, is_advice: bool) -> Self {
         if is_advice {

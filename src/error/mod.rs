@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 pub use self::lease::LeaseLoss;
-use self::stop::{STOP_ALL, repair};
+use self::stop::repair;
 pub use self::stop::{Stop, StopCause};
 pub use self::store::{StoreError, StoreErrorKind};
 use crate::text;
@@ -376,9 +376,9 @@ impl Error {
                  provided no other system issues those IDs; otherwise use the stored definition",
                 sequence.shell_argument()
             ),
-            Self::Behind { sequence, .. } => format!(
-                "if a backup was restored, {STOP_ALL}, then advance the sequence beyond every \
-                 ID ever issued: `lseq advance --above N {}`",
+            Self::Behind { sequence, not_below, .. } => format!(
+                "if the store has lost writes, run `lseq recover --above={not_below} {}` to review \
+                 the evidence and the fix, and follow docs/recovery.md",
                 sequence.shell_argument()
             ),
             Self::Exhausted { end: i64::MAX | i64::MIN, .. } => {

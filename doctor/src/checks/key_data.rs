@@ -1,28 +1,45 @@
-//! Checks the keys of a per-key sequence against application data.
+//! Checks the keys of a per-key sequence against their watermarks and application data.
 
+use lamport_seq::SequenceName;
 use lamport_seq::recovery::{KeyChange, KeyReport};
 
-use super::rollbacks::recover_from_column;
-use crate::facts::{ColumnScan, Counters, Unreadable};
+use super::rollbacks::{recover, recover_from_column};
+use crate::facts::{ColumnScan, Counters, KeyRollback, Unreadable};
 use crate::finding::Draft;
 
 const MAX_EXAMPLES: usize = 3;
 
-/// Reports the keys that are missing or behind the data.
-pub(super) fn outdated_keys(scan: &ColumnScan, keys: &KeyReport) -> Option<Draft> {
-    let describe = |KeyChange { key, before, evidence, .. }: &KeyChange| {
+/// Describes the keys that are missing or behind `source`.
+fn describe(name: &SequenceName, source: &str, short_name: &str, keys: &KeyReport) -> String {
+    let example = |KeyChange { key, before, evidence, .. }: &KeyChange| {
         let row = before.map_or("no row".to_owned(), |value| format!("at {value}"));
-        format!("`{key}` ({row}, data has {evidence})")
+        format!("`{key}` ({row}, {short_name} has {evidence})")
     };
-    let examples: Vec<_> = keys.examples.iter().take(MAX_EXAMPLES).map(describe).collect();
-    let problem = format!(
-        "{} is behind {} for {} of {} keys, including {}; new IDs can overwrite existing rows",
-        scan.sequence,
-        scan.column,
+    let examples: Vec<_> = keys.examples.iter().take(MAX_EXAMPLES).map(example).collect();
+    format!(
+        "{name} is behind {source} for {} of {} keys, including {}",
         keys.outdated(),
         keys.total,
         examples.join(", ")
-    );
+    )
+}
+
+/// Reports keys that are behind their watermarks, or a sequence that a client stopped for that.
+pub(super) fn rolled_back(KeyRollback { name, is_stopped, keys }: &KeyRollback) -> Draft {
+    let cause = if keys.outdated() > 0 {
+        describe(name, "its watermarks", "watermark", keys)
+    } else {
+        format!("a key of {name} was rolled back, and other keys may have been too")
+    };
+    let effect =
+        if *is_stopped { "clients refuse it until it is recovered" } else { "IDs can be reissued" };
+    Draft::new(format!("{cause}; {effect}"), recover(&name.shell_argument())).sequences(&[name])
+}
+
+/// Reports the keys that are missing or behind the data.
+pub(super) fn outdated_keys(scan: &ColumnScan, keys: &KeyReport) -> Option<Draft> {
+    let cause = describe(&scan.sequence, &scan.column.to_string(), "data", keys);
+    let problem = format!("{cause}; new IDs can overwrite existing rows");
     (keys.outdated() > 0).then(|| Draft::new(problem, recover_from_column(scan)))
 }
 

@@ -5,9 +5,11 @@ use std::time::Duration;
 
 use lamport_seq::__private::server::{Product, Server};
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::{SequenceName, store::Listed};
+use lamport_seq::SequenceName;
+use lamport_seq::store::{Listed, Row};
 use uuid::Uuid;
 
+use super::rows::argument;
 use super::{CheckResult, SkipReason, applicable};
 use crate::facts::{Cluster, Commits, Facts, ReplicaRow, Replicas, Snapshot, Unreadable};
 use crate::finding::{Draft, Fix};
@@ -105,7 +107,11 @@ pub(super) fn replica_behind(facts: &Facts) -> CheckResult {
 /// acknowledged, so the IDs were issued twice.
 fn divergent(nodes: &BTreeMap<String, Option<ReplicaRow>>) -> Option<(&String, &String, i64)> {
     let stored = nodes.iter().filter_map(|(node, stored)| Some((node, stored.as_ref()?)));
-    let stored: Vec<_> = stored.filter(|(_, stored)| stored.value.is_some()).collect();
+    // A parent row issues no IDs, and stopping its sequence changes only the node (S23).
+    let is_counter = |stored: &ReplicaRow| {
+        stored.value.is_some() && !stored.created.is_some_and(Row::is_per_key_identity)
+    };
+    let stored: Vec<_> = stored.filter(|(_, stored)| is_counter(stored)).collect();
     stored.iter().enumerate().find_map(|(index, (node, one))| {
         let differs = |(_, other): &&(&String, &ReplicaRow)| {
             (other.value, other.created) == (one.value, one.created) && other.node != one.node
@@ -113,6 +119,26 @@ fn divergent(nodes: &BTreeMap<String, Option<ReplicaRow>>) -> Option<(&String, &
         let (other, _) = stored[index + 1..].iter().find(differs)?;
         Some((*node, *other, one.value?))
     })
+}
+
+/// Returns the instruction to move rows past IDs that only the operator can know.
+fn recover_above(replicas: &Replicas, names: &[&str]) -> String {
+    let is_key = |name: &&str| {
+        let mut rows = replicas.first.get(*name).into_iter().flat_map(BTreeMap::values).flatten();
+        rows.any(|row| row.created.is_some_and(Row::is_key_identity))
+    };
+    let command = match names {
+        _ if names.iter().all(is_key) => {
+            "`lseq recover --keys FILE NAME` and lines of `KEY,N`".to_owned()
+        }
+        _ if names.iter().any(is_key) => {
+            "`lseq recover --above N NAME` (for a key, `--keys FILE`)".to_owned()
+        }
+        _ => format!("`lseq recover --above N {}`", argument(names)),
+    };
+    format!(
+        "follow docs/recovery.md with {command}, where N is beyond the row and every ID ever issued"
+    )
 }
 
 pub(super) fn two_histories(facts: &Facts) -> CheckResult {
@@ -125,14 +151,9 @@ pub(super) fn two_histories(facts: &Facts) -> CheckResult {
              issued twice",
             visible_name(sequence)
         );
-        let name = SequenceName::new(sequence.as_str()).map(|name| name.shell_argument());
         let fix = Fix::manual("stop all clients, and search your data for duplicate IDs")
             .then_repair(&cluster.keyspace.name, cluster.keyspace.distribution);
-        let advance = format!(
-            "advance past every ID ever issued: `lseq recover --above N {}`",
-            name.unwrap_or_default()
-        );
-        let found_here = Draft::new(problem, fix.and(&advance));
+        let found_here = Draft::new(problem, fix.and(&recover_above(replicas, &[sequence])));
         found.push(found_here.nodes(&[one, other]).sequences(&[sequence]));
     }
     Ok(found)
@@ -185,9 +206,9 @@ pub(super) fn plain_write(facts: &Facts) -> CheckResult {
             "a program wrote {} without a condition, which can cause duplicate IDs",
             join_names(&visible(&names))
         );
-        let how = "stop that program and all clients, then advance past every ID ever issued: \
-            `lseq recover --above N NAME`";
-        found.push(Draft::new(problem, Fix::manual(how)).sequences(&names));
+        let fix = Fix::manual("stop that program and all clients");
+        found
+            .push(Draft::new(problem, fix.and(&recover_above(replicas, &names))).sequences(&names));
     }
     Ok(found)
 }

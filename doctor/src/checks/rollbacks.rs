@@ -3,7 +3,7 @@
 use lamport_seq::__private::text::{shell_word, visible_name};
 
 use super::privileges::missing_watermark_grants;
-use super::rows::{active, missing_rows};
+use super::rows::missing_rows;
 use super::{CheckResult, applicable, key_data};
 use crate::facts::{ColumnScan, Counters, Facts, Rollback, UnavailableLocation, Unreadable};
 use crate::finding::{Draft, Fix};
@@ -11,10 +11,10 @@ use crate::format::{count, join_names};
 
 pub(crate) const DATA_AHEAD: &str = "data-ahead";
 
-/// Suggests a dry run, because recovery may require stopping the clients first.
-fn recover(arguments: &str) -> Fix {
+/// Suggests a dry run, because other hosts may have to publish their evidence first.
+pub(super) fn recover(arguments: &str) -> Fix {
     Fix::run([format!("lseq recover {arguments}")])
-        .and("review the plan, then repeat the command with --execute")
+        .and("review this dry run, then follow the procedure in docs/recovery.md")
 }
 
 pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
@@ -24,6 +24,7 @@ pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
     let is_unreported =
         |rollback: &&Rollback| missing.iter().all(|name| *name != rollback.name.as_str());
     let mut found: Vec<_> = rollbacks.found.iter().filter(is_unreported).map(describe).collect();
+    found.extend(rollbacks.keys.iter().map(key_data::rolled_back));
     for (cause, names) in &rollbacks.unreadable {
         found.push(Draft::unreadable(cause).sequences(names));
     }
@@ -36,23 +37,7 @@ pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
         let grant = Some("lseq doctor --all".to_owned());
         found.push(Draft::unreadable(&Unreadable { reason, grant }).sequences(skipped));
     }
-    found.extend(unchecked_keys(facts));
     Ok(found)
-}
-
-/// Reports the per-key sequences that were not compared with their only evidence, the data.
-fn unchecked_keys(facts: &Facts) -> Option<Draft> {
-    let per_key = active(facts.rows.as_ref().ok()?).filter(|(_, row)| row.is_per_key());
-    let names: Vec<_> = per_key
-        .map(|(listed, _)| &listed.name)
-        .filter(|name| facts.scans.iter().all(|scan| scan.sequence != **name))
-        .collect();
-    let shown: Vec<_> = names.iter().map(|name| visible_name(name.as_str())).collect();
-    let reason = format!(
-        "the keys of {} have no watermarks; compare them with your data (see docs/per-key.md)",
-        join_names(&shown)
-    );
-    (!names.is_empty()).then(|| Draft::unreadable(&Unreadable::new(reason)).sequences(&names))
 }
 
 fn describe(Rollback { name, value, sources }: &Rollback) -> Draft {
@@ -75,15 +60,27 @@ fn position(value: Option<i64>) -> String {
 
 pub(super) fn watermark_unavailable(facts: &Facts) -> CheckResult {
     let rollbacks = applicable(facts.rollbacks.as_ref())?.as_ref()?;
-    let found = rollbacks.unavailable.iter().map(|UnavailableLocation { is_required, cause }| {
-        let effect = if *is_required { "allocation fails" } else { "clients may miss a rollback" };
-        let fix = match &cause.grant {
-            Some(command) => Fix::run([command.clone()]),
-            None => Fix::manual("restore access to that location; see docs/rollback-protection.md"),
-        };
-        Draft::new(format!("{effect}: {}", cause.reason), fix).advice_if(!is_required)
-    });
+    let found = rollbacks.unavailable.iter().map(describe_location);
     Ok(found.chain(missing_watermark_grants(facts)).collect())
+}
+
+fn describe_location(location: &UnavailableLocation) -> Draft {
+    let UnavailableLocation { is_required, if_missing, cause } = location;
+    if let Some(advice) = if_missing {
+        let problem = format!(
+            "{}; clients would create it empty, and could then miss a rollback",
+            cause.reason
+        );
+        let lost = "if the directory was lost, create it in the same way; if the store may have lost \
+            writes too, follow docs/recovery.md before you start a client";
+        return Draft::new(problem, Fix::manual(advice).and(lost)).danger();
+    }
+    let effect = if *is_required { "allocation fails" } else { "clients may miss a rollback" };
+    let fix = match &cause.grant {
+        Some(command) => Fix::run([command.clone()]),
+        None => Fix::manual("restore access to that location; see docs/rollback-protection.md"),
+    };
+    Draft::new(format!("{effect}: {}", cause.reason), fix).advice_if(!is_required)
 }
 
 pub(super) fn data_ahead(facts: &Facts) -> CheckResult {

@@ -25,7 +25,7 @@ const ADVICE_DAYS: f64 = 365.0;
 const ADVICE_FULL_PERCENT: f64 = 80.0;
 
 /// A backup is out of date, so a restore must be followed by a recovery.
-const RESTORE: &str = "stop all clients, restore from a backup, and run `lseq recover`";
+const RESTORE: &str = "restore a backup by following docs/recovery.md";
 
 /// Suggests a repair before any irreversible step, since another replica may have the data.
 fn after_repair(facts: &Facts, otherwise: &str) -> Fix {
@@ -47,12 +47,18 @@ fn rows_and_records(facts: &Facts) -> Result<(&[Listed], &Creations), SkipReason
 }
 
 /// Returns a single name quoted for the shell, or the placeholder `NAME` for several.
-fn argument(names: &[&String]) -> String {
+pub(super) fn argument(names: &[impl AsRef<str>]) -> String {
     let one = match names {
-        [name] => SequenceName::new(name.as_str()).ok(),
+        [name] => SequenceName::new(name.as_ref()).ok(),
         _ => None,
     };
     one.map_or_else(|| "NAME".to_owned(), |name| name.shell_argument())
+}
+
+/// Returns the fix for rows that are missing or have the wrong identity.
+fn recover_row(facts: &Facts, names: &[impl AsRef<str>]) -> Fix {
+    let command = format!("lseq recover {}", argument(names));
+    after_repair(facts, &format!("review `{command}`, then follow docs/recovery.md"))
 }
 
 pub(super) fn damaged_file(facts: &Facts) -> CheckResult {
@@ -81,8 +87,7 @@ pub(super) fn missing_row(facts: &Facts) -> CheckResult {
         join_names(&names),
         verb(&names, "was", "were")
     );
-    let otherwise = format!("restore the row with `lseq recover {}`", argument(&missing));
-    let found = Draft::new(problem, after_repair(facts, &otherwise));
+    let found = Draft::new(problem, recover_row(facts, &missing));
     Ok(found.sequences(&missing).when(!missing.is_empty()))
 }
 
@@ -127,7 +132,7 @@ pub(super) fn unborn_row(facts: &Facts) -> CheckResult {
 /// Returns the fix for a missing or mismatched creation record.
 fn restore_record(facts: &Facts, name: &str, row: &Row, is_missing: bool) -> Fix {
     if !is_missing {
-        return after_repair(facts, &format!("find out what wrote the row; then {RESTORE}"));
+        return recover_row(facts, &[name]);
     }
     let Some(cluster) = &facts.cluster else { return Fix::run(["lseq init --adopt".to_owned()]) };
     let Some(created) = row.created else {

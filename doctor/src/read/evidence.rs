@@ -1,8 +1,8 @@
-//! Compares rows with their durable watermarks and reservation records.
+//! Compares rows and keys with their durable watermarks and reservation records.
 
 use std::collections::BTreeSet;
 
-use lamport_seq::recovery::{Evidence, Source};
+use lamport_seq::recovery::{Evidence, KeyReport, Source};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
 use lamport_seq::{Catalog, Error, SequenceName, StoreHandle};
@@ -10,7 +10,9 @@ use tokio::task::JoinSet;
 use uuid::Uuid;
 
 use super::{Options, is_transient, unreadable};
-use crate::facts::{Facts, ReadResult, Rollback, Rollbacks, UnavailableLocation, Unreadable};
+use crate::facts::{
+    Facts, KeyRollback, ReadResult, Rollback, Rollbacks, UnavailableLocation, Unreadable,
+};
 
 /// The number of sequences read at a time. Each reads many days of records concurrently.
 const CONCURRENCY: usize = 4;
@@ -33,9 +35,12 @@ pub(super) async fn read(
     let mut result = Rollbacks::default();
     for WatermarkFailure { origin, error, .. } in failures {
         let is_required = origin.is_required;
-        let cause = unreadable_source(store, &Source::Watermark(origin), &error);
+        let source = Source::Watermark(origin);
+        let cause = unreadable_source(store, &source, &error);
+        let if_missing =
+            is_missing(&source, &error).then(|| error.hint().unwrap_or_default().to_owned());
         result.unreadable.entry(cause.clone()).or_default();
-        result.unavailable.push(UnavailableLocation { is_required, cause });
+        result.unavailable.push(UnavailableLocation { is_required, if_missing, cause });
     }
 
     let mut all = Vec::new();
@@ -57,7 +62,44 @@ pub(super) async fn read(
     }
     let instances = all.iter().flat_map(related_instances).collect();
     result.found = all.iter().filter_map(|evidence| rollback(evidence, &instances)).collect();
+    for evidence in all.iter().filter(|evidence| evidence.is_per_key && evidence.row.is_some()) {
+        compare_keys(store, evidence, &mut result, options).await;
+    }
     Ok(result)
+}
+
+/// Compares the keys of a per-key sequence with their watermarks, and adds the outcome to `result`.
+async fn compare_keys(
+    store: &StoreHandle,
+    evidence: &Evidence,
+    result: &mut Rollbacks,
+    options: Options,
+) {
+    let name = &evidence.name;
+    // A source that is unavailable has been reported, and would cost another timeout.
+    let is_unavailable = evidence.unreadable.iter().any(|failure| match &failure.source {
+        Source::Watermark(origin) => origin.is_required || is_transient(&failure.error),
+        _ => false,
+    });
+    let compared = if is_unavailable {
+        Ok(KeyReport::default())
+    } else {
+        Box::pin(Catalog::new(store).timeout(options.timeout).compare_keys(name)).await
+    };
+    let context = format!("cannot compare the keys of {name} with their watermarks");
+    let failure = match &compared {
+        Ok(keys) => keys.errors.first().map(|first| {
+            Unreadable::new(format!("{context}: {} failed, including: {first}", keys.failed))
+        }),
+        Err(error) => Some(Unreadable::because(&context, error).hint(error.hint().as_deref())),
+    };
+    if let Some(cause) = failure {
+        result.unreadable.entry(cause).or_default().push(name.clone());
+    }
+    let (is_stopped, keys) = (evidence.is_awaiting_recovery(), compared.unwrap_or_default());
+    if is_stopped || keys.outdated() > 0 {
+        result.keys.push(KeyRollback { name: name.clone(), is_stopped, keys });
+    }
 }
 
 /// Adds the rows that have lost their creation record, which a store with keys does not list.
@@ -144,6 +186,12 @@ fn unreadable_row(error: &Error) -> Unreadable {
     }
 }
 
+/// Returns whether `source` is a configured directory that does not exist.
+fn is_missing(source: &Source, error: &StoreError) -> bool {
+    matches!(source, Source::Watermark(origin) if origin.kind == WatermarkKind::Host)
+        && error.kind() == StoreErrorKind::Gone
+}
+
 /// Describes a failed read, and suggests how to add a missing table or grant.
 fn unreadable_source(store: &StoreHandle, source: &Source, error: &StoreError) -> Unreadable {
     let table = match source {
@@ -152,12 +200,16 @@ fn unreadable_source(store: &StoreHandle, source: &Source, error: &StoreError) -
         _ => None,
     };
     let Some((cluster, table)) = store.downcast::<CqlStore>().zip(table) else {
-        return Unreadable::because(&format!("cannot read {source}"), error).hint(error.hint());
+        // `watermark-unavailable` shows the hint for a missing directory as its fix.
+        let hint = error.hint().filter(|_| !is_missing(source, error));
+        return Unreadable::because(&format!("cannot read {source}"), error).hint(hint);
     };
     let table = cluster.table(table);
     let mut cause = unreadable(cluster, &table, &format!("SELECT ON {table}"))(error.clone());
     if error.kind() == StoreErrorKind::Refused {
         cause.grant.get_or_insert_with(|| "lseq init".to_owned());
+    } else {
+        cause = cause.hint(error.hint());
     }
     cause
 }

@@ -35,7 +35,7 @@ async fn paxos_v2_is_not_advised_until_every_node_has_it() {
             ("commitlog_sync", "batch"),
             ("dynamic_snitch", "false"),
             ("endpoint_snitch", "GossipingPropertyFileSnitch"),
-        ])
+        ]);
     });
     cluster.nodes[0].local("release_version", "4.1.10");
     cluster.nodes[0].settings(&[("paxos_variant", "v1")]);

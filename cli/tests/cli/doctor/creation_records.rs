@@ -2,6 +2,7 @@
 
 use test_support::assert_contains;
 
+use super::rollbacks::execute;
 use crate::env::TestEnv;
 use crate::live::{Live, column, plain};
 
@@ -30,11 +31,7 @@ fn check_hint(env: &TestEnv, delete: impl Fn()) {
 #[test]
 fn adoption_restores_lost_creation_records() {
     let env = TestEnv::embedded();
-    let delete = || {
-        let file = rusqlite::Connection::open(env.path("ids.db")).unwrap();
-        file.execute_batch("DELETE FROM sequences").unwrap();
-    };
-    check_hint(&env, delete);
+    check_hint(&env, || execute(&env, "DELETE FROM sequences"));
 }
 
 #[test]

@@ -117,6 +117,18 @@ fn live_doctor_finds_rows_that_were_written_by_hand() {
     let live = with_orders();
     live.plain(&["UPDATE {k}.counters SET value = 5 WHERE name = 'orders'"]);
     assert_eq!(live.finds("plain-write")[0]["sequences"], serde_json::json!(["orders"]));
+    live.env.ok(&[
+        "recover",
+        "--above",
+        "11",
+        "--margin",
+        "0",
+        "orders",
+        "--wait",
+        "0s",
+        "--execute",
+    ]);
+    assert_eq!(with_id(&findings(&live.env), "plain-write"), Vec::<Value>::new());
     // With both columns written together, only the Paxos state reveals the plain write.
     live.plain(&["UPDATE {k}.counters SET value = 7, node = uuid() WHERE name = 'orders'"]);
     assert_eq!(live.finds("plain-write")[0]["sequences"], serde_json::json!(["orders"]));

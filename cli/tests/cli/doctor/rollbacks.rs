@@ -1,13 +1,15 @@
 //! Rows compared with their watermarks, reservation records and application data.
 
+use std::process::Command;
+
 use insta::assert_snapshot;
-use test_support::replication;
+use test_support::{assert_contains, replication};
 
 use super::fixes::{apply_fixes, findings, texts, with_id};
 use crate::env::TestEnv;
 use crate::live::{Live, plain};
 
-fn execute(env: &TestEnv, sql: &str) {
+pub(super) fn execute(env: &TestEnv, sql: &str) {
     rusqlite::Connection::open(env.path("ids.db")).unwrap().execute_batch(sql).unwrap();
 }
 
@@ -16,7 +18,7 @@ fn allocate(env: &TestEnv, name: &str) {
 }
 
 #[track_caller]
-fn assert_healthy(env: &TestEnv) {
+pub(super) fn assert_healthy(env: &TestEnv) {
     assert_eq!(env.run(&["doctor", "-q"]), "");
 }
 
@@ -28,7 +30,7 @@ fn rollback_is_reported_until_it_is_recovered() {
     assert_snapshot!(env.run(&["doctor", "-q"]), @"
     danger  rolled-back: orders is at 40, but it reached 100 according to the store watermark in sqlite:[FOLDER]/ids.db and 100 according to the reservation records; IDs can be reissued
             lseq recover orders
-            review the plan, then repeat the command with --execute
+            review this dry run, then follow the procedure in docs/recovery.md
     --- exit 1
     ");
     env.ok(&["recover", "orders", "--execute"]);
@@ -76,6 +78,24 @@ fn unreadable_evidence_is_not_a_pass() {
     let found = findings(&env.with("LSEQ_WATERMARK_DIR", "state"));
     assert_eq!(with_id(&found, "rolled-back")[0]["level"], "unseen");
     assert_eq!(with_id(&found, "watermark-unavailable")[0]["level"], "outage");
+}
+
+#[test]
+fn missing_watermark_directory_is_a_danger_until_it_exists() {
+    let env = TestEnv::embedded();
+    allocate(&env, "orders");
+    let env = env.with("LSEQ_WATERMARK_DIR", "not mounted/state");
+    let found = findings(&env);
+    assert_eq!(with_id(&found, "rolled-back")[0]["level"], "unseen");
+    let missing = &with_id(&found, "watermark-unavailable")[0];
+    assert_eq!(missing["level"], "danger");
+    assert_contains!(missing["problem"].as_str().unwrap(), "not mounted/state", "does not exist");
+    // Creating the directory is not always right, so a script must not do it.
+    assert!(texts(&missing["mend"]).is_empty());
+    let command = missing["how"].as_str().unwrap().split('`').nth(1).unwrap();
+    let mut shell = Command::new("/bin/sh");
+    assert!(shell.args(["-c", command]).current_dir(env.path("")).status().unwrap().success());
+    assert_healthy(&env);
 }
 
 #[test]

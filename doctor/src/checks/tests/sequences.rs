@@ -89,6 +89,18 @@ fn two_writers_of_one_value() {
     assert_eq!(facts.only_finding().nodes, ["10.0.0.1", "10.0.0.3"]);
 }
 
+/// Stopping a per-key sequence changes the node of its parent row, but not the value.
+#[test]
+fn a_replica_that_missed_a_stop_has_no_second_history() {
+    let mut facts = orders();
+    let parent = Uuid::from_bytes(*b"perkey0123456789");
+    for node in 1..=3 {
+        facts.on_replica("orders", node, |row| row.as_mut().unwrap().created = Some(parent));
+    }
+    facts.on_replica("orders", 3, |row| row.as_mut().unwrap().node = Some(attempt(2)));
+    assert_eq!(facts.findings(), []);
+}
+
 #[test]
 fn value_written_without_node_is_a_plain_write() {
     let mut facts = orders();
@@ -295,12 +307,7 @@ fn damaged_file() {
     let mut facts = Facts { cluster: None, damage: Some(Ok(Vec::new())), ..orders() };
     assert_eq!(facts.findings(), []);
     facts.damage = Some(Ok(vec!["row 1 missing from index".to_owned()]));
-    facts.assert_finding(
-        "damaged-file",
-        Outage,
-        "row 1 missing from index",
-        "restore from a backup",
-    );
+    facts.assert_finding("damaged-file", Outage, "row 1 missing from index", "restore a backup");
     facts.damage = Some(Err(Unreadable::new("cannot read the file: it is locked")));
     facts.assert_finding("damaged-file", Unseen, "it is locked", "");
 }
