@@ -5,6 +5,7 @@ use std::pin::Pin;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use lamport_seq::__private::text::shell_word;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use tokio::runtime::{Builder, Runtime};
@@ -142,8 +143,13 @@ pub(crate) fn store(
     }
     if let Some(independent) = &settings.watermarks.independent {
         // A missing file is never created, because an empty one would hide the loss of evidence.
-        let independent =
-            connect(runner, independent, false).context("cannot connect to the watermark store")?;
+        let independent = connect(runner, independent, false).map_err(|error| {
+            let path = independent.url.strip_prefix("sqlite:");
+            match path.filter(|path| !std::path::Path::new(path).exists()) {
+                Some(path) => missing_watermark_store(path, &independent.url).into(),
+                None => error.context("cannot connect to the watermark store"),
+            }
+        })?;
         if independent.location() == store.location() {
             let hint = "choose a store that is not restored together with the sequences";
             return Err(Failure::usage("the watermark store is the store itself")
@@ -154,6 +160,14 @@ pub(crate) fn store(
         options = options.independent(location.context("that store cannot keep watermarks")?);
     }
     Ok(store.with_watermarks(options))
+}
+
+fn missing_watermark_store(path: &str, url: &str) -> Failure {
+    Failure::refused(format!("cannot connect to the watermark store: {path} does not exist")).hint(format!(
+        "check the path and its volume. A new one holds no evidence; to create it, run the `init` \
+         command with `--store {}`",
+        shell_word(url)
+    ))
 }
 
 fn connect(runner: &Runner, settings: &Settings, create: bool) -> anyhow::Result<StoreHandle> {

@@ -200,7 +200,7 @@ impl Operation {
         Ok(self.protocol.create_unchecked(new, self.deadline).await?.map(|_| advanced))
     }
 
-    fn new_row_at(&self, value: i64, definition: Definition) -> Result<Row, Error> {
+    pub(super) fn new_row_at(&self, value: i64, definition: Definition) -> Result<Row, Error> {
         let unused = self.protocol.new_row(definition)?;
         Ok(Row { timestamp: LamportTimestamp::new(value, self.protocol.rng.attempt()?), ..unused })
     }

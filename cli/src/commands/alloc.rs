@@ -65,11 +65,11 @@ impl Args {
         let target = self.target.parse()?;
         let history = self.history.as_deref().map(History::start).transpose()?;
         let client = if self.create { context.connect_or_create()? } else { context.connect()? };
-        if let Some(error) = rollback::check_locations(&client).err().filter(|_| !self.create) {
-            context.printer.warning(&format!(
-                "{:#}; it will be created, but holds no evidence of earlier reservations",
-                anyhow::Error::from(error)
-            ));
+        if !self.create && rollback::check_locations(&client).is_err() {
+            context.printer.warning(
+                "the configured watermark directory was not found, so it holds no evidence of \
+                 earlier reservations; check its path and its volume unless this is its first use",
+            );
         }
         let job = Job {
             args: &self,

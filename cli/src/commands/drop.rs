@@ -6,6 +6,7 @@ use super::status;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::report::on_the_same_store;
 use crate::rollback;
 
 /// Drop a sequence
@@ -44,7 +45,7 @@ impl Args {
             if let Some(cause) = &info.rollback {
                 context.printer.important_warning(&format!(
                     "the sequence was rolled back, so later IDs have been issued: {cause}; {}",
-                    rollback::hint(&name)
+                    on_the_same_store(&rollback::hint(&name), context)
                 ));
             }
             let note = "running servers refuse the sequence within 5 s; stop other clients, \

@@ -69,7 +69,8 @@ pub enum Concern {
     /// A per-key sequence would be in service although its evidence may lack lost keys.
     #[error(
         "keys may have been lost that no source shows, and they would reissue their IDs; pass \
-         --keys, --column or --scan, or --without-keys if the watermarks listed above cover every key"
+         --keys, --column or --scan, or --without-keys if no key was used or the watermarks cover \
+         every key"
     )]
     NoKeyEvidence,
     /// There is no evidence about any key.
@@ -92,6 +93,12 @@ pub enum Concern {
          unseen, pass a larger --margin"
     )]
     SmallMargin(u64),
+    /// There is no margin, although clients could still reserve after the list was saved.
+    #[error(
+        "the saved list does not show the sequence as dropped, so later IDs may have been issued; \
+         keep --margin 0 only if all clients had stopped before it was saved"
+    )]
+    ListNotFinal,
 }
 
 impl Concern {
@@ -117,6 +124,7 @@ impl Concern {
             Self::KeysFailed(_) => "keys-failed",
             Self::MarginNotApplied(_) => "margin-not-applied",
             Self::SmallMargin(_) => "small-margin",
+            Self::ListNotFinal => "list-not-final",
         }
     }
 }

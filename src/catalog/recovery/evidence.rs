@@ -76,7 +76,10 @@ impl Evidence {
     pub fn may_be_incomplete(&self) -> bool {
         let is_independent = |origin: &WatermarkOrigin| origin.kind == WatermarkKind::Independent;
         let has_independent = if self.is_per_key {
-            self.key_watermarks.iter().any(|(origin, count)| is_independent(origin) && *count > 0)
+            // It lacks the keys that were last used before the clients began to write to it.
+            let most = self.key_watermarks.iter().map(|(_, count)| *count).max().unwrap_or(0);
+            let has_all = |(origin, count): &(_, u64)| is_independent(origin) && *count == most;
+            most > 0 && self.key_watermarks.iter().any(has_all)
         } else {
             self.applicable.iter().any(|found| is_independent(&found.origin))
         };

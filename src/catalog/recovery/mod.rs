@@ -18,6 +18,7 @@
 //! ```
 
 mod concern;
+mod dropped;
 mod evidence;
 mod inventory;
 mod key_report;
@@ -40,8 +41,8 @@ pub use self::plan::{Action, Plan, Target};
 pub use self::source::{Observation, Source, Unreadable};
 use super::{Advance, Catalog};
 use crate::error::Error;
-use crate::store::{Change, Notice, NoticeKind, Row};
-use crate::values::{Definition, InvalidName, LamportTimestamp, SequenceName};
+use crate::store::{Notice, NoticeKind, Row};
+use crate::values::{InvalidName, SequenceName};
 
 impl Catalog {
     /// Asks each [`Follower`](crate::Follower) of the store to check a sequence, and to publish
@@ -105,10 +106,11 @@ impl Catalog {
         if plan.evidence.is_per_key {
             return catalog.recover_parent(plan, definition).await;
         }
-        if let Some(row) = plan.evidence.row.filter(|row| row.retired)
-            && plan.action == Action::Advance
-        {
-            return catalog.advance_dropped(name, row, value, definition).await;
+        if plan.stays_dropped {
+            return match plan.evidence.row {
+                Some(row) => catalog.advance_dropped(name, row, value, definition).await,
+                None => catalog.restore_dropped(plan, value, definition).await,
+            };
         }
         let (row, _) = catalog.read_row(name).await?;
         let stored = row.map_or(definition, |row| row.definition());
@@ -167,32 +169,6 @@ impl Catalog {
                 operation.protocol.raise_watermarks(&row, operation.deadline).await?;
             }
             Ok(())
-        })
-        .await
-    }
-
-    /// Gives the dropped `row` a later value and wider bounds. It stays dropped.
-    async fn advance_dropped(
-        &self,
-        name: &SequenceName,
-        row: Row,
-        value: i64,
-        definition: Definition,
-    ) -> Result<(), Error> {
-        self.run(name, |operation| async move {
-            let to = LamportTimestamp::new(value, operation.protocol.rng.attempt()?);
-            let widen = (definition != row.definition()).then_some(Change::Widen { definition });
-            let advance = (value != row.timestamp.value).then_some(Change::Move { to });
-            let mut row = row;
-            for change in widen.into_iter().chain(advance) {
-                if !operation.try_change(&row, change).await? {
-                    let sequence = operation.protocol.name().clone();
-                    let reason = "the sequence changed during the recovery".to_owned();
-                    return Err(Error::RecoveryBlocked { sequence, reason });
-                }
-                row = row.changed(change);
-            }
-            operation.protocol.raise_watermarks(&row, operation.deadline).await
         })
         .await
     }

@@ -64,7 +64,10 @@ impl Catalog {
         if state(row) != state(plan.evidence.row)
             || (!is_renewed && row.is_some_and(|row| row.is_awaiting_recovery()))
         {
-            return Err(plan.blocked("the sequence changed during the recovery"));
+            return Err(super::dropped::changed(name));
+        }
+        if row.is_none() && plan.stays_dropped {
+            return self.restore_dropped(plan, definition.initial_value(), definition).await;
         }
         let keys = self.keys_unchecked(name, definition).await?;
         if is_renewed {
@@ -140,7 +143,6 @@ impl Plan {
     pub(super) fn decide_per_key(
         &mut self,
         definition: Definition,
-        stays_dropped: bool,
         options: &RecoveryOptions,
     ) -> Action {
         let margin = self.evidence.key_margin(definition, options);
@@ -149,7 +151,7 @@ impl Plan {
         let is_stopped = self.evidence.is_awaiting_recovery();
         let action = match self.evidence.row {
             None => Action::Restore,
-            Some(_) if stays_dropped => Action::Advance,
+            Some(_) if self.stays_dropped => Action::Advance,
             Some(row) if row.retired => Action::Revive,
             Some(row) if row.created != self.evidence.creation => Action::Restore,
             Some(row) if is_behind || is_stopped || row.definition() != definition => {
@@ -160,6 +162,7 @@ impl Plan {
         let KeyReport { total, failed, unchecked, large_jump, .. } =
             self.keys.clone().unwrap_or_default();
         let may_lack_keys = match action {
+            _ if self.stays_dropped => false,
             // Any key may be gone, including those that have never had a watermark.
             Action::Restore | Action::Revive => self.evidence.may_be_incomplete(),
             _ => (is_stopped || options.has_lost_writes) && self.rests_on_store(),

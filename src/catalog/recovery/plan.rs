@@ -21,7 +21,8 @@ pub enum Action {
     /// Moves the row or the keys past the evidence, and restores bounds that were widened. A
     /// dropped sequence stays dropped.
     Advance,
-    /// Recreates a row that is missing or does not match its creation record.
+    /// Recreates a row that is missing or does not match its creation record. If a saved list shows
+    /// a drop, the new row is dropped.
     Restore,
     /// Brings a dropped sequence back into service.
     Revive,
@@ -85,6 +86,8 @@ pub struct Plan {
     pub blockers: Vec<Concern>,
     /// Conditions to review before the recovery.
     pub warnings: Vec<Concern>,
+    /// Whether the sequence is dropped after the recovery.
+    pub(super) stays_dropped: bool,
 }
 
 impl Plan {
@@ -100,8 +103,15 @@ impl Plan {
         } else {
             (unreadable, Vec::new())
         };
-        let mut plan =
-            Self { evidence, action: Action::Blocked, target: None, keys, blockers, warnings };
+        let mut plan = Self {
+            evidence,
+            action: Action::Blocked,
+            target: None,
+            keys,
+            blockers,
+            warnings,
+            stays_dropped: false,
+        };
         match plan.decide(options) {
             Ok(action) if plan.blockers.is_empty() => plan.action = action,
             Ok(_) => {}
@@ -156,11 +166,18 @@ impl Plan {
         self.compare_definitions(definition, options)?;
         let stays_dropped = !options.revive && self.stays_dropped(definition, options)?;
         // A dropped row still moves past its evidence, because a list or a revival relies on it.
-        if stays_dropped && !(self.evidence.is_dropped() && self.is_behind()) {
+        // A lost one returns as dropped, because its watermarks would report the loss forever.
+        let is_lost = row.is_none() && (creation.is_some() || !self.evidence.applicable.is_empty());
+        if stays_dropped && !is_lost && !(self.evidence.is_dropped() && self.is_behind()) {
             return Ok(Action::Skip);
         }
+        self.stays_dropped = stays_dropped;
+        if row.is_none() && options.margin == Some(0) && options.saved.iter().any(|s| !s.is_dropped)
+        {
+            self.warnings.push(Concern::ListNotFinal);
+        }
         if is_per_key {
-            return Ok(self.decide_per_key(definition, stays_dropped, options));
+            return Ok(self.decide_per_key(definition, options));
         }
         let target = self.propose(definition, options)?;
         self.target = Some(target);

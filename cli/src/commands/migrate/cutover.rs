@@ -44,7 +44,7 @@ impl Args {
         let options = Cutover { over: self.measure, in_use: self.in_use, only: self.only };
         let cutover = cutover(&plan, &mut source, &client.store, self.change.into(), &options);
         let report = client.wait(cutover)?;
-        let mut outcome = Outcome::new(printer, execute);
+        let mut outcome = Outcome::new(context, execute);
         let report = match report {
             Ok(report) => report,
             Err(blockers) => {

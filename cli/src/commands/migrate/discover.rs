@@ -71,7 +71,7 @@ impl Args {
             discovery.write(file).map_err(|error| unwritable(file, error))?;
         }
         let is_written = self.output.is_some() || plan.is_some();
-        let mut outcome = Outcome::new(printer, is_written);
+        let mut outcome = Outcome::new(context, is_written);
         if is_written || printer.is_json() {
             show(&discovery, &mut outcome);
         } else {

@@ -32,7 +32,7 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (mut outcome, execute) =
-            (Outcome::new(context.printer, self.change.execute), self.change.execute);
+            (Outcome::new(context, self.change.execute), self.change.execute);
         let (plan, mut source, client) = self.plan.open_both(context)?;
         context.printer.note(source.about_limits());
         let fence = fence(&plan, &mut source, &client.store, self.change.into(), self.measure);

@@ -6,14 +6,16 @@ use lamport_seq_migrate::Problem;
 use serde_json::Value;
 
 use crate::commands::check_output;
+use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::printer::{OutputError, Printer};
+use crate::printer::OutputError;
+use crate::report::on_the_same_store;
 
 const DRY_RUN: &str = "dry run, nothing was changed; pass --execute to apply";
 
-pub(super) struct Outcome {
-    printer: Printer,
+pub(super) struct Outcome<'a> {
+    context: &'a Context,
     /// Whether the step changes anything.
     execute: bool,
     failed: usize,
@@ -22,9 +24,9 @@ pub(super) struct Outcome {
     output: Result<(), OutputError>,
 }
 
-impl Outcome {
-    pub(super) fn new(printer: Printer, execute: bool) -> Self {
-        Self { printer, execute, failed: 0, unknown: false, output: Ok(()) }
+impl<'a> Outcome<'a> {
+    pub(super) fn new(context: &'a Context, execute: bool) -> Self {
+        Self { context, execute, failed: 0, unknown: false, output: Ok(()) }
     }
 
     /// Calls `print` unless an earlier write has failed.
@@ -35,13 +37,18 @@ impl Outcome {
     }
 
     pub(super) fn answer(&mut self, text: impl Display, object: &Value) {
-        let printer = self.printer;
+        let printer = self.context.printer;
         self.print(|| printer.answer(text, object));
     }
 
     pub(super) fn error(&mut self, problem: &str) {
         self.failed += 1;
-        self.printer.error(problem, &[], &[], Exit::Refused.code());
+        self.context.printer.error(
+            &on_the_same_store(problem, self.context),
+            &[],
+            &[],
+            Exit::Refused.code(),
+        );
     }
 
     pub(super) fn problems(&mut self, problems: &[Problem]) {
@@ -54,7 +61,7 @@ impl Outcome {
     /// Prints a reminder if this was a dry run.
     pub(super) fn note_dry_run(&self) {
         if !self.execute {
-            self.printer.note(DRY_RUN);
+            self.context.printer.note(DRY_RUN);
         }
     }
 

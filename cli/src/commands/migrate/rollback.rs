@@ -35,7 +35,7 @@ impl Args {
         let (plan, mut source, client) = self.plan.open_both(context)?;
         let rollback = rollback(&plan, &mut source, &client.store, self.change.into(), &self.only);
         let report = client.wait(rollback)?;
-        let mut outcome = Outcome::new(context.printer, execute);
+        let mut outcome = Outcome::new(context, execute);
         outcome.problems(&report.problems);
         for Returned { sequence, reserved, statements } in &report.done {
             let object = json!({

@@ -44,7 +44,7 @@ impl Args {
         let client = Client::on(runner, context.settings()?, may_create)?;
         let options = Seed { execute: self.execute, adopt: self.adopt, recreate: self.recreate };
         let report = client.wait(seed(&mut plan, &mut source, &client.store, options))?;
-        let mut outcome = Outcome::new(context.printer, self.execute);
+        let mut outcome = Outcome::new(context, self.execute);
         outcome.problems(&report.problems);
         for seeded in &report.done {
             warn(seeded, context.printer);

@@ -37,7 +37,7 @@ impl Args {
             [] => None,
             _ => Some(connect(&client)?),
         };
-        let mut outcome = Outcome::new(context.printer, false);
+        let mut outcome = Outcome::new(context, false);
         let report = client.wait(verify(&plan, &mut source, &client.store))?;
         outcome.problems(&report.problems);
         for Verified { sequence, value, furthest } in &report.done {

@@ -32,7 +32,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (plan, mut source, runner) = self.plan.open(context)?;
         let report = runner.wait(watch(&plan, &mut source, self.measure))?;
-        let mut outcome = Outcome::new(context.printer, false);
+        let mut outcome = Outcome::new(context, false);
         outcome.problems(&report.problems);
         for Watched { sequence, left, measured, is_closed } in &report.done {
             let (furthest, days) = (measured.furthest, measured.days(*left));

@@ -103,7 +103,7 @@ impl Args {
         }
         let mut options = RecoveryOptions::default()
             .revive(self.revive)
-            .per_key(self.per_key || (self.without_keys && self.names.len() == 1))
+            .per_key(self.per_key || (self.without_keys && self.definition.is_given()))
             .all_keys(self.all_keys)
             .without_keys(self.without_keys)
             .all_watermarks(self.all_watermarks)

@@ -169,7 +169,7 @@ impl Recovery<'_> {
                 return Ok(());
             }
             // An invalid key list, which is only accepted with a single name.
-            Err(error) if error.is::<Failure>() => return Err(error),
+            Err(error) if error.is::<Failure>() && self.names.len() == 1 => return Err(error),
             Err(error) => error,
         };
         let mut exit = Exit::Refused;
@@ -189,12 +189,16 @@ impl Recovery<'_> {
     }
 
     /// Fails for the name of a key, which must not be restored as an ordinary sequence.
-    fn reject_key(&self, name: &SequenceName) -> Result<(), Error> {
+    fn reject_key(&self, name: &SequenceName) -> anyhow::Result<()> {
         let target = Target { name: name.clone(), key: None };
-        match self.client.wait(target.resolve(&self.catalog))?.key {
-            Some(_) => Err(Error::IsKey { name: name.clone() }),
-            None => Ok(()),
-        }
+        let Target { name: parent, key: Some(_) } =
+            self.client.wait(target.resolve(&self.catalog))?
+        else {
+            return Ok(());
+        };
+        let parent = parent.shell_argument();
+        let hint = format!("run `lseq recover {parent}`; --keys adds the IDs that you know");
+        Err(Failure::refused(Error::IsKey { name: name.clone() }.to_string()).hint(hint).into())
     }
 
     fn print(&self, plan: &Plan, summary: &mut Summary) {
@@ -210,6 +214,7 @@ impl Recovery<'_> {
             (is_refused || plan.action == Action::Blocked, output)
         };
         summary.add(plan, is_failure);
+        let text = report::on_the_same_store(&text, self.context);
         // A closed pipe must not leave the remaining sequences unrecovered.
         if let Err(error) = self.context.printer.answer(text, &object) {
             summary.output_error = Some(error);

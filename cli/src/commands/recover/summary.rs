@@ -7,6 +7,7 @@ use crate::commands::{check_output, report_notice};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::OutputError;
+use crate::report::on_the_same_store;
 
 const INCOMPLETE: &str = "the evidence may be incomplete: it lacks the reservations of other hosts, \
     unless `lseq recover --publish` has succeeded on each of them or a list was saved after all \
@@ -90,10 +91,9 @@ impl Recovery<'_> {
             printer.warning(INCOMPLETE_KEYS);
         }
         if summary.has_lost_writes && !args.names.is_empty() {
-            printer.warning(
-                "the store has lost writes, so other sequences may be affected; run `lseq recover` \
-                 without a name",
-            );
+            let warning = "the store has lost writes, so other sequences may be affected; run \
+                `lseq recover` without a name";
+            printer.warning(&on_the_same_store(warning, self.context));
         }
         if summary.has_changes && !args.execute {
             printer.note("nothing was changed: this was a dry run; pass --execute to apply it");

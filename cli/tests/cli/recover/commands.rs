@@ -72,6 +72,30 @@ fn dropped_sequence_moves_past_its_evidence_and_stays_dropped() {
 }
 
 #[test]
+fn lost_sequence_that_a_list_shows_as_dropped_returns_as_dropped() {
+    for create in ["alloc orders --create", "alloc orders --key acme --create"] {
+        let env = TestEnv::embedded();
+        env.ok(&words(create));
+        env.ok(&["drop", "orders", "--yes"]);
+        env.write("list.json", &env.ok(&["list", "--json"]));
+        sql(&env, "DELETE FROM counters; DELETE FROM sequences");
+        env.ok(&words("recover --from list.json --execute"));
+        assert_eq!(env.json(&["list"])["retired"], true);
+        env.fails(1, "it was dropped", &words(create));
+    }
+}
+
+#[test]
+fn list_that_may_be_outdated_is_reported_if_there_is_no_margin() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.write("list.json", &env.ok(&["list", "--json"]));
+    let env = env.with("LSEQ_STORE", "sqlite:new.db");
+    env.ok(&["init"]);
+    let plan = env.json(&words("recover --from list.json --margin 0"));
+    assert!(plan["warnings"].to_string().contains("list-not-final"), "{plan}");
+}
+
+#[test]
 fn missing_directory_is_never_healthy() {
     let env = TestEnv::with_sequence(&["tickets", "--per-key"]).with("LSEQ_WATERMARK_DIR", "typo");
     for command in ["status tickets", "list", "keys tickets", "recover", "recover tickets"] {

@@ -50,6 +50,17 @@ fn keys_without_outside_evidence_stay_stopped_once_a_loss_is_known() {
 }
 
 #[test]
+fn independent_store_that_lacks_a_key_is_not_complete_evidence() {
+    let env = restored(&[]);
+    env.ok(&["init", "--store", "sqlite:witness.db"]);
+    let env = env.with("LSEQ_WATERMARK_STORE", "sqlite:witness.db");
+    for (key, may_be_incomplete) in [("tickets:new", true), ("tickets:acme", false)] {
+        env.ok(&["alloc", key]);
+        assert_eq!(env.json(&["recover", "tickets"])["may_be_incomplete"], may_be_incomplete);
+    }
+}
+
+#[test]
 fn key_watermarks_restore_a_lost_widening() {
     let env = restored(&[
         ("a", "alter tickets --type bigint"),
