@@ -103,6 +103,7 @@ pub use self::values::{
 pub mod __private {
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, lock};
+    pub use crate::sequence::{Call, CallQueue};
     pub use crate::server;
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]

@@ -6,6 +6,7 @@
 mod block_size;
 mod buffer;
 mod builder;
+mod call_queue;
 mod generator;
 mod in_flight;
 mod local;
@@ -23,6 +24,7 @@ use std::task::{Context, Poll};
 pub use self::block_size::{Adaptive, BlockPolicy, Usage};
 use self::buffer::Blocks;
 pub use self::builder::SequenceBuilder;
+pub use self::call_queue::{Call, CallQueue};
 use self::generator::Generator;
 pub use self::local::LocalSequence;
 pub use self::per_key::{PerKeySequence, PerKeySequenceBuilder};

@@ -70,23 +70,42 @@ impl Generator {
                 Err(missing) => missing,
             };
             timeout.check()?;
-            let Joined { permit, outcome, expires, index } =
-                self.in_flight.join(missing, timeout.deadline);
-            if let Some(permit) = permit {
-                self.spawn_refill(permit, timeout.deadline);
-            }
-            match timeout.wait_for(outcome, expires).await? {
-                Some(Ok(share)) => own = share.at(index),
-                // Only another caller's request was too large, so retry.
-                Some(Err(Error::Exhausted { left, .. })) if missing <= left => {}
-                Some(Err(error)) => timeout.tolerate(error)?,
-                None => {}
-            }
+            let joined = self.join(missing, timeout.deadline);
+            own = Self::wait_for_share(joined, missing, &mut timeout).await?;
         }
     }
 
+    /// Requests `missing` IDs from the reservation in flight, and starts one if there is none.
+    pub(super) fn join(self: &Arc<Self>, missing: u64, deadline: Instant) -> Joined {
+        let mut joined = self.in_flight.join(missing, deadline);
+        if let Some(permit) = joined.permit.take() {
+            self.spawn_refill(permit, deadline);
+        }
+        joined
+    }
+
+    /// Waits for a reservation to end. Returns the strict ID reserved for this caller, if any.
+    pub(super) async fn wait_for_share(
+        joined: Joined,
+        missing: u64,
+        timeout: &mut Timeout<'_>,
+    ) -> Result<Option<Reservation>, Error> {
+        match timeout.wait_for(joined.outcome, joined.expires).await? {
+            Some(Ok(share)) => return Ok(share.at(joined.index)),
+            // Only another caller's request was too large, so retry.
+            Some(Err(Error::Exhausted { left, .. })) if missing <= left => {}
+            Some(Err(error)) => timeout.tolerate(error)?,
+            None => {}
+        }
+        Ok(None)
+    }
+
     /// S15: issues the ID reserved for this caller, if any.
-    fn grant(&self, own: Option<Reservation>, began: u64) -> Result<Result<i64, u64>, Error> {
+    pub(super) fn grant(
+        &self,
+        own: Option<Reservation>,
+        began: u64,
+    ) -> Result<Result<i64, u64>, Error> {
         let mut buffer = self.lock()?;
         // S14: a floor observed while the caller waited still applies.
         let Some(own) = own.filter(|own| buffer.redeem(*own)) else { return Ok(Err(1)) };
@@ -102,10 +121,7 @@ impl Generator {
         if known_row.definition().remaining(known_row.timestamp.value) == 0 {
             return;
         }
-        let deadline = Instant::now() + self.policy.timeout;
-        if let Some(permit) = self.in_flight.join(0, deadline).permit {
-            self.spawn_refill(permit, deadline);
-        }
+        self.join(0, Instant::now() + self.policy.timeout);
     }
 
     /// Spawns a refill. S11: canceling a caller must not cancel a conditional write.

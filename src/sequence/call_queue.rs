@@ -1,0 +1,107 @@
+//! Concurrent calls that share reservations and still receive their IDs in order.
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex};
+
+use tokio::time::Instant;
+
+use super::Sequence;
+use super::generator::Generator;
+use super::in_flight::Joined;
+use super::timeout::Timeout;
+use crate::error::Error;
+use crate::runtime::lock;
+
+/// Orders concurrent calls for single IDs of one sequence or key.
+///
+/// Calls of [`Sequence::next_id`] that miss a write join the next one in any order. Here, a call's
+/// place in a reservation is not its own. Places are queued in the order in which they joined, which
+/// is the order of their IDs, and the oldest call takes the oldest place.
+///
+/// S15: the queue has one place for each waiting call, so the oldest place joined its reservation
+/// after the oldest call started.
+#[derive(Debug, Default)]
+pub struct CallQueue {
+    /// `None` is the place of a call that will try the buffer first.
+    places: Mutex<VecDeque<Option<Place>>>,
+}
+
+#[derive(Debug)]
+struct Place {
+    /// The calls of one queue use different generators if a recovery falls between them.
+    generator: Arc<Generator>,
+    joined: Joined,
+}
+
+/// A call that has started. Dropping it may burn one ID.
+#[derive(Debug)]
+pub struct Call<'a> {
+    queue: &'a CallQueue,
+    generator: &'a Arc<Generator>,
+    called: Instant,
+    began: u64,
+    has_place: bool,
+}
+
+impl CallQueue {
+    /// Starts a call and its timeout. On a strict sequence, the next write includes its ID.
+    pub fn start<'a>(&'a self, sequence: &'a Sequence) -> Call<'a> {
+        let generator = &sequence.generator;
+        let (called, began) = (Instant::now(), generator.protocol.recording.now());
+        let mut call = Call { queue: self, generator, called, began, has_place: false };
+        call.add_place(generator.is_strict());
+        call
+    }
+}
+
+impl Call<'_> {
+    /// Waits for the ID. **All earlier calls of the queue must have finished or been dropped.**
+    pub async fn finish(mut self) -> Result<i64, Error> {
+        let generator = self.generator;
+        let mut timeout = Timeout::new(&generator.protocol, self.called, generator.policy.timeout);
+        loop {
+            let served = match self.take_place() {
+                Some(place) if generator.is_strict() => {
+                    let own = Generator::wait_for_share(place.joined, 1, &mut timeout).await?;
+                    place.generator.grant(own, self.began)?
+                }
+                place => {
+                    if let Some(place) = place.filter(|_| generator.peek().len() == 0) {
+                        Generator::wait_for_share(place.joined, 1, &mut timeout).await?;
+                    }
+                    generator.try_take(|blocks| blocks.next().ok_or(1), self.began)?
+                }
+            };
+            if let Ok(id) = served {
+                return Ok(id);
+            }
+            timeout.check()?;
+            self.add_place(true);
+        }
+    }
+
+    fn add_place(&mut self, joins: bool) {
+        let generator = self.generator;
+        // Join under the lock, so that the order of the places is the order of their IDs.
+        let mut places = lock(&self.queue.places);
+        places.push_back(joins.then(|| Place {
+            generator: generator.clone(),
+            joined: generator.join(1, self.called + generator.policy.timeout),
+        }));
+        self.has_place = true;
+    }
+
+    fn take_place(&mut self) -> Option<Place> {
+        self.has_place = false;
+        lock(&self.queue.places).pop_front().flatten()
+    }
+}
+
+impl Drop for Call<'_> {
+    fn drop(&mut self) {
+        // S15: a later call must not take a place that joined before it started.
+        if self.has_place {
+            self.take_place();
+        }
+    }
+}
