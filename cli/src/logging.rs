@@ -1,10 +1,15 @@
 //! Logging to standard error.
 
-use std::io;
+use std::error::Error;
+use std::{fmt, io};
 
+use tracing::field::{Field, Visit};
 use tracing::subscriber::set_global_default;
 use tracing_subscriber::EnvFilter;
+use tracing_subscriber::field::{RecordFields, VisitOutput as _};
 use tracing_subscriber::filter::LevelFilter;
+use tracing_subscriber::fmt::FormatFields;
+use tracing_subscriber::fmt::format::{DefaultVisitor, Writer};
 
 use crate::failure::Failure;
 use crate::printer::Printer;
@@ -28,9 +33,43 @@ pub(crate) fn start(directives: &str, printer: Printer) -> Result<(), Failure> {
     drop(if printer.is_json() {
         set_global_default(subscriber.json().flatten_event(true).finish())
     } else {
-        set_global_default(subscriber.with_ansi(printer.stderr_has_color()).finish())
+        let subscriber = subscriber.with_ansi(printer.stderr_has_color());
+        set_global_default(subscriber.fmt_fields(QuotedFields).finish())
     });
     Ok(())
+}
+
+/// The default field format, but with quotes around any value that could be read as several fields.
+struct QuotedFields;
+
+impl<'w> FormatFields<'w> for QuotedFields {
+    fn format_fields<R: RecordFields>(&self, writer: Writer<'w>, fields: R) -> fmt::Result {
+        let mut visitor = QuotingVisitor(DefaultVisitor::new(writer, true));
+        fields.record(&mut visitor);
+        visitor.0.finish()
+    }
+}
+
+struct QuotingVisitor<'w>(DefaultVisitor<'w>);
+
+impl Visit for QuotingVisitor<'_> {
+    fn record_debug(&mut self, field: &Field, value: &dyn fmt::Debug) {
+        let text = format!("{value:?}");
+        if text.contains(|c: char| c.is_whitespace() || c.is_control() || matches!(c, '"' | '=')) {
+            // This quotes and escapes every field except the message.
+            self.0.record_str(field, &text);
+        } else {
+            self.0.record_debug(field, value);
+        }
+    }
+
+    fn record_str(&mut self, field: &Field, value: &str) {
+        self.0.record_str(field, value);
+    }
+
+    fn record_error(&mut self, field: &Field, value: &(dyn Error + 'static)) {
+        self.0.record_error(field, value);
+    }
 }
 
 /// Returns the log filter for the number of `-v` flags.

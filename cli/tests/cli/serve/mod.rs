@@ -7,6 +7,7 @@ mod hints;
 mod keys;
 mod lifecycle;
 mod limits;
+mod logs;
 mod metrics;
 mod options;
 mod reload;
