@@ -1,5 +1,6 @@
 //! Redis clients that request IDs and record every call.
 
+use std::collections::VecDeque;
 use std::io::{self, BufRead as _, BufReader, Write as _};
 use std::net::{Ipv4Addr, TcpStream};
 use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
@@ -25,6 +26,8 @@ pub(super) struct Callers<'a> {
     pub(super) servers: Servers<'a>,
     pub(super) sequence: &'static str,
     pub(super) keys: u32,
+    /// The number of requests that each client keeps in flight.
+    pub(super) pipeline: usize,
     pub(super) seed: u64,
     /// Provides the clock that calls and faults share.
     pub(super) recorder: Recorder,
@@ -67,17 +70,10 @@ impl Callers<'_> {
     ) -> Vec<Call> {
         let caller = |number: u16| {
             let mut random = Rng::with_seed(self.seed ^ u64::from(number) << 32);
-            let (server, mut connection, mut calls) = (number % SERVERS + 1, None, Vec::new());
-            while let Some(key) = next_key(&mut random).filter(|_| !interrupt::requested()) {
-                let start = self.recorder.now();
-                let result = self.request(server, &mut connection, key).map_err(|e| e.to_string());
-                let has_failed = result.is_err();
-                calls.push(Call { key, server, start, end: self.recorder.now(), result });
-                if has_failed && stops_on_error {
-                    break;
-                } else if has_failed {
-                    thread::sleep(ERROR_DELAY);
-                }
+            let mut next_key = || next_key(&mut random).filter(|_| !interrupt::requested());
+            let mut calls = Vec::new();
+            while !self.use_connection(number, &mut next_key, &mut calls) && !stops_on_error {
+                thread::sleep(ERROR_DELAY);
             }
             calls
         };
@@ -88,28 +84,54 @@ impl Callers<'_> {
         })
     }
 
-    /// Sends one `INCR`. An error closes the connection, so that a late response is never misread.
-    fn request(
+    /// Keeps `pipeline` requests in flight on a new connection, and appends them to `calls`. Returns
+    /// `true` when there is no next key, and `false` after an error.
+    fn use_connection(
         &self,
-        server: u16,
-        connection: &mut Option<BufReader<TcpStream>>,
-        key: u32,
-    ) -> io::Result<u64> {
-        let mut stream =
-            connection.take().map_or_else(|| connect(self.servers.port(server)), Ok)?;
-        stream.get_mut().write_all(format!("INCR {}:{key}\r\n", self.sequence).as_bytes())?;
-        let mut response = String::new();
-        stream.read_line(&mut response)?;
-        let response = response.strip_suffix("\r\n").ok_or(io::ErrorKind::UnexpectedEof)?;
-        let id = response.strip_prefix(':').and_then(|id| id.parse().ok());
-        let id = id.ok_or_else(|| io::Error::other(response))?;
-        *connection = Some(stream);
-        Ok(id)
+        caller: u16,
+        next_key: &mut impl FnMut() -> Option<u32>,
+        calls: &mut Vec<Call>,
+    ) -> bool {
+        let server = caller % SERVERS + 1;
+        let mut stream = connect(self.servers.port(server)).map_err(|error| error.to_string());
+        let (mut in_flight, mut has_failed) = (VecDeque::new(), false);
+        loop {
+            while in_flight.len() < self.pipeline
+                && !has_failed
+                && let Some(key) = next_key()
+            {
+                in_flight.push_back((key, self.recorder.now()));
+                let request = format!("INCR {}:{key}\r\n", self.sequence);
+                // A server that is shutting down may still have responded to earlier requests.
+                has_failed = !stream
+                    .as_mut()
+                    .is_ok_and(|stream| stream.get_mut().write_all(request.as_bytes()).is_ok());
+            }
+            let Some((key, start)) = in_flight.pop_front() else { return !has_failed };
+            let result = match stream.as_mut().map(read_line) {
+                Ok(Ok(line)) => line.strip_prefix(':').and_then(|id| id.parse().ok()).ok_or(line),
+                Ok(Err(error)) => {
+                    // Close the connection, so that a late response is never misread.
+                    stream = Err(error.to_string());
+                    Err(error.to_string())
+                }
+                Err(error) => Err(error.clone()),
+            };
+            has_failed |= result.is_err();
+            calls.push(Call { key, caller, server, start, end: self.recorder.now(), result });
+        }
     }
+}
+
+fn read_line(stream: &mut BufReader<TcpStream>) -> io::Result<String> {
+    let mut line = String::new();
+    stream.read_line(&mut line)?;
+    Ok(line.strip_suffix("\r\n").ok_or(io::ErrorKind::UnexpectedEof)?.to_owned())
 }
 
 fn connect(port: u16) -> io::Result<BufReader<TcpStream>> {
     let stream = TcpStream::connect((Ipv4Addr::LOCALHOST, port))?;
     stream.set_read_timeout(Some(RESPONSE_TIMEOUT))?;
+    stream.set_nodelay(true)?;
     Ok(BufReader::new(stream))
 }

@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 #[derive(Debug, serde::Serialize)]
 pub(super) struct Call {
     pub(super) key: u32,
+    pub(super) caller: u16,
     pub(super) server: u16,
     pub(super) start: u64,
     pub(super) end: u64,
@@ -40,16 +41,20 @@ impl<'a> Issued<'a> {
     /// Describes the calls that a single counter per key could not have answered.
     ///
     /// Unique IDs allow only one linearization, which is valid unless a call ended before one with
-    /// a lower ID began.
+    /// a lower ID began. One caller's pipelined calls must also receive their IDs in order.
     pub(super) fn violations(&self) -> Vec<String> {
         let mut violations = Vec::new();
         for (key, ids) in &self.0 {
             let (mut previous, mut latest_start) = (None, 0);
+            let mut start_by_caller = BTreeMap::new();
             for &(id, call) in ids {
+                let earlier_start = start_by_caller.insert(call.caller, call.start);
                 if previous == Some(id) {
                     violations.push(format!("key {key}: ID {id} was issued twice"));
                 } else if call.end < latest_start {
                     violations.push(format!("key {key}: ID {id} was issued before a lower one"));
+                } else if earlier_start.is_some_and(|start| call.start < start) {
+                    violations.push(format!("key {key}: ID {id} is out of request order"));
                 }
                 (previous, latest_start) = (Some(id), latest_start.max(call.start));
             }
@@ -91,7 +96,8 @@ mod tests {
     use super::*;
 
     fn call(key: u32, id: u64, time: Range<u64>) -> Call {
-        Call { key, server: 1, start: time.start, end: time.end, result: Ok(id) }
+        let caller = id.try_into().unwrap();
+        Call { key, caller, server: 1, start: time.start, end: time.end, result: Ok(id) }
     }
 
     fn failed() -> Call {
@@ -116,6 +122,12 @@ mod tests {
     fn detects_reordering_across_a_call_that_overlaps_both() {
         let calls = [call(7, 3, 1..2), call(7, 2, 0..9), call(7, 1, 3..4)];
         assert_eq!(Issued::new(&calls).violations(), ["key 7: ID 3 was issued before a lower one"]);
+    }
+
+    #[test]
+    fn detects_reordering_within_a_pipeline() {
+        let calls = [call(7, 2, 0..9), call(7, 1, 1..9)].map(|call| Call { caller: 1, ..call });
+        assert_eq!(Issued::new(&calls).violations(), ["key 7: ID 2 is out of request order"]);
     }
 
     #[test]

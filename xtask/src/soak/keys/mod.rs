@@ -26,10 +26,10 @@ keys. Redis clients request IDs for new, evicted and hot keys in three phases:
   node-down  One node is down. Every request for a new key must succeed.
   faults     The nemesis of `cargo xtask soak` runs, with the servers as its clients.
 
-In every phase, each key's IDs must be unique and linearizable, every key must work at the end,
-no server may report a rollback, and `lseq check` must accept the servers' histories. The last
-phase must also issue at least as many IDs as there are keys, and meet the progress and coverage
-criteria of `cargo xtask soak`.")]
+In every phase, each key's IDs must be unique, linearizable and in each client's request order,
+every key must work at the end, no server may report a rollback, and `lseq check` must accept the
+servers' histories. The last phase must also issue at least as many IDs as there are keys, and meet
+the progress and coverage criteria of `cargo xtask soak`.")]
 pub(crate) struct Options {
     /// Length of the phase with faults, such as 90s or 10m
     #[arg(long, value_name = "TIME", default_value = "10m", value_parser = duration)]
@@ -38,6 +38,10 @@ pub(crate) struct Options {
     #[arg(long, value_name = "N", default_value_t = 10_000)]
     #[arg(value_parser = clap::value_parser!(u32).range(100..=1_000_000))]
     keys: u32,
+    /// Requests that each client keeps in flight on its connection
+    #[arg(long, value_name = "N", default_value_t = 1)]
+    #[arg(value_parser = clap::value_parser!(u16).range(1..=1024))]
+    pipeline: u16,
     /// Faults to inject
     #[arg(long, value_enum, value_delimiter = ',', default_value = "kill,pause,restart-client")]
     nemesis: Vec<FaultKind>,

@@ -80,7 +80,8 @@ impl KeySoak<'_> {
             key_cache: keys / 10,
             wait,
         })?;
-        let callers = Callers { servers, sequence: name, keys, seed: self.seed, recorder };
+        let (seed, pipeline) = (self.seed, self.options.pipeline.into());
+        let callers = Callers { servers, sequence: name, keys, pipeline, seed, recorder };
         let Results { mut lines, problems, .. } = run(self, &callers)?;
         lines.push(("problems", problems.len().to_string()));
         out::table(&lines);
