@@ -34,8 +34,10 @@ pub(super) enum Command<'a> {
 const CANNOT_SET: &str = "cannot set a sequence: IDs only move forward; hint: use `lseq advance`";
 const CANNOT_DELETE: &str =
     "cannot delete or rename a sequence; hint: `lseq drop` retires one permanently";
-const CANNOT_EXPIRE: &str =
-    "a sequence never expires; hint: use `lseq create --per-key`, with the date as the key";
+const CANNOT_EXPIRE: &str = "a sequence never expires, so no expiry was set; hint: remove the \
+    expiry; for daily numbers, use a per-key sequence with the date as the key";
+const CANNOT_EXPIRE_KEY: &str = "a key never expires, so no expiry was set; hint: remove the \
+    expiry; the key keeps its value, and each new key starts its own counter";
 const INVALID_INCREMENT: &str =
     "the increment must be a positive integer; hint: use INCR or INCRBY";
 const INVALID_DATABASE: &str = "only database 0 exists; hint: omit the database, and use \
@@ -59,7 +61,9 @@ impl<'a> Command<'a> {
                 let [name, value] = exactly(word, request)?;
                 Self::Async(AsyncCommand::SetIfAbsent { name, value, integer_reply: true })
             }
-            b"SET" => Self::Async(set_if_absent(request).ok_or_else(|| unsupported(b"SET", word))?),
+            b"SET" => {
+                Self::Async(set_if_absent(request).ok_or_else(|| format!("ERR {CANNOT_SET}"))?)
+            }
             b"GET" if request.clone().eq([b"__Booksleeve_TieBreak"]) => Self::TieBreaker,
             b"GET" => Self::parse_lookup(word, request, LookupKind::Get)?,
             b"MGET" => Self::parse_lookup(word, request, LookupKind::MultiGet)?,
@@ -83,7 +87,7 @@ impl<'a> Command<'a> {
             b"INFO" => Self::Info,
             b"COMMAND" | b"CLIENT" => subcommand(word, request)?,
             b"QUIT" => Self::Quit,
-            other => return Err(unsupported(other, word)),
+            other => return Err(unsupported(other, word, request.next())),
         };
         Ok(command)
     }
@@ -160,25 +164,36 @@ fn read_count(count: &[u8]) -> Result<u64, String> {
 }
 
 /// Returns the error message for an unsupported command.
-fn unsupported(name: &[u8], word: &[u8]) -> String {
+fn unsupported(name: &[u8], word: &[u8], first_argument: Option<&[u8]>) -> String {
     let reason = match name {
-        b"SET" | b"SETEX" | b"PSETEX" | b"GETSET" | b"MSET" | b"MSETNX" | b"APPEND"
-        | b"SETRANGE" => CANNOT_SET,
+        b"SETEX" | b"PSETEX" | b"GETSET" | b"MSET" | b"MSETNX" | b"APPEND" | b"SETRANGE" => {
+            CANNOT_SET
+        }
         b"DEL" | b"UNLINK" | b"GETDEL" | b"RENAME" | b"RENAMENX" | b"FLUSHALL" | b"FLUSHDB" => {
             CANNOT_DELETE
         }
         b"EXPIRE" | b"PEXPIRE" | b"EXPIREAT" | b"PEXPIREAT" | b"PERSIST" | b"GETEX" => {
-            CANNOT_EXPIRE
+            let is_key = first_argument.is_some_and(|name| name.contains(&b':'));
+            if is_key { CANNOT_EXPIRE_KEY } else { CANNOT_EXPIRE }
         }
         b"DECR" | b"DECRBY" | b"INCRBYFLOAT" => INVALID_INCREMENT,
         _ => {
-            return format!(
-                "ERR unknown command '{}'; hint: this server only issues IDs, with INCR and INCRBY",
-                excerpt(word)
-            );
+            return format!("ERR unknown command '{}'; hint: {}", excerpt(word), alternative(name));
         }
     };
     format!("ERR {reason}")
+}
+
+/// Returns the hint for an unknown command.
+fn alternative(name: &[u8]) -> &'static str {
+    match name {
+        b"HINCRBY" | b"HGET" => {
+            "this server has no hashes; load the hash's values into a per-key sequence with \
+             `lseq import`, then use `INCR NAME:KEY` and `GET NAME:KEY`"
+        }
+        b"CLUSTER" | b"SENTINEL" => "configure the client for a standalone Redis server",
+        _ => "this server only issues IDs, with INCR and INCRBY",
+    }
 }
 
 /// Returns exactly `N` arguments, or an arity error.
