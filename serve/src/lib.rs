@@ -27,6 +27,7 @@ mod ids;
 mod memory;
 mod net;
 mod options;
+mod pipeline;
 mod postgres;
 mod random;
 mod redis;

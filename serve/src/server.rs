@@ -89,7 +89,7 @@ impl Server {
 
     /// Serves until `stop` completes, then shuts down gracefully: the server reports not ready for
     /// [`linger`](Options::linger), stops accepting, and closes each connection after its current
-    /// request or after ten seconds. A key's write in progress extends that by up to
+    /// requests or after ten seconds. A key's write in progress extends that by up to
     /// [`wait`](Options::wait).
     ///
     /// IDs that are still buffered are burned and logged.
@@ -106,8 +106,8 @@ impl Server {
         describe_metrics();
         let (stage, stages) = Stages::new();
         let limits = ConnectionLimits::new(config.options.connections);
-        let listener =
-            Listener { threads, limits, budget: Budget::new(config.client_memory), stages };
+        let (budget, idle_timeout) = (Budget::new(config.client_memory), config.idle_timeout);
+        let listener = Listener { threads, limits, budget, stages, idle_timeout };
         let mut listeners = JoinSet::new();
         if let Some(socket) = redis {
             listeners.spawn(listener.clone().run(socket, Redis::new(shared.clone())));

@@ -4,7 +4,6 @@ use std::io;
 use std::sync::Arc;
 
 use tokio::time::timeout;
-use tokio_io_timeout::TimeoutReader;
 
 use crate::config::Config;
 use crate::credentials::Credentials;
@@ -25,15 +24,5 @@ impl Shared {
             Some(tls) => timeout(LOGIN_TIMEOUT, tls.accept(stream)).await?,
             None => Ok(stream),
         }
-    }
-
-    /// Applies the idle timeout, if one is configured.
-    pub(crate) fn with_idle_timeout(&self, stream: Stream) -> Stream {
-        if self.config.idle_timeout.is_none() {
-            return stream;
-        }
-        let mut stream = TimeoutReader::new(stream);
-        stream.set_timeout(self.config.idle_timeout);
-        Box::new(Box::pin(stream))
     }
 }

@@ -8,7 +8,7 @@ use tokio::sync::SemaphorePermit;
 use super::generator::initial_value;
 use super::{AllocError, ErrorKind, Ids};
 
-/// More than the connection limit, so that only shutdown exhausts the permits.
+/// More than the requests in progress, so that only shutdown exhausts the permits.
 pub(super) const WRITE_PERMITS: u32 = 1 << 20;
 
 impl Ids {
@@ -105,6 +105,11 @@ impl Ids {
         }
     }
 
+    /// Returns whether `name` is an open per-key sequence that has not been dropped.
+    pub(crate) fn serves_keys(&self, name: &str) -> bool {
+        self.per_key.get(name).is_some_and(|parent| !super::is_dropped(&parent.state()))
+    }
+
     /// Opens the sequence that a key belongs to. `--only` may list either of them.
     async fn parent(&self, sequence: &str, key: &str) -> Result<PerKeySequence, AllocError> {
         let is_key = |name: &SequenceName| Key::split(name.as_str()) == Some((sequence, key));
@@ -147,7 +152,7 @@ impl Ids {
     }
 
     /// Admits an allocation. For a key, shutdown waits until the returned permit is dropped.
-    pub(super) fn admit(
+    pub(crate) fn admit(
         &self,
         sequence: &Sequence,
     ) -> Result<Option<SemaphorePermit<'_>>, AllocError> {

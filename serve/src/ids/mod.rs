@@ -159,7 +159,7 @@ impl Ids {
         Ok(Some(view))
     }
 
-    fn view_named(&self, name: &str) -> Option<&(View, OnceCell<()>)> {
+    pub(crate) fn view_named(&self, name: &str) -> Option<&(View, OnceCell<()>)> {
         self.views.iter().find(|(view, _)| view.name.as_str() == name)
     }
 

@@ -4,6 +4,7 @@ use std::future::ready;
 use std::net::SocketAddr;
 use std::pin::pin;
 use std::sync::Arc;
+use std::time::Duration;
 
 use metrics::{
     Counter, counter, describe_counter, describe_gauge, describe_histogram, gauge, histogram,
@@ -43,6 +44,8 @@ pub(crate) struct Context {
     pub(crate) stages: Stages,
     pub(crate) budget: Budget,
     pub(crate) requests: Counter,
+    /// Applies to Redis and PostgreSQL.
+    pub(super) idle_timeout: Option<Duration>,
     protocol: &'static str,
     peer: SocketAddr,
     auth_log: Arc<Throttle>,
@@ -55,12 +58,13 @@ impl Context {
         peer: SocketAddr,
         stages: Stages,
         budget: Budget,
+        idle_timeout: Option<Duration>,
         auth_log: Arc<Throttle>,
     ) -> Self {
         let open = gauge!(CONNECTIONS, "protocol" => protocol);
         open.increment(1);
         let requests = counter!(REQUESTS, "protocol" => protocol);
-        Self { stages, budget, requests, protocol, peer, auth_log, open }
+        Self { stages, budget, requests, idle_timeout, protocol, peer, auth_log, open }
     }
 
     /// Counts an error by its protocol-specific code, which must not come from client input.

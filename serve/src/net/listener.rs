@@ -51,6 +51,7 @@ pub(crate) struct Listener {
     pub(crate) limits: ConnectionLimits,
     pub(crate) budget: Budget,
     pub(crate) stages: Stages,
+    pub(crate) idle_timeout: Option<Duration>,
 }
 
 impl Listener {
@@ -79,7 +80,8 @@ impl Listener {
                 }
             };
             let (stages, budget) = (self.stages.clone(), self.budget.clone());
-            let context = Context::new(P::NAME, peer, stages, budget, auth_log.clone());
+            let context =
+                Context::new(P::NAME, peer, stages, budget, self.idle_timeout, auth_log.clone());
             let permit = self.limits.permits.clone().try_acquire_owned().ok();
             let is_admitted = permit.is_some();
             let task = handle(protocol.clone(), client, Arc::new(context), permit);

@@ -15,4 +15,4 @@ pub(crate) use self::limits::{
 pub(crate) use self::listener::{Listener, Protocol};
 pub(crate) use self::stage::{Stage, Stages};
 pub(crate) use self::threads::Threads;
-pub(crate) use self::wire::{Stream, Wire};
+pub(crate) use self::wire::{Event, Stream, Wire};

@@ -1,5 +1,7 @@
 //! The server's lifecycle, which connections observe to shut down gracefully.
 
+use std::pin::Pin;
+
 use tokio::sync::watch;
 
 /// A lifecycle stage. Stages only advance.
@@ -12,7 +14,7 @@ pub(crate) enum Stage {
     /// Shutdown was requested. The server still serves but fails its readiness probe, so load
     /// balancers send clients elsewhere.
     Draining,
-    /// Listeners are closed, and each connection closes after its current request.
+    /// Listeners are closed, and each connection closes after its current requests.
     Closing,
     /// The connections that are still open are dropped.
     Aborting,
@@ -36,5 +38,23 @@ impl Stages {
     pub(crate) async fn reached(&mut self, stage: Stage) {
         // A dropped sender means that the server has already stopped.
         let _ = self.0.wait_for(|now| *now >= stage).await;
+    }
+}
+
+/// A wait for a stage that stays registered between calls. Registering for every request would
+/// take locks that all threads share.
+pub(super) struct StageWait(Option<Pin<Box<dyn Future<Output = ()> + Send + Sync>>>);
+
+impl StageWait {
+    pub(super) fn new(mut stages: Stages, stage: Stage) -> Self {
+        Self(Some(Box::pin(async move { stages.reached(stage).await })))
+    }
+
+    /// Waits until the server reaches the stage. Cancel safe.
+    pub(super) async fn reached(&mut self) {
+        if let Some(reached) = &mut self.0 {
+            reached.await;
+            self.0 = None;
+        }
     }
 }

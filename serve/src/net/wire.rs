@@ -1,17 +1,18 @@
 //! A buffered connection: requests are parsed in place, and responses are written in batches.
 
-use std::future::ready;
+use std::collections::VecDeque;
+use std::future::{self, ready};
 use std::io;
 use std::ops::Range;
 use std::pin::pin;
 use std::sync::Arc;
 
 use tokio::io::{AsyncRead, AsyncReadExt as _, AsyncWrite, AsyncWriteExt as _};
-use tokio::time::timeout;
+use tokio::time::{sleep, timeout};
 
 use super::context::Context;
 use super::limits::WRITE_TIMEOUT;
-use super::stage::{Stage, Stages};
+use super::stage::{Stage, StageWait};
 use crate::memory::Charge;
 
 /// The read size, and the capacity that an idle connection keeps for each buffer.
@@ -25,12 +26,23 @@ impl<T: AsyncRead + AsyncWrite + Send + Sync + Unpin> Duplex for T {}
 /// A plaintext or TLS connection.
 pub(crate) type Stream = Box<dyn Duplex>;
 
+/// The reason that [`Wire::wait_or_read`] returned.
+pub(crate) enum Event<T> {
+    Response(T),
+    Input,
+    /// The client has stopped sending, or the server is shutting down.
+    Closed,
+}
+
 /// A stream with its unconsumed input and the output for the next [`flush`](Self::flush).
 pub(crate) struct Wire {
     stream: Stream,
-    stages: Stages,
+    closing: StageWait,
     input: Vec<u8>,
     unused: Range<usize>,
+    /// The output that precedes each [deferred](Self::defer) response, oldest first.
+    before_deferred: VecDeque<Vec<u8>>,
+    /// The output that follows all deferred responses.
     pub(crate) output: Vec<u8>,
     pub(crate) context: Arc<Context>,
     /// Requests since the last flush. Counting here keeps atomics out of pipelined requests.
@@ -40,12 +52,14 @@ pub(crate) struct Wire {
 
 impl Wire {
     pub(crate) fn new(stream: Stream, context: Arc<Context>) -> Self {
-        let (stages, memory) = (context.stages.clone(), context.budget.account(4 * CHUNK));
+        let closing = StageWait::new(context.stages.clone(), Stage::Closing);
+        let memory = context.budget.account(4 * CHUNK);
         Self {
             stream,
-            stages,
+            closing,
             input: Vec::new(),
             unused: 0..0,
+            before_deferred: VecDeque::new(),
             output: Vec::new(),
             context,
             requests: 0,
@@ -68,12 +82,32 @@ impl Wire {
         self.unused.start = (self.unused.start + count).min(self.unused.end);
     }
 
+    /// Reserves the current position in the output for a response. Later output is not sent until
+    /// that response is [inserted](Self::insert).
+    pub(crate) fn defer(&mut self) {
+        self.before_deferred.push_back(std::mem::take(&mut self.output));
+    }
+
+    /// Writes the oldest deferred response.
+    pub(crate) fn insert(&mut self, write: impl FnOnce(&mut Vec<u8>)) {
+        let mut output = self.before_deferred.pop_front().expect("a response is deferred");
+        write(&mut output);
+        let following = self.before_deferred.front_mut().unwrap_or(&mut self.output);
+        output.append(following);
+        *following = output;
+    }
+
+    /// Returns the size of the output, including what follows a deferred response.
+    pub(crate) fn unsent(&self) -> usize {
+        self.before_deferred.iter().map(Vec::len).sum::<usize>() + self.output.len()
+    }
+
     /// Reads more input. Returns `false` if the client disconnected, or if the server is shutting
-    /// down and no request is partly read.
+    /// down and no request is partly read. Cancel safe.
     ///
     /// # Errors
     ///
-    /// Fails on an I/O error, or if `limit` bytes are already buffered.
+    /// Fails on an I/O error, after the idle timeout, or if `limit` bytes are already buffered.
     pub(crate) async fn read_more(&mut self, limit: usize) -> io::Result<bool> {
         let pending = self.unused.len();
         if pending >= limit {
@@ -91,10 +125,18 @@ impl Wire {
         }
         self.output.shrink_to(2 * CHUNK);
         self.memory.resize(self.capacity()).map_err(io::Error::other)?;
+        let idle_timeout = self.context.idle_timeout.filter(|_| self.before_deferred.is_empty());
+        let idle = async {
+            match idle_timeout {
+                Some(idle_timeout) => sleep(idle_timeout).await,
+                None => future::pending().await,
+            }
+        };
         let read = tokio::select! {
             biased;
             read = self.stream.read(&mut self.input[pending..]) => read?,
-            () = self.stages.reached(Stage::Closing), if pending == 0 => 0,
+            () = self.closing.reached(), if pending == 0 => 0,
+            () = idle => return Err(io::ErrorKind::TimedOut.into()),
         };
         self.unused.end += read;
         Ok(read > 0)
@@ -110,28 +152,52 @@ impl Wire {
         }
         self.flush().await?;
         self.output.shrink_to(2 * CHUNK);
-        Ok(self.context.timed(response).await)
+        Ok(response.await)
+    }
+
+    /// Like [`wait`](Self::wait), but drops `response` if more input arrives first. See
+    /// [`read_more`](Self::read_more) for `limit`.
+    pub(crate) async fn wait_or_read<T>(
+        &mut self,
+        response: impl Future<Output = T>,
+        limit: usize,
+    ) -> io::Result<Event<T>> {
+        let mut response = pin!(response);
+        tokio::select! {
+            biased;
+            response = &mut response => return Ok(Event::Response(response)),
+            () = ready(()) => {}
+        }
+        self.flush().await?;
+        tokio::select! {
+            biased;
+            response = response => Ok(Event::Response(response)),
+            is_open = self.read_more(limit) => Ok(if is_open? { Event::Input } else { Event::Closed }),
+        }
     }
 
     fn capacity(&self) -> usize {
-        self.input.capacity() + self.output.capacity()
+        let held: usize = self.before_deferred.iter().map(Vec::capacity).sum();
+        self.input.capacity() + held + self.output.capacity()
     }
 
-    /// Writes the buffered output.
+    /// Writes the buffered output, up to the first deferred response.
     ///
     /// # Errors
     ///
     /// Fails if the client does not read the output within the write timeout, or if the memory
     /// budget cannot hold it until then.
     pub(crate) async fn flush(&mut self) -> io::Result<()> {
-        if self.output.is_empty() {
+        let capacity = self.capacity();
+        let output = self.before_deferred.front_mut().unwrap_or(&mut self.output);
+        if output.is_empty() {
             return Ok(());
         }
         self.context.requests.increment(std::mem::take(&mut self.requests));
-        let capacity = self.capacity();
-        let (stream, output) = (&mut self.stream, &self.output);
+        let stream = &mut self.stream;
         let mut sent = pin!(async {
             stream.write_all(output).await?;
+            output.clear();
             stream.flush().await
         });
         tokio::select! {
@@ -143,7 +209,6 @@ impl Wire {
                 timeout(WRITE_TIMEOUT, sent).await??;
             }
         }
-        self.output.clear();
         Ok(())
     }
 

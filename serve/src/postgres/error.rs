@@ -48,6 +48,11 @@ impl PgError {
         Self::new("08P01", message)
     }
 
+    /// Returns a `query_canceled` error.
+    pub(crate) fn canceled() -> Self {
+        Self::new("57014", "canceling statement due to user request")
+    }
+
     /// Returns an `undefined_table` error with PostgreSQL's exact wording, which ORMs match on.
     pub(crate) fn no_relation(name: &str) -> Self {
         Self::new("42P01", format!("relation \"{name}\" does not exist"))

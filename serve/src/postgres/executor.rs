@@ -1,4 +1,4 @@
-//! Query execution, the only step of the PostgreSQL protocol that allocates IDs.
+//! The execution of queries that are not pipelined.
 
 use std::sync::Arc;
 
@@ -48,12 +48,11 @@ impl Executor {
             tokio::select! {
                 biased;
                 rows = self.execute(query, parameters, fetch) => rows,
-                () = key.cancelled() => {
-                    Err(PgError::new("57014", "canceling statement due to user request"))
-                }
+                () = key.cancelled() => Err(PgError::canceled()),
             }
         };
-        Ok(wire.wait(rows).await??)
+        let context = wire.context.clone();
+        Ok(wire.wait(context.timed(rows)).await??)
     }
 
     async fn execute(

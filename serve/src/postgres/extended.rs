@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use super::error::{PgError, RequestError};
-use super::message::{Bind, Object};
+use super::message::{Bind, Object, starts_with_sync};
 use super::prepared::{Portal, Prepared};
 use super::reply::{Done, Formats};
 use super::rows::Fetch;
@@ -79,6 +79,14 @@ impl Session {
     pub(super) async fn execute(&mut self, name: &str, max_rows: u64) -> Result<(), RequestError> {
         let portal = self.portals.get(name).ok_or_else(|| no_portal(name))?;
         let prepared = portal.prepared.clone();
+        if portal.rows.is_none()
+            && starts_with_sync(self.wire.input())
+            && let Some(next) =
+                self.pipelinable(&prepared.parsed, &portal.parameters, Some(&portal.formats))
+        {
+            return Ok(self.start(next, prepared.memory).await?);
+        }
+        self.drain().await?;
         let statement = &prepared.parsed.statement;
         self.check_transaction(statement)?;
         match statement {

@@ -57,6 +57,10 @@ impl IdSource {
         self.view.as_ref().map_or(self.sequence.name(), |view| &view.name).as_str()
     }
 
+    pub(crate) fn sequence(&self) -> &Sequence {
+        &self.sequence
+    }
+
     pub(crate) fn is_view(&self) -> bool {
         self.view.is_some()
     }

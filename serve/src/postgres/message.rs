@@ -65,6 +65,16 @@ pub(crate) async fn receive(
     }
 }
 
+/// Returns whether [`receive`] would have to wait for more input.
+pub(crate) fn is_incomplete(input: &[u8]) -> bool {
+    matches!(frame(input, MAX_MESSAGE_BYTES), Ok(None))
+}
+
+/// Returns whether the first message in `input` is Sync.
+pub(crate) fn starts_with_sync(input: &[u8]) -> bool {
+    matches!(frame(input, MAX_MESSAGE_BYTES), Ok(Some((b'S', []))))
+}
+
 /// Returns the type and body of the first message in `input`, or `None` if it is incomplete.
 ///
 /// # Errors

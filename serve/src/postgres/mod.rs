@@ -1,7 +1,8 @@
 //! The subset of the PostgreSQL protocol that clients need to call `nextval`.
 //!
 //! `message` and `reply` implement the wire format, `login` authenticates, `session` and `extended`
-//! track protocol state, `token` and `parser` parse SQL, and `executor` allocates IDs.
+//! track protocol state, `token` and `parser` parse SQL, and `executor` and `pipelined` allocate
+//! IDs.
 
 mod cancel;
 mod catalog;
@@ -14,6 +15,7 @@ mod login;
 mod message;
 mod name;
 mod parser;
+mod pipelined;
 mod prepared;
 mod registry;
 mod reply;
@@ -96,13 +98,16 @@ impl Protocol for Postgres {
     const NAME: &'static str = "postgres";
 
     async fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
-        let stream = self.shared.with_idle_timeout(stream);
         let Some(mut session) =
             timeout(LOGIN_TIMEOUT, self.start_session(stream, &context)).await??
         else {
             return Ok(());
         };
         let mut outcome = session.serve_connection().await;
+        if !matches!(outcome, Err(RequestError::Connection(_))) {
+            session.drain().await?;
+            session.wire.flush().await?;
+        }
         if outcome.is_ok() && context.stages.now() >= Stage::Closing {
             // Connection pools discard the connection on this code.
             let message = "terminating connection due to administrator command";

@@ -27,6 +27,7 @@ pub(crate) struct SessionSequences {
 
 struct OpenSequence {
     source: IdSource,
+    is_strict: bool,
     last: Option<i64>,
 }
 
@@ -60,6 +61,15 @@ impl SessionSequences {
         }
         // Boxed to keep the future of the cached case small.
         let source = Box::pin(IdSource::open(ids, target)).await?;
+        self.handle(source)
+    }
+
+    /// Returns whether the session has opened `name`, and it is not strict.
+    pub(crate) fn is_buffered(&self, name: &str) -> bool {
+        self.by_name.get(name).is_some_and(|index| !self.open[*index].is_strict)
+    }
+
+    fn handle(&mut self, source: IdSource) -> Result<Handle, PgError> {
         if source.is_key() {
             return Ok(Handle::Key(Box::new(source)));
         }
@@ -77,7 +87,8 @@ impl SessionSequences {
         self.memory = memory;
         let index = self.open.len();
         self.by_name.insert(name.into(), index);
-        self.open.push(OpenSequence { source, last: None });
+        let is_strict = source.sequence().definition().is_strict();
+        self.open.push(OpenSequence { source, is_strict, last: None });
         Ok(index)
     }
 
@@ -113,6 +124,15 @@ impl SessionSequences {
             self.remember(&handle, range.last());
         }
         Ok(taken)
+    }
+
+    /// Records an ID that a pipelined statement has allocated.
+    pub(crate) fn remember_source(&mut self, source: IdSource, id: i64) {
+        match self.handle(source) {
+            Ok(handle) => self.remember(&handle, id),
+            // At the memory limit, only `currval` fails.
+            Err(_) => self.last = Some(id),
+        }
     }
 
     fn remember(&mut self, handle: &Handle, id: i64) {

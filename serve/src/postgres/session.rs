@@ -9,6 +9,7 @@ use super::error::{PgError, RequestError};
 use super::executor::Executor;
 use super::message::{MAX_MESSAGE_BYTES, Message, receive};
 use super::parser::parse;
+use super::pipelined::Response;
 use super::prepared::{Portal, Prepared};
 use super::registry::Registry;
 use super::reply::{Done, Formats, Reply, Transaction};
@@ -16,6 +17,7 @@ use super::rows::{Fetch, Rows};
 use super::statement::{Column, Statement, Statements};
 use crate::memory::ALLOWANCE;
 use crate::net::{FLUSH_THRESHOLD, Wire};
+use crate::pipeline::Pipeline;
 
 /// The state of an authenticated connection.
 pub(crate) struct Session {
@@ -25,6 +27,7 @@ pub(crate) struct Session {
     pub(super) statements: Registry<Arc<Prepared>>,
     pub(super) portals: Registry<Portal>,
     pub(super) key: Key,
+    pub(super) pipeline: Pipeline<Response>,
     /// The most recently parsed query. Most clients repeat the same one.
     latest: Option<(Box<str>, Statements)>,
     /// Set after an error, when messages are discarded until the next Sync.
@@ -39,6 +42,7 @@ impl Session {
             statements: Registry::new(&wire.context.budget),
             portals: Registry::new(&wire.context.budget),
             key,
+            pipeline: Pipeline::new(&wire.context.budget),
             latest: None,
             is_skipping: false,
             wire,
@@ -52,7 +56,9 @@ impl Session {
     /// Handles messages until the client disconnects or the server shuts down.
     pub(crate) async fn serve_connection(&mut self) -> Result<(), RequestError> {
         let mut body = Vec::new();
-        while let Some(kind) = receive(&mut self.wire, &mut body, MAX_MESSAGE_BYTES).await? {
+        while self.respond_until_message().await?
+            && let Some(kind) = receive(&mut self.wire, &mut body, MAX_MESSAGE_BYTES).await?
+        {
             let message = Message::read(kind, &body)?;
             if message == Message::Terminate {
                 break;
@@ -67,6 +73,7 @@ impl Session {
                 other => other?,
             }
             if self.wire.output.len() > FLUSH_THRESHOLD {
+                self.drain().await?;
                 self.wire.flush().await?;
             }
         }
@@ -132,8 +139,14 @@ impl Session {
     /// Runs a simple query, which may contain several statements.
     async fn query(&mut self, text: &str) -> Result<(), RequestError> {
         let statements = self.parse_cached(text)?;
-        let charge = self.executor.budget.charge(memory(text, &statements), ALLOWANCE);
-        let _charge = charge.map_err(PgError::from)?;
+        let bytes = memory(text, &statements);
+        let _charge = self.executor.budget.charge(bytes, ALLOWANCE).map_err(PgError::from)?;
+        if let [only] = &*statements
+            && let Some(next) = self.pipelinable(only, &[], None)
+        {
+            return Ok(self.start(next, bytes).await?);
+        }
+        self.drain().await?;
         for parsed in statements.iter() {
             self.check_transaction(&parsed.statement)?;
             match &parsed.statement {

@@ -5,6 +5,10 @@ use lamport_seq::Error;
 use super::reply::{self, Version};
 use super::request::Arguments;
 use crate::ids::{AllocError, Ids};
+use crate::pipeline::Turn;
+
+/// An encoded reply or an error message.
+pub(super) type Response = Result<Vec<u8>, String>;
 
 /// An allocation or lookup. Names stay as bytes so that the fast path skips UTF-8 validation.
 #[derive(Clone, Debug)]
@@ -29,13 +33,24 @@ pub(super) enum LookupKind {
     TimeToLive,
 }
 
-impl AsyncCommand<'_> {
-    /// Executes the command, and returns the encoded reply or an error message.
-    pub(super) async fn run(self, ids: &Ids, version: Version) -> Result<Vec<u8>, String> {
+impl<'a> AsyncCommand<'a> {
+    /// Returns the name that the command applies to, or `None` if there are several.
+    pub(super) fn only_name(&self) -> Option<&'a [u8]> {
+        match self {
+            Self::Allocate { name, .. } | Self::SetIfAbsent { name, .. } => Some(name),
+            Self::Lookup { names, .. } => names.clone().next().filter(|_| names.len() == 1),
+        }
+    }
+
+    /// Executes the command in its turn.
+    pub(super) async fn run(self, ids: &Ids, turn: &Turn, version: Version) -> Response {
+        if !matches!(self, Self::Allocate { count: 1, .. }) {
+            turn.wait().await;
+        }
         let mut output = Vec::new();
         match self {
             Self::Allocate { name, count } => {
-                reply::integer(&mut output, allocate(ids, name, count).await?);
+                reply::integer(&mut output, allocate(ids, turn, name, count).await?);
             }
             Self::Lookup { kind, names } => kind.run(ids, names, version, &mut output).await?,
             Self::SetIfAbsent { name, value, integer_reply } => {
@@ -51,10 +66,10 @@ impl AsyncCommand<'_> {
     }
 }
 
-async fn allocate(ids: &Ids, name: &[u8], count: u64) -> Result<i64, String> {
+async fn allocate(ids: &Ids, turn: &Turn, name: &[u8], count: u64) -> Result<i64, String> {
     let sequence = ids.sequence(text(name)?).await.map_err(with_hint)?;
     if count == 1 {
-        return ids.next(&sequence).await.map_err(with_hint);
+        return turn.next_id(ids, &sequence).await.map_err(with_hint);
     }
     Ok(ids.range(&sequence, count).await.map_err(with_hint)?.last())
 }

@@ -4,10 +4,11 @@ use std::io;
 
 use tokio::time::{Instant, timeout_at};
 
+use super::async_command::{AsyncCommand, Response};
 use super::command::Command;
 use super::request::{Arguments, MAX_BYTES};
 use super::session::{Pause, Session};
-use crate::net::{FLUSH_THRESHOLD, MAX_LOGIN_BYTES, Wire};
+use crate::net::{Event, FLUSH_THRESHOLD, MAX_LOGIN_BYTES, Wire};
 
 pub(super) struct Client {
     pub(super) wire: Wire,
@@ -25,11 +26,11 @@ impl Client {
             self.wire.requests += std::mem::take(&mut self.session.requests);
             before_login = before_login.saturating_sub(used);
             match pause {
-                Pause::Output => self.wire.flush().await?,
+                Pause::Output => self.flush_all().await?,
                 Pause::Async(requests) => self.run(&requests).await?,
                 Pause::Exec(transaction) => self.run(&transaction.requests).await?,
-                Pause::End => return self.wire.flush().await,
-                Pause::Input => {
+                Pause::End => return self.flush_all().await,
+                Pause::Input if self.session.pipeline.is_empty() => {
                     self.wire.flush().await?;
                     let is_open = if self.session.authenticated {
                         self.wire.read_more(MAX_BYTES).await?
@@ -40,26 +41,81 @@ impl Client {
                         return Ok(());
                     }
                 }
+                Pause::Input => {
+                    match self.wire.wait_or_read(self.session.pipeline.next(), MAX_BYTES).await? {
+                        Event::Response(response) => self.respond(response?),
+                        Event::Input => {}
+                        Event::Closed => return self.flush_all().await,
+                    }
+                }
             }
         }
     }
 
-    /// Executes requests in order, waiting for the store where necessary.
+    /// Executes requests in order. Those that need the store are left waiting in the pipeline.
     async fn run(&mut self, mut requests: &[u8]) -> io::Result<()> {
-        while let Ok(Some((arguments, length))) = Arguments::read(requests) {
-            requests = &requests[length..];
-            let Ok(command) = Command::read(arguments) else { continue };
+        while let Some((command, length)) = parse(requests) {
+            let (request, rest) = requests.split_at(length);
+            requests = rest;
             if let Some(command) = self.session.try_execute(command, &mut self.wire.output) {
-                let response = command.run(&self.session.shared.ids, self.session.version);
-                match self.wire.wait(response).await? {
-                    Ok(response) => self.wire.output.extend(response),
-                    Err(error) => self.session.fail(&mut self.wire.output, &format!("ERR {error}")),
-                }
+                self.start(&command, request).await?;
             }
             if self.wire.output.len() >= FLUSH_THRESHOLD {
-                self.wire.flush().await?;
+                self.flush_all().await?;
             }
         }
         Ok(())
     }
+
+    /// Adds `command`, whose text is `request`, to the pipeline.
+    async fn start(&mut self, command: &AsyncCommand<'_>, request: &[u8]) -> io::Result<()> {
+        // A turn covers one name, so a command with several runs alone.
+        let name = command.only_name();
+        if name.is_none() || !self.session.pipeline.reserve(&self.wire, request.len()) {
+            self.drain().await?;
+        }
+        let Session { pipeline, shared, version, .. } = &mut self.session;
+        let (ids, version, text) = (shared.ids.clone(), *version, request.to_vec());
+        let run = move |turn| async move {
+            match parse(&text) {
+                Some((Command::Async(command), _)) => command.run(&ids, &turn, version).await,
+                _ => unreachable!("the request has been parsed before"),
+            }
+        };
+        match pipeline.start(&mut self.wire, name.unwrap_or_default(), request.len(), run) {
+            Some(response) => self.respond(response),
+            None if name.is_none() => self.drain().await?,
+            None => {}
+        }
+        Ok(())
+    }
+
+    /// Writes the reply to the oldest request that has none.
+    fn respond(&mut self, response: Response) {
+        self.wire.insert(|output| match response {
+            Ok(reply) => output.extend(reply),
+            Err(error) => self.session.fail(output, &format!("ERR {error}")),
+        });
+    }
+
+    /// Waits for all requests in the pipeline.
+    async fn drain(&mut self) -> io::Result<()> {
+        while !self.session.pipeline.is_empty() {
+            let response = self.wire.wait(self.session.pipeline.next()).await??;
+            self.respond(response);
+        }
+        Ok(())
+    }
+
+    /// Sends the replies to all requests so far.
+    async fn flush_all(&mut self) -> io::Result<()> {
+        self.drain().await?;
+        self.wire.flush().await
+    }
+}
+
+/// Returns the first command of `requests`, which have been validated, and its length.
+fn parse(requests: &[u8]) -> Option<(Command<'_>, usize)> {
+    let (arguments, length) = Arguments::read(requests).ok()??;
+    Some((Command::read(arguments).ok()?, length))
 }

@@ -1,7 +1,7 @@
 //! The Redis protocol (RESP2 and RESP3).
 //!
 //! `request` frames input in place, `command` parses it, and `session` replies immediately where it
-//! can. `client` runs the I/O loop and awaits any `async_command`.
+//! can. `client` runs the I/O loop and passes each `async_command` to the pipeline.
 
 mod async_command;
 mod client;
@@ -40,7 +40,7 @@ impl Protocol for Redis {
 
     async fn serve_connection(&self, stream: Stream, context: Arc<Context>) -> io::Result<()> {
         let deadline = Instant::now() + LOGIN_TIMEOUT;
-        let stream = self.shared.accept_tls(self.shared.with_idle_timeout(stream)).await?;
+        let stream = self.shared.accept_tls(stream).await?;
         let id = self.clients.fetch_add(1, Ordering::Relaxed);
         let session = Session::new(self.shared.clone(), context.clone(), id);
         Client { wire: Wire::new(stream, context), session }.serve(deadline).await

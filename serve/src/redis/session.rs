@@ -4,12 +4,13 @@ use std::sync::Arc;
 
 use lamport_seq::Sequence;
 
-use super::async_command::AsyncCommand;
+use super::async_command::{AsyncCommand, Response};
 use super::command::Command;
 use super::reply::{self, Version};
 use super::request::Arguments;
 use super::transaction::Transaction;
 use crate::net::{Context, FLUSH_THRESHOLD};
+use crate::pipeline::Pipeline;
 use crate::shared::Shared;
 
 /// The advertised Redis version.
@@ -31,6 +32,7 @@ pub(super) struct Session {
     /// The most recently used sequence, cached to avoid a lookup per request.
     sequence: Option<Sequence>,
     transaction: Option<Transaction>,
+    pub(super) pipeline: Pipeline<Response>,
 }
 
 /// The reason that request processing returned to the I/O loop.
@@ -51,6 +53,7 @@ impl Session {
     pub(super) fn new(shared: Shared, context: Arc<Context>, id: u64) -> Self {
         let authenticated = shared.credentials.password.load().is_none();
         Self {
+            pipeline: Pipeline::new(&context.budget),
             shared,
             context,
             requests: 0,
@@ -190,6 +193,10 @@ impl Session {
     /// Returns a buffered ID if the command requests a single ID and one is available.
     fn buffered(&mut self, command: &AsyncCommand<'_>) -> Option<i64> {
         let AsyncCommand::Allocate { name, count: 1 } = *command else { return None };
+        // A request that is still waiting must get the earlier ID.
+        if !self.pipeline.is_empty() {
+            return None;
+        }
         let is_last =
             |last: &Sequence| last.name().as_str().as_bytes() == name && !last.can_reopen();
         if !self.sequence.as_ref().is_some_and(is_last) {

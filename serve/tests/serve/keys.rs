@@ -332,7 +332,8 @@ async fn shutdown_responds_to_every_write_that_was_sent() {
     let mut f =
         Fixture::start(Options { wait: Duration::from_secs(60), ..Options::default() }).await;
     f.store.delay_swaps(700);
-    f.redis.pipeline(&"INCR tickets:a\r\n".repeat(100), ":1\r\n").await;
+    // Requests for several IDs do not share a write.
+    f.redis.pipeline(&"INCRBY tickets:a 2\r\n".repeat(100), ":2\r\n").await;
     let catalog = f.catalog();
     f.server.stop().await;
     let replies = f.redis.read_until_closed().await;

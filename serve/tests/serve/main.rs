@@ -4,6 +4,7 @@
 mod http;
 mod keys;
 mod lifecycle;
+mod pipeline;
 mod postgres;
 mod redis;
 mod reload;
