@@ -82,11 +82,14 @@ pub(crate) struct Args {
     /// Maximum number of concurrent connections [default: 1024]
     #[arg(long, value_name = "N", value_parser = count)]
     connections: Option<u64>,
+    /// Threads that serve connections [default: one less than the CPU cores, at least 1]
+    #[arg(long, value_name = "N", value_parser = count)]
+    threads: Option<u64>,
     /// Close Redis and PostgreSQL connections that are idle for this long [default: never]
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
     idle_timeout: Option<Duration>,
-    /// Memory in MiB that all connections together may use for queued commands, prepared statements
-    /// and unsent responses [default: 64]
+    /// Memory in MiB that all connections together may use for queued and pipelined commands,
+    /// prepared statements and unsent responses [default: 64]
     #[arg(long, value_name = "MIB", value_parser = count)]
     client_memory: Option<u64>,
     /// Limit the IDs per reservation, for one sequence or all; smaller blocks burn fewer IDs on
@@ -156,6 +159,7 @@ impl Args {
             "create" => self.create.push(sequence(value)?),
             "ids_per_call" => self.ids_per_call = Some(count(value)?),
             "connections" => self.connections = Some(count(value)?),
+            "threads" => self.threads = Some(count(value)?),
             "require_tls" => self.require_tls = boolean()?,
             "idle_timeout" => self.idle_timeout = Some(duration::of_any_length(value)?),
             "client_memory" => self.client_memory = Some(count(value)?),
@@ -180,8 +184,10 @@ impl Args {
         }
         let [redis, postgres, http] = addresses;
         let connections = self.connections.or(file.connections);
+        let threads = self.threads.or(file.threads);
         Ok(Options {
-            threads: available_parallelism().map_or(1, usize::from),
+            threads: threads
+                .map_or_else(default_threads, |count| count.try_into().unwrap_or(usize::MAX)),
             redis,
             postgres,
             http,
@@ -274,6 +280,12 @@ impl Args {
     }
 }
 
+/// Leaves one core for the store's driver and for clients on the same host. A thread with few
+/// connections sleeps between most requests, and waking it costs more than serving a request.
+fn default_threads() -> usize {
+    available_parallelism().map_or(1, |cores| (cores.get() - 1).max(1))
+}
+
 /// Returns the list from the command line, or the file's list if that is empty.
 fn flags_or_file<'a, T>(flags: &'a [T], file: &'a [T]) -> &'a [T] {
     if flags.is_empty() { file } else { flags }
@@ -289,6 +301,18 @@ mod tests {
     struct Command {
         #[command(flatten)]
         args: Args,
+    }
+
+    #[test]
+    fn threads_come_from_the_flag_then_the_file_then_the_cores() {
+        let flags = Command::try_parse_from(["serve", "--threads", "3"]).unwrap().args;
+        let (mut file, unset) = (Args::default(), Args::default());
+        file.set("threads", "5").unwrap();
+        let threads = |flags: &Args, file| flags.options(file, Duration::ZERO).unwrap().threads;
+        assert_eq!([threads(&flags, &file), threads(&unset, &file)], [3, 5]);
+        assert!(
+            (1..available_parallelism().unwrap().get().max(2)).contains(&threads(&unset, &unset))
+        );
     }
 
     #[test]
