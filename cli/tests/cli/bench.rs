@@ -25,6 +25,12 @@ pub(crate) fn figure(row: &Value, name: &str) -> f64 {
 }
 
 #[test]
+fn strict_mode_ignores_the_block_size() {
+    let rows = bench(&TestEnv::embedded(), &["--mode", "reserve,strict", "--block", "1"]);
+    assert_eq!(rows[1]["mode"], "strict");
+}
+
+#[test]
 fn every_mode_runs_with_every_client_count() {
     let env = TestEnv::embedded();
     let rows = bench(&env, &["--mode", "noop,memory,buffered,reserve", "--clients", "1,3"]);

@@ -68,7 +68,8 @@ pub(crate) struct Args {
     /// Total calls per second; latency counts from when a call was due [default: unlimited]
     #[arg(long, value_name = "N", value_parser = at_most(1_000_000_000))]
     rate: Option<u64>,
-    /// IDs per reservation [default: 1 in reserve and naive modes, otherwise adaptive]
+    /// IDs per reservation, except in strict mode [default: 1 in reserve and naive modes, otherwise
+    /// adaptive]
     #[arg(long, value_name = "N", value_parser = at_most(MAX_BLOCK))]
     block: Option<u64>,
     /// Maximum adaptive block size [default: 1048576]
