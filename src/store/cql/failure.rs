@@ -130,7 +130,7 @@ pub(super) fn unreadable(
 }
 
 fn unreachable(label: &str, error: &ConnectionPoolError) -> StoreError {
-    let reason = reason::pool(error);
+    let reason = reason::pool(error).without_tls_hint();
     let message = format!("{label}: no node can be reached");
     reason.into_error(&message)
 }

@@ -55,6 +55,9 @@ pub(super) async fn session(options: &CqlOptions) -> Result<Session, Error> {
             check_datacenter(options, &session)?;
             return Ok(session);
         }
+        Ok(Err(reason)) if options.tls.is_some() => {
+            reason.without_tls_hint().into_error("cannot connect")
+        }
         Ok(Err(reason)) => reason.into_error("cannot connect"),
         Err(_) => {
             let message = format!("no response within {:?}", options.connect_timeout);
@@ -212,6 +215,18 @@ mod tests {
         let message = failure(&address.await).await;
         assert!(message.contains("closed before any response"), "{message}");
         assert!(message.contains("tls=true"), "{message}");
+    }
+
+    #[cfg(feature = "tls")]
+    #[tokio::test]
+    async fn closed_tls_connection_gets_no_advice_to_enable_tls() {
+        let address = peer(async |mut stream: TcpStream| {
+            let _ = stream.read(&mut [0; 4096]).await;
+        });
+        let ca = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/live/cql/ca.pem");
+        let options = CqlOptions::new(&address.await, "shop").unwrap().tls(ca);
+        let error = session(&options.connect_timeout(CONNECT_TIMEOUT)).await.unwrap_err();
+        assert!(!error.hint().unwrap().contains("add `tls=true"), "{error:?}");
     }
 
     #[tokio::test]

@@ -16,6 +16,8 @@ pub(super) const STALLED_NODE_HINT: &str = "check that the node is running; if t
     route to the address that it advertises, as with Docker Desktop, add \
     `map=PRIVATE:PORT=PUBLIC:PORT` to the store URL";
 
+const ADD_TLS_HINT: &str = "add `tls=true&ca=FILE` to the store URL if the CQL port uses TLS";
+
 /// A classified connection failure with an optional hint.
 #[derive(Debug)]
 pub(crate) struct Reason {
@@ -35,6 +37,11 @@ fn permanent(text: impl Into<String>, hint: &'static str) -> Reason {
 }
 
 impl Reason {
+    /// Removes the advice to enable TLS, for a client that already uses it or has connected before.
+    pub(crate) fn without_tls_hint(self) -> Self {
+        Self { hint: self.hint.filter(|hint| *hint != ADD_TLS_HINT), ..self }
+    }
+
     /// Returns an error with `message` and this reason as its source.
     pub(crate) fn into_error(self, message: &str) -> StoreError {
         let error = StoreError::new(self.kind, message).with_source(Cause::of(self.text));
@@ -130,10 +137,9 @@ fn broken(error: &BrokenConnectionError) -> Reason {
             | FrameHeaderParseError::BodyChunkIoError(_, error) => network(error),
             FrameHeaderParseError::FrameFromClient
             | FrameHeaderParseError::VersionNotSupported(_)
-            | FrameHeaderParseError::UnknownResponseOpcode(_) => permanent(
-                "the server did not respond with CQL",
-                "add `tls=true&ca=FILE` to the store URL if the CQL port uses TLS",
-            ),
+            | FrameHeaderParseError::UnknownResponseOpcode(_) => {
+                permanent("the server did not respond with CQL", ADD_TLS_HINT)
+            }
             _ => transient("the connection was closed"),
         },
         _ => transient("the connection was closed"),
@@ -147,7 +153,7 @@ fn network(error: &io::Error) -> Reason {
     match error.kind() {
         ErrorKind::ConnectionRefused => transient("connection refused"),
         ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe => Reason {
-            hint: Some("add `tls=true&ca=FILE` to the store URL if the CQL port uses TLS"),
+            hint: Some(ADD_TLS_HINT),
             ..transient("the connection was closed before any response")
         },
         _ => transient(error.to_string()),
