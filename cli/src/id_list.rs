@@ -2,11 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use lamport_seq::__private::text::visible;
-
-/// Placeholders for a missing value, which must not be mistaken for a header.
-const NULLS: [&str; 9] = ["null", "\\n", "nan", "n/a", "#n/a", "na", "none", "nil", "-"];
-const VERTICAL_BORDERS: [char; 2] = ['|', '│'];
+use lamport_seq::__private::text::table::{self, Reader, excerpt, is_heading};
 
 /// Returns how often each ID within `range` occurs in `text`.
 ///
@@ -17,27 +13,25 @@ pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, S
     let mut ids = BTreeMap::new();
     let mut id_column = None;
     let (mut has_ids, mut below_header) = (false, false);
-    for (index, line) in text.lines().map(str::trim).enumerate() {
-        if is_border(line) || is_row_count(line) || matches!(line, "sep=," | "sep=;") {
-            continue;
-        }
-        let mut cells = cells(line).enumerate().filter(|(_, cell)| !cell.is_empty());
-        let Some((column, cell)) = cells.next() else {
-            below_header = false;
-            continue;
-        };
-        match cell.parse::<i64>() {
-            Ok(id) if cells.next().is_none() && id_column.is_none_or(|known| known == column) => {
+    for row in Reader::new(separator(text)?).rows(text) {
+        let row = row?;
+        let mut cells = row.filled();
+        let Some((column, cell)) = cells.next() else { continue };
+        below_header &= !row.follows_empty_row;
+        let is_alone = cells.next().is_none() && id_column.is_none_or(|known| known == column);
+        // Quotation marks remain if padding precedes them.
+        let quoted = cell.strip_prefix('"').and_then(|cell| cell.strip_suffix('"'));
+        match table::number(quoted.unwrap_or(cell)) {
+            Ok(Some(id)) if is_alone => {
                 has_ids = true;
                 if range.contains(&id) {
                     *ids.entry(id).or_default() += 1;
                 }
             }
-            Err(_) if !has_ids && !below_header && is_header(line) => below_header = true,
-            _ => {
-                let excerpt: String = line.chars().take(40).collect();
-                return Err(format!("line {}: `{}` is not an ID", index + 1, visible(&excerpt)));
+            _ if !has_ids && !below_header && row.filled().all(|(_, cell)| is_heading(cell)) => {
+                below_header = true;
             }
+            _ => return Err(row.problem(format!("`{}` is not an ID", excerpt(row.text.trim())))),
         }
         id_column = Some(column);
     }
@@ -48,35 +42,15 @@ pub(crate) fn parse(text: &str, range: [i64; 2]) -> Result<BTreeMap<i64, u32>, S
     Ok(ids)
 }
 
-/// Splits a row into cells without borders, padding or quotes.
-fn cells(line: &str) -> impl Iterator<Item = &str> {
-    strip_pair(line, &VERTICAL_BORDERS)
-        .split([',', ';'])
-        .map(|cell| strip_pair(cell.trim(), &['"']).trim())
-}
-
-/// Removes one pair of enclosing `delimiters`, if present.
-fn strip_pair<'a>(text: &'a str, delimiters: &[char]) -> &'a str {
-    text.strip_prefix(delimiters).and_then(|text| text.strip_suffix(delimiters)).unwrap_or(text)
-}
-
-/// Returns whether `line` has neither a digit nor a placeholder for a missing value.
-pub(crate) fn is_header(line: &str) -> bool {
-    let is_null = |cell: &str| NULLS.iter().any(|null| cell.eq_ignore_ascii_case(null));
-    !line.contains(char::is_numeric) && !cells(line).any(is_null)
-}
-
-/// Matches horizontal rules made of ASCII or box-drawing characters.
-fn is_border(line: &str) -> bool {
-    line.len() > 1 && line.chars().all(|c| matches!(c, '-' | '=' | '+' | '|' | '─'..='╿'))
-}
-
-/// Matches `(2 rows)` from psql and cqlsh, and `2 rows in set (0.00 sec)` from mysql.
-fn is_row_count(line: &str) -> bool {
-    line.trim_start_matches('(').split_once(" row").is_some_and(|(count, rest)| {
-        let rest = rest.trim_start_matches('s');
-        count.parse::<u64>().is_ok() && (rest == ")" || rest.starts_with(" in set"))
-    })
+/// Returns the first separator on a line that has one, apart from titles and borders.
+fn separator(text: &str) -> Result<char, String> {
+    let separators = table::separators(text)?;
+    let is_padding = |c: char| c.is_whitespace() || c == '"' || separators.contains(&c);
+    let entries = text.lines().filter(|line| {
+        line.trim_start_matches(is_padding).trim_start_matches('-').starts_with(char::is_numeric)
+    });
+    let found = entries.flat_map(str::chars).find(|c| separators.contains(c));
+    Ok(found.unwrap_or(separators[0]))
 }
 
 #[cfg(test)]
@@ -105,6 +79,8 @@ mod tests {
             "\n 7 \n\n5\n5\n\n",
             "\"5\"\n\"7\"\n",
             "number\n5\n7\n",
+            "number\t\n5.0\t\n7.0\t\n",
+            "Timing is on.\n number\n---\n 5\n 7\n(2 rows)\n\nTime: 0.895 ms\n",
             " number \n--------\n      5\n      7\n(2 rows)\n\n",
             "+----+\n| id |\n+----+\n5\n7\n1000\n-5\n",
         ] {
@@ -157,7 +133,7 @@ mod tests {
             for id in ids {
                 *expected.entry(id).or_default() += 1;
             }
-            prop_assert_eq!(parse(&text, [9, -9]), Ok(expected));
+            prop_assert_eq!(parse(&text.replace('\r', ""), [9, -9]), Ok(expected));
         }
 
         #[test]

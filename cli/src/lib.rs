@@ -60,8 +60,11 @@ pub fn fuzz_saved_list(bytes: &[u8]) {
 /// Decodes and parses a list for `lseq import`, and discards the result.
 #[cfg(fuzzing)]
 pub fn fuzz_key_list(bytes: &[u8]) {
-    let mut parser = key_list::Parser::new(bytes);
+    let args = key_list::KeyListArgs::default();
+    let format = args.format("tickets", lamport_seq::Definition::default());
+    let mut parser = key_list::Parser::new(bytes, format);
     while let Ok(Some(_)) = parser.next_batch() {}
+    drop(parser.finish());
 }
 
 /// Runs `lseq` with the arguments of the current process.

@@ -4,7 +4,7 @@ use std::io;
 
 /// The error for bytes that cannot be decoded as text.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-#[error("line {line} {problem}: save the file as UTF-8")]
+#[error("line {line} {problem}")]
 pub struct NotText {
     /// The 1-based line of the first invalid byte.
     pub line: usize,
@@ -13,12 +13,14 @@ pub struct NotText {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
 enum Problem {
-    #[error("is not UTF-8")]
+    #[error("is not UTF-8: save the file as UTF-8")]
     NotUtf8,
-    #[error("is invalid UTF-16")]
+    #[error("is invalid UTF-16: save the file as UTF-8")]
     BrokenUtf16,
-    #[error("contains a NUL byte (UTF-16 without a byte-order mark?)")]
+    #[error("contains a NUL byte (UTF-16 without a byte-order mark?): save the file as UTF-8")]
     Zero,
+    #[error("starts a workbook or an archive, not text: save the sheet as CSV, or unpack the file")]
+    Archive,
 }
 
 /// Decodes UTF-8, or UTF-16 with a byte-order mark. Strips byte-order marks and normalizes line
@@ -29,6 +31,10 @@ enum Problem {
 /// [`NotText`] for any other encoding, because guessing could misread a name.
 pub fn saved(bytes: &[u8]) -> Result<String, NotText> {
     let text = match bytes {
+        // ZIP (including .xlsx and .ods), .xls and gzip.
+        [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..] | [0x1f, 0x8b, ..] => {
+            return Err(NotText::after("", Problem::Archive));
+        }
         [0xff, 0xfe, units @ ..] => utf16(units, u16::from_le_bytes)?,
         [0xfe, 0xff, units @ ..] => utf16(units, u16::from_be_bytes)?,
         _ => std::str::from_utf8(bytes)

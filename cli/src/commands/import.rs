@@ -3,7 +3,7 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
-use lamport_seq::recovery::{KeyAdvance, KeyReport, KeyValues};
+use lamport_seq::recovery::{KeyAdvance, KeyChange, KeyReport, KeyValues};
 use lamport_seq::{Advance, KeyCatalog};
 use serde_json::json;
 
@@ -11,7 +11,7 @@ use crate::client::Client;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::key_list::{Entry, KeyFile};
+use crate::key_list::{Entry, KeyFile, KeyListArgs};
 use crate::{definition, key_report};
 
 const RESUME: &str = "resolve the problem and run the command again; no key moves twice";
@@ -21,6 +21,9 @@ const RESUME: &str = "resolve the problem and run the command again; no key move
 /// Each line has a key and the last ID issued for it, such as `acme,41`; a header is optional. The
 /// whole file is validated before anything is written. Keys only move forward, and a repeated key
 /// gets its furthest value. To resume an interrupted import, run the same command again.
+///
+/// A file that could mean something else is refused, and the error names the option that settles
+/// it. docs/import.md has commands that export counters from common databases.
 ///
 /// Stop the system that issued these IDs first, and do not use the keys until the import ends.
 #[derive(Debug, clap::Args)]
@@ -43,6 +46,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u8).range(1..))]
     #[arg(default_value_t = KeyAdvance::DEFAULT_CONCURRENCY)]
     concurrency: u8,
+    #[command(flatten)]
+    list: KeyListArgs,
 }
 
 impl Args {
@@ -53,7 +58,7 @@ impl Args {
         let catalog = client.catalog().timeout(client.timeout());
         let parent = client.wait(client.catalog().get(&name))?;
         let keys = client.wait(catalog.keys(&name))?;
-        let mut values = self.validate(file, context, &client, &keys)?;
+        let (mut values, rows) = self.validate(file, context, &client, &keys)?;
 
         // S12: validation has already checked the jumps.
         let options = KeyAdvance::default().max_jump(u64::MAX).concurrency(self.concurrency);
@@ -73,9 +78,17 @@ impl Args {
             client.wait(keys.notify());
         }
         let printed = self.print(context, &report);
+        if rows > report.total {
+            let merged = "a repeated key gets its furthest value";
+            context.printer.note(&format!("{rows} rows, {} distinct: {merged}", report.total));
+        }
         if self.dry_run {
             context.printer.note("nothing was changed: this was a dry run");
         } else {
+            if let Some(KeyChange { key, after, .. }) = report.examples.first() {
+                let name = &self.name;
+                context.printer.note(&format!("for example, `{name}:{key}` is now at {after}"));
+            }
             super::warn_if_not_notified(context, &catalog);
         }
         if report.failed > 0 {
@@ -85,16 +98,19 @@ impl Args {
         printed.map(|()| Exit::Done)
     }
 
-    /// Reads the whole file, and checks each value against the sequence's definition.
+    /// Reads the whole file, and checks each value against the sequence's definition. Also returns
+    /// the number of rows.
     fn validate(
         &self,
         file: KeyFile,
         context: &Context,
         client: &Client,
         keys: &KeyCatalog,
-    ) -> anyhow::Result<KeyValues> {
+    ) -> anyhow::Result<(KeyValues, u64)> {
         let mut values = KeyValues::new(keys.definition())?;
-        file.read(context.printer, |Entry { key, value, .. }| {
+        let (format, mut rows) = (self.list.format(&self.name, keys.definition()), 0);
+        file.read(format, context.printer, |Entry { key, value, .. }| {
+            rows += 1;
             values.add(key, *value)?;
             if !self.yes && values.is_far_from_start(*value) {
                 // The jump is still small if the key has come most of the way.
@@ -103,7 +119,7 @@ impl Args {
             Ok(())
         })
         .context("nothing was imported")?;
-        Ok(values)
+        Ok((values, rows))
     }
 
     fn print(&self, context: &Context, report: &KeyReport) -> anyhow::Result<()> {

@@ -10,13 +10,11 @@ use std::time::Duration;
 use anyhow::Context as _;
 use lamport_seq::Error;
 
-use super::{Entry, Parser};
+use super::problem::Problem;
+use super::{Entry, Format, Parser};
 use crate::failure::Failure;
 use crate::printer::Printer;
 use crate::progress::Progress;
-
-const FORMAT_HINT: &str = "each line needs a key and the last ID issued for it, such as acme,41; \
-    see docs/per-key.md";
 
 /// An open list.
 pub(crate) struct KeyFile {
@@ -40,12 +38,14 @@ impl KeyFile {
     /// Passes each entry to `accept`. Errors name the file and the line.
     pub(crate) fn read(
         self,
+        format: Format<'_>,
         printer: Printer,
         mut accept: impl FnMut(&Entry) -> Result<(), Error>,
     ) -> anyhow::Result<()> {
         let Self { name, reader } = self;
-        let invalid = |problem| Failure::usage(format!("{name}: {problem}")).hint(FORMAT_HINT);
-        let mut parser = Parser::new(reader);
+        let invalid =
+            |Problem { message, hint }| Failure::usage(format!("{name}: {message}")).hint(hint);
+        let mut parser = Parser::new(reader, format);
         let mut progress = Progress::new(printer, "reading {msg}: {human_pos} lines");
         while let Some(entries) = parser.next_batch().map_err(invalid)? {
             for entry in &entries {
@@ -54,6 +54,10 @@ impl KeyFile {
             if let Some(last) = entries.last() {
                 progress.update(last.line as u64, u64::MAX, &name);
             }
+        }
+        drop(progress);
+        for warning in parser.finish().map_err(invalid)? {
+            printer.important_warning(&format!("{name}: {warning}"));
         }
         Ok(())
     }

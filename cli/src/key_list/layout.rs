@@ -1,148 +1,178 @@
-//! Detects the separator, the header and the columns of a list, and reads its entries.
+//! Detects the separator and the header of a list, and checks each row against them.
 //!
 //! A skipped or misread line would restart a key, so anything ambiguous is an error.
 
-use lamport_seq::__private::text::table::{self, SEPARATORS, normalize};
-use lamport_seq::__private::text::visible_name;
-use lamport_seq::Key;
+use lamport_seq::__private::text::table::{self, Reader, Row, SEPARATORS, excerpt};
 
-use super::Entry;
-use super::chunks::Chunk;
-use super::rows::{self, Row};
-use crate::id_list::is_header;
+use super::HEADER;
+use super::checks::option;
+use super::columns::{self, Columns, has_word, is_named_header};
+use super::options::KeyListArgs;
+use super::problem::Problem;
 
 /// The number of rows to search for a header.
 const SAMPLE_ROWS: usize = 20;
-const EXPECTED: &str = "expected a key and its last value, or a header with `key` and `value`";
-/// Headings that identify the value column in any position.
-const VALUE_HEADINGS: [&str; 6] = ["value", "last_value", "last", "last_id", "max", "max_id"];
-/// Words that confirm the second of two columns as the value, as in `max(id)`.
-const VALUE_WORDS: [&str; 7] = ["value", "last", "max", "min", "counter", "number", "seq"];
+const EXPECTED: &str = "expected a key and its last value";
 
 pub(super) struct Layout {
-    separator: u8,
+    pub(super) separator: char,
     /// The header, or the first entry if there is none.
-    first: Row,
-    has_header: bool,
-    key: usize,
-    value: usize,
+    pub(super) first: Row<'static>,
+    pub(super) columns: Columns,
+    /// Whether the list starts like the output of `lseq keys`.
+    pub(super) is_saved_list: bool,
+    /// Whether the exporter may write keys without quoting them, as database clients do.
+    may_be_unquoted: bool,
 }
 
 impl Layout {
     /// Detects the layout from the start of a list.
-    pub(super) fn detect(chunk: &Chunk) -> Result<Self, String> {
-        let declared = chunk.text.lines().next().and_then(table::separator);
-        let separators = declared.map_or(SEPARATORS.to_vec(), |separator| vec![separator]);
-        let sample = |separator| {
-            let rows = rows::read(chunk, separator).skip(usize::from(declared.is_some()));
-            rows.take(SAMPLE_ROWS)
+    pub(super) fn detect(text: &str, args: &KeyListArgs) -> Result<Self, Problem> {
+        let separators = table::separators(text)?;
+        let is_entry = |row: &Row<'_>| columns::has_value(row, args);
+        let sample = |separator| -> Vec<_> {
+            Reader::new(separator).rows(text).take(SAMPLE_ROWS).map_while(Result::ok).collect()
         };
-        let first_row = |is_wanted: fn(&Row) -> bool| {
-            let found = separators.iter().filter_map(|&separator| {
-                Some((separator, sample(separator).map_while(Result::ok).find(is_wanted)?))
+        let samples: Vec<_> = separators.iter().map(|&sign| (sign, sample(sign))).collect();
+        let find = |is_wanted: &dyn Fn(&Row<'_>) -> bool| {
+            let found = samples.iter().filter_map(|(separator, rows)| {
+                Some((*separator, rows, rows.iter().position(is_wanted)?))
             });
-            found.min_by_key(|(_, row)| (row.line, !is_entry(row)))
+            found.min_by_key(|(_, rows, index)| (rows[*index].line, !is_entry(&rows[*index])))
         };
-        let found = first_row(|row| is_entry(row) || columns(row).is_some_and(|(.., named)| named));
-        let Some((separator, mut first)) = found.or_else(|| first_row(has_several_cells)) else {
-            let row = sample(separators[0]).next().ok_or("it is empty")??;
-            return Err(row.problem(EXPECTED));
+        let has_headings = |row: &Row<'_>| {
+            let is_present = |heading| !columns::positions(row, heading).is_empty();
+            columns::headings(args).next().is_some() && columns::headings(args).all(is_present)
         };
-        let before = sample(separator).map_while(Result::ok);
-        let mut titles: Vec<_> = before.take_while(|row| row.line < first.line).collect();
+        let is_named = |row: &Row<'_>| has_headings(row) || is_named_header(row);
+        let found = find(&has_headings)
+            .or_else(|| find(&|row| is_entry(row) || is_named_header(row)))
+            .or_else(|| find(&has_several_cells));
+        let Some((separator, rows, mut index)) = found else {
+            let row = Reader::new(separators[0]).rows(text).next();
+            let row = row.ok_or("it is empty".to_owned())??;
+            let cause = format!("{EXPECTED}, but found no separator between two cells");
+            let hint = "put each key and its value on one line, separated by a comma, a \
+                semicolon, a tab or `|`; docs/import.md has commands for common databases";
+            return Err(Problem::new(row.line, cause, hint));
+        };
         // A header with unfamiliar names directly precedes the first entry.
-        if is_entry(&first)
-            && let Some(header) = titles.pop()
-        {
-            first = header;
+        if is_entry(&rows[index]) && !has_headings(&rows[index]) {
+            index = index.saturating_sub(1);
         }
-        let has_header = !is_entry(&first);
-        let (key, value, _) = columns(&first).ok_or_else(|| first.problem(EXPECTED))?;
-        let layout = Self { separator, first, has_header, key, value };
-        layout.check_start(&titles, declared.is_some())?;
+        let (titles, first) = (&rows[..index], &rows[index]);
+        let may_be_entry =
+            |row: &&Row<'_>| is_entry(row) || !is_named(first) && has_several_cells(row);
+        let lone_cell = Some(first).filter(|row| !has_several_cells(row));
+        if let Some(row) = titles.iter().find(may_be_entry).or(lone_cell) {
+            let hint = "add the missing value, or remove the line if it is a title. If it is a \
+                header, name its columns with --key-column and --value-column";
+            return Err(Problem::new(row.line, format!("{EXPECTED}, or a header"), hint));
+        }
+        let columns = Columns::choose(first, rows.get(index + 1), args)?;
+        // `a;1,234` is either key `a` with a grouped number, or key `a;1`.
+        let is_other = |sign| sign != separator && SEPARATORS.contains(&sign);
+        let has_other = columns.keys.iter().any(|&key| first.cell(key).contains(is_other));
+        if !columns.has_header && separators.len() > 1 && has_other {
+            let hint = "add a header, or a first line that declares the separator, such as `sep=;`";
+            return Err(Problem::new(first.line, "the separator is ambiguous", hint));
+        }
+        let layout = Self {
+            separator,
+            first: Row {
+                line: first.line,
+                text: "",
+                cells: first.cells.clone(),
+                follows_empty_row: false,
+            },
+            may_be_unquoted: columns.has_header
+                && !matches!(separator, ',' | ';')
+                && !first.text.contains('"'),
+            columns,
+            is_saved_list: text.starts_with(HEADER),
+        };
         Ok(layout)
     }
 
-    /// Checks that no entry is mistaken for a title or a header, or split at the wrong place.
-    fn check_start(&self, titles: &[Row], is_declared: bool) -> Result<(), String> {
-        let Self { first, separator, .. } = self;
-        let is_named = columns(first).is_some_and(|(.., named)| named);
-        if let Some(title) = titles.iter().find(|row| !is_named && has_several_cells(row)) {
-            return Err(title.problem(EXPECTED));
+    /// Checks that the heading of the value column can mean the last ID issued.
+    pub(super) fn check_meaning(&self, args: &KeyListArgs, ascends: bool) -> Result<(), Problem> {
+        let Self { first, columns, .. } = self;
+        let heading = first.cell(columns.value);
+        let name = table::normalize(heading);
+        let is_next = name.contains("next") || name == "auto_increment";
+        if columns.has_header && is_next && args.value_is.is_none() {
+            let cause = format!("column `{}` may hold the next ID, not the last", excerpt(heading));
+            let hint = "pass `--value-is next` if these IDs have not been issued yet, or \
+                `--value-is last` if they have";
+            return Err(Problem::new(first.line, cause, hint));
         }
-        let (key, value) = (first.cell(self.key), first.cell(self.value));
-        let is_recognized = is_named || suggests_value(value) && !suggests_value(key);
-        if self.has_header && !(is_recognized && is_header(value)) {
-            let advice = "if this is a header, name its columns `key` and `value`";
-            self.entry(first).map_err(|problem| first.problem(format!("{problem}; {advice}")))?;
-        }
-        // `a;1,234` is either key `a` with a grouped number, or key `a;1`.
-        let is_other = |byte| byte != *separator && SEPARATORS.contains(&byte);
-        if !self.has_header && !is_declared && key.bytes().any(is_other) {
-            return Err(first.problem("the separator is ambiguous: add a header"));
+        let (wrong, right) = if ascends { ("min", "largest") } else { ("max", "smallest") };
+        if columns.has_header && has_word(heading, &[wrong]) && args.value_column.is_none() {
+            let cause = format!(
+                "the last ID of this sequence is its {right}, but the column is `{}`",
+                excerpt(heading)
+            );
+            let option = option("--value-column", heading);
+            let hint = format!("export the {right} ID, or pass `{option}` if the column holds it");
+            return Err(Problem::new(first.line, cause, hint));
         }
         Ok(())
     }
 
-    pub(super) fn entries(&self, chunk: &Chunk) -> Result<Vec<Entry>, String> {
-        let mut entries = Vec::new();
-        for row in rows::read(chunk, self.separator) {
-            let row = row?;
-            // Database clients repeat the header on each page.
-            if row.line >= self.first.line && !(self.has_header && row.cells == self.first.cells) {
-                entries.push(self.entry(&row).map_err(|problem| row.problem(problem))?);
-            }
-        }
-        Ok(entries)
+    /// Returns whether the heading of a column suggests that it holds dates.
+    pub(super) fn has_dates(&self, index: usize) -> bool {
+        self.columns.has_header && has_word(self.first.cell(index), &["date", "day"])
     }
 
-    fn entry(&self, row: &Row) -> Result<Entry, String> {
-        // An unnamed first column is a row index, as written by pandas and R.
-        let is_known = |index| !self.first.cell(index).is_empty() || index == 0 && self.has_header;
-        let is_aligned = row.cells.len() == self.first.cells.len();
-        let mut others = row.filled().filter(|(index, _)| ![self.key, self.value].contains(index));
-        if let Some((_, cell)) = others.find(|(index, _)| !(is_aligned && is_known(*index))) {
-            return Err(format!(
+    /// Returns a key cell. Quotation marks that may be part of the key are kept.
+    pub(super) fn key_cell<'a>(&self, row: &'a Row<'_>, index: usize) -> &'a str {
+        let cell = row.cell(index);
+        let needs_quotes = cell.contains(['"', ',', self.separator]);
+        let is_quoted_cell = |written: &&str| {
+            written.strip_prefix('"').and_then(|text| text.strip_suffix('"')) == Some(cell)
+        };
+        if self.may_be_unquoted && !needs_quotes {
+            row.text.split(self.separator).nth(index).filter(is_quoted_cell).unwrap_or(cell)
+        } else {
+            cell
+        }
+    }
+
+    /// Returns whether `row` is a title or a header. Clients repeat the header on each page.
+    pub(super) fn is_above_entries(&self, row: &Row<'_>) -> bool {
+        row.line < self.first.line || self.columns.has_header && row.cells == self.first.cells
+    }
+
+    /// Returns the columns that are neither part of the key nor the value. An unnamed first column
+    /// is a row index, as written by pandas and R.
+    pub(super) fn ignored(&self) -> impl Iterator<Item = usize> {
+        let Self { first, columns, .. } = self;
+        let named = (0..first.cells.len()).filter(|&index| !first.cell(index).is_empty());
+        named.filter(|index| *index != columns.value && !columns.keys.contains(index))
+    }
+
+    /// Checks that the cells of `row` are in the columns of the first row.
+    pub(super) fn check_cells(&self, row: &Row<'_>) -> Result<(), String> {
+        let Self { first, columns, .. } = self;
+        if row.text.contains('\n') {
+            return Err(row.problem("a quotation mark is not closed on this line"));
+        }
+        let is_aligned = row.cells.len() == first.cells.len();
+        let is_known = |index| !first.cell(index).is_empty() || index == 0 && columns.has_header;
+        let is_expected = |index| {
+            index == columns.value || columns.keys.contains(&index) || is_aligned && is_known(index)
+        };
+        match row.filled().find(|(index, _)| !is_expected(*index)) {
+            None => Ok(()),
+            Some((_, cell)) => Err(row.problem(format!(
                 "unexpected cell `{}`: quote keys that contain the separator, and write numbers \
                  without separators",
-                visible_name(cell)
-            ));
+                excerpt(cell)
+            ))),
         }
-        let key = Key::new(row.cell(self.key)).map_err(|error| error.to_string())?;
-        let value = table::number(row.cell(self.value))?;
-        let value = value.ok_or_else(|| format!("key `{key}` has no value"))?;
-        Ok(Entry { key, value, line: row.line })
     }
 }
 
-/// Returns the key column and the value column, and whether `row` names either of them.
-fn columns(row: &Row) -> Option<(usize, usize, bool)> {
-    let filled: Vec<_> = row.filled().collect();
-    let only = |matches: fn(&str) -> bool| {
-        let mut found = filled.iter().filter(|(_, cell)| matches(cell) && !is_entry(row));
-        found.next().filter(|_| found.next().is_none()).map(|(index, _)| *index)
-    };
-    match (only(|cell| normalize(cell) == "key"), only(is_value_heading), &filled[..]) {
-        (Some(key), Some(value), _) => Some((key, value, true)),
-        (key, value, &[(a, _), (b, _)]) if key == Some(b) || value == Some(a) => Some((b, a, true)),
-        (key, value, &[(a, _), (b, _)]) => Some((a, b, key.or(value).is_some())),
-        _ => None,
-    }
-}
-
-fn is_value_heading(cell: &str) -> bool {
-    VALUE_HEADINGS.contains(&normalize(cell).as_str())
-}
-
-fn suggests_value(cell: &str) -> bool {
-    normalize(cell).split(['_', '.', '(']).any(|word| VALUE_WORDS.contains(&word))
-}
-
-fn has_several_cells(row: &Row) -> bool {
+fn has_several_cells(row: &Row<'_>) -> bool {
     row.filled().count() > 1
-}
-
-/// Returns whether a number follows the first cell.
-fn is_entry(row: &Row) -> bool {
-    row.filled().skip(1).any(|(_, cell)| table::number(cell).is_ok())
 }

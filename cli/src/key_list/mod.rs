@@ -1,21 +1,31 @@
 //! The CSV list of keys and their last values, which `lseq keys` writes and which `lseq import` and
-//! `lseq recover --keys` read. Memory use does not depend on the length of the list.
+//! `lseq recover --keys` read. It is read as a stream.
 
+mod checks;
 mod chunks;
+mod columns;
+mod decode;
+mod entries;
 mod file;
+mod formula;
 mod layout;
-mod rows;
+mod options;
+mod problem;
 #[cfg(test)]
 mod tests;
 
 use std::fmt::Display;
 use std::io::Read;
 
-use lamport_seq::Key;
+use lamport_seq::__private::text::table::Reader;
+use lamport_seq::{Definition, Key};
 
 use self::chunks::Chunks;
+use self::entries::Entries;
 pub(crate) use self::file::KeyFile;
 use self::layout::Layout;
+pub(crate) use self::options::KeyListArgs;
+use self::problem::Problem;
 
 /// The first line that `lseq keys` prints.
 pub(crate) const HEADER: &str = "key,value\n";
@@ -24,11 +34,7 @@ pub(crate) const INCOMPLETE: &str = "ERROR: this key list is incomplete";
 
 /// Formats one line of the list.
 pub(crate) fn line(key: &Key, value: impl Display) -> String {
-    if key.as_str().contains([',', '"']) {
-        format!("\"{}\",{value}\n", key.as_str().replace('"', "\"\""))
-    } else {
-        format!("{key},{value}\n")
-    }
+    format!("{},{value}\n", formula::cell(key.as_str()))
 }
 
 /// A key and the last ID issued for it.
@@ -39,31 +45,59 @@ pub(crate) struct Entry {
     line: usize,
 }
 
-/// An incremental parser for a list.
-pub(crate) struct Parser<R> {
-    chunks: Chunks<R>,
-    layout: Option<Layout>,
+/// What is known about a list before it is read.
+#[derive(Clone, Copy)]
+pub(crate) struct Format<'a> {
+    args: &'a KeyListArgs,
+    sequence: &'a str,
+    ascends: bool,
 }
 
-impl<R: Read> Parser<R> {
-    pub(crate) fn new(reader: R) -> Self {
-        Self { chunks: Chunks::new(reader), layout: None }
+impl KeyListArgs {
+    /// Returns the format of a list for the given sequence.
+    pub(crate) fn format<'a>(&'a self, sequence: &'a str, definition: Definition) -> Format<'a> {
+        Format { args: self, sequence, ascends: definition.increment_by() > 0 }
+    }
+}
+
+/// An incremental parser for a list.
+pub(crate) struct Parser<'a, R> {
+    chunks: Chunks<R>,
+    format: Format<'a>,
+    /// `None` until the first chunk has been read.
+    table: Option<(Reader, Entries<'a>)>,
+}
+
+impl<'a, R: Read> Parser<'a, R> {
+    pub(crate) fn new(reader: R, format: Format<'a>) -> Self {
+        Self { chunks: Chunks::new(reader), format, table: None }
     }
 
-    /// Returns the next entries, or `None` at the end. An error names the line.
-    pub(crate) fn next_batch(&mut self) -> Result<Option<Vec<Entry>>, String> {
-        let Some(chunk) = self.chunks.read()? else {
-            // A failed export leaves an empty file.
-            return if self.layout.is_some() { Ok(None) } else { Err("it is empty".to_owned()) };
-        };
+    /// Returns the next entries, or `None` at the end.
+    pub(crate) fn next_batch(&mut self) -> Result<Option<Vec<Entry>>, Problem> {
+        let Some(chunk) = self.chunks.read()? else { return Ok(None) };
         if let Some(index) = chunk.text.lines().position(|line| line == INCOMPLETE) {
-            let line = chunk.first_line + index;
-            return Err(format!("line {line}: `lseq keys` failed, so the list is incomplete"));
+            let cause = "`lseq keys` failed, so the list is incomplete";
+            return Err(Problem::new(chunk.first_line + index, cause, "save the list again"));
         }
-        let layout = match &mut self.layout {
-            Some(layout) => layout,
-            unknown => unknown.insert(Layout::detect(&chunk)?),
+        let (reader, entries) = match &mut self.table {
+            Some(table) => table,
+            unknown => {
+                let layout = Layout::detect(&chunk.text, self.format.args)?;
+                unknown.insert((Reader::new(layout.separator), Entries::new(self.format, layout)?))
+            }
         };
-        layout.entries(&chunk).map(Some)
+        let mut batch = Vec::new();
+        for row in reader.rows(&chunk.text) {
+            batch.extend(entries.read(&row?)?);
+        }
+        Ok(Some(batch))
+    }
+
+    /// Checks the list as a whole after the last batch, and returns any warnings.
+    pub(crate) fn finish(self) -> Result<Vec<String>, Problem> {
+        // A failed export leaves an empty file.
+        let (_, entries) = self.table.ok_or("it is empty".to_owned())?;
+        entries.finish()
     }
 }

@@ -1,14 +1,40 @@
+use clap::Parser as _;
 use proptest::prelude::*;
 
 use super::chunks::CHUNK_BYTES;
 use super::*;
 
-fn parse(bytes: impl AsRef<[u8]>) -> Result<Vec<(String, i64)>, String> {
-    let (mut parser, mut all) = (Parser::new(bytes.as_ref()), Vec::new());
+type List = Vec<(String, i64)>;
+
+#[derive(clap::Parser)]
+struct Command {
+    #[command(flatten)]
+    list: KeyListArgs,
+}
+
+/// Reads a list for the sequence `tickets`, and also returns the warnings.
+fn read(bytes: &[u8], options: &str) -> Result<(List, Vec<String>), Problem> {
+    let words = options.split_whitespace().map(|word| word.trim_matches('\''));
+    let args = Command::parse_from(["lseq"].into_iter().chain(words)).list;
+    let mut parser = Parser::new(bytes, args.format("tickets", Definition::default()));
+    let mut all = Vec::new();
     while let Some(entries) = parser.next_batch()? {
         all.extend(entries.iter().map(|entry| (entry.key.to_string(), entry.value)));
     }
-    Ok(all)
+    Ok((all, parser.finish()?))
+}
+
+fn parse(bytes: impl AsRef<[u8]>) -> Result<List, String> {
+    read(bytes.as_ref(), "").map(|(list, _)| list).map_err(|problem| problem.message)
+}
+
+/// Formats a line as release 4e7dc60d did.
+fn released_line(key: &str, value: i64) -> String {
+    if key.contains([',', '"']) {
+        format!("\"{}\",{value}\n", key.replace('"', "\"\""))
+    } else {
+        format!("{key},{value}\n")
+    }
 }
 
 fn encodings(text: &str) -> [Vec<u8>; 4] {
@@ -29,6 +55,10 @@ fn common_export_formats_parse_identically() {
         "Last Value;Tenant\n41;acme\n5;007\n",
         "note,value,key\n\"a, b\",41,acme\n,5,007\n",
         ",key,value\n0,acme,41\n1,007,5\n",
+        "tenant,max,Remarks\nacme,41,new\n007,5,\n",
+        "┌─┬─┐\n│ key │ max │\n├─┼─┤\n│ acme │ 41 │\n│ 007 │ 5 │\n└─┴─┘\n",
+        "\n t | max(n)\n--+--\n acme | 41\n 007 | 5\n\n(2 rows)\n\nWarnings :\nAggregation query\n",
+        "Timing is on.\nacme|41\n007|5\nTime: 0.895 ms\n",
         "sep=~\nacme~41\n007~5\n",
         "Tickets, by tenant\n\nkey;value\nacme;41\n007;5\n",
         " tenant | max\n--------+-----\n acme | 41\n 007 | 5\n(2 rows)\n",
@@ -38,6 +68,7 @@ fn common_export_formats_parse_identically() {
             assert_eq!(parse(bytes), Ok(vec![("acme".into(), 41), ("007".into(), 5)]), "{text}");
         }
     }
+    assert_eq!(parse("last_ticket,project\n41,acme"), Ok(vec![("acme".into(), 41)]));
     assert_eq!(parse(HEADER), Ok(Vec::new()));
     assert_eq!(parse("value,7"), Ok(vec![("value".into(), 7)]));
 }
@@ -53,16 +84,20 @@ fn ambiguous_input_is_rejected_with_its_line_number() {
         ("acme,n/a\nb,5", "line 1: `n/a` is not a bigint"),
         ("acme,1.234\nb,5", "line 1: `1.234` is not a bigint"),
         ("acme,inf\nb,5", "line 1: `inf` is not a bigint"),
-        ("last_ticket,project\n41,7", "line 1: `project` is not a bigint"),
+        ("last_ticket,project\n41,7", "line 1: cannot tell which column holds"),
         ("acme,1E+12", "line 1: `1E+12` is not a bigint"),
         ("acme;1,234", "line 1: the separator is ambiguous"),
-        ("tenant,year,max\nacme,2027,5", "line 1: expected a key"),
+        ("key,value,next_value\nacme,5,6", "line 1: cannot tell which column holds"),
+        ("acme\n41\n", "line 1: expected a key and its last value, but found no separator"),
+        ("{\"_id\":\"acme\",\"seq\":41}", "line 1: JSON is not supported"),
+        ("PK\x03\x04", "line 1 starts a workbook"),
+        (&format!("a,1\nb,{}", "x".repeat(60_000)), &format!("line 2: `{}...` ", "x".repeat(40))),
         ("a,1\nkey,value\nb,2", "line 2: `value` is not a bigint"),
         ("a,1\n\nb,1,234", "line 3: unexpected cell `234`"),
         ("key,value,note\nb,1,234,", "line 2: unexpected cell `234`"),
         ("a,1\nb;2", "line 2: key `b;2` has no value"),
         ("a,1\n,2", "line 2: key is empty"),
-        ("a,1\n \"b\",2", "line 2: remove the space"),
+        ("a,1\n \"b\",2", "line 2: key `\"b\"` is wrapped"),
         ("key,value,note\na,1,\"x\nb,2,\n", "line 2: a quotation mark"),
         ("a,1\nb,9223372036854775808", "line 2: `9223372036854775808` is not"),
         (&format!("a,1\n{INCOMPLETE}"), "line 2: `lseq keys` failed"),
@@ -70,6 +105,91 @@ fn ambiguous_input_is_rejected_with_its_line_number() {
     ] {
         let result = parse(text);
         assert!(result.as_ref().is_err_and(|e| e.starts_with(expected)), "{text}: {result:?}");
+    }
+}
+
+#[test]
+fn advice_for_a_refused_list_gives_the_right_counter() {
+    let uuid = "7c9e6679-7425-40de-944b-e07fc1f90ae7";
+    for (text, line, options, key) in [
+        ("tickets:acme,41", 1, "--strip-prefix tickets:", "acme"),
+        ("tickets:tickets:a,41", 1, "--strip-prefix tickets:", "tickets:a"),
+        ("shop_tickets:acme,41", 1, "--strip-prefix shop_tickets:", "acme"),
+        ("tickets:acme,41", 1, "--allow prefix", "tickets:acme"),
+        ("t,key,value\n1,a,41\n2,a,7", 3, "--key-column t,key --value-column value", "1:a"),
+        ("t,key,value\n1,a,41\n2,a,7", 3, "--allow merged-rows", "a"),
+        ("t,year,max\na,2027,41", 1, "--key-column t,year --value-column max", "a:2027"),
+        ("a,2027,41", 1, "--key-column 1,2 --value-column 3", "a:2027"),
+        ("| a | b | 41 |", 1, "--key-column 1,2 --value-column 3", "a:b"),
+        ("tenant,invoices\na,41", 1, "--key-column tenant --value-column invoices", "a"),
+        ("last_n,project\n41,7", 1, "--key-column project --value-column last_n", "7"),
+        ("t,min,max\na,1,41", 1, "--key-column t --value-column max", "a"),
+        ("t,min(n)\na,41", 1, "--value-column 'min(n)'", "a"),
+        ("code,number_next\na,42", 1, "--value-is next", "a"),
+        ("code,NextId\na,41", 1, "--value-is last", "a"),
+        (r"CORP\\\\ann,41", 1, "--decode cqlsh-copy", r"CORP\ann"),
+        (r#""a, 5\" b",41"#, 1, "--decode cqlsh-copy", r#"a, 5" b"#),
+        ("CORP\\\\ann\t41", 1, "--decode backslashes", r"CORP\ann"),
+        (r#""m\xc3\xbcller","41""#, 1, "--decode backslashes", "müller"),
+        ("key,value\n5\\\" pipes,41", 2, "--decode cqlsh-copy", "5\" pipes"),
+        (r"\\host,41", 1, "--allow backslashes", r"\\host"),
+        ("_id,seq\nObjectId(65a0),41", 2, "--decode wrappers", "65a0"),
+        ("t\tmax\n\"a\"\t41", 2, "--allow wrappers", "\"a\""),
+        ("b'acme',41", 1, "--decode wrappers", "acme"),
+        ("=\"007\",41", 1, "--decode wrappers", "007"),
+        (&format!("{},41", uuid.to_uppercase()), 1, "--decode uuids", uuid),
+        ("1.23457E+11,41", 1, "--allow numbers", "1.23457E+11"),
+        ("1234567890123450000,41", 1, "--allow numbers", "1234567890123450000"),
+        ("key,value\n1.2E+11,41\n1.2E+11,7", 3, "--allow numbers", "1.2E+11"),
+        ("day,max\n46418,41", 2, "--allow dates", "46418"),
+        ("1/31/2027,41", 1, "--allow dates", "1/31/2027"),
+        ("mÃ¼ller,41", 1, "--allow encoding", "mÃ¼ller"),
+        ("Grand Total,41", 1, "--allow placeholders", "Grand Total"),
+    ] {
+        let Problem { message, hint } = read(text.as_bytes(), "").expect_err(text);
+        assert!(message.starts_with(&format!("line {line}: ")), "{text}: {message}");
+        assert!(hint.contains(&format!("`{options}`")), "{text}: {hint}");
+        let (list, warnings) = read(text.as_bytes(), options).expect(text);
+        assert_eq!((&list[0], warnings.len()), (&(key.to_owned(), 41), 0), "{text}");
+    }
+}
+
+#[test]
+fn reformatted_keys_are_refused_and_ordinary_keys_are_not() {
+    let list = |key: &str| parse(format!("tenant\tmax\n{key}\t1\n"));
+    let damaged = "42.0|４２|1,234|1.234.567|1E+15|1,5E+11|31.01.2027|31.01.27|1/31/27|2027/01/31|\
+        31-Jan-27|Jan 31, 2027|31 January 2027|Jan-27|2027-01-31 00:00:00|2027-1-31|NULL|\\N|#REF!";
+    for key in damaged.split('|') {
+        assert!(list(key).is_err_and(|problem| problem.starts_with("line 2: key")), "{key}");
+    }
+    let ordinary = "007|-5|12e45|1.2.3|10.100.200.250|2027-01-31|2027-01|20270131|order:2027-01-01|\
+        1:2:2027|2027:1:2|2027-01-31T10|NA|may-1|o'brien|CORP\\ann|mytickets:a|1234567890123456789";
+    for key in ordinary.split('|') {
+        assert_eq!(list(key), Ok(vec![(key.to_owned(), 1)]));
+    }
+}
+
+#[test]
+fn doubtful_keys_in_a_saved_list_cause_one_warning_for_each_check() {
+    let text = "key,value\ntickets:a,1\ntickets:b,2\nNULL,3\n";
+    let (list, warnings) = read(text.as_bytes(), "").unwrap();
+    assert_eq!((list[0].0.as_str(), list.len(), warnings.len()), ("tickets:a", 3, 2));
+    assert!(warnings[0].contains("`--strip-prefix tickets:`"), "{warnings:?}");
+    assert_eq!(read(text.as_bytes(), "--strip-prefix tickets:").unwrap().0[0].0, "a");
+}
+
+#[test]
+fn printed_keys_are_never_formulas() {
+    for (key, printed) in [
+        ("=1+1", "'\u{a0}=1+1"),
+        ("+4930123", "'\u{a0}+4930123"),
+        ("@SUM(1,2)", "\"'\u{a0}@SUM(1,2)\""),
+        ("-a1", "'\u{a0}-a1"),
+        ("a;=1", "\"a;=1\""),
+        ("'=1+1", "'=1+1"),
+        ("-5", "-5"),
+    ] {
+        assert_eq!(line(&Key::new(key).unwrap(), 1), format!("{printed},1\n"));
     }
 }
 
@@ -89,22 +209,55 @@ fn chunk_boundaries_preserve_entries_and_line_numbers() {
     }
 }
 
+/// Keys with special characters, and keys that resemble footers, headings or damage.
+const KEYS: &str = concat!(
+    r#"[a1é注,;|│":=+@'\\-]{1,6}|'?=a,1|' =1|key|2 rows|Time: 1 ms|tickets:a|NULL|Total|"#,
+    r"1\.2E\+11|1/31/27|ObjectId\(1\)|1234567890123450000",
+);
+
 proptest! {
     #![proptest_config(ProptestConfig {
         rng_seed: proptest::test_runner::RngSeed::Fixed(1),
-        cases: 128,
+        cases: 512,
         ..ProptestConfig::default()
     })]
 
     #[test]
-    fn printed_lists_round_trip(
-        entries in prop::collection::vec(("[a1é注,;|\":=-]{1,6}|key|2 rows", any::<i64>()), 0..9),
+    fn lists_of_this_and_the_previous_release_round_trip(
+        entries in prop::collection::btree_map(KEYS, any::<i64>(), 0..9).prop_map(Vec::from_iter),
         ending in prop::sample::select(vec!["\n", "\r\n", "\r"]),
         encoding in 0..4_usize,
     ) {
-        let lines = entries.iter().map(|(key, value)| line(&Key::new(key).unwrap(), value));
-        let text = (HEADER.to_owned() + &lines.collect::<String>()).replace('\n', ending);
-        prop_assert_eq!(parse(&encodings(&text)[encoding]), Ok(entries));
+        let current = entries.iter().map(|(key, value)| line(&Key::new(key).unwrap(), value));
+        let released = entries.iter().map(|(key, value)| released_line(key, *value));
+        for lines in [current.collect::<String>(), released.collect()] {
+            let text = (HEADER.to_owned() + &lines).replace('\n', ending);
+            prop_assert_eq!(parse(&encodings(&text)[encoding]), Ok(entries.clone()));
+        }
+    }
+
+    #[test]
+    fn other_csv_readers_see_the_key_and_no_formula(key in KEYS) {
+        let printed = line(&Key::new(&key).unwrap(), 1);
+        let mut reader = csv::ReaderBuilder::new().has_headers(false).from_reader(printed.as_bytes());
+        let record = reader.records().next().unwrap().unwrap();
+        prop_assert_eq!((formula::unmark(&record[0]), &record[1]), (key.as_str(), "1"));
+        prop_assert!(!record[0].starts_with(['=', '+', '-', '@']) || key.parse::<i64>().is_ok());
+    }
+
+    #[test]
+    fn escaped_keys_are_decoded_or_refused(key in r#"[a1é,"\\x]{1,6}"#, is_cqlsh: bool) {
+        let (doubled, option) = if is_cqlsh {
+            (key.replace('\\', r"\\"), "--decode cqlsh-copy")
+        } else {
+            (key.clone(), "--decode backslashes")
+        };
+        let escaped = doubled.replace('\\', r"\\").replace('"', "\\\"");
+        let text = format!("tenant\tmax\n{escaped}\t41\n");
+        let allow = "--allow wrappers,numbers";
+        let list = read(text.as_bytes(), allow)
+            .or_else(|_| read(text.as_bytes(), &format!("{allow} {option}")));
+        prop_assert_eq!(list.unwrap().0, [(key, 41)]);
     }
 
     #[test]

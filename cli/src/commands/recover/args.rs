@@ -8,6 +8,7 @@ use lamport_seq::recovery::{RecoveryOptions, Source};
 use crate::definition::DefinitionArgs;
 use crate::duration;
 use crate::failure::Failure;
+use crate::key_list::KeyListArgs;
 use crate::scan::ScanArgs;
 
 /// Recover sequences after a crash or a restore, or move them from another store
@@ -87,6 +88,8 @@ pub(crate) struct Args {
     /// Restore a per-key sequence, if no source knows its kind
     #[arg(long)]
     per_key: bool,
+    #[command(flatten)]
+    pub(super) list: KeyListArgs,
 }
 
 impl Args {

@@ -47,7 +47,8 @@ impl Recovery<'_> {
         }
         for path in &self.args.keys {
             let file = KeyFile::open(path, self.client.timeout())?;
-            file.read(self.context.printer, |entry| values.add(&entry.key, entry.value))?;
+            let format = self.args.list.format(name.as_str(), values.definition());
+            file.read(format, self.context.printer, |entry| values.add(&entry.key, entry.value))?;
         }
         Ok(())
     }

@@ -22,6 +22,51 @@ fn keys_only_move_forward_to_their_furthest_value() {
     assert_eq!(ok(&env, "keys copy"), list);
 }
 
+/// The files are the output of the page's export commands.
+#[test]
+fn documented_imports_read_real_exports() {
+    let page = include_str!("../../../../docs/import.md");
+    let commands = page.lines().filter_map(|line| line.strip_prefix("lseq import tickets "));
+    let commands: Vec<_> = commands.collect();
+    assert_eq!(commands.len(), 5);
+    let exports = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/cli/per_key/exports");
+    let keys =
+        ["007", "5\" pipes", "=1+1", r"CORP\ann", r"\\srv\x41", "a, 5\" b", "müller", "注文"];
+    for command in commands {
+        let env = TestEnv::with_sequence(&["tickets", "--per-key"]);
+        let file = command.split(' ').next().unwrap();
+        std::fs::copy(format!("{exports}/{file}"), env.path(file)).unwrap();
+        prints(&env, "8 created", &format!("import tickets {command}"));
+        for key in keys {
+            assert_eq!(env.ok(&["alloc", "tickets", "--key", key]), "42\n", "{file}: {key}");
+        }
+    }
+}
+
+#[test]
+fn ambiguous_list_changes_nothing_until_an_option_settles_it() {
+    for command in ["import tickets in.csv", "recover tickets --keys in.csv --margin 0 --execute"] {
+        let env = tickets();
+        env.write("in.csv", "name,next_id\nnew,8\ntickets:acme,42\n");
+        fails(&env, 2, "`--value-is next`", command);
+        let command = format!("{command} --value-is next");
+        fails(&env, 2, "line 3: key `tickets:acme` includes the sequence's name", &command);
+        assert_eq!(ok(&env, "keys tickets"), KEYS);
+        ok(&env, &format!("{command} --strip-prefix tickets:"));
+        assert_eq!(ok(&env, "alloc tickets:acme") + &ok(&env, "alloc tickets:new"), "42\n8\n");
+    }
+}
+
+#[test]
+fn next_values_are_issued_next_with_any_increment() {
+    for (increment, first, later) in [("10", 1, 41), ("-2", -1, -7)] {
+        let env = TestEnv::with_sequence(&["n", "--per-key", &format!("--increment={increment}")]);
+        env.write("in.csv", &format!("a,{first}\nb,{later}\n"));
+        ok(&env, "import n in.csv --value-is next");
+        assert_eq!(ok(&env, "alloc n:a") + &ok(&env, "alloc n:b"), format!("{first}\n{later}\n"));
+    }
+}
+
 #[test]
 fn descending_keys_take_their_smallest_value() {
     let env = TestEnv::with_sequence(&["refunds", "--per-key", "--increment=-2"]);

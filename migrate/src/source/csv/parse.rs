@@ -2,11 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use ::csv::ReaderBuilder;
-use lamport_seq::__private::text::table::{
-    SEPARATORS, is_decoration, normalize, number, separator,
-};
-use lamport_seq::__private::text::{is_hidden, visible_name};
+use lamport_seq::__private::text::is_hidden;
+use lamport_seq::__private::text::table::{Reader, Row, excerpt, normalize, number, separators};
 
 use crate::source::bounds_of;
 
@@ -26,33 +23,31 @@ const COLUMNS: [&str; 5] = ["table", "column", "type", "max_id", "counter"];
 /// Parses a CSV source, skipping titles, blank rows, table borders and extra columns. Errors
 /// include the line number.
 pub(super) fn parse(text: &str) -> Result<Vec<Entry>, String> {
-    // Line numbers are derived from newlines, so the last row needs one too.
-    let text = &format!("{}\n", text.trim_end_matches('\n'));
-    let named = text.lines().next().and_then(separator);
-    let separators = named.map_or(SEPARATORS.to_vec(), |named| vec![named]);
-    let skipped = usize::from(named.is_some());
-    let rows = separators.into_iter().find_map(|separator| {
-        let mut rows = read_rows(text, separator).skip(skipped);
-        Some((separator, rows.find(Row::is_header)?, rows))
+    let found = separators(text)?.into_iter().find_map(|separator| {
+        let mut reader = Reader::new(separator);
+        let index = reader.rows(text).map_while(Result::ok).position(|row| is_header(&row))?;
+        Some((separator, index))
     });
-    let Some((separator, first, rows)) = rows else {
+    let Some((separator, index)) = found else {
         return Err("missing header with the columns table, column and type".to_owned());
     };
-    for title in read_rows(text, separator).take_while(|row| row.number < first.number) {
+    let rows = Reader::new(separator).rows(text).collect::<Result<Vec<_>, _>>()?;
+    let (titles, first, rows) = (&rows[..index], &rows[index], &rows[index + 1..]);
+    for title in titles {
         if title.cells.iter().any(|cell| bounds_of(&normalize(cell)).is_some()) {
             return Err(title.problem("data row before the header"));
         }
     }
-    let header = Header::new(&first)?;
+    let header = Header::new(first)?;
     let mut entries = Vec::new();
     let mut numbers = BTreeMap::new();
     // Database clients repeat the header on each page.
-    for row in rows.filter(|row| row.cells != first.cells) {
-        let entry = header.entry(&row)?;
+    for row in rows.iter().filter(|row| row.cells != first.cells) {
+        let entry = header.entry(row)?;
         let column = [entry.table.clone(), entry.column.clone()];
-        if let Some(earlier) = numbers.insert(column, row.number) {
+        if let Some(earlier) = numbers.insert(column, row.line) {
             let (table, column) = (&entry.table, &entry.column);
-            let number = row.number;
+            let number = row.line;
             return Err(format!(
                 "lines {earlier} and {number} both describe {table}.{column}: remove one of them"
             ));
@@ -62,34 +57,9 @@ pub(super) fn parse(text: &str) -> Result<Vec<Entry>, String> {
     Ok(entries)
 }
 
-struct Row {
-    /// The 1-based line on which the row ends.
-    number: u64,
-    cells: Vec<String>,
-}
-
-impl Row {
-    fn is_header(&self) -> bool {
-        let has = |heading| self.cells.iter().any(|cell| normalize(cell) == heading);
-        has("table") && has("column")
-    }
-
-    fn problem(&self, problem: impl std::fmt::Display) -> String {
-        format!("line {}: {problem}", self.number)
-    }
-}
-
-fn read_rows(text: &str, separator: u8) -> impl Iterator<Item = Row> {
-    let mut builder = ReaderBuilder::new();
-    builder.has_headers(false).flexible(true).delimiter(separator);
-    let mut records = builder.from_reader(text.as_bytes()).into_records();
-    let rows = std::iter::from_fn(move || {
-        // Reading valid UTF-8 from memory cannot fail.
-        let cells = records.next()?.ok()?.iter().map(|cell| cell.trim().to_owned()).collect();
-        // The reader is already positioned on the next line.
-        Some(Row { number: records.reader().position().line().saturating_sub(1).max(1), cells })
-    });
-    rows.filter(|row| !is_decoration(&row.cells))
+fn is_header(row: &Row<'_>) -> bool {
+    let has = |heading| row.cells.iter().any(|cell| normalize(cell) == heading);
+    has("table") && has("column")
 }
 
 /// The header row, with the position of each known column.
@@ -99,7 +69,7 @@ struct Header<'r> {
 }
 
 impl<'r> Header<'r> {
-    fn new(row: &'r Row) -> Result<Self, String> {
+    fn new(row: &'r Row<'_>) -> Result<Self, String> {
         let mut indexes = [None; COLUMNS.len()];
         for (index, cell) in row.cells.iter().enumerate() {
             if let Some(known) = COLUMNS.iter().position(|heading| *heading == normalize(cell))
@@ -112,7 +82,7 @@ impl<'r> Header<'r> {
     }
 
     /// Checks that ignoring the cells outside the known columns cannot lose an ID.
-    fn check_extra_cells(&self, row: &Row) -> Result<(), String> {
+    fn check_extra_cells(&self, row: &Row<'_>) -> Result<(), String> {
         let [.., max_id, counter] = self.indexes;
         for (index, cell) in row.cells.iter().enumerate().filter(|(_, cell)| !cell.is_empty()) {
             let name = self.names.get(index).map_or("", String::as_str);
@@ -137,12 +107,12 @@ impl<'r> Header<'r> {
             } else {
                 continue;
             };
-            return Err(row.problem(format_args!("`{}` {problem}", visible_name(cell))));
+            return Err(row.problem(format_args!("`{}` {problem}", excerpt(cell))));
         }
         Ok(())
     }
 
-    fn entry(&self, row: &Row) -> Result<Entry, String> {
+    fn entry(&self, row: &Row<'_>) -> Result<Entry, String> {
         self.check_extra_cells(row)?;
         let cells = self.indexes.map(|index| index.and_then(|at| row.cells.get(at)));
         let [table, column, kind, max_id, counter] =
@@ -152,12 +122,12 @@ impl<'r> Header<'r> {
                 return Err(row.problem(format_args!("missing {heading} name")));
             }
             if name.chars().any(is_hidden) {
-                let name = visible_name(name);
+                let name = excerpt(name);
                 return Err(row.problem(format_args!("`{name}` contains an invisible character")));
             }
         }
         let Some(bounds) = bounds_of(&normalize(kind)) else {
-            let kind = visible_name(kind);
+            let kind = excerpt(kind);
             return Err(row.problem(format_args!(
                 "unsupported type `{kind}`: expected smallint, int or bigint"
             )));
@@ -214,6 +184,7 @@ mod tests {
             with(";"),
             with("\t"),
             with("|"),
+            format!("┌─┐\n{}└─┘\n(2 rows)\n\nTime: 0.895 ms\n", with("│")),
             with("~").replacen("table", "sep=~\ntable", 1),
             format!("sep=;\n{}", with(";")),
             format!("\"SEP=,\"\n\n{PLAIN}"),
@@ -262,7 +233,7 @@ mod tests {
             (",id,int,1,", "missing table name"),
             ("users,\"\",int,1,", "missing column name"),
             ("us\u{200b}ers,id,int,1,", r"`us\u{200b}ers` contains an invisible character"),
-            ("\"users,id,int,1,", "missing column name"),
+            ("\"users,id,int,1,", "a quotation mark is not closed"),
         ] {
             let error = parse(&format!("{PLAIN}{entry}\n")).unwrap_err();
             assert!(error.starts_with("line 4: ") && error.contains(problem), "{entry}: {error}");
@@ -273,7 +244,7 @@ mod tests {
             ("table,column,type,max-id,countr\nt,id,int,5,90\n", "line 2: `90` is in an unknown"),
             ("table,column,type,max_id,counter,note\nt,id,int,1,234,5000,\n", "`234` may be part"),
             ("table,column,type,max_id,counter,note\nt,id,int,,7,5000,\n", "in the wrong column"),
-            ("table,column,type,max_id,note\nt,id,int,5,\"a\nu,id,int,7,\n", "contains other rows"),
+            ("table,column,type,max_id,note\nt,id,int,5,\"a\nu,id,int,7,\"", "contains other rows"),
             ("table,column,type,max_id,Max ID\n", "line 1: duplicate column `Max ID`"),
             ("users,id,int,5,\ntable,column,type,max_id\n", "line 1: data row before the header"),
         ] {

@@ -1,0 +1,218 @@
+//! Recognizes keys that an exporter or a spreadsheet has probably changed. Importing such a key
+//! would leave the real one to restart.
+
+use lamport_seq::__private::text::shell_word;
+use lamport_seq::__private::text::table::{excerpt, is_placeholder};
+
+use super::decode::{canonical_uuid, has_escape, unwrap};
+use super::options::Check;
+
+const MONTHS: [&str; 12] = [
+    "january",
+    "february",
+    "march",
+    "april",
+    "may",
+    "june",
+    "july",
+    "august",
+    "september",
+    "october",
+    "november",
+    "december",
+];
+const TOTALS: [&str; 7] =
+    ["total", "totals", "total:", "grand total", "subtotal", "sum", "(blank)"];
+const SPREADSHEET_ERRORS: [&str; 6] = ["#ref!", "#name?", "#value!", "#div/0!", "#num!", "#null!"];
+/// The number of significant digits that a spreadsheet keeps.
+const SPREADSHEET_DIGITS: usize = 15;
+const EXPORT_AGAIN: &str = "export the data again, and do not save it with a spreadsheet";
+
+/// A failed check.
+pub(super) struct Doubt {
+    pub(super) check: Check,
+    pub(super) cause: String,
+    /// What to do unless the key is correct as written.
+    pub(super) advice: String,
+}
+
+impl Doubt {
+    fn new(check: Check, key: &str, cause: &str, advice: impl Into<String>) -> Self {
+        Self { check, cause: format!("key `{}` {cause}", excerpt(key)), advice: advice.into() }
+    }
+}
+
+/// Checks whether `key` is a combined name, possibly after a prefix that a framework added.
+pub(super) fn check_prefix(key: &str, sequence: &str) -> Option<Doubt> {
+    let prefix = key.match_indices(sequence).find_map(|(start, _)| {
+        let end = start + sequence.len();
+        let is_name = !key[..start].ends_with(char::is_alphanumeric) && key[end..].starts_with(':');
+        is_name.then(|| &key[..=end])
+    })?;
+    let cause = format!("includes the sequence's name, so clients would need `{sequence}:{key}`");
+    let advice = format!("pass `{}` to remove the name", option("--strip-prefix", prefix));
+    Some(Doubt::new(Check::Prefix, key, &cause, advice))
+}
+
+/// Formats an option and its value for a shell.
+pub(super) fn option(name: &str, value: &str) -> String {
+    format!("{name}{}{}", if value.starts_with('-') { '=' } else { ' ' }, shell_word(value))
+}
+
+/// Returns the checks that one key column fails. `has_dates` tells whether its heading suggests
+/// dates.
+pub(super) fn check_cell(cell: &str, has_dates: bool) -> impl Iterator<Item = Doubt> {
+    let checks = [
+        (
+            unwrap(cell).is_some(),
+            Check::Wrappers,
+            "is wrapped in a type or in quotation marks",
+            "pass `--decode wrappers` to use the text inside",
+        ),
+        (
+            has_escape(cell),
+            Check::Backslashes,
+            "contains a backslash escape",
+            "pass `--decode cqlsh-copy` for `COPY TO` in cqlsh, or `--decode backslashes` for a \
+             cqlsh table, `mysql --batch`, `redis-cli --csv` or PostgreSQL's text format",
+        ),
+        (
+            canonical_uuid(cell).is_some_and(|uuid| uuid != cell),
+            Check::Uuids,
+            "is a UUID with uppercase letters or braces, which most drivers do not send",
+            "pass `--decode uuids` to write UUIDs in lowercase, without braces",
+        ),
+        (
+            is_formatted_number(cell),
+            Check::Numbers,
+            "looks like a number that was reformatted or rounded",
+            EXPORT_AGAIN,
+        ),
+        (
+            is_formatted_date(cell) || has_dates && is_date_serial(cell),
+            Check::Dates,
+            "looks like a date that was reformatted",
+            "export the dates as your clients write them, such as 2027-01-31",
+        ),
+        (
+            is_misdecoded(cell),
+            Check::Encoding,
+            "looks like text that was read in the wrong encoding",
+            "export the data again as UTF-8",
+        ),
+        (
+            is_missing_or_total(cell),
+            Check::Placeholders,
+            "looks like a missing value or a total",
+            "correct or remove the line",
+        ),
+    ];
+    let failed = checks.into_iter().filter(|(has_failed, ..)| *has_failed);
+    failed.map(|(_, check, cause, advice)| Doubt::new(check, cell, cause, advice))
+}
+
+/// Detects long numbers whose last digits a spreadsheet has replaced with zeros. One such number
+/// proves little, so this looks at all of them.
+#[derive(Default)]
+pub(super) struct LongNumbers {
+    /// The line and the text of the first long number.
+    first: Option<(usize, String)>,
+    zeros: usize,
+    has_exact_number: bool,
+}
+
+impl LongNumbers {
+    pub(super) fn add(&mut self, line: usize, cell: &str) {
+        if cell.len() > SPREADSHEET_DIGITS && is_digits(cell) {
+            self.first.get_or_insert_with(|| (line, cell.to_owned()));
+            self.zeros += cell.len() - SPREADSHEET_DIGITS;
+            self.has_exact_number |= cell[SPREADSHEET_DIGITS..].contains(|c| c != '0');
+        }
+    }
+
+    pub(super) fn check(&self) -> Option<(usize, Doubt)> {
+        let (line, key) =
+            self.first.as_ref().filter(|_| self.zeros > 1 && !self.has_exact_number)?;
+        let cause = "looks rounded: every long number has only zeros after its 15th digit";
+        Some((*line, Doubt::new(Check::Numbers, key, cause, EXPORT_AGAIN)))
+    }
+}
+
+fn is_digits(text: &str) -> bool {
+    !text.is_empty() && text.bytes().all(|byte| byte.is_ascii_digit())
+}
+
+/// Matches `1.23457E+11`, `42.0`, `1,234,567` and full-width digits.
+fn is_formatted_number(cell: &str) -> bool {
+    if !cell.is_empty() && cell.chars().all(|c| matches!(c, '０'..='９')) {
+        return true;
+    }
+    let cell = cell.strip_prefix('-').unwrap_or(cell);
+    if let Some((mantissa, exponent)) = cell.split_once(['e', 'E']) {
+        // Without a point or a sign, this could be a hexadecimal key such as `12e45`.
+        let has_sign = exponent.starts_with(['+', '-']) && mantissa.len() == 1;
+        return (has_sign || mantissa.contains(['.', ',']))
+            && mantissa.splitn(2, ['.', ',']).all(is_digits)
+            && is_digits(exponent.trim_start_matches(['+', '-']));
+    }
+    let groups: Vec<_> = cell.split(['.', ',', '\'', ' ']).collect();
+    let is_ip_address = cell.matches('.').count() == 3;
+    match groups[..] {
+        _ if is_ip_address || !groups.iter().all(|group| is_digits(group)) => false,
+        [] | [_] => false,
+        [_, "0" | "00"] => cell.contains(['.', ',']),
+        [first, ref rest @ ..] => first.len() <= 3 && rest.iter().all(|group| group.len() == 3),
+    }
+}
+
+/// Matches dates such as `1/31/27`, `31.01.2027`, `31-Jan-27` and `2027-01-31 00:00:00`.
+fn is_formatted_date(cell: &str) -> bool {
+    let parts = cell.split(['/', '.', '-', ' ', ',', ':', 'T']).filter(|part| !part.is_empty());
+    let parts: Vec<_> = parts.take(5).collect();
+    let is_short = |part: &str| part.len() <= 2 && is_digits(part);
+    let is_year = |part: &str| {
+        part.len() == 4 && is_digits(part) && (part.starts_with("19") || part.starts_with("20"))
+    };
+    let is_number = |part| is_short(part) || is_year(part);
+    let is_month = |part: &str| {
+        let name = part.to_ascii_lowercase();
+        // Spreadsheets capitalize the month.
+        name != part && name.len() >= 3 && MONTHS.iter().any(|month| month.starts_with(&name))
+    };
+    match parts[..] {
+        [a, b, c, ref time @ ..] if is_year(a) && is_short(b) && is_short(c) => {
+            let is_iso = cell.starts_with(&format!("{a}-{b:0>2}-{c:0>2}"));
+            matches!(time, ["0" | "00" | "12", "00"]) || !is_iso && !cell[..5].ends_with(':')
+        }
+        [a, b, c, ..] if is_short(a) && is_short(b) => {
+            let is_padded = [a, b, c].iter().all(|part| part.len() == 2);
+            is_year(c) && !cell.contains(&format!(":{c}"))
+                || is_short(c) && (cell.contains('/') || is_padded && cell.contains('.'))
+        }
+        [a, b] | [a, b, _, ..] => {
+            (is_month(a) && is_number(b) || is_number(a) && is_month(b))
+                && parts.get(2).is_none_or(|part| is_number(part))
+        }
+        _ => false,
+    }
+}
+
+/// Matches a spreadsheet's number for a day between 1982 and 2064.
+fn is_date_serial(cell: &str) -> bool {
+    cell.parse::<u32>().is_ok_and(|day| (30_000..60_000).contains(&day))
+}
+
+/// Matches the replacement character, and UTF-8 that was read as Latin-1, such as `mÃ¼ller`.
+fn is_misdecoded(cell: &str) -> bool {
+    let is_pair = |(a, b)| matches!((a, b), ('Â' | 'Ã', '\u{80}'..='\u{bf}'));
+    cell.contains('\u{fffd}') || cell.chars().zip(cell.chars().skip(1)).any(is_pair)
+}
+
+fn is_missing_or_total(cell: &str) -> bool {
+    let text = cell.to_ascii_lowercase();
+    // `NA` is also the code of a country and of a region.
+    is_placeholder(cell) && text != "na"
+        || TOTALS.contains(&text.as_str())
+        || SPREADSHEET_ERRORS.contains(&text.as_str())
+        || cell.len() > 2 && cell.bytes().all(|byte| byte == b'#')
+}

@@ -1,0 +1,277 @@
+//! Chooses the key columns and the value column from the options and the first row.
+
+use lamport_seq::__private::text::table::{self, Row, excerpt, is_heading, normalize};
+
+use super::checks::option;
+use super::options::KeyListArgs;
+use super::problem::Problem;
+
+/// Headings that identify the value column in any position.
+const VALUE_HEADINGS: [&str; 6] = ["value", "last_value", "last", "last_id", "max", "max_id"];
+/// Words that suggest a column of IDs, as in `max(id)`.
+const VALUE_WORDS: [&str; 10] =
+    ["value", "last", "max", "min", "counter", "number", "seq", "next", "nextval", "increment"];
+/// Headings of columns that are not part of a key.
+const REMARKS: [&str; 9] = [
+    "note",
+    "notes",
+    "remark",
+    "remarks",
+    "comment",
+    "comments",
+    "description",
+    "created_at",
+    "updated_at",
+];
+
+/// The indexes of the columns that a list is read from.
+pub(super) struct Columns {
+    pub(super) keys: Vec<usize>,
+    pub(super) value: usize,
+    pub(super) has_header: bool,
+}
+
+impl Columns {
+    /// Chooses the columns from the `first` row, which may be a header, and the one after it.
+    pub(super) fn choose(
+        first: &Row<'_>,
+        second: Option<&Row<'_>>,
+        args: &KeyListArgs,
+    ) -> Result<Self, Problem> {
+        let mut keys = Vec::new();
+        for name in &args.key_column {
+            keys.push(find(first, name)?);
+        }
+        let named_value = args.value_column.as_ref().map(|name| find(first, name)).transpose()?;
+        if named_value.is_some_and(|value| keys.contains(&value)) {
+            let hint = "name different columns with --key-column and --value-column";
+            return Err(Problem::new(first.line, "the value column is also a key column", hint));
+        }
+        let has_header = headings(args).next().is_some()
+            || named_value.map_or(!is_entry(first), |value| !is_number(first.cell(value)));
+        let others = |taken: &[usize]| -> Vec<_> {
+            first.filled().filter(|(index, _)| !taken.contains(index)).collect()
+        };
+        let value = named_value.or_else(|| match others(&keys)[..] {
+            [(only, _)] if !keys.is_empty() => Some(only),
+            [_, (second, _)] if keys.is_empty() && !has_header => Some(second),
+            ref cells if has_header => guess_value(cells, !keys.is_empty(), second),
+            _ => None,
+        });
+        let Some(value) = value else {
+            return Err(ambiguous(first, "which column holds the IDs", &keys, None));
+        };
+        if keys.is_empty() {
+            let key = guess_key(&others(&[value]), has_header);
+            let unknown = || ambiguous(first, "which columns form the key", &[], Some(value));
+            keys.push(key.ok_or_else(unknown)?);
+        }
+        let columns = Self { keys, value, has_header };
+        columns.check_header(first, args)?;
+        Ok(columns)
+    }
+
+    /// Checks that an entry with a damaged value is not mistaken for a header.
+    fn check_header(&self, first: &Row<'_>, args: &KeyListArgs) -> Result<(), Problem> {
+        let value = first.cell(self.value);
+        let keys = || self.keys.iter().map(|&index| first.cell(index));
+        let is_recognized = is_value_heading(value)
+            || keys().any(is_key_heading)
+            || suggests_value(value)
+                && (!args.key_column.is_empty() || !keys().any(suggests_value));
+        if !self.has_header || headings(args).next().is_some() || is_recognized && is_heading(value)
+        {
+            return Ok(());
+        }
+        let key = excerpt(&keys().collect::<Vec<_>>().join(":"));
+        let cause = table::number(value).err().unwrap_or(format!("key `{key}` has no value"));
+        if !is_heading(value) && !suggests_value(value) {
+            return Err(first.problem(cause).into());
+        }
+        let hint = format!(
+            "if this line is a header and `{}` holds the IDs, pass `{}`; the options can also \
+             name other columns",
+            excerpt(value),
+            options(first, &self.keys, self.value, true)
+        );
+        Err(Problem::new(first.line, cause, hint))
+    }
+}
+
+/// Returns the columns that the options name by heading instead of by number.
+pub(super) fn headings(args: &KeyListArgs) -> impl Iterator<Item = &str> {
+    let names = args.key_column.iter().chain(&args.value_column).map(String::as_str);
+    names.filter(|name| name.parse::<usize>().is_err())
+}
+
+/// Returns the indexes of the cells that equal `heading`, ignoring case.
+pub(super) fn positions(row: &Row<'_>, heading: &str) -> Vec<usize> {
+    let heading = normalize(heading.trim());
+    row.filled().filter(|(_, cell)| normalize(cell) == heading).map(|(index, _)| index).collect()
+}
+
+fn find(row: &Row<'_>, name: &str) -> Result<usize, Problem> {
+    let found = match name.parse::<usize>() {
+        Ok(number) => {
+            let index = number.checked_sub(1).map(|index| index + first_column(row));
+            index.filter(|index| *index < row.cells.len()).into_iter().collect()
+        }
+        Err(_) => positions(row, name),
+    };
+    let cause = match found[..] {
+        [index] => return Ok(index),
+        [] => format!("there is no column `{}`", excerpt(name)),
+        _ => format!("several columns are named `{}`", excerpt(name)),
+    };
+    let hint = format!("pass a number from 1, or a heading; this line has {}", list(row));
+    Err(Problem::new(row.line, cause, hint))
+}
+
+/// Returns the index of column 1. The left border of a table produces an empty cell before it.
+fn first_column(row: &Row<'_>) -> usize {
+    usize::from(row.text.trim_start().starts_with(['|', '│']) && row.cell(0).is_empty())
+}
+
+/// Returns the only column of a header that can hold the IDs.
+fn guess_value(cells: &[(usize, &str)], has_key: bool, entry: Option<&Row<'_>>) -> Option<usize> {
+    let may_hold_ids = |index| entry.is_none_or(|entry| is_number(entry.cell(index)));
+    match *cells {
+        [(_, a), (second, _)] if !has_key && is_key_heading(a) => Some(second),
+        [(first, _), (_, b)] if !has_key && is_key_heading(b) => Some(first),
+        [(first, a), (second, b)] if !has_key && !is_value_heading(a) => {
+            if may_hold_ids(first) && !may_hold_ids(second) && !suggests_value(b) {
+                Some(first)
+            } else {
+                // In `last_ticket,project` and `account_number,invoices`, either may be the key.
+                (suggests_value(b) || !suggests_value(a) || !may_hold_ids(first)).then_some(second)
+            }
+        }
+        _ => {
+            let value = only(cells, is_value_heading).or_else(|| only(cells, suggests_value))?;
+            let mut rivals = cells.iter().filter(|(index, _)| *index != value);
+            let has_rival =
+                rivals.any(|(index, cell)| suggests_value(cell) && may_hold_ids(*index));
+            (!has_rival).then_some(value)
+        }
+    }
+}
+
+fn guess_key(cells: &[(usize, &str)], has_header: bool) -> Option<usize> {
+    match *cells {
+        [(index, _)] => Some(index),
+        _ if !has_header => None,
+        _ if cells.iter().any(|(_, cell)| is_key_heading(cell)) => only(cells, is_key_heading),
+        _ => only(cells, |cell| !is_remark(cell)),
+    }
+}
+
+fn only(cells: &[(usize, &str)], matches: fn(&str) -> bool) -> Option<usize> {
+    let mut found = cells.iter().filter(|(_, cell)| matches(cell));
+    found.next().filter(|_| found.next().is_none()).map(|(index, _)| *index)
+}
+
+/// Describes columns that only the user can choose, with the options for each likely choice.
+fn ambiguous(row: &Row<'_>, question: &str, keys: &[usize], value: Option<usize>) -> Problem {
+    let has_header = !is_entry(row);
+    let candidates = || row.filled().filter(|(_, cell)| !is_remark(cell));
+    let may_be_value = |cell| match candidates().count() {
+        _ if !has_header => is_number(cell),
+        2 => true,
+        _ => suggests_value(cell),
+    };
+    let values: Vec<_> = match value {
+        Some(value) => vec![value],
+        None => {
+            candidates().filter(|(_, cell)| may_be_value(cell)).map(|(index, _)| index).collect()
+        }
+    };
+    let example = |value: usize| {
+        let is_other_value =
+            |index| has_header && candidates().count() > 2 && values.contains(&index);
+        let others = candidates().map(|(index, _)| index).filter(|index| *index != value);
+        let others: Vec<_> = others.filter(|index| !is_other_value(*index)).collect();
+        let keys = if keys.is_empty() { &others } else { keys };
+        (!keys.is_empty() && !keys.contains(&value))
+            .then(|| format!("`{}`", options(row, keys, value, has_header)))
+    };
+    let examples: Vec<_> = values.iter().rev().copied().filter_map(example).take(3).collect();
+    let advice = if examples.is_empty() {
+        "name the columns with --key-column and --value-column".to_owned()
+    } else {
+        format!("name the columns, as in {}", examples.join(" or "))
+    };
+    let hint = format!("{advice}; several key columns are joined with colons");
+    Problem::new(row.line, format!("cannot tell {question} among {}", list(row)), hint)
+}
+
+/// Formats the options that select these columns.
+pub(super) fn options(row: &Row<'_>, keys: &[usize], value: usize, has_header: bool) -> String {
+    let name = |index: usize| {
+        let heading = row.cell(index);
+        let is_usable = has_header && !heading.contains([',', '`']) && !is_number(heading);
+        if is_usable && excerpt(heading) == heading && positions(row, heading).len() == 1 {
+            heading.to_owned()
+        } else {
+            (index + 1 - first_column(row)).to_string()
+        }
+    };
+    let keys: Vec<_> = keys.iter().map(|&index| name(index)).collect();
+    let keys = option("--key-column", &keys.join(","));
+    format!("{keys} {}", option("--value-column", &name(value)))
+}
+
+fn list(row: &Row<'_>) -> String {
+    let cells = row.filled().take(12).map(|(_, cell)| format!("`{}`", excerpt(cell)));
+    cells.collect::<Vec<_>>().join(", ")
+}
+
+/// Returns whether a heading contains one of `words`, as `system.max(id)` contains `max`.
+pub(super) fn has_word(heading: &str, words: &[&str]) -> bool {
+    let mut spaced = String::new();
+    for c in heading.chars() {
+        if c.is_uppercase() && spaced.ends_with(char::is_lowercase) {
+            spaced.push(' ');
+        }
+        spaced.push(c);
+    }
+    spaced.to_lowercase().split(|c: char| !c.is_alphanumeric()).any(|word| words.contains(&word))
+}
+
+/// Returns whether `row` is a header with `key` or a heading such as `value`.
+pub(super) fn is_named_header(row: &Row<'_>) -> bool {
+    let is_name = |(_, cell)| is_key_heading(cell) || is_value_heading(cell);
+    row.filled().count() > 1 && !is_entry(row) && row.filled().any(is_name)
+}
+
+/// Returns whether `row` has a number in the value column, as far as the options determine it.
+pub(super) fn has_value(row: &Row<'_>, args: &KeyListArgs) -> bool {
+    match args.value_column.as_deref().filter(|name| name.parse::<usize>().is_ok()) {
+        Some(number) => find(row, number).is_ok_and(|index| is_number(row.cell(index))),
+        None => is_entry(row),
+    }
+}
+
+/// Returns whether a number follows the first cell.
+fn is_entry(row: &Row<'_>) -> bool {
+    row.filled().skip(1).any(|(_, cell)| table::number(cell).is_ok())
+}
+
+fn is_number(cell: &str) -> bool {
+    matches!(table::number(cell), Ok(Some(_)))
+}
+
+fn is_key_heading(cell: &str) -> bool {
+    cell.eq_ignore_ascii_case("key")
+}
+
+fn is_value_heading(cell: &str) -> bool {
+    VALUE_HEADINGS.contains(&normalize(cell).as_str())
+}
+
+fn suggests_value(cell: &str) -> bool {
+    has_word(cell, &VALUE_WORDS)
+}
+
+pub(super) fn is_remark(cell: &str) -> bool {
+    REMARKS.contains(&normalize(cell).as_str())
+}

@@ -1,0 +1,196 @@
+//! Converts rows to entries, and refuses those that could mean something else.
+
+use std::collections::{HashMap, HashSet};
+use std::hash::{DefaultHasher, Hash, Hasher as _};
+
+use lamport_seq::__private::text::table::{self, Row, excerpt};
+use lamport_seq::Key;
+
+use super::checks::{Doubt, LongNumbers, check_cell, check_prefix};
+use super::columns::{self, is_remark};
+use super::decode::decode;
+use super::layout::Layout;
+use super::options::{Check, Decode, ValueIs};
+use super::problem::Problem;
+use super::{Entry, Format, formula};
+
+/// The state of the checks for one list.
+pub(super) struct Entries<'a> {
+    format: Format<'a>,
+    layout: Layout,
+    /// The first line of each key and the hash of its ignored cells, by the hash of the key. Only
+    /// filled if the list has ignored columns.
+    seen: HashMap<u64, (usize, u64)>,
+    long_numbers: LongNumbers,
+    /// The hashes of the keys in scientific notation since the last header.
+    rounded: HashSet<u64>,
+    /// The first failure of each check in a list that `lseq keys` may have written.
+    warnings: Vec<(Check, String)>,
+}
+
+impl<'a> Entries<'a> {
+    pub(super) fn new(format: Format<'a>, layout: Layout) -> Result<Self, Problem> {
+        layout.check_meaning(format.args, format.ascends)?;
+        let (long_numbers, rounded) = Default::default();
+        Ok(Self {
+            format,
+            layout,
+            seen: HashMap::new(),
+            long_numbers,
+            rounded,
+            warnings: Vec::new(),
+        })
+    }
+
+    /// Returns the entry in `row`, or `None` for a title or a header.
+    pub(super) fn read(&mut self, row: &Row<'_>) -> Result<Option<Entry>, Problem> {
+        if self.layout.is_above_entries(row) {
+            self.rounded.clear();
+            return Ok(None);
+        }
+        self.layout.check_cells(row)?;
+        let cell = row.cell(self.layout.columns.value);
+        let value = table::number(cell).map_err(|problem| row.problem(problem))?;
+        let key = self.key(row)?;
+        let value = value.ok_or_else(|| row.problem(format!("key `{key}` has no value")))?;
+        self.check_ignored_cells(row, &key)?;
+        let value = match self.format.args.value_is {
+            // The old system may have had another increment, so any earlier ID may be in use.
+            Some(ValueIs::Next) => value.saturating_sub(if self.format.ascends { 1 } else { -1 }),
+            Some(ValueIs::Last) | None => value,
+        };
+        Ok(Some(Entry { key, value, line: row.line }))
+    }
+
+    /// Runs the checks that need the whole list, and returns the warnings.
+    pub(super) fn finish(mut self) -> Result<Vec<String>, Problem> {
+        if let Some((line, doubt)) = self.long_numbers.check() {
+            self.report(line, doubt, self.layout.is_saved_list)?;
+        }
+        let first = &self.layout.first;
+        let headings = self.layout.ignored().map(|index| first.cell(index));
+        let ignored = headings.filter(|heading| !is_remark(heading)).map(excerpt);
+        let ignored = ignored.collect::<Vec<_>>().join("`, `");
+        let args = self.format.args;
+        let is_guess = args.key_column.is_empty() && !args.allow.contains(&Check::MergedRows);
+        let ignored = (is_guess && !ignored.is_empty()).then(|| {
+            format!("ignored `{ignored}`; if the key has several columns, pass --key-column")
+        });
+        Ok(self.warnings.into_iter().map(|(_, warning)| warning).chain(ignored).collect())
+    }
+
+    fn key(&mut self, row: &Row<'_>) -> Result<Key, Problem> {
+        let Format { args, sequence, .. } = self.format;
+        let (mut parts, mut doubts) = (Vec::new(), Vec::new());
+        for &index in &self.layout.columns.keys {
+            let cell = formula::unmark(self.layout.key_cell(row, index));
+            let Some(part) = decode(cell, &args.decode) else {
+                let cause = format!("key `{}` has an invalid backslash escape", excerpt(cell));
+                let hint = "omit --decode if the exporter does not escape backslashes";
+                return Err(Problem::new(row.line, cause, hint));
+            };
+            if part.is_empty() && self.layout.columns.keys.len() > 1 {
+                return Err(row.problem("one of the key columns is empty").into());
+            }
+            parts.push(part);
+        }
+        let prefix = args.strip_prefix.as_deref().unwrap_or_default();
+        let whole = parts.join(":");
+        let stripped = whole.strip_prefix(prefix).filter(|_| !prefix.is_empty());
+        // A prefix can hide a UUID from `decode`.
+        let uuids: Vec<_> = args.decode.iter().copied().filter(|f| *f == Decode::Uuids).collect();
+        let key = stripped.and_then(|key| decode(key, &uuids)).unwrap_or_else(|| whole.clone());
+        if stripped.is_none() {
+            doubts.extend(check_prefix(&key, sequence));
+        }
+        let cells = if parts.len() == 1 { std::slice::from_ref(&key) } else { &parts };
+        for (cell, &index) in cells.iter().zip(&self.layout.columns.keys) {
+            doubts.extend(check_cell(cell, self.layout.has_dates(index)));
+            self.long_numbers.add(row.line, cell);
+        }
+        // A wrapper may enclose the prefix, so report it first.
+        doubts.sort_by_key(|doubt| doubt.check != Check::Wrappers);
+        // `lseq keys` lists each key once, so a spreadsheet has merged these two.
+        let is_merged =
+            self.layout.is_saved_list && key.contains("E+") && !self.rounded.insert(hash(&key));
+        for doubt in doubts {
+            let is_saved = self.is_saved_line(row) && !(is_merged && doubt.check == Check::Numbers);
+            self.report(row.line, doubt, is_saved)?;
+        }
+        Ok(Key::new(&key).map_err(|error| row.problem(error))?)
+    }
+
+    /// Returns whether `lseq keys` could have written `row`. Any valid key can occur in its output.
+    fn is_saved_line(&self, row: &Row<'_>) -> bool {
+        let (written, value) = row.text.rsplit_once(',').unwrap_or_default();
+        self.layout.is_saved_list
+            && value.parse::<i64>().is_ok()
+            && formula::is_cell_of(formula::unmark(row.cell(0)), written)
+    }
+
+    /// Refuses a doubtful key, unless an option settles the doubt or the key is from `lseq keys`.
+    fn report(&mut self, line: usize, doubt: Doubt, is_saved: bool) -> Result<(), Problem> {
+        let Doubt { check, cause, advice } = doubt;
+        let args = self.format.args;
+        let is_decoded = args.decode.iter().any(|format| match format {
+            Decode::Backslashes | Decode::CqlshCopy => check == Check::Backslashes,
+            Decode::Wrappers => check == Check::Wrappers,
+            Decode::Uuids => false,
+        });
+        if is_decoded || args.allow.contains(&check) {
+            return Ok(());
+        }
+        if !is_saved {
+            let hint =
+                format!("{advice}. If clients use this exact key, pass `{}`", check.option());
+            return Err(Problem::new(line, cause, hint));
+        }
+        if self.warnings.iter().all(|(known, _)| *known != check) {
+            let warning = format!(
+                "line {line}: {cause}. It is taken as written, because the list has the format of \
+                 `lseq keys`. If clients do not use this exact key, {advice}"
+            );
+            self.warnings.push((check, warning));
+        }
+        Ok(())
+    }
+
+    /// Refuses rows that have the same key but differ in an ignored column.
+    fn check_ignored_cells(&mut self, row: &Row<'_>, key: &Key) -> Result<(), Problem> {
+        let Self { layout, format, .. } = &*self;
+        let cells: Vec<_> = layout.ignored().map(|index| row.cell(index)).collect();
+        if cells.is_empty() || format.args.allow.contains(&Check::MergedRows) {
+            return Ok(());
+        }
+        let (line, earlier) = *self.seen.entry(hash(key)).or_insert((row.line, hash(&cells)));
+        if earlier == hash(&cells) {
+            return Ok(());
+        }
+        let Layout { first, columns, .. } = &self.layout;
+        let ignored = self.layout.ignored();
+        let mut keys: Vec<_> = ignored.filter(|&index| !is_remark(first.cell(index))).collect();
+        let merge = format!(
+            "pass `{}` to give the key the furthest value of its rows",
+            Check::MergedRows.option()
+        );
+        let hint = if keys.is_empty() {
+            merge
+        } else {
+            keys.extend(&columns.keys);
+            keys.sort_unstable();
+            let options = columns::options(first, &keys, columns.value, columns.has_header);
+            format!(
+                "if these are separate counters, name all key columns, as in `{options}`, which \
+                 joins them with colons. Otherwise {merge}"
+            )
+        };
+        let cause = format!("key `{key}` is also on line {line}, but an ignored column differs");
+        Err(Problem::new(row.line, cause, hint))
+    }
+}
+
+fn hash(value: &impl Hash) -> u64 {
+    let mut hasher = DefaultHasher::new();
+    value.hash(&mut hasher);
+    hasher.finish()
+}
