@@ -101,6 +101,7 @@ pub use self::values::{
 /// Internals shared with the other crates of this workspace. Not covered by semantic versioning.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::error::missing::KnownNames;
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, lock};
     pub use crate::sequence::{Call, CallQueue};

@@ -105,6 +105,7 @@ impl Global {
             watermarks: command.uses_watermarks().then_some(self.watermarks),
             verbose: self.verbose,
             file: OnceCell::new(),
+            connection: OnceCell::new(),
         }
     }
 }

@@ -2,6 +2,7 @@
 
 use std::future::IntoFuture;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
@@ -11,6 +12,7 @@ use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use tokio::runtime::{Builder, Runtime};
 
 use crate::failure::Failure;
+use crate::missing::Connection;
 use crate::settings::{self, Settings};
 
 /// The range of connect timeouts that the driver accepts.
@@ -75,13 +77,18 @@ impl Drop for Runner {
 pub(crate) struct Client {
     pub(crate) store: StoreHandle,
     settings: Settings,
-    runner: Runner,
+    runner: Arc<Runner>,
 }
 
 impl Client {
     /// Connects on `runner`. With `create`, a missing SQLite file is created.
     pub(crate) fn on(runner: Runner, settings: Settings, create: bool) -> anyhow::Result<Self> {
-        Ok(Self { store: store(&runner, &settings, create)?, settings, runner })
+        Ok(Self { store: store(&runner, &settings, create)?, settings, runner: runner.into() })
+    }
+
+    /// Returns a connection that outlives this client.
+    pub(crate) fn connection(&self) -> Connection {
+        Connection { store: self.store.clone(), runner: self.runner.clone() }
     }
 
     /// Returns the timeout for one operation.

@@ -9,6 +9,7 @@ use std::time::Duration;
 use crate::client::{Client, Runner};
 use crate::config::Config;
 use crate::failure::Failure;
+use crate::missing::Connection;
 use crate::printer::Printer;
 use crate::settings::{self, Settings};
 use crate::watermarks::WatermarkFlags;
@@ -25,17 +26,25 @@ pub(crate) struct Context {
     pub(crate) verbose: u8,
     /// The parsed configuration file. Cached because a pipe can be read only once.
     pub(crate) file: OnceCell<Config>,
+    /// The first connection to the configured store.
+    pub(crate) connection: OnceCell<Connection>,
 }
 
 impl Context {
     /// Connects to the store. Creates the default store if needed, but no other.
     pub(crate) fn connect(&self) -> anyhow::Result<Client> {
-        self.connect_with(self.settings()?, false)
+        self.connect_and_retain(false)
     }
 
     /// Connects to the store, creating the SQLite file if it is missing.
     pub(crate) fn connect_or_create(&self) -> anyhow::Result<Client> {
-        self.connect_with(self.settings()?, true)
+        self.connect_and_retain(true)
+    }
+
+    fn connect_and_retain(&self, create: bool) -> anyhow::Result<Client> {
+        let client = self.connect_with(self.settings()?, create)?;
+        self.connection.get_or_init(|| client.connection());
+        Ok(client)
     }
 
     /// Connects without creating anything, not even the default store. Otherwise a health check run

@@ -18,6 +18,7 @@ mod key_list;
 mod key_report;
 mod listing;
 mod logging;
+mod missing;
 mod printer;
 mod progress;
 mod report;
@@ -78,8 +79,9 @@ pub fn main() -> ExitCode {
 
 fn run(cli: Cli) -> Exit {
     let context = cli.global.context(&cli.command);
+    let has_key = cli.command.has_key();
     match commands::run(cli.command, &context, Cli::command) {
         Ok(exit) => exit,
-        Err(error) => report::report(&error, &context),
+        Err(error) => report::report(&missing::explain(error, &context, has_key), &context),
     }
 }

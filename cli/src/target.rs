@@ -17,6 +17,10 @@ pub(crate) struct TargetArgs {
 }
 
 impl TargetArgs {
+    pub(crate) fn has_key(&self) -> bool {
+        self.key.is_some()
+    }
+
     /// Validates the name and the key without connecting.
     pub(crate) fn parse(&self) -> Result<Target, Error> {
         let name = SequenceName::new(self.name.as_str())?;

@@ -3,6 +3,7 @@
 mod explain;
 mod info;
 mod keys;
+mod known_names;
 mod leases;
 mod missing;
 mod operation;

@@ -1,6 +1,7 @@
 //! Error types, and hints on how to recover from them.
 
 mod lease;
+pub(crate) mod missing;
 mod stop;
 mod store;
 
@@ -332,27 +333,9 @@ impl Error {
     /// Advice for operators quotes `lseq` commands. The wording may change between releases.
     pub fn hint(&self) -> Option<String> {
         let hint = match self {
-            Self::NotFound { sequence, .. } if text::is_deceptive(sequence.as_str()) => {
-                "the name has a leading or trailing space or an invisible character; remove \
-                 it, or compare the name with `lseq list`"
-                    .to_owned()
-            }
+            Self::NotFound { sequence, .. } => missing::hint(sequence, false),
             Self::InvalidName(InvalidName::Deceptive(_)) => {
                 "remove the character, and check where the name came from".to_owned()
-            }
-            Self::NotFound { sequence, .. } if parent_of(sequence) != *sequence => format!(
-                "check the name with `lseq list`. If the part after the colon is a key, create its \
-                 sequence with `lseq create --per-key {}`; otherwise use `lseq create {}`",
-                parent_of(sequence).shell_argument(),
-                sequence.shell_argument()
-            ),
-            Self::NotFound { sequence, .. } => {
-                let name = sequence.shell_argument();
-                format!(
-                    "`lseq create {name}` creates it, starting at 1; if your data already has \
-                     IDs, find their sequence with `lseq list`, or start beyond them with \
-                     `lseq create --start N`"
-                )
             }
             Self::NotAdopted { location, .. } => {
                 let adopt = "run `lseq init --adopt` to write the missing creation records; add \
@@ -403,7 +386,9 @@ impl Error {
                 format!("name a key, as in `{sequence}:KEY` or with `--key KEY`")
             }
             Self::NotPerKey { .. } => {
-                "omit the key, or create another sequence with `lseq create --per-key`".to_owned()
+                "omit the key. An ordinary sequence cannot become per-key, even after a drop, so \
+                 choose another name for a per-key sequence"
+                    .to_owned()
             }
             Self::IsKey { .. } => {
                 "a key starts at its first use; give an ordinary sequence another prefix".to_owned()

@@ -22,7 +22,7 @@ use crate::target::{Target, TargetArgs};
 before is null if there was no row, next is null if no IDs remain. A key adds "key"."#)]
 pub(crate) struct Args {
     #[command(flatten)]
-    target: TargetArgs,
+    pub(super) target: TargetArgs,
     /// The ID that all future reservations must lie beyond
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     above: i64,

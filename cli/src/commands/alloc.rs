@@ -36,7 +36,7 @@ const RECORD_FLUSH_TIMEOUT: Duration = Duration::from_secs(1);
   {"sequence":..,"first":..,"last":..,"increment":..,"count":..}, plus "key" for a key."#)]
 pub(crate) struct Args {
     #[command(flatten)]
-    target: TargetArgs,
+    pub(super) target: TargetArgs,
     /// Number of IDs to allocate
     #[arg(long, value_name = "N", default_value_t = 1)]
     #[arg(value_parser = super::count, allow_negative_numbers = true)]

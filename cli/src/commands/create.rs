@@ -1,10 +1,12 @@
 //! `lseq create`
 
+use lamport_seq::Error;
 use serde_json::json;
 
 use crate::context::Context;
 use crate::definition::{self, DefinitionArgs};
 use crate::exit::Exit;
+use crate::failure::Failure;
 
 /// Create a sequence
 ///
@@ -42,7 +44,17 @@ impl Args {
             (false, true) => client.wait(catalog.create_if_missing(&name, definition)),
             (true, false) => client.wait(catalog.create_per_key(&name, definition)).map(|_| true),
             (true, true) => client.wait(catalog.create_per_key_if_missing(&name, definition)),
-        }?;
+        };
+        if self.per_key
+            && matches!(created, Err(Error::AlreadyExists { .. } | Error::Stopped(_)))
+            && client.wait(catalog.inspect(&name)).is_ok_and(|info| !info.per_key)
+        {
+            let message = format!("`{name}` already exists as an ordinary sequence");
+            let hint = "nothing was changed; choose another name, because an ordinary sequence \
+                cannot become per-key, even after a drop";
+            return Err(Failure::refused(message).hint(hint).into());
+        }
+        let created = created?;
         for taken in unusable.iter().filter(|_| created) {
             context.printer.warning(&format!(
                 "`{taken}` can never be used as a key, because a dropped sequence has that name; \

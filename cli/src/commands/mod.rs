@@ -65,6 +65,17 @@ pub(crate) enum Command {
 }
 
 impl Command {
+    /// Returns whether the command works only on a per-key sequence.
+    pub(crate) fn has_key(&self) -> bool {
+        match self {
+            Self::Import(_) | Self::Keys(_) => true,
+            Self::Alloc(alloc::Args { target, .. })
+            | Self::Status(status::Args { target, .. })
+            | Self::Advance(advance::Args { target, .. }) => target.has_key(),
+            _ => false,
+        }
+    }
+
     /// Returns `false` for the commands that must work while the watermark store is unavailable.
     pub(crate) fn uses_watermarks(&self) -> bool {
         match self {

@@ -31,7 +31,7 @@ A per-key sequence adds "per_key":true and shows the state of an unused key.
 A sequence or key that was rolled back adds "rolled_back", which describes the evidence."#)]
 pub(crate) struct Args {
     #[command(flatten)]
-    target: TargetArgs,
+    pub(super) target: TargetArgs,
     /// Exit with 1 if more than this percentage of the sequence's IDs is used
     #[arg(long, value_name = "PERCENT", value_parser = percent, allow_negative_numbers = true)]
     fail_above: Option<f64>,

@@ -155,13 +155,13 @@ fn missing_sequence_hint_is_shell_quoted() {
     --- exit 1
     error: sequence `o'brien` does not exist in sqlite:[FOLDER]/ids.db
 
-    hint: `lseq create 'o'\''brien'` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`
+    hint: check the name and the store with `lseq list`. If the sequence is new, `lseq create 'o'\''brien'` creates it, starting at 1; add `--start` to skip IDs that your data already has, or `--per-key` if it needs keys
     "#);
     assert_snapshot!(env.run(&["alloc", "--", "-x"]), @r#"
     --- exit 1
     error: sequence `-x` does not exist in sqlite:[FOLDER]/ids.db
 
-    hint: `lseq create -- -x` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`
+    hint: check the name and the store with `lseq list`. If the sequence is new, `lseq create -- -x` creates it, starting at 1; add `--start` to skip IDs that your data already has, or `--per-key` if it needs keys
     "#);
 }
 

@@ -173,7 +173,7 @@ fn status_shows_all_fields() {
     --- exit 1
     error: sequence `ordres` does not exist in sqlite:[FOLDER]/ids.db
 
-    hint: `lseq create ordres` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`
+    hint: did you mean `orders`? `lseq list` shows all sequences
     "#);
 }
 

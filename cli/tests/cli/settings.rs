@@ -13,7 +13,7 @@ fn default_store_is_in_the_data_directory() {
     note: no store is configured, so using the file [FOLDER]/data/lseq/lseq.db; for a cluster, set LSEQ_STORE=cassandra://HOST/KEYSPACE
     error: sequence `orders` does not exist in sqlite:[FOLDER]/data/lseq/lseq.db
 
-    hint: `lseq create orders` creates it, starting at 1; if your data already has IDs, find their sequence with `lseq list`, or start beyond them with `lseq create --start N`
+    hint: check the name and the store with `lseq list`. If the sequence is new, `lseq create orders` creates it, starting at 1; add `--start` to skip IDs that your data already has, or `--per-key` if it needs keys
     "#);
     assert_snapshot!(env.run(&["alloc", "orders", "--create"]), @"
     1

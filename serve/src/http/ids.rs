@@ -44,8 +44,12 @@ pub(super) async fn allocate(
 
 async fn ranges(ids: &Ids, name: &str, requested: &IdRequest) -> Result<Vec<IdRange>, AllocError> {
     let sequence = match &requested.key {
-        Some(key) => Box::pin(ids.key(name, key)).await?,
-        None => ids.sequence(name).await?,
+        Some(key) => Box::pin(ids.key(name, key)).await,
+        None => ids.sequence(name).await,
+    };
+    let sequence = match sequence {
+        Ok(sequence) => sequence,
+        Err(error) => return Err(ids.explain(error, requested.key.is_some()).await),
     };
     if requested.count > 1 {
         return ids.many(&sequence, requested.count).await;
@@ -72,10 +76,13 @@ pub(super) async fn lookup(
     key: Option<&str>,
 ) -> Result<Response, HttpError> {
     let info = match key {
-        Some(key) => Box::pin(ids.lookup_key(name, key)).await?,
-        None => ids.lookup(name).await?,
+        Some(key) => Box::pin(ids.lookup_key(name, key)).await,
+        None => ids.lookup(name).await,
     };
-    Ok(json(&describe(&info)))
+    match info {
+        Ok(info) => Ok(json(&describe(&info))),
+        Err(error) => Err(ids.explain(error, key.is_some()).await.into()),
+    }
 }
 
 pub(super) fn describe(info: &SequenceInfo) -> Value {

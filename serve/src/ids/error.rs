@@ -10,6 +10,9 @@ pub(crate) enum AllocError {
     Count(String),
     #[error("this server does not serve `{0}`: it is not listed in `--only`")]
     NotServed(SequenceName),
+    /// A missing or unserved name that was compared with the names that this server can serve.
+    #[error("{error}")]
+    Missing { error: Box<AllocError>, hint: String, similar: Option<SequenceName> },
     /// A Redis or HTTP client requested a block view, and would mistake the result for one ID.
     #[error("`{name}` is a view of `{sequence}`, for PostgreSQL clients only; use `{sequence}`")]
     View { name: SequenceName, sequence: SequenceName },
@@ -52,6 +55,7 @@ impl AllocError {
         match self {
             Self::Count(_) | Self::Ids(Error::JumpTooFar { .. }) => ErrorKind::Count,
             Self::NotServed(_)
+            | Self::Missing { .. }
             | Self::View { .. }
             | Self::UnusedKey { .. }
             | Self::Ids(Error::InvalidName(_) | Error::NotFound { .. } | Error::IsKey { .. }) => {
@@ -74,7 +78,11 @@ impl AllocError {
 
     /// Returns the suggested fix, if there is one.
     pub(crate) fn hint(&self) -> Option<String> {
-        let Self::Ids(error) = self else { return None };
+        let error = match self {
+            Self::Missing { hint, .. } => return Some(hint.clone()),
+            Self::Ids(error) => error,
+            _ => return None,
+        };
         let is_unavailable = self.kind() == ErrorKind::Unavailable;
         error.hint().or_else(|| {
             is_unavailable

@@ -4,6 +4,7 @@ mod error;
 mod follow;
 mod generator;
 mod keys;
+mod missing;
 mod open_map;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
@@ -22,6 +23,7 @@ use tokio::time::{Instant, timeout};
 
 pub(crate) use self::error::{AllocError, ErrorKind};
 pub(crate) use self::generator::Generator;
+use self::missing::NameCache;
 use self::open_map::OpenMap;
 use crate::config::Config;
 use crate::options::View;
@@ -60,6 +62,7 @@ pub(crate) struct Ids {
     /// The open sequences and views for which [`means_key`](Self::means_key) returned `false`.
     folded_names: RwLock<HashSet<Box<str>>>,
     refused: Mutex<BTreeMap<SequenceName, Arc<Stop>>>,
+    names: NameCache,
 }
 
 impl Ids {
@@ -82,6 +85,7 @@ impl Ids {
             key_writes: Semaphore::new(keys::WRITE_PERMITS as usize),
             folded_names: RwLock::default(),
             refused: Mutex::default(),
+            names: NameCache::default(),
         }
     }
 
@@ -364,6 +368,7 @@ impl Ids {
                 Ok::<_, AllocError>(sequence.warm_up().await?)
             };
             if let Err(error) = warm.await {
+                let error = self.explain(error, false).await;
                 tracing::warn!(sequence = %name, %error, hint = error.hint(), "not ready yet");
             }
         }

@@ -3,13 +3,11 @@
 use std::borrow::Cow;
 use std::io;
 
-use lamport_seq::Error;
-
 use crate::ids::{AllocError, ErrorKind};
 use crate::memory::OutOfMemory;
 
 const QUOTING_HINT: &str =
-    "double-quote names that contain uppercase letters, as in nextval('\"Orders\"'); ";
+    ". Double-quote names that contain uppercase letters, as in nextval('\"Orders\"')";
 
 /// An error response.
 #[derive(Clone, Debug)]
@@ -63,10 +61,10 @@ impl PgError {
         let code = match error.kind() {
             ErrorKind::NotFound => {
                 let mut hint = error.hint().unwrap_or_else(|| error.to_string());
-                let is_missing = matches!(error, AllocError::Ids(Error::NotFound { .. }));
-                if is_missing && name == name.to_ascii_lowercase() {
-                    // If the client meant `Orders`, creating `orders` would reissue its IDs.
-                    hint.insert_str(0, QUOTING_HINT);
+                if let AllocError::Missing { similar: Some(similar), .. } = error
+                    && similar.as_str().contains(|c: char| c.is_ascii_uppercase())
+                {
+                    hint.push_str(QUOTING_HINT);
                 }
                 return Self::no_relation(name).hint(hint);
             }

@@ -35,7 +35,11 @@ impl IdSource {
                 }
             }
         };
-        opened.map_err(|error| PgError::from_allocation(name, &error))
+        let error = match opened {
+            Ok(source) => return Ok(source),
+            Err(error) => ids.explain(error, matches!(target, Target::Key { .. })).await,
+        };
+        Err(PgError::from_allocation(name, &error))
     }
 
     /// Opens the block view `name`, or else awaits `sequence`.

@@ -67,7 +67,10 @@ impl<'a> AsyncCommand<'a> {
 }
 
 async fn allocate(ids: &Ids, turn: &Turn, name: &[u8], count: u64) -> Result<i64, String> {
-    let sequence = ids.sequence(text(name)?).await.map_err(with_hint)?;
+    let sequence = match ids.sequence(text(name)?).await {
+        Ok(sequence) => sequence,
+        Err(error) => return Err(with_hint(ids.explain(error, false).await)),
+    };
     if count == 1 {
         return turn.next_id(ids, &sequence).await.map_err(with_hint);
     }
@@ -84,7 +87,8 @@ async fn check_initialized(ids: &Ids, name: &[u8], value: &[u8]) -> Result<(), S
         Err(AllocError::UnusedKey { initial, .. }) => Err(format!(
             "cannot set a key: an unused key counts from {initial}; hint: use `lseq advance --key`"
         )),
-        result => result.map_err(with_hint),
+        Err(error) => Err(with_hint(ids.explain(error, false).await)),
+        Ok(()) => Ok(()),
     }
 }
 

@@ -1,6 +1,7 @@
 //! End-to-end tests of per-key sequences.
 
 mod commands;
+mod hints;
 mod import;
 mod live;
 mod recover;

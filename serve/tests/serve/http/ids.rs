@@ -132,7 +132,7 @@ async fn errors_have_a_specific_status_and_a_hint() {
         async |name: &str| fetch(running.http, &format!("POST /v1/sequences/{name}/ids"), "").await;
     let unknown = post("ordres").await;
     assert_eq!(unknown.status, 404);
-    assert!(unknown.problem().contains("lseq create ordres"), "{unknown:?}");
+    assert!(unknown.problem().contains("did you mean `orders`?"), "{unknown:?}");
     assert_eq!((post("small").await.status, post("small").await.status), (200, 200));
     let exhausted = post("small").await;
     assert_eq!(exhausted.status, 410);

@@ -62,7 +62,10 @@ async fn unquoted_mixed_case_name_gets_a_quoting_hint() {
     let refused = sqlx::query("SELECT nextval('Invoices')").execute(&pool).await.unwrap_err();
     let refused = refused.into_database_error().unwrap().downcast::<PgDatabaseError>();
     let hint = refused.hint().unwrap();
-    assert!(hint.starts_with("double-quote names that contain uppercase"), "{hint}");
+    assert!(
+        hint.starts_with("did you mean `Invoices`?") && hint.contains("Double-quote"),
+        "{hint}"
+    );
     let quoted = "SELECT nextval('\"Invoices\"')";
     assert_eq!(sqlx::query_scalar::<_, i64>(quoted).fetch_one(&pool).await.unwrap(), 1);
     pool.close().await;

@@ -62,7 +62,7 @@ async fn unknown_name_fails_and_creates_nothing() {
     let (running, mut client) = start(Options::default()).await;
     for request in ["INCR ordres", "INCRBY ordres 5"] {
         client.expect_error(request, "`ordres` does not exist").await;
-        client.expect_error(request, "`lseq create ordres`").await;
+        client.expect_error(request, "did you mean `orders`?").await;
     }
     client.exchange("GET ordres", "$-1\r\n").await;
     client.exchange("EXISTS ordres orders", ":1\r\n").await;

@@ -13,7 +13,7 @@ async fn queued_commands_run_in_order() {
         client.exchange(request, "+QUEUED\r\n").await;
     }
     client.exchange("EXEC", "*5\r\n:1\r\n:2\r\n$-1\r\n").await;
-    assert!(client.line().await.contains("`lseq create ordres`"));
+    assert!(client.line().await.contains("did you mean `orders`?"));
     client.expect("+PONG\r\n").await;
     client.exchange("INCR orders", ":3\r\n").await;
     running.stop().await;

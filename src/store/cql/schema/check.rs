@@ -93,7 +93,8 @@ fn keyspace(client: &Arc<Client>, layout: &Layout) -> Result<(), StoreError> {
     let name = quoted(&client.tables.keyspace);
     match &layout.keyspace {
         None => Err(refused(format!("there is no keyspace {name}")).with_hint(
-            "create it with `lseq init --rf 3`, which uses three replicas per datacenter",
+            "check the keyspace in the store URL. If it is new, create it with `lseq init --rf 3`, \
+             which uses three replicas per datacenter",
         )),
         Some(keyspace) if !keyspace.durable_writes => Err(refused(format!(
             "keyspace {name} has durable_writes = false, so a crash would roll back its sequences"

@@ -1,0 +1,32 @@
+//! Suggests an existing name when a command fails because its sequence does not exist.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lamport_seq::{Catalog, Error, StoreHandle};
+
+use crate::client::Runner;
+use crate::context::Context;
+use crate::failure::Failure;
+
+/// Kept short, because the command has already failed.
+const READ_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// A command's connection, which stays open until its error has been explained.
+pub(crate) struct Connection {
+    pub(crate) store: StoreHandle,
+    pub(crate) runner: Arc<Runner>,
+}
+
+/// Replaces the hint for a missing sequence, and returns any other error unchanged. `has_key` tells
+/// whether the command needs a per-key sequence.
+pub(crate) fn explain(error: anyhow::Error, context: &Context, has_key: bool) -> anyhow::Error {
+    let outermost = error.chain().next().and_then(|error| error.downcast_ref());
+    let (Some(Error::NotFound { sequence, .. }), Some(Connection { store, runner })) =
+        (outermost, context.connection.get())
+    else {
+        return error;
+    };
+    let known = runner.wait(Catalog::new(store).timeout(READ_TIMEOUT).known_names());
+    Failure::refused(error.to_string()).hint(known.hint(sequence, has_key)).into()
+}

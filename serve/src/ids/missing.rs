@@ -1,0 +1,97 @@
+//! Suggests existing names to a client that asks for a missing one.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use lamport_seq::__private::KnownNames;
+use lamport_seq::{Catalog, Error, Key, SequenceName};
+use tokio::sync::Mutex;
+use tokio::time::Instant;
+
+use super::{AllocError, Ids};
+
+/// The shortest interval between two listings, however many requests fail.
+const CACHE_TTL: Duration = Duration::from_secs(10);
+/// Kept short, because the client is waiting for its error.
+const READ_TIMEOUT: Duration = Duration::from_secs(1);
+
+/// The names in the store, and when they were last requested.
+#[derive(Default)]
+pub(super) struct NameCache(Mutex<(Option<Instant>, Arc<KnownNames>)>);
+
+impl Ids {
+    /// Adds a hint to the error for a missing name, and returns any other error unchanged.
+    /// `has_key` tells whether the request gave a key apart from the name.
+    pub(crate) async fn explain(&self, error: AllocError, has_key: bool) -> AllocError {
+        let (AllocError::NotServed(name) | AllocError::Ids(Error::NotFound { sequence: name, .. })) =
+            &error
+        else {
+            return error;
+        };
+        // Boxed to keep the futures of successful requests small.
+        let known = Box::pin(self.known_names(name)).await;
+        let similar = known.similar(name).cloned();
+        if similar.is_none() && matches!(error, AllocError::NotServed(_)) {
+            return error;
+        }
+        AllocError::Missing { hint: known.hint(name, has_key), similar, error: Box::new(error) }
+    }
+
+    /// Returns the names that may be shown to a client that asked for `missing`.
+    async fn known_names(&self, missing: &SequenceName) -> Arc<KnownNames> {
+        if !self.only.is_empty() {
+            // A listed name need not exist, so the key's own sequence is no suggestion.
+            let parent = Key::split(missing.as_str()).map(|(parent, _)| parent);
+            let names = self.only.iter().filter(|name| Some(name.as_str()) != parent);
+            return Arc::new(KnownNames::new(names.cloned(), true));
+        }
+        let mut cache = self.names.0.lock().await;
+        if cache.0.is_none_or(|requested| requested.elapsed() >= CACHE_TTL) {
+            // Set first, so that canceled requests cannot cause more listings.
+            cache.0 = Some(Instant::now());
+            let catalog = Catalog::new(&self.store).timeout(READ_TIMEOUT);
+            cache.1 = Arc::new(catalog.known_names().await);
+        }
+        cache.1.clone()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use lamport_seq::testing::MemoryStore;
+    use lamport_seq::{Definition, StoreHandle};
+
+    use super::*;
+    use crate::config::Config;
+    use crate::options::Options;
+
+    async fn hint(ids: &Ids, name: &str) -> Option<String> {
+        ids.explain(ids.sequence(name).await.unwrap_err(), false).await.hint()
+    }
+
+    async fn create(store: &StoreHandle, name: &str) {
+        Catalog::new(store).create(name, Definition::default()).await.unwrap();
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn names_are_listed_once_in_each_interval() {
+        let store = StoreHandle::new(MemoryStore::new());
+        let ids = Ids::new(store.clone(), &Config::new(Options::default()));
+        assert!(hint(&ids, "order").await.unwrap().contains("`lseq create order`"));
+        create(&store, "orders").await;
+        assert!(!hint(&ids, "ordres").await.unwrap().contains("did you mean"));
+        tokio::time::advance(CACHE_TTL).await;
+        assert!(hint(&ids, "order").await.unwrap().starts_with("did you mean `orders`?"));
+    }
+
+    #[tokio::test]
+    async fn only_served_names_are_suggested() {
+        let store = StoreHandle::new(MemoryStore::new());
+        create(&store, "orders").await;
+        create(&store, "invoices").await;
+        let options = Options { only: vec!["orders".parse().unwrap()], ..Options::default() };
+        let ids = Ids::new(store, &Config::new(options));
+        assert!(hint(&ids, "order").await.unwrap().starts_with("did you mean `orders`?"));
+        assert_eq!(hint(&ids, "invoice").await, None);
+    }
+}

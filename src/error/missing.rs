@@ -1,0 +1,169 @@
+//! Hints for a sequence that does not exist.
+//!
+//! Creating a sequence under a misspelled name starts a second series of IDs. A hint therefore
+//! offers `lseq create` only if no similar name is known.
+
+use crate::text::is_deceptive;
+use crate::values::{Key, SequenceName};
+
+const CHECK: &str = "check the name and the store with `lseq list`";
+/// The largest number of typing errors in a similar name.
+const MAX_EDITS: usize = 2;
+
+/// The names that a missing name is compared with.
+#[derive(Clone, Debug, Default)]
+pub struct KnownNames {
+    /// Each name, and its lowercase form as characters and as text.
+    names: Vec<(SequenceName, Vec<char>, String)>,
+    is_complete: bool,
+}
+
+impl KnownNames {
+    /// Creates a set of names. Unless it is complete, hints never suggest creating a sequence.
+    pub fn new(names: impl IntoIterator<Item = SequenceName>, is_complete: bool) -> Self {
+        let entry = |name: SequenceName| {
+            let lowercase = name.as_str().to_lowercase();
+            (name, lowercase.chars().collect(), lowercase)
+        };
+        Self { names: names.into_iter().map(entry).collect(), is_complete }
+    }
+
+    /// Returns the name that was most likely meant instead of `missing`.
+    pub fn similar(&self, missing: &SequenceName) -> Option<&SequenceName> {
+        let whole = missing.as_str().to_lowercase();
+        let parent = Key::split(&whole).map_or(whole.as_str(), |(parent, _)| parent);
+        let spellings = [&whole, parent].map(|text| text.chars().collect::<Vec<_>>());
+        let others = self.names.iter().filter(|(name, ..)| name != missing);
+        let ranked = others.filter_map(|(name, chars, text)| {
+            let is_within = |edits| {
+                spellings.iter().any(|typed| {
+                    edits * 3 <= typed.len().max(chars.len()) && is_within(typed, chars, edits)
+                })
+            };
+            let is_part = || contains_word(&whole, text) || contains_word(text, parent);
+            let rank = (0..=MAX_EDITS).find(|&edits| is_within(edits));
+            let rank = rank.or_else(|| is_part().then_some(MAX_EDITS + 1))?;
+            Some((rank, whole.len().abs_diff(text.len()), name))
+        });
+        ranked.min().map(|(.., name)| name)
+    }
+
+    /// Returns the hint for `missing`. `has_key` tells whether the request also gave a key.
+    pub fn hint(&self, missing: &SequenceName, has_key: bool) -> String {
+        match self.similar(missing) {
+            Some(similar) if !is_deceptive(missing.as_str()) => suggestion(missing, similar),
+            _ if self.is_complete || is_deceptive(missing.as_str()) => hint(missing, has_key),
+            _ => CHECK.to_owned(),
+        }
+    }
+}
+
+fn suggestion(missing: &SequenceName, similar: &SequenceName) -> String {
+    let around = missing.as_str().split_once(similar.as_str());
+    match around.filter(|(_, rest)| rest.is_empty() || rest.starts_with(':')) {
+        Some(("", _)) => format!("did you mean `{similar}`, without a key? It is not per-key"),
+        Some((prefix, _)) if !prefix.ends_with(char::is_alphanumeric) => format!(
+            "did you mean `{similar}`? If the client adds the prefix `{prefix}`, remove it from \
+             the client's settings"
+        ),
+        _ => format!("did you mean `{similar}`? `lseq list` shows all sequences"),
+    }
+}
+
+/// Returns the hint for a name that resembles no other, or that was not compared with any.
+pub(super) fn hint(missing: &SequenceName, has_key: bool) -> String {
+    if is_deceptive(missing.as_str()) {
+        return "the name has a leading or trailing space or an invisible character; remove it, or \
+            compare the name with `lseq list`"
+            .to_owned();
+    }
+    let parent = super::parent_of(missing);
+    let name = parent.shell_argument();
+    let is_combined = parent != *missing;
+    if !has_key && !is_combined {
+        return format!(
+            "{CHECK}. If the sequence is new, `lseq create {name}` creates it, starting at 1; add \
+             `--start` to skip IDs that your data already has, or `--per-key` if it needs keys"
+        );
+    }
+    if has_key && is_combined || parent.as_str().len() > Key::MAX_PARENT_BYTES {
+        let limit = Key::MAX_PARENT_BYTES;
+        return format!(
+            "{CHECK}; a per-key sequence's name has no colon and at most {limit} bytes"
+        );
+    }
+    let condition = if is_combined { " and the text after the colon is a key" } else { "" };
+    format!(
+        "{CHECK}. If the sequence is new{condition}, `lseq create --per-key {name}` creates it; \
+         import any existing counters before you use it"
+    )
+}
+
+/// Returns whether at most `edits` insertions, deletions, substitutions and transpositions turn `a`
+/// into `b`.
+fn is_within(a: &[char], b: &[char], edits: usize) -> bool {
+    if a.len().abs_diff(b.len()) > edits {
+        return false;
+    }
+    let common = a.iter().zip(b).take_while(|(a, b)| a == b).count();
+    let (a, b) = (&a[common..], &b[common..]);
+    if a.is_empty() || b.is_empty() {
+        return true;
+    }
+    let is_swapped = a.get(1) == b.first() && a.first() == b.get(1);
+    let rest_is_within = |i: usize, j: usize| is_within(&a[i..], &b[j..], edits - 1);
+    edits > 0
+        && (rest_is_within(1, 1)
+            || rest_is_within(1, 0)
+            || rest_is_within(0, 1)
+            || is_swapped && rest_is_within(2, 2))
+}
+
+/// Returns whether `text` contains `word` between punctuation, as `shop_orders` contains `orders`.
+fn contains_word(text: &str, word: &str) -> bool {
+    text.match_indices(word).any(|(start, _)| {
+        !text[..start].ends_with(char::is_alphanumeric)
+            && !text[start + word.len()..].starts_with(char::is_alphanumeric)
+    })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn hint_for(missing: &str, has_key: bool, is_complete: bool) -> String {
+        let names = ["orders", "daily", "shop_invoices", "a"].map(|name| name.parse().unwrap());
+        KnownNames::new(names, is_complete).hint(&missing.parse().unwrap(), has_key)
+    }
+
+    #[test]
+    fn similar_name_replaces_the_advice_to_create() {
+        for (missing, expected) in [
+            ("order", "`orders`?"),
+            ("ordres", "`orders`?"),
+            ("ORDERS", "`orders`?"),
+            ("orders_id_seq", "`orders`?"),
+            ("invoices", "`shop_invoices`?"),
+            ("dialy:acme", "`daily`?"),
+            ("orders:acme", "`orders`, without a key?"),
+            ("shop_database_daily:acme", "`daily`? If the client adds the prefix `shop_database_`"),
+            ("app:daily:acme", "`daily`? If the client adds the prefix `app:`"),
+        ] {
+            let hint = hint_for(missing, false, true);
+            assert!(hint.starts_with(&format!("did you mean {expected}")), "{missing}: {hint}");
+            assert!(!hint.contains("create"), "{hint}");
+        }
+    }
+
+    #[test]
+    fn advice_to_create_has_the_requested_kind() {
+        assert!(hint_for("b", false, true).contains("`lseq create b`"));
+        for hint in [hint_for("tickets", true, true), hint_for("tickets:acme", false, true)] {
+            assert!(hint.contains("`lseq create --per-key tickets`"), "{hint}");
+            assert_eq!(hint.matches("lseq create").count(), 1, "{hint}");
+        }
+        for hint in [hint_for("tickets", false, false), hint_for("tickets:acme", true, true)] {
+            assert!(!hint.contains("create"), "{hint}");
+        }
+    }
+}
