@@ -2,7 +2,7 @@
 
 use super::options::Decode;
 
-/// The types that MongoDB's tools and Python print around a value, as in `ObjectId(...)`.
+/// The types that `mongoexport` and Python print around a value, as in `ObjectId(...)`.
 const TYPES: [&str; 8] =
     ["ObjectId", "UUID", "NumberLong", "NumberInt", "Long", "Int64", "Decimal", "ISODate"];
 /// Literals of Python, spreadsheets and SQL.

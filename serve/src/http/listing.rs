@@ -61,7 +61,7 @@ impl ListingCache {
             }
             Ok(Some(Err(error))) => last.problem = Some(error.to_string()),
             Err(_) => {
-                last.problem = Some(format!("no response within {} s", READ_TIMEOUT.as_secs()))
+                last.problem = Some(format!("no response within {} s", READ_TIMEOUT.as_secs()));
             }
         }
         last.clone()
