@@ -63,13 +63,18 @@ async fn restore_backup(scenario: &Scenario) {
 /// Follows the documented procedure: publishes the evidence of every host, and then recovers once.
 pub(super) async fn recover_completely(scenario: &Scenario, listed: Option<(Key, i64)>) {
     let _operator = scenario.operator.lock().await;
-    let procedure = async {
+    let procedure = async || {
         for host in &scenario.hosts {
             run(scenario, Command::Publish, Some(host)).await?;
         }
-        run(scenario, Command::Execute(listed), None).await
+        run(scenario, Command::Execute(listed.clone()), None).await
     };
-    if let Err(error) = procedure.await {
+    let mut result = procedure().await;
+    // A follower's mark blocks a recovery that was planned before it. The next plan sees the mark.
+    if let Err(Error::RecoveryBlocked { .. }) = result {
+        result = procedure().await;
+    }
+    if let Err(error) = result {
         scenario.monitor.report(format!("the recovery fails without a fault: {error}"));
     }
 }
