@@ -11,6 +11,8 @@ use lamport_seq::store::cql::scan::{Column, ScanSummary};
 use lamport_seq::store::{Listed, Row};
 use uuid::Uuid;
 
+use crate::checks::spellings::Spellings;
+
 pub(crate) type ReadResult<T> = Result<T, Unreadable>;
 
 /// The reason a read failed.
@@ -56,6 +58,8 @@ pub(crate) struct Facts {
     /// `None` if the evidence has not been read.
     pub(crate) rollbacks: Option<ReadResult<Rollbacks>>,
     pub(crate) scans: Vec<ColumnScan>,
+    /// `None` unless the check was requested.
+    pub(crate) spellings: Option<ReadResult<Spellings>>,
 }
 
 impl Facts {
@@ -68,6 +72,7 @@ impl Facts {
             damage: None,
             rollbacks: None,
             scans: Vec::new(),
+            spellings: None,
         }
     }
 

@@ -30,6 +30,8 @@ mod metrics;
 pub mod prometheus;
 mod read;
 mod report;
+#[doc(hidden)]
+pub mod spelling;
 
 pub use self::checks::ids;
 pub use self::finding::{Finding, Level};

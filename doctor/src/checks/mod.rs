@@ -11,6 +11,7 @@ mod rollbacks;
 mod rows;
 mod servers;
 mod settings;
+pub(crate) mod spellings;
 #[cfg(test)]
 mod tests;
 
@@ -81,7 +82,7 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 44] = [
+pub(crate) const CHECKS: [Check; 46] = [
     danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
     danger("rolled-back", rollbacks::rolled_back),
@@ -98,6 +99,7 @@ pub(crate) const CHECKS: [Check; 44] = [
     danger("durable-writes", keyspace::durable_writes),
     danger("short-memory", keyspace::short_memory),
     danger("faulty-version", nodes::faulty_version),
+    danger("key-spellings", spellings::key_spellings),
     outage("damaged-file", rows::damaged_file),
     outage("missing-row", rows::missing_row),
     outage("corrupt-row", rows::corrupt_row),
@@ -126,6 +128,7 @@ pub(crate) const CHECKS: [Check; 44] = [
     advice("wide-rights", privileges::wide_rights),
     advice("other-writers", privileges::other_writers),
     advice("password-in-clear", privileges::password_in_clear),
+    advice("old-spellings", spellings::old_spellings),
 ];
 
 /// The checks that apply to a cluster that has no sequences yet.

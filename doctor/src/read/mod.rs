@@ -10,6 +10,7 @@ mod privileges;
 mod repairs;
 mod replicas;
 mod sequences;
+mod spellings;
 mod tablets;
 
 use std::error::Error as _;
@@ -38,13 +39,19 @@ const RETRY_DELAY: Duration = Duration::from_millis(100);
 pub struct Options {
     timeout: Duration,
     all: bool,
+    key_spellings: bool,
     scan: ScanOptions,
 }
 
 impl Default for Options {
     /// Allows 10 seconds per query and compares the replicas of up to 1,000 sequences.
     fn default() -> Self {
-        Self { timeout: Duration::from_secs(10), all: false, scan: ScanOptions::default() }
+        Self {
+            timeout: Duration::from_secs(10),
+            all: false,
+            key_spellings: false,
+            scan: ScanOptions::default(),
+        }
     }
 }
 
@@ -58,6 +65,13 @@ impl Options {
     /// Compares the replicas and evidence of all sequences instead of a random batch of 1,000.
     pub fn all(mut self) -> Self {
         self.all = true;
+        self
+    }
+
+    /// Reads every key, to find keys that look like spellings of one another.
+    #[doc(hidden)]
+    pub fn key_spellings(mut self) -> Self {
+        self.key_spellings = true;
         self
     }
 
@@ -121,6 +135,9 @@ pub fn examine_with_data(
         for (sequence, column) in columns {
             let result = data::read(store, &sequence, &column, options, &mut on_progress).await;
             facts.scans.push(ColumnScan { sequence, column, result });
+        }
+        if options.key_spellings {
+            facts.spellings = Some(spellings::read(&**store.store(), &facts.rows, options).await);
         }
         Ok(Report::of(&facts))
     })

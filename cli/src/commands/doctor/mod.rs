@@ -47,6 +47,9 @@ pub(crate) struct Args {
     /// Compare the replicas and evidence of all sequences instead of a random batch of 1,000
     #[arg(long)]
     all: bool,
+    /// Read every key, and report keys that look like spellings of one another
+    #[arg(long)]
+    key_spellings: bool,
     #[command(flatten)]
     scan: ScanArgs,
 }
@@ -103,6 +106,7 @@ impl Args {
         let client = context.connect_existing()?;
         let options = Options::default().timeout(client.timeout()).scan(self.scan.options(&client));
         let options = if self.all { options.all() } else { options };
+        let options = if self.key_spellings { options.key_spellings() } else { options };
         let progress = progress_bar(context.printer);
         let report = client.wait(examine_with_data(&client.store, options, columns, progress))?;
         Ok((client.store.location().to_owned(), report))

@@ -12,4 +12,5 @@ mod nodes;
 mod per_key;
 mod privileges;
 mod rollbacks;
+mod spellings;
 mod tombstones;

@@ -1,0 +1,146 @@
+//! Groups the stored keys by their standard spelling, in bounded memory.
+
+use std::collections::{BTreeMap, HashMap};
+
+use lamport_seq::store::{Listed, Store, StoreError};
+use lamport_seq::{Key, SequenceName};
+
+use super::sequences::PAGE_SIZE;
+use super::{Options, any_node};
+use crate::checks::spellings::{Group, Spellings};
+use crate::facts::{ReadResult, Unreadable};
+use crate::spelling::Standard;
+
+/// The number of groups held at a time. Each batch costs two scans of the store.
+const BATCH_SIZE: usize = 100_000;
+
+/// A sequence and a key in the standard spelling.
+type GroupId<'a> = (&'a SequenceName, String);
+
+/// Examines the keys of the active per-key sequences among `rows`.
+pub(super) async fn read(
+    store: &dyn Store,
+    rows: &ReadResult<Vec<Listed>>,
+    options: Options,
+) -> ReadResult<Spellings> {
+    let scan = Scan::new(store, rows.as_ref().map_err(Unreadable::clone)?, options);
+    scan.groups(BATCH_SIZE)
+        .await
+        .map_err(|error| Unreadable::because("cannot read the keys", &error))
+}
+
+struct Scan<'a> {
+    store: &'a dyn Store,
+    /// Each sequence by name, and whether it is ascending.
+    sequences: HashMap<&'a str, (&'a SequenceName, bool)>,
+    options: Options,
+}
+
+impl<'a> Scan<'a> {
+    fn new(store: &'a dyn Store, rows: &'a [Listed], options: Options) -> Self {
+        let sequences = rows.iter().filter_map(|Listed { name, row }| {
+            let row = row.as_ref().ok().filter(|row| row.is_per_key() && !row.retired)?;
+            Some((name.as_str(), (name, row.definition().increment_by() > 0)))
+        });
+        Self { store, sequences: sequences.collect(), options }
+    }
+
+    async fn groups(&self, batch_size: usize) -> Result<Spellings, StoreError> {
+        let (mut spellings, mut after) = (Spellings::default(), None);
+        loop {
+            let mut batch = self.batch(after.as_ref(), batch_size).await?;
+            if !batch.is_empty() {
+                // Read the standard keys last, so that a concurrent merge causes no false alarm.
+                self.for_each_key(|sequence, _, key, value| {
+                    if let Some(group) = batch.get_mut(&(sequence, key.to_owned())) {
+                        group.standard_value = Some(value);
+                    }
+                })
+                .await?;
+            }
+            after = batch.keys().next_back().filter(|_| batch.len() == batch_size).cloned();
+            for ((sequence, standard), group) in batch {
+                spellings.add(sequence, standard, group);
+            }
+            if after.is_none() {
+                return Ok(spellings);
+            }
+        }
+    }
+
+    /// Returns the first `size` groups that follow `after`.
+    async fn batch(
+        &self,
+        after: Option<&GroupId<'a>>,
+        size: usize,
+    ) -> Result<BTreeMap<GroupId<'a>, Group>, StoreError> {
+        let mut batch = BTreeMap::<GroupId<'a>, Group>::new();
+        self.for_each_key(|sequence, is_ascending, key, value| {
+            let Standard { key: standard, is_timestamp } = Standard::of(sequence.as_str(), key);
+            let id = (sequence, standard);
+            if id.1 == key || after.is_some_and(|after| id <= *after) || Key::new(&id.1).is_err() {
+                return;
+            }
+            let group = batch.entry(id).or_insert_with(|| Group::new(is_ascending));
+            group.add(key, value, is_timestamp);
+            // A group that is removed here stays last, so it never returns with a partial count.
+            if batch.len() > size {
+                batch.pop_last();
+            }
+        })
+        .await?;
+        Ok(batch)
+    }
+
+    async fn for_each_key(
+        &self,
+        mut on_key: impl FnMut(&'a SequenceName, bool, &str, i64) + Send,
+    ) -> Result<(), StoreError> {
+        let mut after: Option<SequenceName> = None;
+        while !self.sequences.is_empty() {
+            let read = |deadline| self.store.list(after.as_ref(), PAGE_SIZE, deadline);
+            let page = any_node(self.options, read).await?;
+            for Listed { name, row } in &page {
+                if let Ok(row) = row
+                    && row.is_key()
+                    && let Some((prefix, key)) = Key::split(name.as_str())
+                    && let Some(&(sequence, is_ascending)) = self.sequences.get(prefix)
+                {
+                    on_key(sequence, is_ascending, key, row.timestamp.value);
+                }
+            }
+            let Some(last) = page.last() else { break };
+            after = Some(last.name.clone());
+        }
+        Ok(())
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use lamport_seq::testing::MemoryStore;
+    use lamport_seq::{Advance, Catalog, Definition, StoreHandle};
+
+    use super::super::sequences;
+    use super::*;
+
+    #[tokio::test]
+    async fn result_does_not_depend_on_the_batch_size() {
+        let (store, options) = (MemoryStore::new(), Options::default());
+        let catalog = Catalog::new(&StoreHandle::new(store.clone()));
+        catalog.create_per_key("tickets", Definition::default()).await.unwrap();
+        let keys = catalog.keys("tickets").await.unwrap();
+        for number in 1..=12 {
+            for (prefix, value) in [("+", 4), ("", number), ("0", 6)] {
+                keys.advance(&format!("{prefix}{number}"), Advance::above(value)).await.unwrap();
+            }
+        }
+        let rows = sequences::rows(&store, options).await.unwrap();
+        let scan = Scan::new(&store, &rows, options);
+        let whole = scan.groups(BATCH_SIZE).await.unwrap();
+        assert_eq!((whole.behind.count, whole.merged.count), (5, 7));
+        for size in [1, 5, 12] {
+            assert_eq!(scan.groups(size).await.unwrap(), whole, "{size}");
+        }
+    }
+}
