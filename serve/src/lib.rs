@@ -58,6 +58,11 @@ pub mod fuzzing {
         crate::postgres::count_messages(bytes)
     }
 
+    /// Decodes and casts a PostgreSQL parameter, and panics if the result is inconsistent.
+    pub fn parameter(types: [u8; 2], bytes: &[u8]) {
+        crate::postgres::check_parameter(types, bytes);
+    }
+
     /// Parses SQL and returns the error message, if any.
     pub fn sql(text: &str) -> Option<String> {
         crate::postgres::parse_error(text)

@@ -53,7 +53,7 @@ enum Suite {
     Tools,
     /// Tests that need root
     Privileged,
-    /// Migration tests on PostgreSQL, MariaDB and MySQL
+    /// Migration tests on PostgreSQL, MariaDB and MySQL, and the comparison of casts
     Sources,
     /// Tests on a cluster with authentication and TLS
     Secured,

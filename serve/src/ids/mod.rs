@@ -6,6 +6,7 @@ mod generator;
 mod keys;
 mod missing;
 mod open_map;
+mod spellings;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -25,6 +26,7 @@ pub(crate) use self::error::{AllocError, ErrorKind};
 pub(crate) use self::generator::Generator;
 use self::missing::NameCache;
 use self::open_map::OpenMap;
+use self::spellings::Compared;
 use crate::config::Config;
 use crate::options::View;
 
@@ -57,6 +59,7 @@ pub(crate) struct Ids {
     /// Cached because opening one reads the parent row serially, for which all keys would contend.
     key_catalogs: OpenMap<KeyCatalog>,
     key_cache: usize,
+    compared: Compared,
     /// Counts the allocations from keys that are in progress.
     key_writes: Semaphore,
     /// The open sequences and views for which [`means_key`](Self::means_key) returned `false`.
@@ -82,6 +85,7 @@ impl Ids {
             per_key: OpenMap::new(),
             key_catalogs: OpenMap::new(),
             key_cache: config.key_cache,
+            compared: Compared::new(config.key_cache),
             key_writes: Semaphore::new(keys::WRITE_PERMITS as usize),
             folded_names: RwLock::default(),
             refused: Mutex::default(),

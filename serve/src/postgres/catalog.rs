@@ -2,12 +2,14 @@
 
 use lamport_seq::SequenceInfo;
 
+use super::argument::Argument;
+use super::datum::Input;
 use super::error::PgError;
 use super::select::{alias, text};
 use super::setting;
 use super::statement::{
-    Argument, CatalogQuery, Column, Expression, Parameters, Query, Source, Table, after, list,
-    split, top_level, unsupported,
+    CatalogQuery, Column, Expression, Parameters, Query, Source, Table, after, list, split,
+    top_level, unsupported,
 };
 use super::token::Token::{self, Parameter, Symbol, Text, Word};
 use super::value::{Type, Value};
@@ -104,7 +106,7 @@ pub(crate) fn query(
 
 /// Emulates `pg_get_keywords`. Hibernate fails to start unless it returns a row.
 fn keywords() -> Query {
-    let word = Expression::Argument(Argument::Value("select".into()));
+    let word = Expression::Constant("select".into());
     Query {
         columns: vec![Column { name: "string_agg".into(), kind: Type::Text }],
         source: Source::Expressions { items: vec![word], series: None },
@@ -206,19 +208,33 @@ fn type_name_filter(
     Ok(name.filter(|_| !names.is_empty()).map(|name| (name, names)).into_iter().collect())
 }
 
-impl CatalogQuery {
+/// The conditions of a catalog query, with their arguments evaluated.
+pub(crate) struct Filter {
+    table: Table,
+    conditions: Vec<(usize, Vec<Value>)>,
+}
+
+impl Filter {
     /// Returns the value that `sequence_name` must equal, if the query has such a condition.
-    pub(crate) fn sequence_name<'a>(&'a self, parameters: &'a [Value]) -> Option<&'a Value> {
+    pub(crate) fn sequence_name(&self) -> Option<&Value> {
         let name = self.table.column("sequence_name")?;
-        let (_, values) = self.conditions.iter().find(|(column, _)| *column == name)?;
-        Some(values.first()?.resolve(parameters))
+        self.conditions.iter().find(|(column, _)| *column == name)?.1.first()
     }
 
     /// Returns whether a table row satisfies the `WHERE` clause.
-    pub(crate) fn matches(&self, row: &[Value], parameters: &[Value]) -> bool {
-        self.conditions.iter().all(|(column, values)| {
-            values.iter().any(|value| *value.resolve(parameters) == row[*column])
-        })
+    pub(crate) fn matches(&self, row: &[Value]) -> bool {
+        self.conditions.iter().all(|(column, values)| values.contains(&row[*column]))
+    }
+}
+
+impl CatalogQuery {
+    pub(crate) fn filter(&self, parameters: &[Input]) -> Result<Filter, PgError> {
+        let mut conditions = Vec::new();
+        for (column, arguments) in &self.conditions {
+            let values = arguments.iter().map(|argument| argument.value(parameters));
+            conditions.push((*column, values.collect::<Result<_, _>>()?));
+        }
+        Ok(Filter { table: self.table, conditions })
     }
 
     /// Selects the result columns from a table row.

@@ -4,13 +4,15 @@ use std::sync::Arc;
 
 use lamport_seq::{IdRange, SequenceName};
 
+use super::argument::Argument;
 use super::cancel::Key;
 use super::catalog;
+use super::datum::Input;
 use super::error::{PgError, RequestError};
 use super::message::MAX_MESSAGE_BYTES;
 use super::rows::{Cells, Fetch, Rows};
 use super::sequences::SessionSequences;
-use super::statement::{Argument, CatalogQuery, Column, Expression, Query, Source, Table};
+use super::statement::{CatalogQuery, Column, Expression, Query, Source, Table};
 use super::value::{Type, Value};
 use crate::memory::Budget;
 use crate::net::Wire;
@@ -41,7 +43,7 @@ impl Executor {
         wire: &mut Wire,
         key: &Key,
         query: &Query,
-        parameters: &[Value],
+        parameters: &[Input],
         fetch: Fetch,
     ) -> Result<Rows, RequestError> {
         let rows = async {
@@ -58,7 +60,7 @@ impl Executor {
     async fn execute(
         &mut self,
         query: &Query,
-        parameters: &[Value],
+        parameters: &[Input],
         fetch: Fetch,
     ) -> Result<Rows, PgError> {
         match &query.source {
@@ -78,7 +80,7 @@ impl Executor {
         items: &[Expression],
         count: u64,
         max_rows: u64,
-        parameters: &[Value],
+        parameters: &[Input],
     ) -> Result<Rows, PgError> {
         if count > 1 {
             let cells = count.saturating_mul(items.len() as u64);
@@ -88,11 +90,13 @@ impl Executor {
         let (mut row_bytes, mut view_results, mut deferred) = (0, 0, 0);
         // Resolve every name first, so that an unknown one fails before any ID is allocated.
         for (column, expression) in columns.iter().zip(items) {
-            if let Expression::Argument(argument) = expression
-                && let Value::Text(text) = argument.resolve(parameters)
-            {
-                row_bytes += text.len();
-            }
+            row_bytes += match expression {
+                Expression::Constant(Value::Text(text)) => text.len(),
+                Expression::Argument(argument) => {
+                    argument.evaluate(parameters)?.map_or(0, |datum| datum.text.len())
+                }
+                _ => 0,
+            };
             if let Expression::Next(name) = expression {
                 let target = name.resolve(parameters)?;
                 let handle = self.sequences.open(&self.shared.ids, &target).await?;
@@ -128,7 +132,7 @@ impl Executor {
         kind: Type,
         expression: &Expression,
         count: u64,
-        parameters: &[Value],
+        parameters: &[Input],
     ) -> Result<Cells, PgError> {
         let ids = &self.shared.ids;
         let value = match expression {
@@ -146,7 +150,8 @@ impl Executor {
                 Value::Integer(self.sequences.current(ids, &*name.resolve(parameters)?).await?)
             }
             Expression::Last => Value::Integer(self.sequences.last()?),
-            Expression::Argument(argument) => argument.resolve(parameters).clone(),
+            Expression::Constant(value) => value.clone(),
+            Expression::Argument(argument) => argument.value(parameters)?,
             Expression::Database => Value::Text(self.database.clone()),
             Expression::User => Value::Text(self.user.clone()),
             Expression::Process => Value::Integer(self.process.into()),
@@ -157,14 +162,15 @@ impl Executor {
         Ok(Cells::Same(value))
     }
 
-    async fn catalog(&self, catalog: &CatalogQuery, parameters: &[Value]) -> Result<Rows, PgError> {
+    async fn catalog(&self, catalog: &CatalogQuery, parameters: &[Input]) -> Result<Rows, PgError> {
+        let filter = catalog.filter(parameters)?;
         let mut table = match catalog.table {
             Table::Empty => Vec::new(),
             Table::Settings => catalog::settings().collect(),
             Table::Types => catalog::types().collect(),
-            Table::Sequences => self.sequences(catalog.sequence_name(parameters)).await?,
+            Table::Sequences => self.sequences(filter.sequence_name()).await?,
         };
-        table.retain(|row| catalog.matches(row, parameters));
+        table.retain(|row| filter.matches(row));
         let width = catalog.fields.len();
         // The charge for the statement covers one row.
         let row_bytes = width * BYTES_PER_VALUE;
@@ -211,9 +217,9 @@ fn fits(kind: Type, id: i64) -> Result<(), PgError> {
 }
 
 /// Returns the number of rows in an inclusive `generate_series` range.
-fn series_length(series: &[Argument; 2], parameters: &[Value]) -> Result<u64, PgError> {
+fn series_length(series: &[Argument; 2], parameters: &[Input]) -> Result<u64, PgError> {
     let bound = |argument: &Argument| {
-        let bound = argument.resolve(parameters).integer().map(i128::from);
+        let bound = argument.value(parameters)?.integer().map(i128::from);
         bound.ok_or_else(|| PgError::new("22P02", "generate_series bound is not an integer"))
     };
     let (from, to) = (bound(&series[0])?, bound(&series[1])?);

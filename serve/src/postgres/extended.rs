@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use super::datum::Input;
 use super::error::{PgError, RequestError};
 use super::message::{Bind, Object, starts_with_sync};
 use super::prepared::{Portal, Prepared};
@@ -9,7 +10,6 @@ use super::reply::{Done, Formats};
 use super::rows::Fetch;
 use super::session::{Session, send};
 use super::statement::{Query, Statement};
-use super::value::Value;
 
 impl Session {
     pub(super) fn parse(&mut self, name: &str, text: &str, types: &[u32]) -> Result<(), PgError> {
@@ -45,7 +45,7 @@ impl Session {
         let formats = Formats(bind.formats.clone());
         let mut parameters = Vec::with_capacity(given);
         for (index, (value, kind)) in bind.values.iter().zip(&prepared.types).enumerate() {
-            parameters.push(Value::read(*value, *kind, formats.of(index))?);
+            parameters.push(Input::read(*value, *kind, formats.of(index))?);
         }
         let bytes: usize = bind.values.iter().flatten().map(|value| value.len()).sum();
         let formats = Formats(bind.results.clone());
@@ -61,7 +61,8 @@ impl Session {
         let (prepared, formats) = match object {
             Object::Statement(name) => {
                 let prepared = self.prepared(name)?.clone();
-                self.reply().parameters(&prepared.types);
+                let oids: Vec<_> = prepared.types.iter().map(|it| it.kind.oid()).collect();
+                self.reply().parameters(&oids);
                 (prepared, Formats::default())
             }
             Object::Portal(name) => {

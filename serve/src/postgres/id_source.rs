@@ -3,7 +3,8 @@
 use lamport_seq::{IdRange, Sequence};
 
 use super::error::PgError;
-use super::name::Target;
+use super::name::{Target, renamed};
+use super::spellings::Spellings;
 use crate::ids::{AllocError, Ids};
 use crate::options::{Answers, View};
 
@@ -17,6 +18,9 @@ pub(crate) struct IdSource {
 impl IdSource {
     pub(crate) async fn open(ids: &Ids, target: &Target) -> Result<Self, PgError> {
         let (name, opened) = match target {
+            Target::Typed { target, spellings } => {
+                return Self::open_typed(ids, target, spellings).await;
+            }
             Target::Ordinary(name) => (name, Self::view_or(ids, name, ids.ordinary(name)).await),
             Target::Exact(name) => (name, Self::view_or(ids, name, ids.sequence(name)).await),
             Target::Key { sequence, key } => {
@@ -40,6 +44,30 @@ impl IdSource {
             Err(error) => ids.explain(error, matches!(target, Target::Key { .. })).await,
         };
         Err(PgError::from_allocation(name, &error))
+    }
+
+    /// Opens a key, and continues it past the counters of its other spellings.
+    async fn open_typed(
+        ids: &Ids,
+        target: &Target,
+        spellings: &Spellings,
+    ) -> Result<Self, PgError> {
+        let source = Box::pin(Self::open(ids, target)).await?;
+        let sent = spellings.sent();
+        if source.is_view() || !source.is_key() {
+            return sent.map_or(Ok(source), |sent| Err(renamed(&sent)));
+        }
+        let sent = sent.and_then(|sent| target.key_in(sent));
+        let common = || spellings.common().filter_map(|text| target.key_in(text)).collect();
+        ids.continue_past_spellings(
+            &source.sequence,
+            sent.as_deref(),
+            spellings.is_unknown(),
+            common,
+        )
+        .await
+        .map_err(|error| PgError::from_allocation(source.name(), &error))?;
+        Ok(source)
     }
 
     /// Opens the block view `name`, or else awaits `sequence`.

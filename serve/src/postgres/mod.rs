@@ -4,9 +4,11 @@
 //! track protocol state, `token` and `parser` parse SQL, and `executor` and `pipelined` allocate
 //! IDs.
 
+mod argument;
 mod cancel;
 mod catalog;
 mod command;
+mod datum;
 mod error;
 mod executor;
 mod extended;
@@ -24,6 +26,7 @@ mod select;
 mod sequences;
 mod session;
 mod setting;
+mod spellings;
 mod statement;
 mod token;
 mod value;
@@ -127,4 +130,4 @@ impl Protocol for Postgres {
 }
 
 #[cfg(fuzzing)]
-pub(crate) use self::{message::count_messages, parser::parse_error};
+pub(crate) use self::{datum::check_parameter, message::count_messages, parser::parse_error};

@@ -1,11 +1,15 @@
 //! The arguments of `nextval`. Sequence names follow PostgreSQL's identifier rules, and keys are
-//! taken as written.
+//! the text of their arguments.
 
 use std::borrow::Cow;
 
+use lamport_seq::Key;
+use lamport_seq_doctor::spelling::Timestamp;
+
+use super::argument::Argument;
+use super::datum::{CHECK_SPELLINGS, Datum, Input, Kind, excerpt, unsupported};
 use super::error::PgError;
-use super::statement::Argument;
-use super::value::Value;
+use super::spellings::Spellings;
 
 /// The limit on a concatenation, which can repeat a large parameter many times.
 const MAX_ARGUMENT_BYTES: usize = 4096;
@@ -33,6 +37,8 @@ pub(crate) enum Target {
     /// A name such as `tickets:Acme`, whose key identifier rules would alter. They apply only if
     /// `prefix` is not a per-key sequence.
     Ambiguous { prefix: Box<str>, key: String, folded: Result<Box<str>, Box<PgError>> },
+    /// One of the above, with typed parts that earlier releases may have spelled differently.
+    Typed { target: Box<Self>, spellings: Spellings },
 }
 
 impl Name {
@@ -42,48 +48,102 @@ impl Name {
         key: Option<Vec<Argument>>,
     ) -> Result<Self, PgError> {
         let mut parts = sequence.iter().chain(key.iter().flatten());
-        let is_constant = parts.all(|part| matches!(part, Argument::Value(_)));
+        let is_constant = parts.all(Argument::is_literal);
         let name = Self::Bound { sequence, key };
         Ok(if is_constant { Self::Known(Box::new(name.resolve(&[])?.into_owned())) } else { name })
     }
 
-    pub(crate) fn resolve(&self, parameters: &[Value]) -> Result<Cow<'_, Target>, PgError> {
+    pub(crate) fn resolve(&self, parameters: &[Input]) -> Result<Cow<'_, Target>, PgError> {
         let (sequence, key) = match self {
             Self::Known(target) => return Ok(Cow::Borrowed(target)),
             Self::Bound { sequence, key } => (sequence, key),
         };
-        if let [only] = &sequence[..]
-            && let Value::Integer(oid) = only.resolve(parameters)
-        {
-            return Err(PgError::no_relation(&oid.to_string()));
+        let (text, parts) = concatenate("sequence name", sequence, parameters)?;
+        if matches!(&parts[..], [only] if only.kind.is_integer()) {
+            return Err(PgError::no_relation(&text));
         }
-        let text = concatenate("sequence name", sequence, parameters)?;
-        let Some(key) = key else { return Target::parse(&text).map(Cow::Owned) };
-        let key = concatenate("key", key, parameters)?.into_owned();
-        Ok(Cow::Owned(Target::Key { sequence: read(&text)?, key }))
+        let spellings = Spellings::of(parts);
+        if let Some(sent) = spellings.as_ref().and_then(Spellings::sent) {
+            let prefix = |name| Key::split(name).map(|(prefix, _)| prefix);
+            if key.is_some() || prefix(&text).is_none() || prefix(&text) != prefix(&sent) {
+                return Err(renamed(&sent));
+            }
+        }
+        let (target, spellings) = match key {
+            None => (Target::parse(&text)?, spellings),
+            Some(key) => {
+                let (key, parts) = concatenate("key", key, parameters)?;
+                if parts.iter().any(|part| part.kind == Kind::Regclass) {
+                    return Err(unsupported("a key of type regclass"));
+                }
+                (Target::Key { sequence: read(&text)?, key }, Spellings::of(parts))
+            }
+        };
+        Ok(Cow::Owned(match spellings {
+            Some(spellings) => Target::Typed { target: Box::new(target), spellings },
+            None => target,
+        }))
     }
 }
 
-fn concatenate<'a>(
+/// Evaluates the operands of an argument, and returns them with their concatenation.
+fn concatenate(
     what: &str,
-    parts: &'a [Argument],
-    parameters: &'a [Value],
-) -> Result<Cow<'a, str>, PgError> {
-    let mut text = Cow::Borrowed("");
-    for part in parts {
-        match part.resolve(parameters) {
-            Value::Text(part) => text += &**part,
-            Value::Integer(number) => text.to_mut().push_str(itoa::Buffer::new().format(*number)),
-            _ => return Err(PgError::new("22004", format!("{what} is null"))),
-        }
-        if parts.len() > 1 && text.len() > MAX_ARGUMENT_BYTES {
+    operands: &[Argument],
+    parameters: &[Input],
+) -> Result<(String, Vec<Datum>), PgError> {
+    let (mut text, mut parts, mut bytes) = (String::new(), Vec::new(), 0);
+    for operand in operands {
+        let part = operand.evaluate(parameters)?;
+        let part = part.ok_or_else(|| PgError::new("22004", format!("{what} is null")))?;
+        check_untyped(&part)?;
+        bytes += part.text.len().max(part.sent.len());
+        if operands.len() > 1 && bytes > MAX_ARGUMENT_BYTES {
             return Err(PgError::limit(format!("{what} exceeds {MAX_ARGUMENT_BYTES} bytes")));
         }
+        text += &part.text;
+        parts.push(part);
     }
-    Ok(text)
+    Ok((text, parts))
+}
+
+/// Rejects a date object that a driver sent without a type. Its text differs between drivers, and
+/// often between calls.
+fn check_untyped(part: &Datum) -> Result<(), PgError> {
+    let is_date_object = part.kind == Kind::Unknown
+        && Timestamp::parse(&part.text).is_some_and(|(timestamp, rest)| {
+            // Go appends the name of the time zone.
+            timestamp.is_from_driver() && (rest.is_empty() || rest.starts_with(' '))
+        });
+    if !is_date_object {
+        return Ok(());
+    }
+    let message = format!("\"{}\" has no type, and could be a date or text", excerpt(&part.text));
+    Err(PgError::new("42P18", message).hint(format!(
+        "add a cast: $1::date has one counter for each day, and $1::text uses the value as \
+         written; {CHECK_SPELLINGS}"
+    )))
+}
+
+/// Returns the error for a type that changes the name of a sequence, rather than a key.
+pub(crate) fn renamed(sent: &str) -> PgError {
+    let message = format!("a type or cast changes the sequence name `{}`", excerpt(sent));
+    PgError::new("42602", message).hint("send the name as text, spelled as `lseq list` shows it")
 }
 
 impl Target {
+    /// Returns the key that `text` would select as this target's last argument.
+    pub(crate) fn key_in(&self, text: String) -> Option<String> {
+        if let Self::Key { .. } = self {
+            return Some(text);
+        }
+        match Self::parse(&text).ok()? {
+            Self::Exact(name) => Key::split(&name).map(|(_, key)| key.to_owned()),
+            Self::Ambiguous { key, .. } => Some(key),
+            _ => None,
+        }
+    }
+
     /// Parses the single argument of `nextval`.
     fn parse(text: &str) -> Result<Self, PgError> {
         let folded = read(text);

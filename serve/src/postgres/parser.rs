@@ -5,7 +5,6 @@ use std::sync::Arc;
 use super::error::PgError;
 use super::statement::{Parameters, Parsed, Query, Statement, Statements, after, unsupported};
 use super::token::{Lexer, Token};
-use super::value::Type;
 use super::{catalog, command, select};
 
 /// The memory charged per token or parameter, for its syntax node and its value at execution.
@@ -36,7 +35,7 @@ fn parse_statement(tokens: &[Token<'_>]) -> Result<Parsed, PgError> {
     let mut parameters = Parameters::default();
     for token in tokens {
         if let Token::Parameter(number) = token {
-            parameters.add(*number, Type::Text)?;
+            parameters.add(*number)?;
         }
     }
     let statement = match tokens {
@@ -61,7 +60,7 @@ fn query(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result<Query, PgE
     }
 }
 
-/// Returns the parse error of `text`, if any.
+/// Returns the parse error of `text`, if any. Parsing also applies the casts of literal keys.
 #[cfg(fuzzing)]
 pub(crate) fn parse_error(text: &str) -> Option<String> {
     parse(text).err().map(|error| error.message.into())
@@ -80,7 +79,7 @@ mod tests {
         in order by * = + - , ; :: . ( ) () 'orders' 'public.\"A\"' \"a\" $1 $2 1 0 text \
         regclass regtype a generate_series pg_type pg_enum typname to_regtype pg_get_keywords \
         pg_catalog information_schema sequences sequence_name begin rollback to deallocate \
-        prepare discard all || concat 'tickets:'";
+        prepare discard all || concat 'tickets:' cast uuid date int '2027-03-01'";
 
     fn pieces() -> Vec<&'static str> {
         PIECES.split_whitespace().collect()

@@ -10,6 +10,7 @@ use std::sync::Arc;
 use tokio::task::JoinError;
 
 use super::cancel::Key;
+use super::datum::Input;
 use super::error::PgError;
 use super::id_source::IdSource;
 use super::message::{MAX_MESSAGE_BYTES, is_incomplete};
@@ -18,6 +19,7 @@ use super::reply::{Formats, Reply, Transaction};
 use super::session::Session;
 use super::statement::{Expression, Parsed, Query, Source, Statement};
 use super::value::{Type, Value};
+use crate::ids::Ids;
 use crate::net::Event;
 use crate::pipeline::Pipeline;
 
@@ -39,7 +41,7 @@ impl Session {
     pub(super) fn pipelinable(
         &self,
         parsed: &Arc<Parsed>,
-        parameters: &[Value],
+        parameters: &[Input],
         formats: Option<&Formats>,
     ) -> Option<NextId> {
         let Statement::Query(Query { columns, source }) = &parsed.statement else { return None };
@@ -50,21 +52,14 @@ impl Session {
         }
         let ids = &self.executor.shared.ids;
         let target = name.resolve(parameters).ok()?;
-        let (name, target) = match &*target {
-            Target::Ordinary(name) | Target::Exact(name) => {
-                // The buffer is faster than a task, and can be used if no earlier request waits.
-                if self.pipeline.is_empty() && self.executor.sequences.is_buffered(name) {
-                    return None;
-                }
-                (name.to_string(), target.into_owned())
-            }
-            Target::Key { sequence, key } => (format!("{sequence}:{key}"), target.into_owned()),
-            Target::Ambiguous { prefix, key, .. } if ids.serves_keys(prefix) => {
-                let name = format!("{prefix}:{key}");
-                (name.clone(), Target::Exact(name.into()))
-            }
-            Target::Ambiguous { .. } => return None,
-        };
+        if let Target::Ordinary(name) | Target::Exact(name) = &*target
+            // The buffer is faster than a task, and can be used if no earlier request waits.
+            && self.pipeline.is_empty()
+            && self.executor.sequences.is_buffered(name)
+        {
+            return None;
+        }
+        let (name, target) = counter(ids, target.into_owned())?;
         let is_view = ids.view_named(&name).is_some();
         (!is_view).then(|| NextId {
             parsed: parsed.clone(),
@@ -79,7 +74,10 @@ impl Session {
         let formats = next.formats.as_ref().map_or(0, |formats| formats.0.len());
         let (name, ids) = (next.name.clone(), self.executor.shared.ids.clone());
         // The name is also in the target and in the pipeline.
-        let bytes = bytes + formats + 3 * name.len();
+        let mut bytes = bytes + formats + 3 * name.len();
+        if let Target::Typed { spellings, .. } = &next.target {
+            bytes += spellings.memory();
+        }
         if !self.pipeline.reserve(&self.wire, bytes) {
             self.drain().await?;
         }
@@ -131,6 +129,23 @@ impl Session {
                 self.wire.context.record_error(error.code);
                 self.wire.insert(|output| Reply(output).error(&error));
             }
+        }
+    }
+}
+
+/// Returns the name that orders the requests for `target`, and a target that has exactly that name.
+/// Returns `None` if only the store can tell the name.
+fn counter(ids: &Ids, target: Target) -> Option<(String, Target)> {
+    match target {
+        Target::Ordinary(ref name) | Target::Exact(ref name) => Some((name.to_string(), target)),
+        Target::Key { ref sequence, ref key } => Some((format!("{sequence}:{key}"), target)),
+        Target::Ambiguous { prefix, key, .. } => ids.serves_keys(&prefix).then(|| {
+            let name = format!("{prefix}:{key}");
+            (name.clone(), Target::Exact(name.into()))
+        }),
+        Target::Typed { target, spellings } => {
+            let (name, target) = counter(ids, *target)?;
+            Some((name, Target::Typed { target: Box::new(target), spellings }))
         }
     }
 }

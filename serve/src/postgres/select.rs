@@ -1,12 +1,12 @@
 //! Parsing of `SHOW`, and of `SELECT` statements that read no table.
 
+use super::argument::Argument;
+use super::datum::Kind;
 use super::error::PgError;
 use super::name::Name;
 use super::setting::{VERSION, setting};
-use super::statement::{
-    Argument, Column, Expression, Parameters, Query, Source, list, split, unsupported,
-};
-use super::token::Token::{self, Cast, Number, Parameter, Quoted, Symbol, Text, Word};
+use super::statement::{Column, Expression, Parameters, Query, Source, list, split, unsupported};
+use super::token::Token::{self, Cast, Number, Quoted, Symbol, Text, Word};
 use super::value::{Type, Value};
 
 /// Parses the tokens after `SHOW`.
@@ -23,7 +23,7 @@ pub(crate) fn show(tokens: &[Token<'_>]) -> Result<Query, PgError> {
             format!("unrecognized configuration parameter \"{name}\""),
         ));
     };
-    let value = Expression::Argument(Argument::Value(value.into()));
+    let value = Expression::Constant(value.into());
     Ok(Query {
         columns: vec![Column { name: name.into(), kind: Type::Text }],
         source: Source::Expressions { items: vec![value], series: None },
@@ -38,6 +38,8 @@ pub(crate) fn query(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result
         ([Symbol('*')], Some(function)) => (function, None),
         other => other,
     };
+    // As in PostgreSQL, `FROM` is the first to decide the type of a parameter.
+    let series = from.map(|from| series(from, parameters)).transpose();
     let (mut columns, mut expressions) = (Vec::new(), Vec::new());
     for item in list(items) {
         let (item, alias) = alias(item);
@@ -50,8 +52,7 @@ pub(crate) fn query(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result
         columns.push(Column { name: alias.unwrap_or(name).into(), kind });
         expressions.push(expression);
     }
-    let series = from.map(|from| series(from, parameters)).transpose()?;
-    Ok(Query { columns, source: Source::Expressions { items: expressions, series } })
+    Ok(Query { columns, source: Source::Expressions { items: expressions, series: series? } })
 }
 
 /// Splits a select item into its expression and optional alias.
@@ -76,7 +77,8 @@ fn cast<'a, 'b>(item: &'a [Token<'b>]) -> Result<(&'a [Token<'b>], Option<Type>)
     let kind = match *kind {
         "bigint" | "int8" => Type::Int8,
         "int" | "integer" | "int4" => Type::Int4,
-        "text" | "varchar" => Type::Text,
+        "text" => Type::Text,
+        "varchar" => Type::Varchar,
         _ => return Err(unsupported()),
     };
     Ok((item, Some(kind)))
@@ -88,7 +90,7 @@ fn expression<'a>(
     parameters: &mut Parameters,
 ) -> Result<(&'a str, Type, Expression), PgError> {
     let item = item.strip_prefix(&[Word("pg_catalog"), Symbol('.')]).unwrap_or(item);
-    let constant = |value| Expression::Argument(Argument::Value(value));
+    let constant = Expression::Constant;
     Ok(match item {
         [Word(function), Symbol('('), arguments @ .., Symbol(')')] => {
             let (kind, expression) = call(function, arguments, parameters)?;
@@ -123,7 +125,7 @@ fn call(
     arguments: &[Token<'_>],
     parameters: &mut Parameters,
 ) -> Result<(Type, Expression), PgError> {
-    let constant = |value| Expression::Argument(Argument::Value(value));
+    let constant = Expression::Constant;
     Ok(match (function, arguments) {
         ("nextval", name) => (Type::Int8, Expression::Next(sequence(name, parameters)?)),
         ("currval", name) => (Type::Int8, Expression::Current(sequence(name, parameters)?)),
@@ -151,72 +153,34 @@ fn call(
     })
 }
 
-/// Parses a sequence name and an optional key, ignoring casts.
+/// Parses a sequence name and an optional key.
 fn sequence(arguments: &[Token<'_>], parameters: &mut Parameters) -> Result<Name, PgError> {
-    let mut arguments = list(arguments).map(|argument| concatenation(argument, parameters));
+    let mut arguments = list(arguments)
+        .enumerate()
+        .map(|(index, argument)| Argument::parse_concatenation(argument, index == 0, parameters));
     match (arguments.next(), arguments.next(), arguments.next()) {
         (Some(sequence), key, None) => Name::new(sequence?, key.transpose()?),
         _ => Err(unsupported()),
     }
 }
 
-/// Parses `a`, `a || b`, `(a || b)` or `concat(a, b)`, with any number of operands.
-fn concatenation(
-    tokens: &[Token<'_>],
-    parameters: &mut Parameters,
-) -> Result<Vec<Argument>, PgError> {
-    let mut rest = match uncast(tokens) {
-        [Word("concat"), Symbol('('), operands @ .., Symbol(')')] => {
-            return list(operands).map(|tokens| operand(tokens, parameters)).collect();
-        }
-        [Symbol('('), inner @ .., Symbol(')')] if !inner.contains(&Symbol(')')) => inner,
-        _ => tokens,
-    };
-    let mut operands = Vec::new();
-    while let Some(at) = rest.windows(2).position(|pair| pair == [Symbol('|'), Symbol('|')]) {
-        operands.push(operand(&rest[..at], parameters)?);
-        rest = &rest[at + 2..];
-    }
-    operands.push(operand(rest, parameters)?);
-    Ok(operands)
-}
-
-/// Parses a string, an integer, `NULL` or a parameter.
-fn operand(tokens: &[Token<'_>], parameters: &mut Parameters) -> Result<Argument, PgError> {
-    let number = match uncast(tokens) {
-        [Number(number)] => number.parse(),
-        [Symbol('-'), Number(number)] => format!("-{number}").parse(),
-        [Word("null")] => return Ok(Argument::Value(Value::Null)),
-        [Symbol('('), inner @ .., Symbol(')')] => return text(inner, parameters),
-        _ => return text(tokens, parameters),
-    };
-    Ok(Argument::Value(Value::Integer(number.map_err(|_| unsupported())?)))
-}
-
-/// Parses a string literal or a text parameter.
+/// Parses an argument whose parameter is text unless it has a cast.
 pub(crate) fn text(
     argument: &[Token<'_>],
     parameters: &mut Parameters,
 ) -> Result<Argument, PgError> {
-    match uncast(argument) {
-        [Text(text)] => Ok(Argument::Value((&**text).into())),
-        [Parameter(number)] => parameters.add(*number, Type::Text),
-        _ => Err(unsupported()),
-    }
-}
-
-/// Strips trailing casts.
-fn uncast<'a, 'b>(mut argument: &'a [Token<'b>]) -> &'a [Token<'b>] {
-    while let [rest @ .., Cast, Word(_)] = argument {
-        argument = rest;
-    }
-    argument
+    Argument::parse(argument, Kind::Text, parameters)
 }
 
 /// Parses `generate_series(from, to)` with an optional alias.
 fn series(from: &[Token<'_>], parameters: &mut Parameters) -> Result<[Argument; 2], PgError> {
     let [Word("generate_series"), Symbol('('), rest @ ..] = from else { return Err(unsupported()) };
-    let end = rest.iter().position(|token| *token == Symbol(')')).ok_or_else(unsupported)?;
+    let mut depth = 1_usize;
+    let is_end = |token: &Token<'_>| {
+        depth = depth + usize::from(*token == Symbol('(')) - usize::from(*token == Symbol(')'));
+        depth == 0
+    };
+    let end = rest.iter().position(is_end).ok_or_else(unsupported)?;
     let called = &rest[end + 1..];
     let called = called.strip_prefix(&[Word("as")]).unwrap_or(called);
     let ([]
@@ -231,13 +195,8 @@ fn series(from: &[Token<'_>], parameters: &mut Parameters) -> Result<[Argument; 
 }
 
 fn bound(argument: &[Token<'_>], parameters: &mut Parameters) -> Result<Argument, PgError> {
-    let number = match uncast(argument) {
-        [Parameter(number)] => return parameters.add(*number, Type::Int8),
-        [Number(number)] => number.parse().ok(),
-        [Symbol('-'), Number(number)] => format!("-{number}").parse().ok(),
-        _ => return Err(unsupported()),
-    };
-    let number = number
-        .ok_or_else(|| PgError::new("22P02", "generate_series bound is not a 64-bit integer"))?;
-    Ok(Argument::Value(Value::Integer(number)))
+    match argument {
+        [Text(_)] => Err(unsupported()),
+        _ => Argument::parse(argument, Kind::Int8, parameters),
+    }
 }

@@ -149,6 +149,8 @@ impl SessionSequences {
 
     /// Implements `currval`.
     pub(crate) async fn current(&mut self, ids: &Ids, target: &Target) -> Result<i64, PgError> {
+        // Opening a typed key may advance it, which only `nextval` should do.
+        let target = if let Target::Typed { target, .. } = target { target } else { target };
         let handle = self.open(ids, target).await?;
         let name = self.source(&handle).name();
         let error = || {

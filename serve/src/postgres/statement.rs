@@ -2,7 +2,9 @@
 
 use std::sync::Arc;
 
+use super::argument::Argument;
 use super::command::Command;
+use super::datum::{Kind, ParameterType};
 use super::error::PgError;
 use super::name::Name;
 use super::token::Token;
@@ -66,27 +68,11 @@ pub(crate) enum Expression {
     Next(Name),
     Current(Name),
     Last,
+    Constant(Value),
     Argument(Argument),
     Database,
     User,
     Process,
-}
-
-/// A literal or a parameter reference.
-#[derive(Clone, Debug)]
-pub(crate) enum Argument {
-    Value(Value),
-    /// A zero-based parameter index.
-    Parameter(usize),
-}
-
-impl Argument {
-    pub(crate) fn resolve<'a>(&'a self, parameters: &'a [Value]) -> &'a Value {
-        match self {
-            Self::Value(value) => value,
-            Self::Parameter(index) => parameters.get(*index).unwrap_or(&Value::Null),
-        }
-    }
 }
 
 /// A statement, and the types of its parameters.
@@ -100,34 +86,39 @@ pub(crate) struct Parsed {
 
 /// Parameter types inferred from a statement.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Parameters(Vec<Type>);
+pub(crate) struct Parameters(Vec<Option<Kind>>);
 
 impl Parameters {
     pub(crate) fn count(&self) -> usize {
         self.0.len()
     }
 
-    /// Records that the one-based parameter `number` is used as `kind`.
-    pub(crate) fn add(&mut self, number: usize, kind: Type) -> Result<Argument, PgError> {
+    /// Records that the statement has the one-based parameter `number`.
+    pub(crate) fn add(&mut self, number: usize) -> Result<(), PgError> {
         if number > MAX_PARAMETERS {
             return Err(PgError::limit(format!("statement has over {MAX_PARAMETERS} parameters")));
         }
         if self.0.len() < number {
-            self.0.resize(number, Type::Text);
+            self.0.resize(number, None);
         }
-        self.0[number - 1] = kind;
-        Ok(Argument::Parameter(number - 1))
+        Ok(())
     }
 
-    /// Returns the type OIDs, preferring those that the client declared.
-    pub(crate) fn types(&self, declared: &[u32]) -> Vec<u32> {
-        let mut types: Vec<u32> = self.0.iter().map(|kind| kind.oid()).collect();
-        for (kind, declared) in types.iter_mut().zip(declared) {
-            if *declared != 0 {
-                *kind = *declared;
-            }
+    /// Records a use of the zero-based parameter `index`. As in PostgreSQL, the first use decides.
+    pub(crate) fn infer(&mut self, index: usize, kind: Kind) {
+        if let Some(inferred) = self.0.get_mut(index) {
+            inferred.get_or_insert(kind);
         }
-        types
+    }
+
+    /// Returns the types, preferring the OIDs that the client declared.
+    pub(crate) fn types(&self, declared: &[u32]) -> Vec<ParameterType> {
+        let types = self.0.iter().enumerate().map(|(index, inferred)| {
+            let declared = declared.get(index).copied().and_then(Kind::declared);
+            let kind = declared.or(*inferred).unwrap_or(Kind::Unknown);
+            ParameterType { kind, is_declared: declared.is_some() }
+        });
+        types.collect()
     }
 }
 

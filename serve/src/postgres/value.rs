@@ -3,10 +3,6 @@
 use std::io::Write as _;
 use std::sync::Arc;
 
-use uuid::Uuid;
-
-use super::error::PgError;
-
 /// The result types that this server produces.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Type {
@@ -56,7 +52,7 @@ pub(crate) enum Format {
     Binary,
 }
 
-/// One field of a row, or one parameter.
+/// One field of a row.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Value {
     Null,
@@ -91,30 +87,6 @@ impl Value {
         }
     }
 
-    /// Decodes a parameter of type `oid`, where 0 means unspecified.
-    pub(crate) fn read(bytes: Option<&[u8]>, oid: u32, format: Format) -> Result<Self, PgError> {
-        let Some(bytes) = bytes else { return Ok(Self::Null) };
-        let number = match (format, oid) {
-            // String types have the same encoding in both formats.
-            (Format::Text, _) | (_, 0 | 19 | 25 | 705 | 1043) => {
-                let text = std::str::from_utf8(bytes).map(Self::from);
-                return text.map_err(|_| PgError::new("22021", "parameter is not valid UTF-8"));
-            }
-            (_, 20) => bytes.try_into().map(i64::from_be_bytes).ok(),
-            (_, 23) => bytes.try_into().map(|bytes| i32::from_be_bytes(bytes).into()).ok(),
-            (_, 21) => bytes.try_into().map(|bytes| i16::from_be_bytes(bytes).into()).ok(),
-            (_, 2950) => match Uuid::from_slice(bytes) {
-                Ok(uuid) => return Ok(uuid.to_string().as_str().into()),
-                Err(_) => None,
-            },
-            _ => None,
-        };
-        number.map(Self::Integer).ok_or_else(|| {
-            PgError::new("22P03", format!("cannot decode a binary parameter of type {oid}"))
-                .hint("send it as text, or in binary as text, int2, int4, int8 or uuid")
-        })
-    }
-
     /// Returns the value as an integer, parsing text if necessary.
     pub(crate) fn integer(&self) -> Option<i64> {
         match self {
@@ -122,17 +94,5 @@ impl Value {
             Self::Text(text) => text.trim().parse().ok(),
             Self::Null | Self::Bool(_) => None,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn binary_uuid_is_read_in_its_canonical_form() {
-        let read = |bytes: &[u8]| Value::read(Some(bytes), 2950, Format::Binary);
-        assert_eq!(read(&[0xAB; 16]).unwrap(), "abababab-abab-abab-abab-abababababab".into());
-        assert_eq!(read(&[0xAB; 15]).unwrap_err().code, "22P03");
     }
 }

@@ -1,5 +1,6 @@
 //! PostgreSQL tests, using raw messages and a real driver.
 
+mod casts;
 pub(crate) mod client;
 mod compatibility;
 pub(crate) mod driver;
@@ -8,6 +9,7 @@ mod limits;
 mod login;
 mod outage;
 mod statements;
+mod typed_keys;
 mod views;
 
 use lamport_seq_serve::Options;

@@ -1,0 +1,131 @@
+//! Continues a key past the counters of its other spellings.
+//!
+//! Earlier releases used a typed PostgreSQL argument as it was written. Without this step, applying
+//! its type would restart the counter.
+
+use std::collections::HashSet;
+use std::sync::{Mutex, PoisonError};
+
+use lamport_seq::{Advance, Error, Key, KeyCatalog, Sequence};
+use tokio::task::JoinSet;
+
+use super::generator::initial_value;
+use super::{AllocError, Ids};
+
+/// The requests whose spellings were compared recently, in two generations of bounded size.
+pub(super) struct Compared {
+    capacity: usize,
+    generations: Mutex<[HashSet<Box<str>>; 2]>,
+}
+
+impl Compared {
+    pub(super) fn new(capacity: usize) -> Self {
+        Self { capacity: capacity.max(1), generations: Mutex::default() }
+    }
+
+    /// Returns whether `entry` is known. It becomes recent if it is known or `is_added` is set.
+    fn touch(&self, entry: &str, is_added: bool) -> bool {
+        let mut generations = self.generations.lock().unwrap_or_else(PoisonError::into_inner);
+        let [recent, older] = &mut *generations;
+        if recent.contains(entry) {
+            return true;
+        }
+        let is_known = older.remove(entry);
+        if is_known || is_added {
+            if recent.len() >= self.capacity {
+                *older = std::mem::take(recent);
+            }
+            recent.insert(entry.into());
+        }
+        is_known
+    }
+}
+
+impl Ids {
+    /// Advances `key` to the furthest of its other spellings that has a row.
+    ///
+    /// `sent` is the request's own spelling, if it differs. The spellings from `common` are read
+    /// only if the key is unused, or if the client's spelling `is_unknown`.
+    pub(crate) async fn continue_past_spellings(
+        &self,
+        key: &Sequence,
+        sent: Option<&str>,
+        is_unknown: bool,
+        common: impl FnOnce() -> Vec<String>,
+    ) -> Result<(), AllocError> {
+        let (name, definition) = (key.name().as_str(), key.definition());
+        let Some((sequence, standard)) = Key::split(name) else { return Ok(()) };
+        let needs_common = is_unknown || key.timestamp().value == initial_value(&definition);
+        if sent.is_none() && !needs_common {
+            return Ok(());
+        }
+        // Neither a name nor a valid key contains a line break.
+        let sent = sent.filter(|sent| Key::new(sent).is_ok());
+        let entry = format!("{name}\n{}\n{is_unknown}", sent.unwrap_or_default());
+        if self.compared.touch(&entry, false) {
+            return Ok(());
+        }
+        let mut others = if needs_common { common() } else { Vec::new() };
+        others.extend(sent.map(str::to_owned));
+        others.retain(|other| other != standard && Key::new(other).is_ok());
+        others.sort_unstable();
+        others.dedup();
+        if others.is_empty() {
+            return Ok(());
+        }
+        let catalog = self.catalog();
+        let open =
+            |is_stale| self.key_catalogs.get_or_open(sequence, is_stale, catalog.keys(sequence));
+        match advance_past(&open(|_| false).await?, standard, &others).await {
+            // The cached catalog may predate a recovery.
+            Err(Error::Stopped(_)) => advance_past(&open(|_| true).await?, standard, &others).await,
+            result => result,
+        }?;
+        self.compared.touch(&entry, true);
+        Ok(())
+    }
+}
+
+async fn advance_past(keys: &KeyCatalog, key: &str, others: &[String]) -> Result<(), Error> {
+    let mut reads = JoinSet::new();
+    for other in others {
+        let (keys, other) = (keys.clone(), other.clone());
+        reads.spawn(async move { keys.get(&other).await });
+    }
+    let found = reads.join_all().await.into_iter().collect::<Result<Vec<_>, _>>()?;
+    // One write, so that no client can allocate between two of the other spellings' values.
+    let direction = i128::from(keys.definition().increment_by().signum());
+    let furthest =
+        found.into_iter().flatten().max_by_key(|it| i128::from(it.timestamp.value) * direction);
+    let Some(other) = furthest else { return Ok(()) };
+    // The jump needs no consent, because the other spelling has already made it.
+    let advance = Advance::above(other.timestamp.value).max_jump(u64::MAX);
+    let advanced = keys.advance(key, advance).await?;
+    if advanced.before != Some(advanced.after) {
+        tracing::info!(
+            sequence = %keys.name(),
+            key,
+            other = other.name.as_str(),
+            value = advanced.after,
+            "advanced a key past another spelling of it"
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn only_recent_entries_are_kept() {
+        let compared = Compared::new(4);
+        compared.touch("busy", true);
+        for number in 0..100 {
+            compared.touch(&number.to_string(), true);
+            assert!(compared.touch("busy", false));
+        }
+        assert!(!compared.touch("0", false));
+        assert!(compared.generations.lock().unwrap().iter().all(|entries| entries.len() <= 4));
+    }
+}
