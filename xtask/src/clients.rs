@@ -2,6 +2,7 @@
 //!
 //! Each directory in `xtask/clients/` holds one language's test programs and package list.
 
+mod keys;
 mod language;
 mod program;
 
@@ -20,6 +21,8 @@ const UNTESTED: [(&str, &str); 2] = [
     ("Npgsql", "needs a .NET SDK and NuGet"),
     ("StackExchange.Redis", "needs a .NET SDK and NuGet"),
 ];
+
+const STORE: &str = "sqlite:ids.db";
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -86,7 +89,8 @@ pub(crate) fn run_clients(only: &[&str], cluster: &mut Guard) -> anyhow::Result<
     let dir = paths::clients_dir();
     std::fs::create_dir_all(&dir)?;
     let options = ["--create", "orders", "--view", "orders_seq=orders:50"];
-    let mut lseq = lseq("sqlite:ids.db");
+    keys::create(STORE, &dir)?;
+    let mut lseq = lseq(STORE);
     let server = Server::start(lseq.current_dir(&dir), &options, &dir.join("server.log"))?;
     let mut summary = Summary::default();
     let mut failed = Vec::new();
@@ -122,7 +126,13 @@ pub(crate) fn run_clients(only: &[&str], cluster: &mut Guard) -> anyhow::Result<
                     continue;
                 }
             };
-            match language.run(&program).and_then(|printed| issued.add(name, &printed)) {
+            let result = language.run(&program).and_then(|printed| {
+                if name.ends_with("-keys") {
+                    keys::check(&printed)?;
+                }
+                issued.add(name, &printed)
+            });
+            match result {
                 Ok(ids) => {
                     row(name, &packages, description, ids, "passed");
                     summary.passed += 1;
