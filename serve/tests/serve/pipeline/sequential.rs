@@ -121,7 +121,7 @@ async fn redis_case(seed: u64) {
     let read = if random.bool() { REQUESTS } else { random.usize(..REQUESTS) };
     let (store, pipelined) = server(Some(PASSWORD)).await;
     let (reader, mut writer) = TcpStream::connect(pipelined.redis).await.unwrap().into_split();
-    let send = async {
+    let sending = async {
         send_slowly(&mut writer, requests.concat().as_bytes(), &store, random).await;
         writer.shutdown().await.unwrap();
         std::future::pending::<()>().await;
@@ -140,7 +140,7 @@ async fn redis_case(seed: u64) {
         }
     };
     tokio::select! {
-        () = send => {}
+        () = sending => {}
         () = receive => {}
     }
     drop(writer);
