@@ -180,7 +180,7 @@ impl Stop {
         match repair(&self.location).filter(|_| may_be_unrepaired) {
             Some(repair) => {
                 format!(
-                    "{remedy}. If replicas were added, replaced or restored, first run {repair}"
+                    "if replicas were added, replaced or restored, first run {repair}. Then {remedy}"
                 )
             }
             None => remedy,
@@ -294,7 +294,7 @@ mod tests {
             StopCause::AwaitingRecovery,
         ] {
             let hint = hint("cassandra://db1/shop", cause);
-            assert!(hint.starts_with("run `lseq recover orders`"), "{hint}");
+            assert!(hint.contains("Then run `lseq recover orders`"), "{hint}");
             assert_eq!(hint.matches("restart").count(), hint.matches("not restart").count());
         }
     }

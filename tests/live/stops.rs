@@ -36,7 +36,7 @@ async fn assert_not_recreated(keyspace: &Keyspace, name: &str) {
     let error = opened.expect_err("a sequence with a lost row must not be recreated");
     assert_eq!(error.stop().unwrap().cause, StopCause::Missing, "{name}");
     let hint = error.hint().unwrap();
-    assert!(hint.contains("--recreate"), "{hint}");
+    assert!(hint.contains("lseq recover"), "{hint}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -205,7 +205,7 @@ async fn live_nodes_s4_s6_unrepaired_replicas_do_not_restart_a_sequence() {
 
 fn assert_repair_first(error: &Error) {
     let hint = error.hint().unwrap();
-    let (first, _) = hint.split_once("Otherwise").unwrap_or_else(|| panic!("{error}: {hint}"));
+    let (first, _) = hint.split_once("`lseq ").unwrap_or_else(|| panic!("{error}: {hint}"));
     assert!(first.contains("nodetool repair --full"), "{error}: {hint}");
 }
 
