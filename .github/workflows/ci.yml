@@ -48,6 +48,7 @@ jobs:
       - run: cargo install --locked cargo-semver-checks
       - run: cargo semver-checks --release-type minor --all-features --baseline-rev 2076d05 --package lamport-seq
       - run: cargo semver-checks --release-type minor --all-features --baseline-rev ee61f33 --workspace --exclude lamport-seq-cli
+      - run: cargo semver-checks --release-type minor --all-features --baseline-rev 4e7dc60d --workspace --exclude lamport-seq-cli
 
   advisories:
     runs-on: ubuntu-24.04

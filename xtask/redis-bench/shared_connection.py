@@ -26,13 +26,13 @@ KEYS = 500
 RANDOM_KEY = "__rand_int__"
 
 
-def install():
+def install() -> dict[str, list[str]]:
     """Installs the client versions that `cargo xtask clients` tests, and returns the commands."""
     INSTALLED.mkdir(parents=True, exist_ok=True)
     jars = f"{INSTALLED}/jars/*"
     if not (INSTALLED / "node_modules" / "ioredis").exists():
         version = json.loads((CLIENTS / "node/package.json").read_text())["dependencies"]["ioredis"]
-        subprocess.run(["npm", "install", "--prefix", INSTALLED, f"ioredis@{version}"], check=True)
+        subprocess.run(["npm", "install", "--prefix", str(INSTALLED), f"ioredis@{version}"], check=True)
     if not (INSTALLED / "jars").exists():
         (INSTALLED / "pom.xml").write_text((CLIENTS / "java/pom.xml").read_text())
         subprocess.run(["mvn", "-q", "dependency:copy-dependencies"], cwd=INSTALLED, check=True)
@@ -44,7 +44,9 @@ def install():
     }
 
 
-def run_client(command, port, name, connections, seconds, issued):
+def run_client(
+    command: list[str], port: str, name: str, connections: int, seconds: int, issued: Counter[str]
+) -> float:
     """Returns the rate of a client program, and counts its IDs in `issued`."""
     arguments = [port, name, KEYS, CALLS, connections, seconds]
     *ids, rate = output([*command, *map(str, arguments)]).splitlines()
@@ -52,11 +54,13 @@ def run_client(command, port, name, connections, seconds, issued):
     return float(rate)
 
 
-def report(label, client, one, many):
+def report(label: str, client: str, one: float, many: float) -> None:
     print(f"| {label} | {client} | {one:,.0f}/s | {many:,.0f}/s | {one / many:.2f} |", flush=True)
 
 
-def compare(clients, port, label, name, seconds, issued):
+def compare(
+    clients: dict[str, list[str]], port: str, label: str, name: str, seconds: int, issued: Counter[str]
+) -> None:
     for client, command in clients.items():
         rates = [run_client(command, port, name, count, seconds, issued) for count in (1, CALLS)]
         report(label, client, *rates)
@@ -66,13 +70,13 @@ def compare(clients, port, label, name, seconds, issued):
     report(label, "redis-benchmark", *(redis_benchmark(port, load, name) for load in loads))
 
 
-def main():
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("lseq", help="the lseq binary")
     parser.add_argument("store", help="the URL of an initialized store")
     parser.add_argument("--seconds", type=int, default=5, help="length of each of the 18 runs")
     arguments = parser.parse_args()
-    clients, issued = install(), Counter()
+    clients, issued = install(), Counter[str]()
     strict, per_key = (f"{kind}_{int(time.time())}" for kind in ("strict", "keys"))
     names = {"Strict": strict, "One key": f"{per_key}:a", f"{KEYS} keys": f"{per_key}:{RANDOM_KEY}"}
     with tempfile.TemporaryDirectory() as directory:

@@ -14,19 +14,19 @@ from common import Lseq, redis_benchmark, running
 LOADS = [("-c 16", 100_000), ("-c 16 -P 64", 2_000_000)]
 
 
-def free_port():
+def free_port() -> str:
     with socket.create_server(("127.0.0.1", 0)) as listener:
         return str(listener.getsockname()[1])
 
 
-def wait_until_ready(redis):
-    if not any(b"Ready to accept connections" in line for line in redis.stdout):
+def wait_until_ready(redis: subprocess.Popen[bytes]) -> None:
+    if not any(b"Ready to accept connections" in line for line in redis.stdout or []):
         raise SystemExit("redis-server did not start")
 
 
-def compare(ports, load, requests, pairs, seconds):
+def compare(ports: list[str], load: str, requests: int, pairs: int, seconds: int) -> None:
     """Prints a table row. Each pair starts with the server that ran second in the previous one."""
-    rates = {port: [] for port in ports}
+    rates: dict[str, list[float]] = {port: [] for port in ports}
     for port in ports:
         redis_benchmark(port, f"{load} -n {requests // 4}", "orders")
     deadline = time.monotonic() + seconds
@@ -44,7 +44,7 @@ def compare(ports, load, requests, pairs, seconds):
     )
 
 
-def main():
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("lseq", help="the lseq binary")
     parser.add_argument("--pairs", type=int, default=10)

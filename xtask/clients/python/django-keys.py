@@ -18,7 +18,7 @@ with connection.cursor() as cursor:
             cursor.execute(f"SELECT nextval('tickets', {argument})", [key])
             print(cursor.fetchone()[0])
     try:
-        noon = datetime.datetime(2027, 3, 1, 12, tzinfo=datetime.timezone.utc)
+        noon = datetime.datetime(2027, 3, 1, 12, tzinfo=datetime.UTC)
         cursor.execute("SELECT nextval('tickets', %s)", [noon])
         print(cursor.fetchone()[0])
     except ProgrammingError as error:

@@ -15,7 +15,7 @@ for cast, key in keys.items():
         print(ids.execute(f"SELECT nextval('tickets', {argument})", [key]).fetchone()[0])
 noon = datetime.datetime(2027, 3, 1, 12)
 print(ids.execute("SELECT nextval('tickets', %s::date)", [noon]).fetchone()[0])
-for key in [noon, noon.replace(tzinfo=datetime.timezone.utc)]:
+for key in [noon, noon.replace(tzinfo=datetime.UTC)]:
     try:
         print(ids.execute("SELECT nextval('tickets', %s)", [key]).fetchone()[0])
     except psycopg.errors.DatatypeMismatch as error:
