@@ -42,7 +42,7 @@
 //! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `follow/`, `store/notice.rs` |
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | here, `keys.rs`, `store/key_row.rs` |
 //! | S22 | The parent row is checked after a key's write and before its IDs are issued | here, `keys.rs` |
-//! | S23 | Evicting a key loses no IDs and no stop | `key_rollback.rs`, `sequence/per_key/` |
+//! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
 
 mod await_turn;
 mod confirm;

@@ -251,7 +251,8 @@ async fn check_recovered(
     }
     if !stored.may_be_recovered(planned) {
         return Err("the sequence was created anew, so it may reissue the IDs of the one that \
-                    this plan seeded: recover the original store, which has the only record of them"
+                    this plan seeded: follow docs/recovery.md, so that the evidence of \
+                    every host moves it past them"
             .to_owned());
     }
     let (Planned { supply, fence, .. }, boundary) = (planned, planned.last_of_source());

@@ -140,7 +140,16 @@ impl Catalog {
         let Evidence { name, row, applicable, .. } = &plan.evidence;
         let watermarks = applicable.iter().map(|found| found.watermark);
         let ahead = watermarks.filter(|watermark| watermark.contradicts(row.as_ref()));
-        let rows: Vec<_> = ahead.map(|watermark| watermark.row).collect();
+        let mut rows: Vec<_> = ahead.map(|watermark| watermark.row).collect();
+        // A location keeps one watermark for each value. If another attempt has reserved the same
+        // value again, only a watermark for the next ID can show that.
+        for tied in rows
+            .iter_mut()
+            .filter(|it| row.is_some_and(|row| row.timestamp.value == it.timestamp.value))
+        {
+            let next = tied.definition().ids_after(tied.timestamp.value, 1);
+            tied.timestamp.value = next.map_or(tied.timestamp.value, |ids| ids.first());
+        }
         if rows.is_empty() {
             return Ok(());
         }

@@ -140,7 +140,12 @@ impl Operator {
             }
             Ok(())
         } else {
-            self.deployment.succeed(host, command).map(drop)
+            let output = self.deployment.lseq(host, command)?;
+            if output.is_success {
+                return Ok(());
+            }
+            ensure!(output.text.contains("follow docs/recovery.md"), "`lseq {command}` failed");
+            self.recover_from_crash()
         }
     }
 

@@ -114,8 +114,17 @@ impl Operator {
                 self.deployment.lseq(host, &command)?;
             }
             let output = self.deployment.lseq(host, &format!("{command} --execute"))?;
-            let mut is_done = output.is_success;
+            // Step 4: a sequence that stays dropped is skipped unless a key is behind.
+            let is_skipped = output.stdout.starts_with(&format!("{TICKETS}: skipped"))
+                && command.contains(KEY_LIST)
+                && self.dropped.contains(TICKETS);
+            let mut is_done = output.is_success || is_skipped;
             for (sequence, concern) in concerns(&output.stdout) {
+                // An old list still shows the drop of a sequence that has just been revived.
+                let is_intact = output.stdout.contains(&format!("{sequence}: no rollback found"));
+                if is_intact && concern.contains("saved list") && self.live.contains(sequence) {
+                    continue;
+                }
                 is_done &= !self.resolve(host, sequence, concern, &mut command)?;
             }
             if output.stdout.contains(&format!("{TICKETS}: ")) {
@@ -182,6 +191,12 @@ impl Operator {
         self.deployment.succeed(host, "doctor")?;
         self.events.push(Event::ProcedureFollowed);
         self.oracle.complete_recovery();
+        // Step 6: until its next poll, a server may issue what it reserved from a rolled-back row.
+        for host in self.deployment.serving() {
+            for sequence in self.live.iter().filter(|name| **name != TICKETS) {
+                self.oracle.set_stale(host, sequence, true);
+            }
+        }
         self.damaged.clear();
         self.live.clone().into_iter().try_for_each(|sequence| self.confirm_service(sequence))
     }

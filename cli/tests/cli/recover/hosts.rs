@@ -38,6 +38,15 @@ fn published_evidence_is_recovered_from_any_host() {
 }
 
 #[test]
+fn value_that_two_hosts_have_reserved_is_published() {
+    let env = restored(&[("a", "alloc orders --count 5")]);
+    env.ok(&on("b", "alloc orders --count 5"));
+    env.ok(&on("a", "recover --publish"));
+    env.ok(&on("b", "recover orders --margin 0 --execute"));
+    assert_eq!(env.ok(&on("a", "alloc orders")), "8\n");
+}
+
+#[test]
 fn keys_without_outside_evidence_stay_stopped_once_a_loss_is_known() {
     let env = restored(&[("off", "alloc tickets:acme --count 30"), ("a", "alloc orders")]);
     // The second run no longer finds `orders` behind.
