@@ -196,9 +196,13 @@ impl Operator {
 
     /// Brings a dropped sequence back by following the message that refuses it.
     fn revive(&mut self, sequence: &'static str) -> Result<()> {
+        let (host, counter) = (self.any_host(), counters(sequence)[0]);
+        if self.damaged.contains(sequence) {
+            // Step 2: a server that saw the drop does not accept a restore as its revival.
+            self.deployment.lseq(host, &format!("drop {sequence} --yes"))?;
+        }
         self.dropped.remove(sequence);
         self.live.insert(sequence);
-        let (host, counter) = (self.any_host(), counters(sequence)[0]);
         let was_damaged = !self.damaged.insert(sequence);
         self.probe(host, counter)?;
         if was_damaged { Ok(()) } else { self.confirm_service(sequence) }
