@@ -7,6 +7,7 @@ use crate::paths;
 
 const PAGES: &str = concat!(
     include_str!("../../../docs/serve.md"),
+    include_str!("../../../docs/recipes.md"),
     include_str!("../../../docs/cassandra-clients.md")
 );
 /// A line with this prefix is replaced by the example that contains the rest of the line.

@@ -1,10 +1,11 @@
-//! Runs the operator examples in docs/serve.md. `cargo xtask clients` runs the client examples.
+//! Runs the operator examples of the server. `cargo xtask clients` runs the client recipes.
 
 use super::Served;
 use super::start_and_stop;
 use crate::env::TestEnv;
 
 const PAGE: &str = include_str!("../../../../docs/serve.md");
+const RECIPES: &str = include_str!("../../../../docs/recipes.md");
 
 #[test]
 #[cfg(feature = "migrate")]
@@ -13,7 +14,7 @@ fn live_a_column_takes_its_default_from_the_server() {
     let database = crate::migrate::server::Database::postgres();
     let served = Served::start(&database.env, &[]);
     database.run("CREATE TABLE orders (id bigint PRIMARY KEY)");
-    let (_, rest) = PAGE.split_once("```sql\n").unwrap();
+    let (_, rest) = RECIPES.split_once("```sql\n").unwrap();
     let (code, _) = rest.split_once("```").unwrap();
     database.run(&served.substitute_ports(code));
     let insert = "INSERT INTO orders VALUES (DEFAULT), (DEFAULT) RETURNING id";
@@ -27,7 +28,7 @@ fn documented_server_commands_start() {
     env.write("serve-password", "secret\n");
     env.write("cert.pem", include_str!("../../../../serve/tests/serve/tls/certificate.pem"));
     env.write("key.pem", include_str!("../../../../serve/tests/serve/tls/key.pem"));
-    let servers = PAGE.lines().filter_map(|line| line.strip_prefix("lseq "));
+    let servers = PAGE.lines().chain(RECIPES.lines()).filter_map(|line| line.strip_prefix("lseq "));
     let count = servers.map(|options| start_and_stop(&env, options.split(' '))).count();
     assert_eq!(count, 2);
 }
