@@ -4,10 +4,10 @@
 use std::fmt::Write as _;
 
 use hyper::StatusCode;
-use lamport_seq::{Definition, IdRange, SequenceInfo};
+use lamport_seq::{Definition, IdRange, Sequence, SequenceInfo};
 use serde_json::{Value, json};
 
-use super::request::IdRequest;
+use super::request::{Format, IdRequest};
 use super::response::{HttpError, JSON, Response, TEXT, guarded, json, response};
 use crate::ids::{AllocError, Ids};
 use crate::memory::{ALLOWANCE, Budget};
@@ -24,39 +24,64 @@ pub(super) async fn allocate(
 ) -> Result<Response, HttpError> {
     ids.check(requested.count)?;
     // Charge first, so that a request over the budget burns no IDs.
-    let bytes = usize::try_from(requested.count * BYTES_PER_ID).unwrap_or(usize::MAX);
+    let listed = if requested.format == Format::Ranges { 0 } else { requested.count };
+    let bytes = usize::try_from(listed * BYTES_PER_ID).unwrap_or(usize::MAX);
     let charge = budget.charge(bytes, ALLOWANCE)?;
-    let ranges = ranges(ids, name, requested).await?;
-    let single = ranges.iter().copied().flatten();
-    if requested.as_text {
-        let mut lines = String::new();
-        for id in single {
-            // Writing to a string never fails.
-            let _ = writeln!(lines, "{id}");
-        }
-        return Ok(response(StatusCode::OK, TEXT, guarded(lines, charge)));
-    }
-    let single: Vec<_> = single.map(|id| id.to_string()).collect();
-    let ranges: Vec<_> = ranges.iter().map(range).collect();
-    let body = json!({ "id": single.first(), "ids": single, "ranges": ranges });
-    Ok(response(StatusCode::OK, JSON, guarded(format!("{body}\n"), charge)))
+    let sequence = open(ids, name, requested.key.as_deref()).await?;
+    let ranges = take(ids, &sequence, requested.count).await?;
+    let (content_type, body) = match requested.format {
+        Format::List => (JSON, as_list(&ranges)),
+        Format::Text => (TEXT, as_text(&ranges)),
+        Format::Ranges => (JSON, as_ranges(&ranges, &sequence.definition(), ids.limit())),
+    };
+    Ok(response(StatusCode::OK, content_type, guarded(body, charge)))
 }
 
-async fn ranges(ids: &Ids, name: &str, requested: &IdRequest) -> Result<Vec<IdRange>, AllocError> {
-    let sequence = match &requested.key {
+async fn open(ids: &Ids, name: &str, key: Option<&str>) -> Result<Sequence, AllocError> {
+    let sequence = match key {
         Some(key) => Box::pin(ids.key(name, key)).await,
         None => ids.sequence(name).await,
     };
-    let sequence = match sequence {
-        Ok(sequence) => sequence,
-        Err(error) => return Err(ids.explain(error, requested.key.is_some()).await),
-    };
-    if requested.count > 1 {
-        return ids.many(&sequence, requested.count).await;
+    match sequence {
+        Ok(sequence) => Ok(sequence),
+        Err(error) => Err(ids.explain(error, key.is_some()).await),
+    }
+}
+
+async fn take(ids: &Ids, sequence: &Sequence, count: u64) -> Result<Vec<IdRange>, AllocError> {
+    if count > 1 {
+        return ids.many(sequence, count).await;
     }
     // `next` lets concurrent requests to a strict sequence share one reservation.
-    let id = ids.next(&sequence).await?;
+    let id = ids.next(sequence).await?;
     Ok(IdRange::new(id, id, sequence.definition().increment_by()).into_iter().collect())
+}
+
+fn as_list(ranges: &[IdRange]) -> String {
+    let single: Vec<_> = ranges.iter().copied().flatten().map(|id| id.to_string()).collect();
+    let with_numbers = |ids: &IdRange| {
+        let mut value = range(ids);
+        value["first_number"] = ids.first().into();
+        value["last_number"] = ids.last().into();
+        value
+    };
+    let ranges: Vec<_> = ranges.iter().map(with_numbers).collect();
+    format!("{}\n", json!({ "id": single.first(), "ids": single, "ranges": ranges }))
+}
+
+fn as_text(ranges: &[IdRange]) -> String {
+    let mut lines = String::new();
+    for id in ranges.iter().copied().flatten() {
+        // Writing to a string never fails.
+        let _ = writeln!(lines, "{id}");
+    }
+    lines
+}
+
+fn as_ranges(ranges: &[IdRange], definition: &Definition, max_count: u64) -> String {
+    let ranges: Vec<_> = ranges.iter().map(range).collect();
+    let strict = definition.is_strict();
+    format!("{}\n", json!({ "ranges": ranges, "strict": strict, "max_count": max_count }))
 }
 
 fn range(range: &IdRange) -> Value {
@@ -64,8 +89,6 @@ fn range(range: &IdRange) -> Value {
         "first": range.first().to_string(),
         "last": range.last().to_string(),
         "increment": range.increment().to_string(),
-        "first_number": range.first(),
-        "last_number": range.last(),
     })
 }
 

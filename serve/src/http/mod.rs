@@ -199,6 +199,7 @@ pub(crate) fn parse(path: &str, query: &str, authorization: &[u8]) -> bool {
     Route::parse(path).is_ok()
         | request::count(query).is_ok()
         | request::key(query).is_ok()
+        | request::format(query, None).is_ok()
         | password
 }
 

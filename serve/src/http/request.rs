@@ -34,8 +34,18 @@ pub(super) fn id(headers: &HeaderMap) -> HeaderValue {
 pub(super) struct IdRequest {
     pub(super) count: u64,
     pub(super) key: Option<String>,
-    /// Whether to respond with one ID per line instead of JSON.
-    pub(super) as_text: bool,
+    pub(super) format: Format,
+}
+
+/// The form of an allocation response.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Format {
+    /// JSON that lists the IDs individually and as ranges.
+    List,
+    /// One ID per line.
+    Text,
+    /// JSON with only the ranges, and what a client must know before it buffers them.
+    Ranges,
 }
 
 impl IdRequest {
@@ -47,10 +57,10 @@ impl IdRequest {
     {
         let query = request.uri().query().unwrap_or_default();
         let (count, key) = (count(query)?, key(query)?);
-        let as_text = request.headers().get(ACCEPT).is_some_and(wants_text);
+        let format = format(query, request.headers().get(ACCEPT))?;
         let empty = timeout(LOGIN_TIMEOUT, is_empty(request.into_body())).await;
         match empty {
-            Ok(true) => Ok(Self { count, key, as_text }),
+            Ok(true) => Ok(Self { count, key, format }),
             Ok(false) => Err(HttpError::new(StatusCode::BAD_REQUEST, "the request has a body")
                 .hint("send an empty body, and put the count in the URL: `/ids?count=5`")),
             Err(_) => {
@@ -76,8 +86,8 @@ pub(super) fn count(query: &str) -> Result<u64, HttpError> {
     let bad_request = |detail| HttpError::new(StatusCode::BAD_REQUEST, detail);
     let usage = "use `?count=5` for 5 IDs, or no query for one; `?key=acme` selects a key";
     let mut requested = None;
-    for (name, count) in form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| name != "key")
-    {
+    let parameters = form_urlencoded::parse(query.as_bytes());
+    for (name, count) in parameters.filter(|(name, _)| name != "key" && name != "format") {
         if name != "count" {
             let detail = format!("unknown query parameter `{name}`");
             return Err(bad_request(detail).hint(usage));
@@ -106,6 +116,20 @@ pub(super) fn key(query: &str) -> Result<Option<String>, HttpError> {
         return bad_request("the query is not valid percent-encoded UTF-8");
     }
     Ok(Some(key.into_owned()))
+}
+
+/// Selects the response format. The `format` query parameter overrides the `Accept` header.
+pub(super) fn format(query: &str, accept: Option<&HeaderValue>) -> Result<Format, HttpError> {
+    let mut formats = form_urlencoded::parse(query.as_bytes()).filter(|(name, _)| name == "format");
+    let detail = match (formats.next(), formats.next()) {
+        (None, _) if accept.is_some_and(wants_text) => return Ok(Format::Text),
+        (None, _) => return Ok(Format::List),
+        (Some((_, format)), None) if format == "ranges" => return Ok(Format::Ranges),
+        (Some((_, format)), None) => format!("unknown format `{format}`"),
+        (Some(_), Some(_)) => "the query has more than one `format`".to_owned(),
+    };
+    Err(HttpError::new(StatusCode::BAD_REQUEST, detail)
+        .hint("use `format=ranges`, or omit the parameter to get a list of IDs"))
 }
 
 /// Returns whether the `Accept` header lists plain text before JSON.
@@ -171,6 +195,14 @@ mod tests {
             let encoded: String = form_urlencoded::byte_serialize(text.as_bytes()).collect();
             let query = format!("key={encoded}&count=2");
             prop_assert_eq!((key(&query).ok(), count(&query).ok()), (Some(Some(text)), Some(2)));
+        }
+
+        #[test]
+        fn only_the_ranges_format_is_accepted(text in "ranges|[a-zR ]{0,8}|.{0,8}") {
+            let encoded: String = form_urlencoded::byte_serialize(text.as_bytes()).collect();
+            let query = format!("count=2&format={encoded}");
+            let expected = (text == "ranges").then_some(Format::Ranges);
+            prop_assert_eq!((format(&query, None).ok(), count(&query).ok()), (expected, Some(2)));
         }
 
         #[test]

@@ -54,6 +54,8 @@ pub(super) fn guarded(text: String, guard: impl Send + 'static) -> Bytes {
 /// An error response. No ID was issued.
 pub(super) struct HttpError {
     status: StatusCode,
+    /// The stable name by which clients recognize the error, as listed in `openapi.json`.
+    kind: &'static str,
     detail: String,
     /// The suggested fix, if there is one.
     hint: Option<String>,
@@ -61,20 +63,25 @@ pub(super) struct HttpError {
 }
 
 impl HttpError {
+    /// Returns an error for an invalid request.
     pub(super) fn new(status: StatusCode, detail: impl Into<String>) -> Self {
-        Self { status, detail: detail.into(), hint: None, header: None }
+        Self::of_kind("invalid", status, detail)
+    }
+
+    fn of_kind(kind: &'static str, status: StatusCode, detail: impl Into<String>) -> Self {
+        Self { status, kind, detail: detail.into(), hint: None, header: None }
     }
 
     /// Returns a 503 error that asks the client to retry.
     pub(super) fn unavailable(detail: impl Into<String>) -> Self {
         let header = Some((RETRY_AFTER, "1"));
-        Self { header, ..Self::new(StatusCode::SERVICE_UNAVAILABLE, detail) }
+        Self { header, ..Self::of_kind("unavailable", StatusCode::SERVICE_UNAVAILABLE, detail) }
     }
 
     /// Returns a 401 error for a missing or wrong password.
     pub(super) fn unauthorized(detail: &str) -> Self {
         let header = Some((WWW_AUTHENTICATE, r#"Basic realm="lseq", charset="UTF-8""#));
-        Self { header, ..Self::new(StatusCode::UNAUTHORIZED, detail) }
+        Self { header, ..Self::of_kind("unauthorized", StatusCode::UNAUTHORIZED, detail) }
     }
 
     /// Returns a 405 error that lists the allowed methods.
@@ -88,11 +95,12 @@ impl HttpError {
         self
     }
 
-    /// Renders the error as RFC 9457 problem details with an additional `hint` member.
+    /// Renders the error as RFC 9457 problem details with the additional members `kind` and `hint`.
     pub(super) fn into_response(self) -> Response {
         let mut body = json!({
             "title": self.status.canonical_reason(),
             "status": self.status.as_u16(),
+            "kind": self.kind,
             "detail": self.detail,
         });
         if let Some(hint) = self.hint {
@@ -116,11 +124,14 @@ impl From<AllocError> for HttpError {
     fn from(error: AllocError) -> Self {
         let detail = error_chain(&error);
         let problem = match error.kind() {
-            ErrorKind::NotFound => Self::new(StatusCode::NOT_FOUND, detail),
+            ErrorKind::NotFound => Self::of_kind("not_found", StatusCode::NOT_FOUND, detail),
             ErrorKind::Count | ErrorKind::Key => Self::new(StatusCode::BAD_REQUEST, detail),
-            ErrorKind::Exhausted => Self::new(StatusCode::GONE, detail),
+            ErrorKind::Exhausted => Self::of_kind("exhausted", StatusCode::GONE, detail),
             ErrorKind::Unavailable => Self::unavailable(detail),
-            ErrorKind::Stopped => Self::new(StatusCode::INTERNAL_SERVER_ERROR, detail),
+            ErrorKind::Stopped => {
+                let kind = if error.is_stop() { "stopped" } else { "refused" };
+                Self::of_kind(kind, StatusCode::INTERNAL_SERVER_ERROR, detail)
+            }
         };
         Self { hint: error.hint(), ..problem }
     }

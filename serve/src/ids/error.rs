@@ -76,6 +76,11 @@ impl AllocError {
         }
     }
 
+    /// Returns whether the sequence itself has stopped or was dropped (S5).
+    pub(crate) fn is_stop(&self) -> bool {
+        matches!(self, Self::Ids(Error::Stopped(_)))
+    }
+
     /// Returns the suggested fix, if there is one.
     pub(crate) fn hint(&self) -> Option<String> {
         let error = match self {

@@ -259,6 +259,11 @@ impl Ids {
         Ok(sequence.next_range(count).await?)
     }
 
+    /// Returns the maximum number of IDs per request.
+    pub(crate) fn limit(&self) -> u64 {
+        self.limit
+    }
+
     /// Checks `count` against the per-request limit.
     pub(crate) fn check(&self, count: u64) -> Result<(), AllocError> {
         match count {

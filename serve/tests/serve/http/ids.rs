@@ -3,6 +3,7 @@
 use lamport_seq::{Catalog, Definition, Sequence};
 use lamport_seq_serve::Options;
 use serde_json::json;
+use test_support::faulty::{Fault, FaultyStore};
 
 use super::fetch;
 use crate::{TestServer, orders_seq};
@@ -39,6 +40,63 @@ async fn multiple_ids_are_listed_individually_and_as_ranges() {
     let text = "Accept: text/plain\r\n";
     let response = fetch(running.http, "POST /v1/sequences/fives/ids?count=3", text).await;
     assert_eq!(response.body, "5\n10\n15\n");
+    running.stop().await;
+}
+
+#[tokio::test]
+async fn ranges_format_has_the_ranges_and_the_limit() {
+    let running = TestServer::start(Options { ids_per_call: 500, ..Options::default() }).await;
+    running.create("down", Definition::builder().start_value(-10).increment_by(-5)).await;
+    let post = "POST /v1/sequences/down/ids?format=ranges&count";
+    let response = fetch(running.http, &format!("{post}=3"), "Accept: text/plain\r\n").await;
+    assert_eq!(
+        response.json(),
+        json!({
+            "ranges": [{ "first": "-10", "last": "-20", "increment": "-5" }],
+            "strict": false,
+            "max_count": 500,
+        })
+    );
+    assert_eq!(fetch(running.http, &format!("{post}=501"), "").await.status, 400);
+    running.stop().await;
+}
+
+#[tokio::test]
+async fn ranges_format_marks_strict_sequences_and_keys() {
+    let running = TestServer::start(Options::default()).await;
+    running.create("invoices", Definition::builder().strict(true)).await;
+    Catalog::new(&running.store).create_per_key("tickets", Definition::default()).await.unwrap();
+    for path in ["invoices/ids?", "tickets/ids?key=acme&", "tickets:other/ids?"] {
+        let request = format!("POST /v1/sequences/{path}format=ranges");
+        let response = fetch(running.http, &request, "").await.json();
+        assert_eq!(response["strict"], true, "{path}");
+        assert_eq!(response["ranges"], json!([{ "first": "1", "last": "1", "increment": "1" }]));
+    }
+    running.stop().await;
+}
+
+#[tokio::test]
+async fn errors_have_a_kind() {
+    let store = FaultyStore::new();
+    let running = TestServer::with_store(store.handle(), Options::default()).await;
+    running.create("small", Definition::builder().max_value(2)).await;
+    running.create("old", Definition::builder()).await;
+    Catalog::new(&running.store).drop("old").await.unwrap();
+    let post = async |path: &str| {
+        let response = fetch(running.http, &format!("POST /v1/{path}"), "").await;
+        (response.status, response.json()["kind"].clone())
+    };
+    for (path, status, kind) in [
+        ("sequences/orders/ids?count=0", 400, "invalid"),
+        ("sequence/orders/ids", 404, "invalid"),
+        ("sequences/ordres/ids", 404, "not_found"),
+        ("sequences/small/ids?count=3", 410, "exhausted"),
+        ("sequences/old/ids", 500, "stopped"),
+    ] {
+        assert_eq!(post(path).await, (status, kind.into()), "{path}");
+    }
+    store.next_swaps([Fault::Forbidden]);
+    assert_eq!(post("sequences/orders/ids").await, (500, "refused".into()));
     running.stop().await;
 }
 
@@ -86,6 +144,8 @@ async fn invalid_count_is_rejected_without_allocating() {
         ("?5", "unknown query parameter `5`"),
         ("?count=5&count=5", "more than one `count`"),
         ("?count", "not a number"),
+        ("?format=range", "unknown format `range`"),
+        ("?format=ranges&format=ranges", "more than one `format`"),
     ] {
         let response =
             fetch(running.http, &format!("POST /v1/sequences/orders/ids{query}"), "").await;

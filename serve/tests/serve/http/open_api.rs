@@ -33,8 +33,13 @@ fn resolved<'a>(description: &'a Value, part: &'a Value) -> &'a Value {
 fn check_value(description: &Value, schema: &Value, value: &Value) {
     let schema = resolved(description, schema);
     if let Some(kinds) = schema["oneOf"].as_array() {
-        let kind = kinds.iter().find(|kind| (kind["type"] == "null") == value.is_null());
-        return check_value(description, kind.unwrap(), value);
+        let fits = |kind: &&Value| match resolved(description, kind)["required"].as_array() {
+            Some(names) => names.iter().all(|name| value.get(name.as_str().unwrap()).is_some()),
+            None => value.is_null(),
+        };
+        let fitting: Vec<_> = kinds.iter().filter(fits).collect();
+        assert_eq!(fitting.len(), 1, "{value} must match one of {kinds:?}");
+        return check_value(description, fitting[0], value);
     }
     if let Some(values) = schema["enum"].as_array() {
         return assert!(values.contains(value), "{value} is not one of {values:?}");
@@ -104,6 +109,7 @@ async fn documented_errors_match_actual_errors() {
     let mut seen = BTreeSet::new();
     for (path, headers) in [
         ("orders/ids", known),
+        ("orders/ids?format=ranges", known),
         ("orders/ids?count=0", known),
         ("orders/ids", ""),
         ("orders/ids", &foreign),
