@@ -9,6 +9,7 @@ use super::dml::{self, Name, Value, Write, sequence_name};
 use super::lexer::{
     Dialect, Engine, Node, is_row, items, keyword, skip, skip_any, split_before, tokenize,
 };
+use super::opaque::{Obstacle, Reason};
 
 /// Statements that cannot store an ID, except through `INTO`, a subquery or a function call.
 const HARMLESS: [&str; 29] = [
@@ -71,7 +72,7 @@ pub(super) struct Effects {
     pub(super) returns_other_row: bool,
     pub(super) catches_errors: bool,
     /// The first reason why these effects may be incomplete.
-    pub(super) opaque: Option<String>,
+    pub(super) opaque: Option<Obstacle>,
 }
 
 impl Effects {
@@ -85,16 +86,15 @@ impl Effects {
                 effects.identifiers = names_in(body).into_iter().flatten().collect();
                 effects.block(body);
             }
-            Err(reason) => effects.opaque = Some(reason),
+            Err(problem) => effects.opaque = Some(Reason::Syntax.at(problem)),
         }
         effects
     }
 
     fn reject(&mut self, nodes: &[Node]) {
         self.opaque.get_or_insert_with(|| match keyword(nodes, 0) {
-            "execute" | "prepare" => "runs dynamic SQL".to_owned(),
-            "" => "has an unsupported statement".to_owned(),
-            word => format!("has an unsupported statement at `{}`", word.to_uppercase()),
+            "execute" | "prepare" => Reason::DynamicSql.at(""),
+            word => Reason::Statement.at(word.to_uppercase()),
         });
     }
 

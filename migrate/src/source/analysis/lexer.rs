@@ -145,18 +145,18 @@ pub(super) fn tokenize(text: &str, dialect: Dialect) -> Result<Vec<Node>, String
 }
 
 fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, String> {
-    const UNBALANCED: &str = "has unbalanced brackets";
+    const UNBALANCED: &str = "unbalanced brackets";
     let tokens = Tokenizer::new(&dialect, text).with_unescape(false).tokenize();
-    let tokens = tokens.map_err(|error| format!("has invalid syntax ({error})"))?;
+    let tokens = tokens.map_err(|error| error.to_string())?;
     let (mut nodes, mut enclosing) = (Vec::<Node>::new(), Vec::new());
     for (index, token) in tokens.iter().enumerate() {
         if is_ambiguous(&tokens[index..], dialect.engine) {
-            return Err(format!("has ambiguous syntax near `{token}`"));
+            return Err(format!("ambiguous syntax near `{token}`"));
         }
         let node = match token {
             Token::Whitespace(_) => continue,
             Token::LParen | Token::LBracket if enclosing.len() == MAX_DEPTH => {
-                return Err(format!("nests more than {MAX_DEPTH} brackets"));
+                return Err(format!("more than {MAX_DEPTH} nested brackets"));
             }
             Token::LParen | Token::LBracket => {
                 enclosing.push(mem::take(&mut nodes));

@@ -12,6 +12,7 @@ mod body;
 mod dml;
 mod graph;
 mod lexer;
+mod opaque;
 mod resolve;
 mod schema;
 #[cfg(test)]
@@ -19,11 +20,11 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use sha2::{Digest as _, Sha256};
-
 use self::body::Effects;
 use self::graph::Graph;
 pub(super) use self::lexer::{Dialect, Engine};
+pub(crate) use self::opaque::Opaque;
+pub(super) use self::opaque::Reason;
 pub(super) use self::resolve::Origin;
 use self::resolve::Resolver;
 use self::schema::lowercase;
@@ -31,25 +32,6 @@ pub(super) use self::schema::{
     Cascade, Relation, RelationKind, Routine, RoutineKind, Schema, TablePath, Trigger,
 };
 use crate::supply::{ColumnPath, CounterPath, Supply};
-
-/// Code whose effects are unknown, and which the operator must therefore review.
-#[derive(Clone, Debug)]
-pub(crate) struct Opaque {
-    pub(crate) label: String,
-    /// A predicate such as "runs dynamic SQL".
-    pub(crate) reason: String,
-    /// Identifies the reviewed definitions, so that changing them revokes an acceptance.
-    pub(crate) digest: String,
-}
-
-impl Opaque {
-    pub(crate) fn new(label: String, reason: String, mut definitions: Vec<String>) -> Self {
-        definitions.sort_unstable();
-        let hash = Sha256::digest(definitions.join("\0"));
-        let prefix = hash.iter().take(8).fold(0, |prefix, byte| prefix << 8 | u64::from(*byte));
-        Self { label, reason, digest: format!("{prefix:016x}") }
-    }
-}
 
 /// A routine or foreign key that stores values in a column.
 #[derive(Debug)]
@@ -126,7 +108,7 @@ impl Analysis {
                 }
             }
             analysis.sequences.entry(routine.path[1].to_lowercase()).or_default().extend(sequences);
-            if let Some(reason) = opaque {
+            if let Some(obstacle) = opaque {
                 // Callers and callees can supply the SQL that an opaque routine runs.
                 let related = callees
                     .iter()
@@ -135,11 +117,8 @@ impl Analysis {
                     let Routine { label, text, settings, .. } = &schema.routines[*other];
                     format!("{label}\0{settings}\0{text}")
                 });
-                analysis.opaque.push(Opaque::new(
-                    routine.label.clone(),
-                    reason,
-                    definitions.collect(),
-                ));
+                let Routine { label, text, .. } = routine;
+                analysis.opaque.push(obstacle.into_opaque(label, text, definitions.collect()));
             }
         }
         for Cascade { name, column, references } in &schema.cascades {

@@ -6,6 +6,7 @@ use super::body::{Call, Effects};
 use super::dml::{Name, Value, Write};
 use super::graph::Graph;
 use super::lexer::{Engine, is_row};
+use super::opaque::{Obstacle, Reason};
 use super::schema::{Relation, RelationKind, Routine, Schema, Trigger, lowercase, may_refer_to};
 use crate::supply::{ColumnPath, CounterPath, dotted};
 
@@ -34,7 +35,7 @@ pub(super) struct Resolver<'a> {
     assignments: Vec<(Name, Value)>,
     pub(super) writes: Vec<(ColumnPath, Origin)>,
     /// The first reason why `writes` may be incomplete.
-    pub(super) opaque: Option<String>,
+    pub(super) opaque: Option<Obstacle>,
 }
 
 impl<'a> Resolver<'a> {
@@ -65,7 +66,7 @@ impl<'a> Resolver<'a> {
             .map(|index| &schema.routines[index])
             .find(|callee| callee.is_compiled_extension())
         {
-            resolver.reject("calls the extension function", &callee.path[1..]);
+            resolver.reject(Reason::Extension, &callee.path[1..]);
         }
         for write in &effects.writes {
             resolver.write(write);
@@ -78,8 +79,8 @@ impl<'a> Resolver<'a> {
         resolver
     }
 
-    fn reject(&mut self, action: &str, name: &[String]) {
-        self.opaque.get_or_insert_with(|| format!("{action} {}", dotted(name)));
+    fn reject(&mut self, reason: Reason, name: &[String]) {
+        self.opaque.get_or_insert_with(|| reason.at(dotted(name)));
     }
 
     /// Adds the routine's own database to a name. PostgreSQL names depend on the caller instead.
@@ -110,7 +111,7 @@ impl<'a> Resolver<'a> {
         let is_builtin =
             !call.is_procedure && (is_syntax || self.schema.builtins.contains(function));
         if callees.is_empty() && !is_builtin {
-            self.reject("calls the unknown routine", &call.name);
+            self.reject(Reason::UnknownRoutine, &call.name);
         }
     }
 
@@ -119,16 +120,16 @@ impl<'a> Resolver<'a> {
         for name in &write.tables {
             let candidates = self.schema.relations(&self.qualify(name));
             if candidates.is_empty() {
-                self.reject("writes to the unknown table", name);
+                self.reject(Reason::UnknownTarget, name);
             } else if candidates.iter().any(|table| table.kind == RelationKind::Proxy) {
-                self.reject("writes through the view or foreign table", name);
+                self.reject(Reason::Proxy, name);
             }
             tables.extend(candidates.into_iter().filter(|table| table.kind == RelationKind::Table));
         }
         for column in &write.columns {
             let exists = tables.iter().any(|table| table.columns.contains(column));
             if !exists && !tables.is_empty() && !self.is_rowid(column) {
-                self.reject("writes to the unknown column", std::slice::from_ref(column));
+                self.reject(Reason::UnknownTarget, std::slice::from_ref(column));
             }
         }
         for table in &tables {

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::lexer::Dialect;
+use super::opaque::Obstacle;
 use crate::supply::{ColumnPath, CounterPath};
 
 /// The schema and name of a table or view.
@@ -90,7 +91,7 @@ pub(crate) struct Routine {
     /// Settings that affect what the text does, included in the digest.
     pub(crate) settings: String,
     /// Why the text cannot be analyzed, if the catalog already shows that.
-    pub(crate) unsupported: Option<String>,
+    pub(crate) unsupported: Option<Obstacle>,
     /// Whether a call can assign to its arguments.
     pub(crate) has_out_parameters: bool,
     pub(crate) triggers: Vec<Trigger>,

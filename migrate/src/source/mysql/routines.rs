@@ -6,7 +6,7 @@ use super::MySql;
 use super::dialect::{literal, quoted};
 use crate::error::Error;
 use crate::source::analysis::{
-    Cascade, Dialect, Engine, Relation, RelationKind, Routine, RoutineKind, Schema, Trigger,
+    Cascade, Dialect, Engine, Reason, Relation, RelationKind, Routine, RoutineKind, Schema, Trigger,
 };
 use crate::source::connection::get;
 
@@ -83,10 +83,10 @@ pub(super) async fn load(source: &mut MySql) -> Result<Schema, Error> {
                 can_modify_row: timing == "BEFORE",
             };
             let unsupported = if language != "SQL" && !language.is_empty() {
-                Some(format!("is written in language {language}"))
+                Some(Reason::Language.at(language))
             } else {
                 let syntax = ["ORACLE", "MSSQL"].into_iter().find(|syntax| mode.contains(syntax));
-                syntax.map(|syntax| format!("uses sql_mode {syntax}"))
+                syntax.map(|syntax| Reason::Language.at(format!("sql_mode {syntax}")))
             };
             let has_out_parameters =
                 !is_local || with_outputs.contains(std::array::from_ref(&name));

@@ -8,7 +8,7 @@ use sqlx::postgres::PgRow;
 
 use crate::error::Error;
 use crate::source::analysis::{
-    Cascade, Relation, RelationKind, Routine, RoutineKind, Schema, TablePath, Trigger,
+    Cascade, Reason, Relation, RelationKind, Routine, RoutineKind, Schema, TablePath, Trigger,
 };
 use crate::source::connection::get;
 use crate::source::postgres::Postgres;
@@ -197,7 +197,7 @@ fn function(row: &PgRow, trigger_rows: &[PgRow]) -> Result<Routine, Error> {
         starts_at: if get(row, "has_header")? { &["begin", "return"] } else { &[] },
         settings: settings.concat(),
         unsupported: (!matches!(language, "sql" | "plpgsql"))
-            .then(|| format!("is written in language {language}")),
+            .then(|| Reason::Language.at(language)),
         has_out_parameters: get(row, "has_out_parameters")?,
         triggers,
         ..Routine::default()
