@@ -1,0 +1,5 @@
+package shop;
+
+import org.springframework.data.cassandra.repository.CassandraRepository;
+
+interface Orders extends CassandraRepository<Order, Long> {}

@@ -1,0 +1,73 @@
+package shop;
+
+import com.datastax.oss.driver.api.core.CqlSession;
+import com.datastax.oss.driver.api.core.metadata.Node;
+import io.github.lamportseq.testing.TestServer;
+import io.github.lamportseq.testing.TestStore;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.util.UUID;
+import org.junit.jupiter.api.extension.BeforeAllCallback;
+import org.junit.jupiter.api.extension.ExtensionContext;
+
+/** Gives the application a new keyspace and a Redis server, which all its tests share. */
+final class Databases implements BeforeAllCallback {
+    static final String KEYSPACE = "shop_" + UUID.randomUUID().toString().replace("-", "");
+
+    @Override
+    public void beforeAll(ExtensionContext context) {
+        context.getRoot()
+                .getStore(ExtensionContext.Namespace.GLOBAL)
+                .computeIfAbsent(Databases.class, key -> start());
+    }
+
+    /** Returns the first node of the test cluster, as {@code host:port}. */
+    static String node() {
+        String node = TestStore.variable("LSEQ_TEST_CASSANDRA").split(",")[0];
+        return node.contains(":") ? node : node + ":9042";
+    }
+
+    private static AutoCloseable start() {
+        // The test cluster may share its cores with other tests.
+        driver("basic.request.timeout", "2 minutes");
+        driver("advanced.connection.init-query-timeout", "2 minutes");
+        driver("advanced.control-connection.schema-agreement.timeout", "2 minutes");
+        driver("basic.request.consistency", "QUORUM");
+        driver("basic.request.default-idempotence", "true");
+        driver("basic.load-balancing-policy.class", "DcInferringLoadBalancingPolicy");
+        // Skip the driver's default pauses.
+        driver("advanced.netty.io-group.shutdown.quiet-period", "0");
+        driver("advanced.netty.admin-group.shutdown.quiet-period", "0");
+        driver("advanced.metadata.schema.debouncer.window", "10 milliseconds");
+
+        String[] address = node().split(":");
+        CqlSession session = CqlSession.builder()
+                .addContactPoint(new InetSocketAddress(address[0], Integer.parseInt(address[1])))
+                .build();
+        var nodes = session.getMetadata().getNodes().values();
+        String datacenter = nodes.stream().map(Node::getDatacenter).findFirst().orElseThrow();
+        session.execute("CREATE KEYSPACE IF NOT EXISTS " + KEYSPACE + " WITH replication = {'class':"
+                + " 'NetworkTopologyStrategy', 'replication_factor': " + Math.min(3, nodes.size())
+                + "}");
+        TestServer redis;
+        try {
+            redis = TestServer.redis();
+        } catch (IOException failure) {
+            throw new IllegalStateException("cannot start redis-server", failure);
+        }
+        System.setProperty("spring.cassandra.contact-points", node());
+        System.setProperty("spring.cassandra.local-datacenter", datacenter);
+        System.setProperty("spring.cassandra.keyspace-name", KEYSPACE);
+        System.setProperty("spring.data.redis.host", "127.0.0.1");
+        System.setProperty("spring.data.redis.port", Integer.toString(redis.port()));
+        return () -> {
+            try (session; redis) {
+                session.execute("DROP KEYSPACE IF EXISTS " + KEYSPACE);
+            }
+        };
+    }
+
+    private static void driver(String option, String value) {
+        System.setProperty("datastax-java-driver." + option, value);
+    }
+}

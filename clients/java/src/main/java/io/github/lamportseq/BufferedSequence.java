@@ -1,0 +1,217 @@
+package io.github.lamportseq;
+
+import java.lang.System.Logger.Level;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.List;
+import java.util.Queue;
+import java.util.concurrent.locks.Condition;
+import java.util.concurrent.locks.Lock;
+import java.util.concurrent.locks.ReentrantLock;
+
+/**
+ * Issues IDs from the current block, while one background task keeps further blocks in reserve.
+ *
+ * <p>A caller that finds no block waits for that task. If none is running, the caller requests a
+ * single ID itself. That one path serves the first call, every call for a strict sequence, the
+ * first call after an outage, and the last IDs of a sequence, which are too few for a block.
+ */
+final class BufferedSequence implements Sequence {
+    /** Allocates exactly {@code count} IDs, or throws {@link IdException}. */
+    interface Source {
+        Allocation allocate(long count, Deadline deadline);
+    }
+
+    /** The clock and the background threads. */
+    interface Scheduler {
+        long nanoTime();
+
+        void execute(Runnable task);
+
+        void schedule(Runnable task, long delayNanos);
+    }
+
+    private static final System.Logger LOG = System.getLogger(IdClient.class.getName());
+    private static final long MIN_COUNT = 32;
+    private static final Duration DEMAND_WINDOW = Duration.ofSeconds(5);
+
+    private final String name;
+    private final Sequence unbuffered;
+    private final Source source;
+    private final Scheduler scheduler;
+    private final Duration timeout;
+    private final long maxAgeNanos;
+    private final double windowNanos;
+
+    private final Lock lock = new ReentrantLock();
+    private final Condition changed = lock.newCondition();
+
+    // Only `current` is read without the lock.
+    private volatile Block current;
+    private final Queue<Block> reserve = new ArrayDeque<>();
+    private long reservedIds;
+    /** The server's limit for one request, or 0 if the sequence must not be buffered now. */
+    private long maxCount;
+    /** A moving estimate of the IDs issued in one window, as of {@code demandTime}. */
+    private double demand;
+    private long demandTime;
+    private boolean refilling;
+    private boolean failing;
+
+    BufferedSequence(
+            String name,
+            Sequence unbuffered,
+            Source source,
+            Scheduler scheduler,
+            Duration timeout,
+            Duration maxAge) {
+        this.name = name;
+        this.unbuffered = unbuffered;
+        this.source = source;
+        this.scheduler = scheduler;
+        this.timeout = timeout;
+        maxAgeNanos = maxAge.toNanos();
+        // The buffer holds less than three windows of IDs, so steady demand uses them in time.
+        windowNanos = Math.min(DEMAND_WINDOW.toNanos(), maxAgeNanos / 4);
+        demandTime = scheduler.nanoTime();
+    }
+
+    @Override
+    public long nextId() {
+        Block block = current;
+        long index = block == null ? -1 : block.claim();
+        return index >= 0 ? block.id(index) : nextIdSlowly();
+    }
+
+    @Override
+    public long nextId(String key) {
+        return unbuffered.nextId(key);
+    }
+
+    private long nextIdSlowly() {
+        Deadline deadline = Deadline.after(timeout);
+        lock.lock();
+        try {
+            while (current != null || !reserve.isEmpty() || refilling) {
+                long index = current == null ? -1 : current.claim();
+                if (index >= 0) {
+                    startRefill();
+                    return current.id(index);
+                } else if (current != null || !reserve.isEmpty()) {
+                    switchBlock();
+                } else if (changed.awaitNanos(deadline.nanosLeft()) <= 0) {
+                    throw new IdException.Unavailable("the buffer of `" + name + "` is empty, and"
+                            + " no server answered in time; check the servers, then try again");
+                }
+            }
+        } catch (InterruptedException interrupted) {
+            throw Servers.interrupted();
+        } finally {
+            lock.unlock();
+        }
+        Allocation single = allocate(1, deadline);
+        locked(() -> {
+            maxCount = single.strict() ? 0 : single.maxCount();
+            recordDemand(1);
+            startRefill();
+        });
+        return single.first();
+    }
+
+    private void switchBlock() {
+        recordDemand(current == null ? 0 : current.claimed());
+        current = reserve.poll();
+        reservedIds -= current == null ? 0 : current.size();
+    }
+
+    /** At a steady rate, the estimate converges to the rate multiplied by the window. */
+    private void recordDemand(long issued) {
+        long now = scheduler.nanoTime();
+        demand = (demand + issued) * windowNanos / (windowNanos + (now - demandTime));
+        demandTime = now;
+    }
+
+    private void startRefill() {
+        if (!refilling && maxCount > 0 && reservedIds <= demand / 2) {
+            long count = Math.min(maxCount, Math.max(MIN_COUNT, (long) demand));
+            scheduler.execute(() -> refill(count));
+            refilling = true;
+        }
+    }
+
+    private void refill(long count) {
+        long requested = scheduler.nanoTime();
+        try {
+            Allocation allocation = allocate(count, Deadline.after(timeout));
+            locked(() -> {
+                store(allocation, maxAgeNanos - (scheduler.nanoTime() - requested));
+                refilling = false;
+                failing = false;
+                startRefill();
+                changed.signalAll();
+            });
+        } catch (IdException failure) {
+            if (endFailedRefill()) {
+                LOG.log(Level.WARNING, "cannot refill `" + name + "`: " + failure.getMessage());
+            }
+        } catch (RuntimeException | Error unexpected) {
+            endFailedRefill();
+            throw unexpected;
+        }
+    }
+
+    /** Lets waiting callers make their own requests, and returns whether the failure is new. */
+    private boolean endFailedRefill() {
+        lock.lock();
+        try {
+            boolean first = !failing;
+            failing = true;
+            refilling = false;
+            changed.signalAll();
+            return first;
+        } finally {
+            lock.unlock();
+        }
+    }
+
+    private void store(Allocation allocation, long lifetimeNanos) {
+        if (allocation.strict() || maxCount == 0 || lifetimeNanos <= 0) {
+            maxCount = 0;
+            return;
+        }
+        maxCount = allocation.maxCount();
+        List<Block> blocks = allocation.ranges().stream().map(Block::new).toList();
+        // A timer enforces the age, because reading the clock costs more than issuing an ID.
+        scheduler.schedule(() -> blocks.forEach(Block::burn), lifetimeNanos);
+        reserve.addAll(blocks);
+        reservedIds += blocks.stream().mapToLong(Block::size).sum();
+    }
+
+    private Allocation allocate(long count, Deadline deadline) {
+        try {
+            return source.allocate(count, deadline);
+        } catch (IdException.Stopped | IdException.NotFound unsafe) {
+            // After a rollback, another client may hold the same IDs as this buffer.
+            locked(this::burnAll);
+            throw unsafe;
+        }
+    }
+
+    private void burnAll() {
+        if (current != null) {
+            current.burn();
+        }
+        reserve.clear();
+        reservedIds = 0;
+        maxCount = 0;
+    }
+
+    private void locked(Runnable action) {
+        lock.lock();
+        try {
+            action.run();
+        } finally {
+            lock.unlock();
+        }
+    }
+}

@@ -1,0 +1,61 @@
+package io.github.lamportseq;
+
+import java.time.LocalDate;
+import java.util.UUID;
+
+/**
+ * A source of unique IDs, safe to share between threads.
+ *
+ * <p>A call that throws {@link IdException} has issued no ID, and repeating it can only leave a
+ * gap. Never fall back to an ID from elsewhere.
+ */
+public interface Sequence {
+    /**
+     * Issues an ID.
+     *
+     * @return an ID that no other call returns
+     */
+    long nextId();
+
+    /**
+     * Issues the next number of one key of a per-key sequence.
+     *
+     * @param key the key, which is used as written
+     * @return a number that no other call returns for this key
+     */
+    long nextId(String key);
+
+    /**
+     * Issues the next number of an integer key.
+     *
+     * @param key the key, which is spelled like {@code 42}
+     * @return a number that no other call returns for this key
+     */
+    default long nextId(long key) {
+        return nextId(Long.toString(key));
+    }
+
+    /**
+     * Issues the next number of a UUID key.
+     *
+     * @param key the key, which is spelled in lowercase with hyphens
+     * @return a number that no other call returns for this key
+     */
+    default long nextId(UUID key) {
+        return nextId(key.toString());
+    }
+
+    /**
+     * Issues the next number of a date key.
+     *
+     * @param key a date in the years 1 to 9999, which is spelled like {@code 2027-01-31}
+     * @return a number that no other call returns for this key
+     */
+    default long nextId(LocalDate key) {
+        if (key.getYear() < 1 || key.getYear() > 9999) {
+            throw new IdException.InvalidRequest(
+                    "the key " + key + " is out of range; use a date in the years 1 to 9999");
+        }
+        return nextId(key.toString());
+    }
+}

@@ -1,0 +1,40 @@
+package io.github.lamportseq;
+
+import java.io.IOException;
+import java.io.InputStream;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.security.GeneralSecurityException;
+import java.security.KeyStore;
+import java.security.cert.CertificateException;
+import java.security.cert.CertificateFactory;
+import javax.net.ssl.SSLContext;
+import javax.net.ssl.TrustManagerFactory;
+
+/** TLS with a private certificate authority. */
+final class Tls {
+    private Tls() {}
+
+    /** Returns a context that trusts only the certificates in a PEM file. */
+    static SSLContext trusting(Path caFile) {
+        try (InputStream pem = Files.newInputStream(caFile)) {
+            KeyStore authorities = KeyStore.getInstance(KeyStore.getDefaultType());
+            authorities.load(null, null);
+            var certificates = CertificateFactory.getInstance("X.509").generateCertificates(pem);
+            for (var authority : certificates) {
+                authorities.setCertificateEntry("ca" + authorities.size(), authority);
+            }
+            if (authorities.size() == 0) {
+                throw new CertificateException("the file is empty");
+            }
+            var trust = TrustManagerFactory.getInstance(TrustManagerFactory.getDefaultAlgorithm());
+            trust.init(authorities);
+            SSLContext context = SSLContext.getInstance("TLS");
+            context.init(null, trust.getTrustManagers(), null);
+            return context;
+        } catch (IOException | GeneralSecurityException failure) {
+            throw new IllegalArgumentException(
+                    "cannot read PEM certificates from " + caFile + ": " + failure, failure);
+        }
+    }
+}

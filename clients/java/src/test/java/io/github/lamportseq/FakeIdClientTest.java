@@ -1,0 +1,27 @@
+package io.github.lamportseq;
+
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+
+import org.junit.jupiter.api.Test;
+
+class FakeIdClientTest {
+    private final FakeIdClient ids = new FakeIdClient();
+
+    @Test
+    void eachSequenceAndKeyCountsFromOne() {
+        assertEquals(1, ids.sequence("orders").nextId());
+        assertEquals(2, ids.bufferedSequence("orders").nextId());
+        assertEquals(1, ids.sequence("tickets").nextId("acme"));
+        assertEquals(1, ids.sequence("tickets").nextId(42));
+        assertEquals(2, ids.sequence("tickets").nextId("42"));
+    }
+
+    @Test
+    void aFailureLastsUntilItIsCleared() {
+        ids.failWith(new IdException.Unavailable("down"));
+        assertThrows(IdException.Unavailable.class, ids.sequence("orders")::nextId);
+        ids.failWith(null);
+        assertEquals(1, ids.sequence("orders").nextId());
+    }
+}

@@ -1,0 +1,137 @@
+package io.github.lamportseq;
+
+import static io.github.lamportseq.AllocationTest.body;
+import static io.github.lamportseq.AllocationTest.range;
+import static io.github.lamportseq.StubServer.STALL;
+import static io.github.lamportseq.StubServer.response;
+import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertFalse;
+import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertTrue;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class ServersTest {
+    private static final Duration PATIENT = Duration.ofMinutes(2);
+    private static final String JSON = "application/json";
+    private static final String PROBLEM = "application/problem+json";
+    private static final String BAD_BODY = body(range(13, 13, 1)) + "\n";
+    private static final String BAD = response(200, JSON, BAD_BODY);
+    private static final String GOOD = response(200, JSON, body(range(7, 7, 1)));
+
+    /** Lacks only the final newline, so the JSON is complete but the body is not. */
+    private static final String TRUNCATED = BAD.substring(0, BAD.length() - 1);
+
+    /** Asserts that a call rejects {@code bad} and returns the ID of the response after it. */
+    private static void assertSkipped(String bad, Duration timeout) throws IOException {
+        AtomicInteger requests = new AtomicInteger();
+        try (var one = new StubServer(() -> requests.getAndIncrement() == 0 ? bad : GOOD);
+                var two = new StubServer(() -> requests.getAndIncrement() == 0 ? bad : GOOD)) {
+            Servers servers = new Servers(List.of(one.url(), two.url()), null, null, timeout);
+            assertEquals(7, servers.allocate("orders", null, 1, Deadline.after(PATIENT)).first());
+            assertTrue(requests.get() > 1);
+        }
+    }
+
+    @Test
+    void aMalformedOrTruncatedResponseYieldsNoId() throws IOException {
+        List<String> responses = new ArrayList<>(List.of(
+                TRUNCATED,
+                ":13\r\n",
+                BAD.replaceFirst("Length: \\d+", "Length: many"),
+                "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n"
+                        + Integer.toHexString(BAD_BODY.length()) + "\r\n" + BAD_BODY + "\r\n",
+                response(200, JSON, "13"),
+                response(200, JSON, BAD_BODY + " ".repeat(1 << 20)),
+                response(200, JSON, body(range(13, 14, 1))),
+                response(206, JSON, BAD_BODY),
+                response(307, JSON, BAD_BODY),
+                response(404, "text/html", "<h1>Not Found</h1>"),
+                response(500, "text/html", "<h1>Proxy error</h1>"),
+                response(503, PROBLEM, "{\"detail\":\"shutting down\"}")));
+        for (int length = 0; length < BAD.length(); length += 17) {
+            responses.add(BAD.substring(0, length));
+        }
+        for (String bad : responses) {
+            assertSkipped(bad, PATIENT);
+        }
+    }
+
+    @Test
+    void aStalledServerUsesOnlyItsShareOfTheTimeout() throws IOException {
+        assertSkipped(STALL, Duration.ofMillis(500));
+        assertSkipped(TRUNCATED + STALL, Duration.ofMillis(500));
+    }
+
+    @Test
+    void theTimeoutCoversAStalledBody() throws IOException {
+        try (var server = new StubServer(() -> TRUNCATED + STALL)) {
+            IdClient ids = IdClient.builder(server.url()).timeout(Duration.ofMillis(200)).build();
+            assertThrows(IdException.Unavailable.class, ids.sequence("orders")::nextId);
+            assertThrows(IdException.Unavailable.class, ids.bufferedSequence("orders")::nextId);
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"stopped", "refused"})
+    void aPermanentFailureIsNotSentToAnotherServer(String kind) throws IOException {
+        String problem = "{\"kind\":\"" + kind + "\",\"detail\":\"no\",\"hint\":\"recover\"}";
+        String failure = response(500, PROBLEM, problem);
+        AtomicInteger requests = new AtomicInteger();
+        try (var one = new StubServer(() -> requests.getAndIncrement() == 0 ? failure : GOOD);
+                var two = new StubServer(() -> requests.getAndIncrement() == 0 ? failure : GOOD)) {
+            IdClient ids = IdClient.builder(one.url(), two.url()).timeout(PATIENT).build();
+            IdException thrown = assertThrows(IdException.class, ids.sequence("orders")::nextId);
+            assertEquals(kind.equals("stopped"), thrown instanceof IdException.Stopped);
+            assertEquals("no; recover", thrown.getMessage());
+            assertEquals(1, requests.get());
+        }
+    }
+
+    @Test
+    void anInterruptEndsTheCallAndIsPreserved() throws IOException {
+        Thread caller = Thread.currentThread();
+        try (var server = new StubServer(() -> {
+            caller.interrupt();
+            return STALL;
+        })) {
+            IdClient ids = IdClient.builder(server.url()).timeout(Duration.ofDays(1)).build();
+            assertThrows(IdException.Unavailable.class, ids.sequence("orders")::nextId);
+            assertTrue(Thread.interrupted());
+        }
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {
+        "", "127.0.0.1:7080", "redis://ids.invalid", "http://", "http://ids.invalid:99999",
+        "http://:secret@ids.invalid", "http://:sec ret@ids.invalid", "http://ids.invalid?secret",
+    })
+    void invalidUrlsAreRejectedWithoutShowingThem(String url) {
+        var thrown = assertThrows(IllegalArgumentException.class, () -> IdClient.create(url));
+        assertFalse(thrown.getMessage().contains("sec"));
+    }
+
+    @Test
+    void invalidSettingsAreRejected(@TempDir Path directory) throws IOException {
+        Class<IllegalArgumentException> invalid = IllegalArgumentException.class;
+        IdClient.Builder builder = IdClient.builder("https://ids.invalid");
+        Path ca = directory.resolve("ca.pem");
+        assertThrows(invalid, IdClient::create);
+        assertThrows(invalid, () -> builder.timeout(Duration.ZERO));
+        assertThrows(invalid, () -> builder.maxAge(Duration.ofSeconds(Long.MAX_VALUE)));
+        assertThrows(invalid, builder.caFile(ca)::build);
+        assertThrows(invalid, builder.caFile(Files.createFile(ca))::build);
+        var plain = assertThrows(invalid, IdClient.builder("http://ids.invalid").caFile(ca)::build);
+        assertTrue(plain.getMessage().contains("not encrypted"));
+    }
+}

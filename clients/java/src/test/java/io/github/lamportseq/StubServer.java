@@ -1,0 +1,68 @@
+package io.github.lamportseq;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import java.io.BufferedReader;
+import java.io.IOException;
+import java.io.InputStreamReader;
+import java.net.InetAddress;
+import java.net.ServerSocket;
+import java.net.Socket;
+import java.util.List;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.function.Supplier;
+
+/** Answers every request with raw text, to produce responses that a real server never sends. */
+final class StubServer implements AutoCloseable {
+    /** Ends a response after which the connection stays open and silent. */
+    static final String STALL = "<stall>";
+
+    private final ServerSocket listener =
+            new ServerSocket(0, 50, InetAddress.getByName("127.0.0.1"));
+    private final List<Socket> connections = new CopyOnWriteArrayList<>();
+
+    StubServer(Supplier<String> responses) throws IOException {
+        Thread thread = new Thread(() -> {
+            while (!listener.isClosed()) {
+                try {
+                    answer(listener.accept(), responses);
+                } catch (IOException disconnected) {
+                    // Either the client gave up or the test is over.
+                }
+            }
+        });
+        thread.setDaemon(true);
+        thread.start();
+    }
+
+    static String response(int status, String type, String body) {
+        return "HTTP/1.1 " + status + " X\r\nConnection: close\r\nContent-Type: " + type
+                + "\r\nContent-Length: " + body.length() + "\r\n\r\n" + body;
+    }
+
+    String url() {
+        return "http://127.0.0.1:" + listener.getLocalPort();
+    }
+
+    private void answer(Socket connection, Supplier<String> responses) throws IOException {
+        connections.add(connection);
+        var request = new BufferedReader(new InputStreamReader(connection.getInputStream(), UTF_8));
+        String line;
+        do {
+            line = request.readLine();
+        } while (line != null && !line.isEmpty());
+        String response = responses.get();
+        connection.getOutputStream().write(response.replace(STALL, "").getBytes(UTF_8));
+        if (!response.endsWith(STALL)) {
+            connection.close();
+        }
+    }
+
+    @Override
+    public void close() throws IOException {
+        listener.close();
+        for (Socket connection : connections) {
+            connection.close();
+        }
+    }
+}
