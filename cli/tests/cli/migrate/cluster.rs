@@ -1,5 +1,6 @@
 //! Migration to a real Cassandra cluster, where creating a sequence takes two writes.
 
+use super::proxy::Proxy;
 use super::{CUTOVER, FENCE, SEED, VERIFY, change, objects};
 use crate::env::{TestEnv, assert_distinct, finish, ids, wait_until};
 use crate::live::{Live, plain};
@@ -54,19 +55,24 @@ fn live_migration_survives_concurrent_seeding() {
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_killed_seed_can_be_resumed() {
-    let live = Live::ready();
-    let env = planned(&live, 300);
-    let seed = [&SEED[..], &["--timeout", "60s"]].concat();
-    let mut killed = env.spawn(&seed);
+    let (live, proxy) = (Live::ready(), Proxy::start());
+    let env = planned(&live, 10).with("LSEQ_STORE", &proxy.url(live.keyspace()));
+    // `t8` gets a creation record but no row, which binds its start value and then its increment.
+    proxy.discard(&1009_i64.to_be_bytes(), 8);
+    // `t9` gets neither: its creation record binds its name and then a UUID.
+    proxy.discard(b"t9", 16);
+    let mut killed = env.spawn(&[&SEED[..], &["--timeout", "1h"]].concat());
     // `list` exits with 1 while any sequence has a creation record but no row.
-    let created = || {
-        let listed = String::from_utf8(env.output(&["list", "--json"]).stdout).unwrap();
-        objects(&listed, "sequence").values().filter(|row| row["value"].is_i64()).count()
-    };
-    wait_until("a sequence exists", || created() > 0);
+    let list = || String::from_utf8(env.output(&["list", "--json"]).stdout).unwrap();
+    wait_until("all other writes are done", || {
+        let listed = objects(&list(), "sequence");
+        listed.len() == 9 && listed.values().filter(|row| row["value"].is_i64()).count() == 8
+    });
     killed.kill().unwrap();
     killed.wait().unwrap();
-    assert!(created() < 300, "seed finished before it was killed");
-    env.ok(&[&seed[..], &["--recreate"]].concat());
-    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 300);
+    proxy.forward_all();
+    assert_eq!(objects(&list(), "sequence")["t8"]["corrupt"], "its row is missing");
+    env.ok(&[&SEED[..], &["--recreate", "--timeout", "20s"]].concat());
+    assert_eq!(env.ok(&["list", "--json"]).lines().count(), 10);
+    assert_eq!(["t8", "t9"].map(|name| env.ok(&["alloc", name])), ["1009\n", "1010\n"]);
 }

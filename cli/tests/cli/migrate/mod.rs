@@ -16,6 +16,7 @@ mod ownership;
 mod pooled;
 mod postgres;
 mod privileges;
+mod proxy;
 mod random;
 mod recovery;
 mod rollback;
