@@ -1,0 +1,183 @@
+"""The public classes."""
+
+import asyncio
+import os
+import ssl
+from collections.abc import Callable, Iterable
+from concurrent.futures import ThreadPoolExecutor
+from time import monotonic
+from typing import NoReturn, Self, TypeVar
+
+from ._buffer import Buffer
+from ._errors import InvalidRequest
+from ._fork import process_flag
+from ._protocol import Key, spell
+from ._transport import HttpTransport, Server, Transport
+
+_T = TypeVar("_T")
+
+# The most requests that asyncio callers can have in progress. Threads start on demand.
+_ASYNC_REQUESTS = 64
+
+
+class _Session:
+    """Everything that a forked child must not inherit: IDs, connections, locks and threads."""
+
+    def __init__(self, transport: Transport) -> None:
+        self.is_ours = process_flag()
+        self.transport = transport
+        self.buffers: dict[str, Buffer] = {}
+        self.executor = ThreadPoolExecutor(_ASYNC_REQUESTS, "lamport-seq")
+
+
+class Client:
+    """Gets IDs from one or more servers that share a store.
+
+    Create one client and share it between threads, tasks and forked processes. It connects at the
+    first request.
+
+    Args:
+        urls: The HTTP address of a server, or of several to fail over between.
+        password: The servers' password.
+        ca_file: A PEM file with the certificates to trust instead of the system's.
+        timeout: The time limit in seconds for one call, across all servers.
+        max_age: The time in seconds after which buffered IDs are burned.
+    """
+
+    def __init__(
+        self,
+        urls: str | Iterable[str],
+        *,
+        password: str | None = None,
+        ca_file: str | os.PathLike[str] | None = None,
+        timeout: float = 2.0,
+        max_age: float = 60.0,
+    ) -> None:
+        for name, seconds in (("timeout", timeout), ("max_age", max_age)):
+            if not 0 < seconds <= 86400:
+                raise ValueError(f"`{name}` must be more than 0 and at most 86400 seconds")
+        if ca_file == "":
+            raise ValueError("`ca_file` is empty; pass None to trust the system's certificates")
+        tls = None if ca_file is None else ssl.create_default_context(cafile=ca_file)
+        urls = [urls] if isinstance(urls, str) else urls
+        self._servers = [Server.parse(url, password, tls) for url in urls]
+        if not self._servers:
+            raise ValueError("`urls` is empty; pass the URL of at least one server")
+        self._timeout = timeout
+        self._max_age = max_age
+        self._last_session = _Session(self._new_transport())
+
+    def sequence(self, name: str, *, buffered: bool = False) -> "Sequence":
+        """Returns a sequence without contacting a server. `lseq create` must have created it.
+
+        With `buffered`, `next_id` takes IDs from memory, and all such sequences of this client
+        and name share one buffer. Strict and per-key sequences are never buffered.
+        """
+        return Sequence(self, name, buffered)
+
+    def close(self) -> None:
+        """Closes the idle connections and burns the buffered IDs. A later call reconnects."""
+        session = self._session()
+        for buffer in list(session.buffers.values()):
+            buffer.discard()
+        session.transport.close()
+
+    def __enter__(self) -> Self:
+        return self
+
+    def __exit__(self, *exception: object) -> None:
+        self.close()
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a Client cannot be copied or pickled; share it, or create another")
+
+    def _new_transport(self) -> Transport:
+        return HttpTransport(self._servers, self._timeout)
+
+    def _session(self) -> _Session:
+        # A lock could be inherited while it is held. Without one, threads of a new child may each
+        # create a session, which can only leave a gap.
+        if not self._last_session.is_ours[0]:
+            self._last_session = _Session(self._new_transport())
+        return self._last_session
+
+
+class Sequence:
+    """A sequence on the servers, as returned by `Client.sequence`.
+
+    Its methods raise a subclass of IdError, or TypeError for a key of an unsupported type.
+    """
+
+    def __init__(self, client: Client, name: str, buffered: bool) -> None:
+        self._client = client
+        self._name = name
+        self._buffered = buffered
+        if buffered:
+            self._attach()
+
+    def next_id(self, key: Key | None = None) -> int:
+        """Returns a new ID. A per-key sequence requires a key."""
+        if key is not None or not self._buffered:
+            return self.next_ids(1, key)[0]
+        # The usual case is inline, because each function call would add a third to its cost.
+        buffer, is_ours = self._attached
+        ids, expires = buffer.current
+        if is_ours[0] and monotonic() < expires:
+            try:
+                return ids.popleft()
+            except IndexError:
+                pass
+        buffer = self._attach()
+        value = buffer.take()
+        return buffer.wait(self._deadline()) if value is None else value
+
+    def next_ids(self, count: int, key: Key | None = None) -> list[int]:
+        """Returns `count` new IDs from one request, without using the buffer.
+
+        The server limits `count` to its `--ids-per-call`. The IDs need not be consecutive.
+        """
+        return self._fetch(count, key, self._deadline())
+
+    async def next_id_async(self, key: Key | None = None) -> int:
+        """Like `next_id`, but does not block the event loop. Cancelling it can leave a gap."""
+        if key is not None or not self._buffered:
+            return (await self.next_ids_async(1, key))[0]
+        buffer = self._attach()
+        value = buffer.take()
+        return await self._in_thread(buffer.wait) if value is None else value
+
+    async def next_ids_async(self, count: int, key: Key | None = None) -> list[int]:
+        """Like `next_ids`, but does not block the event loop. Cancelling it can leave a gap."""
+        return await self._in_thread(lambda deadline: self._fetch(count, key, deadline))
+
+    def __repr__(self) -> str:
+        return f"<Sequence {self._name!r} buffered={self._buffered}>"
+
+    def __reduce__(self) -> NoReturn:
+        raise TypeError("a Sequence cannot be copied or pickled; share it, or pass its name")
+
+    def _deadline(self) -> float:
+        return monotonic() + self._client._timeout
+
+    def _attach(self) -> Buffer:
+        """Returns this process's buffer, and remembers it for `next_id`."""
+        client = self._client
+        session = client._session()
+        if (buffer := session.buffers.get(self._name)) is None:
+            buffer = Buffer(session.transport, self._name, client._timeout, client._max_age)
+            buffer = session.buffers.setdefault(self._name, buffer)
+        self._attached = (buffer, session.is_ours)
+        return buffer
+
+    def _fetch(self, count: int, key: Key | None, deadline: float) -> list[int]:
+        text = None if key is None else spell(key)
+        if count < 0:
+            raise InvalidRequest(f"cannot get {count} IDs; the count must not be negative")
+        if count == 0:
+            return []
+        return self._client._session().transport.fetch(self._name, count, text, deadline).ids
+
+    async def _in_thread(self, call: Callable[[float], _T]) -> _T:
+        # The deadline includes any wait for a thread.
+        executor = self._client._session().executor
+        return await asyncio.get_running_loop().run_in_executor(executor, call, self._deadline())

@@ -1,0 +1,155 @@
+"""Formats requests and parses responses, without any I/O."""
+
+import json
+import re
+from dataclasses import dataclass
+from datetime import date, datetime
+from typing import TypeAlias
+from urllib.parse import quote
+from uuid import UUID
+
+from ._errors import (
+    Exhausted,
+    IdError,
+    InvalidRequest,
+    NotFound,
+    Stopped,
+    Unauthorized,
+    Unavailable,
+)
+
+Key: TypeAlias = str | int | UUID | date
+"""A value that selects one counter of a per-key sequence."""
+
+_MAX_TARGET = 4096
+_MAX_HEAD = 16 * 1024
+_MAX_BODY = 1024 * 1024
+_STATUS = re.compile(r"HTTP/1\.[01] ([0-9]{3})(?: .*)?")
+_LENGTH = re.compile(r"[0-9]{1,9}")
+_INTEGER = re.compile(r"0|-?[1-9][0-9]{0,18}")
+_ERRORS: dict[int, type[IdError]] = {
+    400: InvalidRequest,
+    401: Unauthorized,
+    404: NotFound,
+    410: Exhausted,
+    500: Stopped,
+}
+
+
+@dataclass(frozen=True)
+class Batch:
+    """The IDs of one response, and what the server said about later requests."""
+
+    ids: list[int]
+    strict: bool
+    max_count: int
+
+
+@dataclass(frozen=True)
+class Response:
+    """A complete HTTP response."""
+
+    status: int
+    content_type: str
+    body: bytes
+
+
+def spell(key: Key) -> str:
+    """Returns the standard spelling of a key, which selects the same counter in every client."""
+    if isinstance(key, str):
+        return key
+    if isinstance(key, int) and not isinstance(key, bool):
+        return str(int(key))
+    if isinstance(key, UUID):
+        return str(key)
+    if isinstance(key, date) and not isinstance(key, datetime):
+        return date.isoformat(key)
+    raise TypeError(f"a key must be a str, int, UUID or date, not {type(key).__name__}")
+
+
+def target(name: str, count: int, key: str | None) -> str:
+    """Returns the path and query of a request for IDs."""
+    text = f"/v1/sequences/{quote(name, safe='')}/ids?count={count:d}&format=ranges"
+    if key is not None:
+        text += f"&key={quote(key, safe='')}"
+    if len(text) > _MAX_TARGET:
+        raise InvalidRequest("the sequence name or the key is too long")
+    return text
+
+
+def parse_response(data: bytes) -> Response | None:
+    """Parses the bytes received so far. Returns None if more are needed.
+
+    Raises ValueError unless they are the start of exactly one response with a Content-Length.
+    """
+    head, is_complete, body = data.partition(b"\r\n\r\n")
+    if len(head) > _MAX_HEAD:
+        raise ValueError("the headers are too long")
+    if not is_complete:
+        return None
+    first, *lines = head.decode("latin-1").split("\r\n")
+    if not (status := _STATUS.fullmatch(first)):
+        raise ValueError("it is not HTTP")
+    headers: dict[str, str] = {}
+    for line in lines:
+        name, _, value = line.lower().partition(":")
+        # As HTTP specifies, repeated headers form a list, which is not a valid length.
+        headers[name] = f"{headers[name]},{value}" if name in headers else value.strip()
+    length = headers.get("content-length", "")
+    if "transfer-encoding" in headers or not _LENGTH.fullmatch(length):
+        raise ValueError(f"status {status[1]} without a valid Content-Length")
+    if not len(body) <= int(length) <= _MAX_BODY:
+        raise ValueError("the body is too long")
+    if len(body) < int(length):
+        return None
+    return Response(int(status[1]), headers.get("content-type", "").partition(";")[0], body)
+
+
+def parse_batch(response: Response, count: int) -> Batch:
+    """Returns exactly `count` distinct IDs.
+
+    Raises the IdError that the server reported, or ValueError if the response is malformed.
+    """
+    # The status of a proxy's own error page says nothing about the sequence.
+    expected = "application/json" if response.status == 200 else "application/problem+json"
+    if response.content_type != expected:
+        raise ValueError(f"status {response.status} with Content-Type {response.content_type!r}")
+    try:
+        body = json.loads(response.body.decode())
+    except RecursionError:
+        raise ValueError("the JSON is nested too deeply") from None
+    match response.status, body:
+        case 200, {"ranges": list(ranges), "strict": bool(strict), "max_count": int(max_count)}:
+            if isinstance(max_count, bool) or max_count < count:
+                raise ValueError("`max_count` is invalid")
+            return Batch(_expand(ranges, count), strict, max_count)
+        case status, {"detail": str(detail)} if status != 200:
+            message = f"{detail}; {body['hint']}" if "hint" in body else detail
+            if body.get("kind") == "refused":
+                raise IdError(message)
+            raise _ERRORS.get(status, Unavailable)(message)
+    raise ValueError("the JSON lacks a required member")
+
+
+def _expand(ranges: list[object], count: int) -> list[int]:
+    ids: list[int] = []
+    increment = None
+    for item in ranges:
+        if not isinstance(item, dict):
+            raise ValueError("a range is not an object")
+        first, last, step = (_integer(item.get(name)) for name in ("first", "last", "increment"))
+        if step == 0 or (last - first) % step or not 0 <= (last - first) // step < count - len(ids):
+            raise ValueError("a range is invalid or too long")
+        increment = increment or step
+        if step != increment or (ids and (first - ids[-1]) * step <= 0):
+            raise ValueError("the ranges are out of order")
+        ids += range(first, last + step, step)
+    if len(ids) != count:
+        raise ValueError(f"it has {len(ids)} IDs instead of {count}")
+    return ids
+
+
+def _integer(text: object) -> int:
+    if not (isinstance(text, str) and _INTEGER.fullmatch(text) and -(2**63) <= int(text) < 2**63):
+        raise ValueError("a range has a member that is not a 64-bit integer")
+    return int(text)

@@ -1,0 +1,150 @@
+"""Real servers, and a scripted one for responses that `lseq` never sends."""
+
+import json
+import os
+import socket
+import socketserver
+import subprocess
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from pathlib import Path
+
+# A timeout that only a fault can reach, however slow the machine is.
+PATIENT = 60.0
+
+
+class Store:
+    """A SQLite store and its servers."""
+
+    def __init__(self, binary: str, directory: Path) -> None:
+        self.binary = binary
+        self.directory = directory
+        self.environment = {
+            **{name: value for name, value in os.environ.items() if not name.startswith("LSEQ_")},
+            "LSEQ_STORE": f"sqlite:{directory / 'ids.db'}",
+            "LSEQ_WATERMARK_DIR": "off",
+        }
+        self._servers: list[Server] = []
+
+    def lseq(self, *arguments: str) -> None:
+        command = [self.binary, *arguments]
+        subprocess.run(command, env=self.environment, check=True, stdout=subprocess.DEVNULL)
+
+    def serve(self, *options: str) -> "Server":
+        self._servers.append(Server(self, options))
+        return self._servers[-1]
+
+    def close(self) -> None:
+        for server in self._servers:
+            server.kill()
+            server.reservation.close()
+
+
+class Server:
+    """An `lseq serve` process, which keeps its port when it is killed and started again."""
+
+    def __init__(self, store: Store, options: tuple[str, ...]) -> None:
+        self.reservation = reserve_port()
+        address = f"127.0.0.1:{self.reservation.getsockname()[1]}"
+        self.url = f"{'https' if '--tls-cert' in options else 'http'}://{address}"
+        self._command = [store.binary, "--quiet", "--json", "serve", "--http", address, *options]
+        self._environment = store.environment
+        self.start()
+
+    def start(self) -> None:
+        self.process = subprocess.Popen(
+            self._command, env=self._environment, stdout=subprocess.PIPE
+        )
+        with self.process.stdout as output:
+            assert json.loads(output.readline())["protocol"] == "http"
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+
+def reserve_port() -> socket.socket:
+    """Binds a free port without listening. Only a server that asks for that port can share it."""
+    reservation = socket.socket()
+    reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    reservation.bind(("127.0.0.1", 0))
+    return reservation
+
+
+def is_listening(port: int) -> bool:
+    with socket.socket() as probe:
+        return probe.connect_ex(("127.0.0.1", port)) == 0
+
+
+@contextmanager
+def redis_server(directory: Path) -> Iterator[str]:
+    """Runs a real Redis, and yields its URL."""
+    with reserve_port() as reservation:
+        port = reservation.getsockname()[1]
+        command = ["redis-server", "--bind", "127.0.0.1", "--port", str(port), "--save", ""]
+        with subprocess.Popen(command, cwd=directory, stdout=subprocess.DEVNULL) as process:
+            try:
+                wait_until(lambda: is_listening(port))
+                yield f"redis://127.0.0.1:{port}"
+            finally:
+                process.kill()
+
+
+class Scripted(socketserver.ThreadingTCPServer):
+    """Calls `respond` with the socket for each request, and closes it if that returns False."""
+
+    def __init__(self, respond: Callable[[socket.socket], bool]) -> None:
+        super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
+        self.url = f"http://127.0.0.1:{self.server_address[1]}"
+        self.respond = respond
+        self.daemon_threads = True
+        # The client's port and the request line of each request.
+        self.requests: list[tuple[int, bytes]] = []
+        threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
+
+    def finish_request(self, connection: socket.socket, address: tuple[str, int]) -> None:
+        try:
+            while request := connection.recv(65536):
+                self.requests.append((address[1], request.partition(b"\r\n")[0]))
+                if not self.respond(connection):
+                    break
+        except ConnectionError:
+            pass
+
+    def __exit__(self, *exception: object) -> None:
+        self.shutdown()
+        self.server_close()
+
+
+def sends(data: bytes, *, keep_alive: bool = False) -> Callable[[socket.socket], bool]:
+    def respond(connection: socket.socket) -> bool:
+        connection.sendall(data)
+        return keep_alive
+
+    return respond
+
+
+def http(body: object, status: int = 200, content_type: str | None = None) -> bytes:
+    content_type = content_type or f"application/{'json' if status == 200 else 'problem+json'}"
+    text = json.dumps(body)
+    head = f"HTTP/1.1 {status} X\r\ncontent-type: {content_type}\r\ncontent-length: {len(text)}"
+    return f"{head}\r\n\r\n{text}".encode()
+
+
+def batch(*ranges: tuple[object, object, object]) -> dict[str, object]:
+    names = ("first", "last", "increment")
+    members = [dict(zip(names, map(str, values), strict=True)) for values in ranges]
+    return {"ranges": members, "strict": False, "max_count": 10000}
+
+
+def wait_until(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + PATIENT
+    while not condition():
+        assert time.monotonic() < deadline, "the condition never became true"
+        time.sleep(0.005)
+
+
+def wait_for_refills() -> None:
+    wait_until(lambda: all(each.name != "lamport-seq refill" for each in threading.enumerate()))
