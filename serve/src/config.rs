@@ -23,6 +23,7 @@ pub struct Config {
     pub(crate) options: Options,
     pub(crate) password_file: Option<PathBuf>,
     pub(crate) require_tls: bool,
+    pub(crate) public_metrics: bool,
     pub(crate) idle_timeout: Option<Duration>,
     pub(crate) client_memory: usize,
     /// Block size limits by sequence. The key `None` applies to all other sequences.
@@ -38,6 +39,7 @@ impl Config {
             options,
             password_file: None,
             require_tls: false,
+            public_metrics: false,
             idle_timeout: None,
             client_memory: 64 * MIB,
             block_sizes: HashMap::new(),
@@ -57,6 +59,13 @@ impl Config {
     /// Redis and HTTP always require TLS when it is enabled.
     pub fn require_tls(mut self, required: bool) -> Self {
         self.require_tls = required;
+        self
+    }
+
+    /// Serves `/metrics` without the password. This is off by default, because metrics reveal the
+    /// names of sequences and how fast they advance.
+    pub fn public_metrics(mut self, public: bool) -> Self {
+        self.public_metrics = public;
         self
     }
 

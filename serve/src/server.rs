@@ -5,8 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use lamport_seq::__private::BoxFuture;
+use lamport_seq::store::StoreError;
 use lamport_seq::{Follower, StoreHandle};
 use tokio::net::TcpListener;
+use tokio::sync::oneshot;
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
@@ -35,7 +37,8 @@ pub struct Server {
     http: Option<TcpListener>,
     threads: Arc<Threads>,
     reloader: Reloader,
-    follower: Follower,
+    /// The result of the first check of the store.
+    follower: Result<Follower, StoreError>,
 }
 
 impl Server {
@@ -61,7 +64,7 @@ impl Server {
         let postgres = bind(options.postgres).await?;
         let http = bind(options.http).await?;
         let threads = Threads::start(options.threads).map(Arc::new).map_err(Error::Threads)?;
-        let follower = Follower::new(ids.store()).await;
+        let follower = ids.check_store().await;
         let credentials = reloader.credentials.clone();
         let shared = Shared { ids, credentials, config: Arc::new(config) };
         Ok(Self { shared, redis, postgres, http, threads, reloader, follower })
@@ -92,7 +95,8 @@ impl Server {
     /// requests or after ten seconds. A key's write in progress extends that by up to
     /// [`wait`](Options::wait).
     ///
-    /// IDs that are still buffered are burned and logged.
+    /// The server is not ready until it has checked the store once, which it retries every second.
+    /// IDs that are still buffered at shutdown are burned and logged.
     pub fn run<'a>(self, stop: impl Future<Output = ()> + Send + 'a) -> BoxFuture<'a, ()> {
         Box::pin(self.serve(Box::pin(stop)))
     }
@@ -121,12 +125,21 @@ impl Server {
         // The set aborts these tasks if the server is dropped.
         let mut background = JoinSet::new();
         background.spawn(reloader.run());
-        background.spawn(shared.ids.clone().follow(follower));
-        let ids = shared.ids.clone();
-        let warm_up = tokio::spawn(async move { ids.warm_up().await });
+        let (ids, (checked, is_checked)) = (shared.ids.clone(), oneshot::channel());
+        background.spawn(async move {
+            let follower = match follower {
+                Ok(follower) => follower,
+                Err(error) => ids.wait_for_store(error).await,
+            };
+            let _ = checked.send(());
+            ids.follow(follower).await;
+        });
         let is_up = async {
-            let _ = warm_up.await;
-            stage.send_replace(Stage::Serving);
+            if is_checked.await.is_ok() {
+                let ids = shared.ids.clone();
+                let _ = tokio::spawn(async move { ids.warm_up().await }).await;
+                stage.send_replace(Stage::Serving);
+            }
             std::future::pending::<()>().await;
         };
         tokio::select! {

@@ -1,4 +1,4 @@
-//! A cached listing of the store's sequences, shared by all status requests.
+//! A cached listing of the store's sequences, shared by concurrent requests.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,8 +10,7 @@ use tokio::time::{Instant, timeout_at};
 
 use crate::ids::{AllocError, Ids};
 
-const CACHE_TTL: Duration = Duration::from_secs(10);
-/// Kept short so that the rest of the status stays available during an outage.
+/// Kept short so that the rest of a response stays available during an outage.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_SEQUENCES: usize = 10_000;
 
@@ -20,6 +19,7 @@ type Refresh = JoinSet<(Result<Vec<SequenceInfo>, AllocError>, Instant)>;
 
 pub(super) struct ListingCache {
     ids: Arc<Ids>,
+    ttl: Duration,
     state: Mutex<(Listing, Refresh)>,
 }
 
@@ -34,8 +34,9 @@ pub(super) struct Listing {
 }
 
 impl ListingCache {
-    pub(super) fn new(ids: Arc<Ids>) -> Self {
-        Self { ids, state: Mutex::default() }
+    /// Creates a cache that reads the store at most once every `ttl`.
+    pub(super) fn new(ids: Arc<Ids>, ttl: Duration) -> Self {
+        Self { ids, ttl, state: Mutex::default() }
     }
 
     /// Returns the listing, refreshing it if stale. A failed refresh keeps the previous listing.
@@ -44,7 +45,7 @@ impl ListingCache {
     /// so an unfinished refresh continues, and a later call collects its result.
     pub(super) async fn get(&self) -> Listing {
         let (last, refresh) = &mut *self.state.lock().await;
-        if refresh.is_empty() && last.tried.is_none_or(|tried| tried.elapsed() >= CACHE_TTL) {
+        if refresh.is_empty() && last.tried.is_none_or(|tried| tried.elapsed() >= self.ttl) {
             let ids = self.ids.clone();
             refresh.spawn(async move { (ids.list(MAX_SEQUENCES).await, Instant::now()) });
             last.tried = Some(Instant::now());
@@ -82,7 +83,7 @@ mod tests {
         let store = StoreHandle::new(MemoryStore::new());
         Catalog::new(&store).create("orders", Definition::default()).await.unwrap();
         let ids = Arc::new(Ids::new(store, &Config::new(Options::default())));
-        let cache = ListingCache::new(ids.clone());
+        let cache = ListingCache::new(ids.clone(), Duration::from_secs(10));
         cache.state.lock().await.1.spawn(async move {
             tokio::time::sleep(READ_TIMEOUT * 2).await;
             (ids.list(MAX_SEQUENCES).await, Instant::now())

@@ -1,8 +1,9 @@
 //! The Prometheus `/metrics` endpoint.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
-use lamport_seq::State;
+use lamport_seq::{SequenceInfo, SequenceName, State};
 use lamport_seq_doctor::prometheus::gauge;
 
 use super::recorder;
@@ -10,9 +11,17 @@ use crate::ids::{Generator, Ids};
 use crate::memory::Budget;
 
 pub(super) const CONTENT_TYPE: &str = "text/plain; version=0.0.4; charset=utf-8";
+/// How long scrapes share a listing of the store. Listing costs reads for every sequence, and
+/// sequences fill slowly.
+pub(super) const LISTING_TTL: Duration = Duration::from_secs(300);
 
 /// Renders the recorded metrics, followed by gauges of the server's current state.
-pub(super) fn render(ids: &Ids, budget: &Budget, is_ready: bool) -> String {
+pub(super) fn render(
+    ids: &Ids,
+    stored: &[SequenceInfo],
+    budget: &Budget,
+    is_ready: bool,
+) -> String {
     let mut text = recorder::render();
     gauge(
         &mut text,
@@ -31,11 +40,8 @@ pub(super) fn render(ids: &Ids, budget: &Budget, is_ready: bool) -> String {
         .iter()
         .filter_map(|open| Some(([("sequence", open.name().as_str())], open.cached_keys()?)));
     gauge(&mut text, "lamport_seq_cached_keys", "Keys of a per-key sequence in memory.", cached);
-    let ordinary = opened.iter().filter(|open| matches!(open, Generator::Ordinary(_)));
-    let fullness = ordinary.map(|open| {
-        let percent = open.definition().full_percent(open.remaining());
-        ([("sequence", open.name().as_str())], percent / 100.0)
-    });
+    let fullness = full_percent(&opened, stored).into_iter();
+    let fullness = fullness.map(|(name, percent)| ([("sequence", name.as_str())], percent / 100.0));
     let help = "The used share of the ID range, including values before the start.";
     gauge(&mut text, "lamport_seq_full_ratio", help, fullness);
     let mut per_sequence = |name, help, value: fn(&Generator) -> u64| {
@@ -55,4 +61,24 @@ pub(super) fn render(ids: &Ids, budget: &Budget, is_ready: bool) -> String {
         stopped.iter().map(|(name, flag)| ([("sequence", name.as_str())], u8::from(*flag)));
     gauge(&mut text, "lamport_seq_stopped", "Whether the sequence has stopped.", samples);
     text
+}
+
+/// Returns how full each ordinary sequence is, according to its generator or its stored row,
+/// whichever is further. The generator misses what other clients have reserved since its last block.
+fn full_percent<'a>(
+    opened: &'a [Generator],
+    stored: &'a [SequenceInfo],
+) -> BTreeMap<&'a SequenceName, f64> {
+    let (mut percents, mut buffered) = (BTreeMap::new(), BTreeMap::new());
+    for open in opened.iter().filter(|open| matches!(open, Generator::Ordinary(_))) {
+        percents.insert(open.name(), open.definition().full_percent(open.remaining()));
+        buffered.insert(open.name(), open.statistics().buffered);
+    }
+    // The position in a rolled-back row is behind IDs that were issued.
+    for info in stored.iter().filter(|info| !info.per_key && info.rollback.is_none()) {
+        let left = info.remaining().saturating_add(buffered.get(&info.name).copied().unwrap_or(0));
+        let percent = percents.entry(&info.name).or_default();
+        *percent = info.definition.full_percent(left).max(*percent);
+    }
+    percents
 }

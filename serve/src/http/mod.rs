@@ -32,6 +32,7 @@ use tokio::time::sleep;
 use tokio_io_timeout::TimeoutWriter;
 
 use self::auth::Login;
+use self::listing::ListingCache;
 pub(crate) use self::recorder::install as install_recorder;
 use self::response::{HttpError, JSON, Response, guarded, response};
 use self::route::Route;
@@ -54,6 +55,8 @@ const OPEN_API: &str = include_str!("openapi.json");
 pub(crate) struct Http {
     shared: Shared,
     status: Status,
+    /// The stored sequences, for `/metrics`.
+    listing: ListingCache,
     scrapes: Arc<Semaphore>,
 }
 
@@ -68,7 +71,8 @@ struct Client {
 impl Http {
     pub(crate) fn new(shared: Shared) -> Self {
         let status = Status::new(shared.ids.clone());
-        Self { shared, status, scrapes: Arc::new(Semaphore::new(MAX_SCRAPES)) }
+        let listing = ListingCache::new(shared.ids.clone(), metrics::LISTING_TTL);
+        Self { shared, status, listing, scrapes: Arc::new(Semaphore::new(MAX_SCRAPES)) }
     }
 
     async fn prepare(&self, stream: Stream) -> io::Result<TokioIo<Stream>> {
@@ -103,14 +107,14 @@ impl Http {
         client: &Client,
         stage: Stage,
     ) -> Result<Response, HttpError> {
-        let (Shared { ids, credentials, .. }, context) = (&self.shared, &client.context);
+        let (Shared { ids, credentials, config }, context) = (&self.shared, &client.context);
         let route = Route::parse(request.uri().path());
         if client.is_overflow && !route.as_ref().is_ok_and(Route::is_monitoring) {
             context.record_rejection();
             return Err(HttpError::unavailable("too many connections"));
         }
         let route = route?;
-        if !route.is_public() {
+        if !route.is_public(config.public_metrics) {
             client.login.check(credentials, request.headers(), context)?;
         }
         if !route.allows(request.method()) {
@@ -134,12 +138,13 @@ impl Http {
             Route::Alive => Ok(probes::alive()),
             Route::Ready => probes::ready(ids, stage),
             Route::Metrics => {
+                let stored = self.listing.get().await.sequences;
                 let permit = self.scrapes.clone().acquire_owned().await;
                 let is_ready = probes::ready(ids, stage).is_ok();
                 let (ids, budget) = (ids.clone(), context.budget.clone());
                 // Rendering thousands of sequences would stall this thread's other clients.
                 let body = spawn_blocking(move || {
-                    guarded(metrics::render(&ids, &budget, is_ready), permit)
+                    guarded(metrics::render(&ids, &stored, &budget, is_ready), permit)
                 });
                 let body = body.await.map_err(|error| HttpError::unavailable(error.to_string()))?;
                 Ok(response(StatusCode::OK, metrics::CONTENT_TYPE, body))

@@ -11,12 +11,14 @@ pub(super) fn alive() -> Response {
     response(StatusCode::OK, TEXT, "alive\n")
 }
 
-/// Reports readiness. Store availability is deliberately ignored: an outage affects all servers at
-/// once, and clients then need the buffered IDs.
+/// Reports readiness. After startup, the store's availability is deliberately ignored: an outage
+/// affects all servers at once, and clients then need the buffered IDs.
 pub(super) fn ready(ids: &Ids, stage: Stage) -> Result<Response, HttpError> {
     match stage {
         Stage::Starting => {
-            return Err(HttpError::unavailable("the server is opening its sequences"));
+            let detail = "the server is checking its store or opening its sequences";
+            return Err(HttpError::unavailable(detail)
+                .hint("if this lasts, the server's log shows the cause and the fix"));
         }
         Stage::Serving => {}
         Stage::Draining | Stage::Closing | Stage::Aborting => {

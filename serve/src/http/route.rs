@@ -60,10 +60,14 @@ impl Route {
         matches!(self, Self::Alive | Self::Ready | Self::Metrics)
     }
 
-    /// Returns whether the route needs no password. Metrics and the status page need one because
-    /// they reveal business volume.
-    pub(super) fn is_public(&self) -> bool {
-        matches!(self, Self::Alive | Self::Ready | Self::OpenApi)
+    /// Returns whether the route needs no password. The status page, and by default the metrics,
+    /// need one because they reveal business volume.
+    pub(super) fn is_public(&self, public_metrics: bool) -> bool {
+        match self {
+            Self::Alive | Self::Ready | Self::OpenApi => true,
+            Self::Metrics => public_metrics,
+            Self::Ids(_) | Self::Sequence(_) | Self::Sequences | Self::Page => false,
+        }
     }
 
     /// Returns the error for a request with the wrong method.

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::time::Duration;
 
 use lamport_seq::{Error, SequenceInfo, SequenceName, State, Stop};
 use serde_json::{Value, json};
@@ -14,6 +15,8 @@ use super::rate::{Rates, SAMPLE_INTERVAL};
 use crate::ids::{Generator, Ids};
 use crate::net::Stage;
 
+const LISTING_TTL: Duration = Duration::from_secs(10);
+
 /// The data behind the status page. A background task samples rates until this is dropped.
 pub(super) struct Status {
     listing: ListingCache,
@@ -24,7 +27,8 @@ pub(super) struct Status {
 
 impl Status {
     pub(super) fn new(ids: Arc<Ids>) -> Self {
-        let (listing, rates) = (ListingCache::new(ids.clone()), Arc::<Rates>::default());
+        let (listing, rates) =
+            (ListingCache::new(ids.clone(), LISTING_TTL), Arc::<Rates>::default());
         let mut sampler = JoinSet::new();
         let measured = rates.clone();
         sampler.spawn(async move {

@@ -7,6 +7,7 @@ mod keys;
 mod missing;
 mod open_map;
 mod spellings;
+mod startup;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -365,22 +366,6 @@ impl Ids {
 
     pub(crate) fn store(&self) -> &StoreHandle {
         &self.store
-    }
-
-    /// Opens the sequences in `only` and fills their buffers, so the first requests do not wait.
-    ///
-    /// A sequence that fails to open is retried on first use.
-    pub(crate) async fn warm_up(&self) {
-        for name in &self.only {
-            let warm = async {
-                let Some(sequence) = self.preload(name).await? else { return Ok(()) };
-                Ok::<_, AllocError>(sequence.warm_up().await?)
-            };
-            if let Err(error) = warm.await {
-                let error = self.explain(error, false).await;
-                tracing::warn!(sequence = %name, %error, hint = error.hint(), "not ready yet");
-            }
-        }
     }
 
     /// Closes all generators and records the IDs that this burns.

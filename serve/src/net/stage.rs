@@ -7,7 +7,7 @@ use tokio::sync::watch;
 /// A lifecycle stage. Stages only advance.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) enum Stage {
-    /// The server is opening its sequences.
+    /// The server is checking its store or opening its sequences.
     #[default]
     Starting,
     Serving,

@@ -24,8 +24,8 @@ const PORTS: [u16; 3] = [7379, 7432, 7080];
 ///
 /// By default, listens on loopback ports 7379 (Redis), 7432 (PostgreSQL) and 7080 (HTTP). SIGTERM
 /// or Ctrl-C starts a graceful shutdown; a second signal exits immediately. The password and
-/// certificate files are reloaded when they change, and on SIGHUP. See docs/serve.md for client
-/// examples.
+/// certificate files are reloaded when they change, and on SIGHUP. See docs/recipes.md for client
+/// examples, and docs/production.md for deployment.
 #[derive(Debug, Default, clap::Args)]
 #[command(after_help = "\
 Environment: LSEQ_SERVE_PASSWORD, or LSEQ_SERVE_PASSWORD_FILE to read the password from a file.
@@ -56,6 +56,9 @@ pub(crate) struct Args {
     /// Disable authentication, even on non-loopback addresses
     #[arg(long)]
     no_password: bool,
+    /// Serve /metrics without the password; metrics reveal sequence names and rates
+    #[arg(long, hide_short_help = true)]
+    public_metrics: bool,
     /// Enable TLS with the certificate chain in this PEM file
     #[arg(long, value_name = "FILE", requires = "tls_key")]
     tls_cert: Option<PathBuf>,
@@ -152,6 +155,7 @@ impl Args {
             }
             "password_file" => self.password_file = path()?,
             "no_password" => self.no_password = boolean()?,
+            "public_metrics" => self.public_metrics = boolean()?,
             "tls_cert" => self.tls_cert = path()?,
             "tls_key" => self.tls_key = path()?,
             "only" => self.only.push(sequence(value)?),
@@ -214,6 +218,7 @@ impl Args {
     ) -> Result<ServerConfig, Failure> {
         let mut config = ServerConfig::new(options)
             .install_recorder(true)
+            .public_metrics(self.public_metrics || file.public_metrics)
             .require_tls(self.require_tls || file.require_tls);
         // A pipe has already been read into `options`, and cannot be read again.
         if let Some(path) = self.password_path(file)?.filter(|path| path.is_file()) {

@@ -9,7 +9,7 @@ use super::{Client, Served};
 use crate::env::{TestEnv, wait_until};
 use crate::live::{Live, plain};
 
-const DISCARDED: &str = "discarded buffered IDs";
+pub(super) const DISCARDED: &str = "discarded buffered IDs";
 const RESUMED: &str = "the sequence has resumed";
 
 /// One long-lived connection for each protocol.

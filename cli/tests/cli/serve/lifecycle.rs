@@ -6,6 +6,7 @@ use rustix::process::Signal;
 
 use super::Served;
 use crate::env::{TestEnv, assert_distinct, wait_until};
+use crate::live::Live;
 
 #[test]
 fn sigterm_closes_connections_and_logs_burned_ids() {
@@ -97,4 +98,20 @@ fn tcp_health_checks_are_not_logged() {
     assert_eq!(code, Some(0));
     assert!(!log.contains("connection"), "{log}");
     assert!(log.contains("\"message\":\"stopping\""), "logging should be enabled: {log}");
+}
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_server_is_not_ready_until_its_keyspace_exists() {
+    let live = Live::new();
+    let served = Served::start_exactly(live.env.command(&[]), ["serve"].into_iter());
+    served.wait_for_log("there is no keyspace", 1);
+    assert!(served.get("/readyz").contains(" 503 "));
+    assert!(!served.log.lock().unwrap().contains("notices"), "the log must name the real cause");
+    live.env.ok(&["init", "--rf", &test_support::replicas().to_string(), "-q"]);
+    wait_until("the server is ready", || served.get("/readyz").contains(" 200 "));
+    live.env.ok(&["create", "orders"]);
+    assert_eq!(served.client().id(), 1);
+    live.env.ok(&["advance", "orders", "--above", "5000"]);
+    served.wait_for_log(super::follow::DISCARDED, 1);
 }

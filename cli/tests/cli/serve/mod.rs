@@ -53,6 +53,12 @@ impl Served {
         lseq.args(options).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap()
     }
 
+    /// Starts a server with `lseq` and exactly these arguments, apart from its addresses.
+    fn start_exactly<'a>(mut lseq: Command, arguments: impl Iterator<Item = &'a str>) -> Self {
+        lseq.args(on_free_ports(arguments)).arg("--json");
+        Self::attach(lseq.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap())
+    }
+
     /// Waits until a spawned server listens.
     pub(crate) fn attach(mut child: Child) -> Self {
         let stderr = BufReader::new(child.stderr.take().unwrap());

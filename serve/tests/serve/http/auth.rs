@@ -45,6 +45,19 @@ async fn probes_are_public_but_sequences_are_not() {
 }
 
 #[tokio::test]
+async fn public_metrics_leave_the_other_routes_protected() {
+    let options = Options { password: Some("secret".to_owned()), ..Options::default() };
+    let running = TestServer::with_config(options, |config| config.public_metrics(true)).await;
+    assert_eq!(fetch(running.http, "GET /metrics", "").await.status, 200);
+    for request in
+        ["GET /", "GET /v1/sequences", "GET /v1/sequences/orders", "POST /v1/sequences/orders/ids"]
+    {
+        assert_eq!(fetch(running.http, request, "").await.status, 401, "{request}");
+    }
+    running.stop().await;
+}
+
+#[tokio::test]
 async fn cross_origin_requests_are_rejected() {
     let running = TestServer::start(Options::default()).await;
     let post = async |origin: &str| {

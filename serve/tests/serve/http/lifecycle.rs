@@ -5,6 +5,7 @@ use std::time::Duration;
 use lamport_seq::testing::MemoryStore;
 use lamport_seq::{SequenceName, StoreHandle};
 use lamport_seq_serve::{Options, Server};
+use test_support::faulty::FaultyStore;
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tokio::sync::oneshot;
@@ -48,6 +49,28 @@ async fn draining_server_is_not_ready_but_still_issues_ids() {
     assert_eq!(fetch(http, "GET /healthz", "").await.status, 200);
     server.abort();
     running.stop().await;
+}
+
+/// Otherwise a rollout with a wrong store would replace every healthy server.
+#[tokio::test]
+async fn server_is_not_ready_until_it_has_checked_its_store() {
+    let store = FaultyStore::new();
+    store.set_unavailable(true);
+    let options = Options { http: "127.0.0.1:0".parse().ok(), ..Options::default() };
+    let server = Server::bind(store.handle(), options).await.unwrap();
+    let http = server.http().unwrap();
+    let server = tokio::spawn(server.run(std::future::pending()));
+    assert_eq!(fetch(http, "GET /healthz", "").await.status, 200);
+    let ready = fetch(http, "GET /readyz", "").await;
+    assert_eq!(ready.status, 503);
+    assert!(ready.problem().contains("checking its store"), "{ready:?}");
+    store.set_unavailable(false);
+    while fetch(http, "GET /readyz", "").await.status != 200 {
+        tokio::time::sleep(Duration::from_millis(20)).await;
+    }
+    store.set_unavailable(true);
+    assert_eq!(fetch(http, "GET /readyz", "").await.status, 200);
+    server.abort();
 }
 
 #[tokio::test]

@@ -133,3 +133,27 @@ async fn migrated_column_is_reported_as_nearly_full() {
     let metrics = fetch(running.http, "GET /metrics", "").await.body;
     assert!(metrics.contains("lamport_seq_full_ratio{sequence=\"int\"} 0.93"), "{metrics}");
 }
+
+#[tokio::test]
+async fn metrics_show_sequences_that_other_clients_have_filled() {
+    let running =
+        TestServer::with_config(Options::default(), |config| config.default_block_sizes(10..=10))
+            .await;
+    for name in ["idle", "unopened"] {
+        running.create(name, Definition::builder().max_value(10_000)).await;
+    }
+    let catalog = Catalog::new(&running.store);
+    catalog.create_per_key("tickets", Definition::default()).await.unwrap();
+    assert_eq!(fetch(running.http, "POST /v1/sequences/idle/ids", "").await.status, 200);
+    for name in ["idle", "unopened"] {
+        let other = Sequence::open(&running.store.fresh(), name).max_jump(9_350).await.unwrap();
+        other.reserve(9_350).await.unwrap();
+    }
+    let metrics = fetch(running.http, "GET /metrics", "").await.body;
+    for name in ["idle", "unopened"] {
+        let line = format!("lamport_seq_full_ratio{{sequence=\"{name}\"}} 0.93");
+        assert!(metrics.contains(&line), "{line}\n{metrics}");
+    }
+    assert!(!metrics.contains("lamport_seq_full_ratio{sequence=\"tickets\"}"), "{metrics}");
+    running.stop().await;
+}
