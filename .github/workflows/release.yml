@@ -1,4 +1,5 @@
-# Publishes binaries for a tag such as `v1.2.3`, in the layout that `cargo binstall` expects.
+# Publishes a GitHub release for a tag such as `v1.2.3`: binaries in the layout that `cargo binstall`
+# expects, the container image and the Python and Java clients. It pushes nothing to a registry.
 name: release
 
 on:
@@ -44,8 +45,49 @@ jobs:
           path: target/archives/lseq-*.tgz*
           if-no-files-found: error
 
+  image:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - name: Build and test the image that the manifests name
+        run: |
+          version="${GITHUB_REF_NAME#v}"
+          for manifest in packaging/kubernetes*.yaml; do
+            grep -qF "image: lseq:$version" "$manifest" || { echo "$manifest does not use lseq:$version"; exit 1; }
+          done
+          docker build -f packaging/Dockerfile -t "lseq:$version" .
+          docker run --rm "lseq:$version" --store sqlite:/var/lib/lseq/ids.db alloc orders --create | cmp - <(echo 1)
+          docker save --output "lseq-$version-image-amd64.tar" "lseq:$version"
+          gzip "lseq-$version-image-amd64.tar"
+      - uses: actions/upload-artifact@v7
+        with:
+          name: image
+          path: lseq-*-image-amd64.tar.gz
+          if-no-files-found: error
+
+  # The `ci` job tests the clients.
+  clients:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v6
+      - name: Build the Python client
+        run: |
+          pipx run build --outdir packages clients/python
+          test -f "packages/lamport_seq-${GITHUB_REF_NAME#v}-py3-none-any.whl"
+      - name: Build the Java client
+        run: |
+          mvn --batch-mode --file clients/java/pom.xml -DskipTests package
+          cp clients/java/target/*-"${GITHUB_REF_NAME#v}.jar" packages
+      - uses: actions/upload-artifact@v7
+        with:
+          name: clients
+          path: packages/*
+          if-no-files-found: error
+
   release:
-    needs: [ci, archive]
+    needs: [ci, archive, image, clients]
     runs-on: ubuntu-24.04
     permissions:
       contents: write
