@@ -93,6 +93,8 @@ services:
     command:
       - --smp=1
       - --memory=750M
+      # By default, ScyllaDB leaves 1.5 GiB to the system, which is all of `mem_limit`.
+      - --reserve-memory=256M
       - --overprovisioned=1
       - --developer-mode=1
       # cqlsh may follow the advertised address, so listen on it inside the container too.

@@ -1,5 +1,5 @@
 -- Minimal privileges for the role `lseq_client` on the keyspace `lseq`.
--- Run this as a superuser after `lseq init`.
+-- Replace the password below, then run this as a superuser after `lseq init`.
 --
 -- Conditional writes return stored values, so they require SELECT as well as MODIFY. Every role can
 -- read the system tables that the client uses (system.local, system.peers, system_schema.*).

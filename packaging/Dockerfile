@@ -1,4 +1,4 @@
-# docker build -f packaging/Dockerfile -t lseq .
+# docker build -f packaging/Dockerfile -t lseq:0.1.3 .
 FROM rust:1-slim-trixie AS build
 WORKDIR /src
 COPY . .
@@ -12,6 +12,8 @@ ENV XDG_STATE_HOME=/var/lib
 # This user has no home directory, so the store must be configured explicitly. A default SQLite
 # file would be lost with the container, and its IDs would be reissued.
 USER 65532:65532
+# By default, the server listens on loopback, which published ports do not reach. Pass an address
+# such as `--http=0.0.0.0:7080` and a password, as docs/production.md shows.
 EXPOSE 7379 7432 7080
 ENTRYPOINT ["lseq"]
 CMD ["serve"]

@@ -1,6 +1,6 @@
-# Two replicas behind one Service, backed by a Cassandra cluster. Create the secret first:
-#   kubectl create secret generic lseq \
-#     --from-literal=store-password=... --from-literal=serve-password=...
+# Two replicas behind one Service, backed by a Cassandra cluster. Run kubernetes-init.yaml first, and
+# set `image` and LSEQ_STORE in both files. docs/production.md has the commands.
+#
 # Each replica keeps its watermarks on its own volume. Without persistent volumes, use a Deployment
 # with LSEQ_WATERMARK_DIR=off and LSEQ_WATERMARK_STORE; see docs/rollback-protection.md.
 apiVersion: apps/v1
@@ -17,17 +17,33 @@ spec:
     metadata:
       labels: {app: lseq}
     spec:
+      automountServiceAccountToken: false
       securityContext: {fsGroup: 65532}
+      topologySpreadConstraints:
+        - topologyKey: kubernetes.io/hostname
+          maxSkew: 1
+          whenUnsatisfiable: DoNotSchedule
+          nodeTaintsPolicy: Honor
+          labelSelector:
+            matchLabels: {app: lseq}
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          whenUnsatisfiable: ScheduleAnyway
+          labelSelector:
+            matchLabels: {app: lseq}
       containers:
         - name: lseq
-          image: lseq:0.1.0
+          image: lseq:0.1.3
           args:
             - serve
             - --redis=0.0.0.0:7379
             - --postgres=0.0.0.0:7432
             - --http=0.0.0.0:7080
+            # Prometheus needs no password. Any pod can then read sequence names and rates.
+            - --public-metrics
           env:
-            - {name: LSEQ_STORE, value: "cassandra://lseq@cassandra/ids"}
+            # The role and the keyspace are those of cql/grants.cql.
+            - {name: LSEQ_STORE, value: "cassandra://lseq_client@cassandra/lseq"}
             - {name: LSEQ_WATERMARK_DIR, value: /var/lib/lseq/watermarks}
             - {name: LSEQ_PASSWORD_FILE, value: /run/secrets/lseq/store-password}
             - {name: LSEQ_SERVE_PASSWORD_FILE, value: /run/secrets/lseq/serve-password}
@@ -35,7 +51,7 @@ spec:
             - {name: redis, containerPort: 7379}
             - {name: postgres, containerPort: 7432}
             - {name: http, containerPort: 7080}
-          # Readiness does not depend on the cluster: buffered IDs outlast a short outage.
+          # A pod is ready once it has checked the store, and stays ready during an outage.
           # A pod with stopped sequences stays alive, so that `kubectl exec` can run `lseq recover`.
           # With --tls-cert, add `scheme: HTTPS` to both probes.
           readinessProbe:
@@ -80,3 +96,12 @@ spec:
     - {name: redis, port: 7379, targetPort: redis}
     - {name: postgres, port: 7432, targetPort: postgres}
     - {name: http, port: 7080, targetPort: http}
+---
+apiVersion: policy/v1
+kind: PodDisruptionBudget
+metadata:
+  name: lseq
+spec:
+  maxUnavailable: 1
+  selector:
+    matchLabels: {app: lseq}

@@ -1,20 +1,35 @@
-//! Checks the systemd, Docker, Compose and Kubernetes files against the real binary.
+//! Checks the systemd, Docker, Compose, Kubernetes and Prometheus files against the real binary, the
+//! manual and each other.
 
 use std::process::Command;
 
-use super::{PORTS, Served, start_and_stop};
+use super::{Client, PORTS, Served, start_and_stop};
 use crate::env::{TestEnv, wait_until};
 
 const UNIT: &str = include_str!("../../../../packaging/lseq.service");
 const CONFIGURATION: &str = include_str!("../../../../packaging/lseq.toml");
 const IMAGE: &str = include_str!("../../../../packaging/Dockerfile");
 const KUBERNETES: &str = include_str!("../../../../packaging/kubernetes.yaml");
-const MANUAL: &str = include_str!("../../../../docs/serve.md");
+const JOB: &str = include_str!("../../../../packaging/kubernetes-init.yaml");
+const ALERTS: &str = include_str!("../../../../packaging/prometheus/alerts.yml");
+const GRANTS: &str = include_str!("../../../../cql/grants.cql");
+const MANUAL: &str = include_str!("../../../../docs/production.md");
+const RECOVERY: &str = include_str!("../../../../docs/recovery.md");
 const COMPOSE: &str = include_str!("../../../../docker-compose.yml");
 
 /// Returns the rest of each line that starts with `key`.
 fn values<'t>(text: &'t str, key: &str) -> Vec<&'t str> {
     text.lines().filter_map(|line| line.trim().strip_prefix(key)).map(str::trim).collect()
+}
+
+/// Returns the text between the first `start` and the next `end`.
+fn between<'t>(text: &'t str, start: &str, end: &str) -> &'t str {
+    text.split_once(start).unwrap().1.split_once(end).unwrap().0
+}
+
+/// Returns the arguments of a manifest's container.
+fn arguments(manifest: &str) -> Vec<&str> {
+    values(between(manifest, "args:", "env:"), "- ")
 }
 
 fn words(list: &str) -> Vec<String> {
@@ -55,7 +70,7 @@ fn packaged_service_is_recovered_with_the_documented_command() {
     env.execute("UPDATE counters SET value = 0; DELETE FROM watermarks; DELETE FROM reservations");
     let server = Served::start(&env, &["--config=lseq.toml"]);
     assert!(server.client().request("INCR orders").contains("lseq recover"));
-    let line = local(values(MANUAL, "| Debian, Ubuntu | `sudo lseq ")[0].trim_end_matches("` |"));
+    let line = local(between(RECOVERY, "`sudo lseq ", "`"));
     for step in ["--publish", "--execute"] {
         env.ok(&line.split(' ').chain([step]).collect::<Vec<_>>());
     }
@@ -101,19 +116,18 @@ fn tools_compose_service_starts_and_is_healthy() {
 fn kubernetes_container_starts_and_passes_its_probes() {
     let env = TestEnv::embedded().with("LSEQ_SERVE_PASSWORD", "secret");
     env.ok(&["create", "orders"]);
-    let arguments = KUBERNETES.split("args:").nth(1).unwrap().split("env:").next().unwrap();
-    start_and_stop(&env, values(arguments, "- ").into_iter());
+    let arguments = arguments(KUBERNETES);
     for port in PORTS {
-        assert!(arguments.contains(&format!("=0.0.0.0:{port}")), "{port}");
+        assert!(arguments.iter().any(|word| word.ends_with(&format!("=0.0.0.0:{port}"))), "{port}");
         assert!(KUBERNETES.contains(&format!("containerPort: {port}}}")), "{port}");
         assert!(KUBERNETES.contains(&format!("port: {port}, targetPort")), "{port}");
     }
     let help = env.ok(&["--help"]) + &env.ok(&["serve", "--help"]);
-    for variable in values(KUBERNETES, "- {name: LSEQ") {
+    for variable in [KUBERNETES, JOB].into_iter().flat_map(|file| values(file, "- {name: LSEQ")) {
         let name = format!("LSEQ{}", variable.split(',').next().unwrap());
         assert!(help.contains(&name), "{name}");
     }
-    let served = Served::start(&env, &[]);
+    let served = Served::start_exactly(env.command(&[]), arguments.into_iter());
     let probes = values(KUBERNETES, "httpGet: {path: ");
     assert_eq!(probes.len(), 2);
     for probe in probes {
@@ -121,6 +135,64 @@ fn kubernetes_container_starts_and_passes_its_probes() {
         // Poll as the kubelet does, since the server may still be starting.
         wait_until(path, || served.get(path).contains(" 200 "));
     }
+}
+
+#[test]
+fn kubernetes_container_exposes_the_alerted_metrics_without_a_password() {
+    let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_SERVE_PASSWORD", "secret");
+    let served = Served::start_exactly(env.command(&[]), arguments(KUBERNETES).into_iter());
+    let allocate = "POST /v1/sequences/orders/ids";
+    assert_eq!(Client::connect(served.http).http(allocate, "").0, 401);
+    assert_eq!(Client::connect(served.http).http(allocate, "secret").0, 200);
+    let (_, metrics) = Client::connect(served.http).http("GET /metrics", "");
+    let words = ALERTS.split(|c: char| !c.is_ascii_alphanumeric() && c != '_');
+    let alerted: Vec<_> = words.filter(|word| word.starts_with("lamport_seq_")).collect();
+    assert!(!alerted.is_empty());
+    for name in alerted {
+        let has_sample = metrics.lines().any(|line| line.split([' ', '{']).next() == Some(name));
+        assert!(has_sample, "{name}\n{metrics}");
+    }
+}
+
+#[test]
+fn kubernetes_files_use_the_granted_role_and_keyspace() {
+    let role = between(GRANTS, "CREATE ROLE IF NOT EXISTS ", " ");
+    let keyspace = between(GRANTS, "GRANT SELECT ON ", ".");
+    let store = |manifest| between(manifest, "LSEQ_STORE, value: \"", "\"");
+    assert_eq!(store(KUBERNETES), format!("cassandra://{role}@cassandra/{keyspace}"));
+    let admin = between(MANUAL, "cqlsh -u ", " ");
+    assert_eq!(store(JOB), format!("cassandra://{admin}@cassandra/{keyspace}"));
+}
+
+#[test]
+fn manual_creates_the_image_and_secrets_that_kubernetes_uses() {
+    let build = values(IMAGE, "# docker build ")[0];
+    assert_eq!(values(MANUAL, "docker build "), [build]);
+    for manifest in [KUBERNETES, JOB] {
+        assert_eq!(values(manifest, "image: "), [between(build, "-t ", " ")]);
+        let secret = between(manifest, "secretName: ", "}");
+        let create = values(MANUAL, &format!("kubectl create secret generic {secret} "))[0];
+        for rest in manifest.split("value: /run/secrets/lseq/").skip(1) {
+            let option = format!("--from-file={}", between(rest, "", "}"));
+            assert!(create.split(' ').any(|word| word == option), "{option}");
+        }
+    }
+}
+
+#[test]
+fn documented_container_commands_work() {
+    let env = TestEnv::embedded().with("LSEQ_SERVE_PASSWORD", "secret");
+    env.ok(&["init"]);
+    for command in values(MANUAL, "kubectl exec lseq-0 -- lseq ") {
+        env.ok(&command.split(' ').take_while(|word| *word != ">").collect::<Vec<_>>());
+    }
+    let image = values(KUBERNETES, "image: ")[0];
+    let command = between(between(MANUAL, "docker run ", "```"), &format!("{image} "), "\n");
+    let served = Served::start_exactly(env.command(&[]), command.split(' '));
+    let allocate = "POST /v1/sequences/orders/ids";
+    assert_eq!(Client::connect(served.http).http(allocate, "secret").0, 200);
+    let compose = "docker compose --profile serve ";
+    assert_eq!(values(MANUAL, compose), values(COMPOSE, &format!("#   {compose}")));
 }
 
 #[test]

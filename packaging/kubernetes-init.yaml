@@ -1,0 +1,40 @@
+# Creates the keyspace and tables for kubernetes.yaml, with a role that may change the schema. It is
+# safe to repeat after an upgrade. docs/production.md has the commands.
+#
+# The job creates no sequences. On a mistyped or lost keyspace, they would start again and issue
+# duplicate IDs.
+apiVersion: batch/v1
+kind: Job
+metadata:
+  name: lseq-init
+spec:
+  backoffLimit: 2
+  ttlSecondsAfterFinished: 3600
+  template:
+    spec:
+      restartPolicy: Never
+      automountServiceAccountToken: false
+      containers:
+        - name: init
+          image: lseq:0.1.3
+          args:
+            - init
+            - --rf=3
+          env:
+            - {name: LSEQ_STORE, value: "cassandra://admin@cassandra/lseq"}
+            - {name: LSEQ_WATERMARK_DIR, value: "off"}
+            - {name: LSEQ_PASSWORD_FILE, value: /run/secrets/lseq/admin-password}
+          resources:
+            requests: {cpu: 100m, memory: 64Mi}
+            limits: {memory: 256Mi}
+          securityContext:
+            allowPrivilegeEscalation: false
+            readOnlyRootFilesystem: true
+            runAsNonRoot: true
+            capabilities: {drop: [ALL]}
+            seccompProfile: {type: RuntimeDefault}
+          volumeMounts:
+            - {name: password, mountPath: /run/secrets/lseq, readOnly: true}
+      volumes:
+        - name: password
+          secret: {secretName: lseq-admin}

@@ -1,0 +1,97 @@
+# Unit tests for alerts.yml.
+rule_files: [alerts.yml]
+evaluation_interval: 15s
+
+tests:
+  - name: a rolling restart raises no alert
+    interval: 1m
+    input_series:
+      - {series: 'up{job="lseq", instance="a"}', values: 1 0 1x20}
+      - {series: 'up{job="lseq", instance="b"}', values: 1 1 1 0 1x18}
+      - {series: 'lamport_seq_server_ready{job="lseq", instance="a"}', values: 1 stale 1x20}
+      - {series: 'lamport_seq_server_ready{job="lseq", instance="b"}', values: 1 1 0 stale 1x18}
+      - {series: 'lamport_seq_stopped{job="lseq", instance="a", sequence="orders"}', values: 0x22}
+      - {series: 'lamport_seq_degraded{job="lseq", instance="a", sequence="orders"}', values: 0x22}
+      - {series: 'lamport_seq_full_ratio{job="lseq", instance="a", sequence="orders"}', values: 0.8x22}
+    promql_expr_test:
+      - {expr: 'count_over_time(ALERTS{alertstate="firing"}[20m])', eval_time: 20m, exp_samples: []}
+
+  - name: a stop on several servers raises one alert
+    interval: 1m
+    input_series:
+      - {series: 'lamport_seq_stopped{job="lseq", instance="a", sequence="orders"}', values: 0 1}
+      - {series: 'lamport_seq_stopped{job="lseq", instance="b", sequence="orders"}', values: 0 1}
+    alert_rule_test:
+      - alertname: LseqSequenceStopped
+        eval_time: 1m
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lseq, sequence: orders}
+            exp_annotations:
+              summary: orders has stopped or was dropped, and issues no IDs.
+              description: Do not restart the servers. The status page shows the cause and the fix.
+
+  - name: one server is down, and the other is not ready
+    interval: 1m
+    input_series:
+      - {series: 'up{job="lseq", instance="a"}', values: 0x10}
+      - {series: 'up{job="lseq", instance="b"}', values: 1x10}
+      - {series: 'lamport_seq_server_ready{job="lseq", instance="b"}', values: 0x10}
+    alert_rule_test:
+      - alertname: LseqNoServerReady
+        eval_time: 1m
+        exp_alerts: &no-server-ready
+          - exp_labels: {severity: critical, job: lseq}
+            exp_annotations:
+              summary: No server is ready.
+              description: Check the servers' logs, and that Prometheus can scrape them.
+      - alertname: LseqServerNotReady
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lseq, instance: a}
+            exp_annotations:
+              summary: a is down or not ready.
+              description: Check its log. A rollout with a wrong store URL stops at the first server.
+          - exp_labels: {severity: warning, job: lseq, instance: b}
+            exp_annotations:
+              summary: b is down or not ready.
+              description: Check its log. A rollout with a wrong store URL stops at the first server.
+
+  - name: every server is down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="lseq", instance="a"}', values: 0 0}
+    alert_rule_test:
+      - {alertname: LseqNoServerReady, eval_time: 1m, exp_alerts: *no-server-ready}
+
+  - name: no server exists
+    interval: 1m
+    alert_rule_test:
+      - {alertname: LseqNoServerReady, eval_time: 1m, exp_alerts: *no-server-ready}
+
+  - name: one server cannot reach the store
+    interval: 1m
+    input_series:
+      - {series: 'lamport_seq_degraded{job="lseq", instance="a", sequence="orders"}', values: 1 1}
+      - {series: 'lamport_seq_degraded{job="lseq", instance="b", sequence="orders"}', values: 0 0}
+    alert_rule_test:
+      - {alertname: LseqReservationsFailing, eval_time: 15s, exp_alerts: []}
+      - alertname: LseqReservationsFailing
+        eval_time: 30s
+        exp_alerts:
+          - exp_labels: {severity: critical, job: lseq, sequence: orders}
+            exp_annotations:
+              summary: A server cannot reserve IDs of orders.
+              description: Requests fail once its buffer is empty. Run `lseq doctor` to check the store.
+
+  - name: a sequence is nearly full
+    interval: 1m
+    input_series:
+      - {series: 'lamport_seq_full_ratio{job="lseq", instance="a", sequence="orders"}', values: 0.93x15}
+    alert_rule_test:
+      - alertname: LseqSequenceNearlyFull
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lseq, sequence: orders}
+            exp_annotations:
+              summary: orders is 93% full.
+              description: Widen its columns, then widen its bounds with `lseq alter`.

@@ -1,0 +1,45 @@
+# Alert rules for `lseq serve`. Test them with `promtool test rules alerts.test.yml`.
+groups:
+  - name: lseq
+    rules:
+      - alert: LseqSequenceStopped
+        expr: max without (instance) (lamport_seq_stopped) == 1
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.sequence }} has stopped or was dropped, and issues no IDs."
+          description: Do not restart the servers. The status page shows the cause and the fix.
+
+      - alert: LseqNoServerReady
+        expr: >-
+          max without (instance) (lamport_seq_server_ready or 0 * up{job="lseq"}) == 0
+          or absent(up{job="lseq"})
+        for: 1m
+        labels: {severity: critical}
+        annotations:
+          summary: No server is ready.
+          description: Check the servers' logs, and that Prometheus can scrape them.
+
+      - alert: LseqReservationsFailing
+        expr: max without (instance) (lamport_seq_degraded) == 1
+        # Half of the default `--ahead`, so that the alert fires before the buffers are empty.
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "A server cannot reserve IDs of {{ $labels.sequence }}."
+          description: Requests fail once its buffer is empty. Run `lseq doctor` to check the store.
+
+      - alert: LseqServerNotReady
+        expr: lamport_seq_server_ready == 0 or up{job="lseq"} == 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} is down or not ready."
+          description: Check its log. A rollout with a wrong store URL stops at the first server.
+
+      - alert: LseqSequenceNearlyFull
+        expr: max without (instance) (lamport_seq_full_ratio) > 0.8
+        for: 15m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.sequence }} is {{ $value | humanizePercentage }} full."
+          description: Widen its columns, then widen its bounds with `lseq alter`.
