@@ -5,11 +5,15 @@
 
 use std::collections::BTreeSet;
 
-use super::dml::{self, Name, Value, Write, sequence_name};
+use super::dml::{self, Write};
+use super::handlers;
 use super::lexer::{
-    Dialect, Engine, Node, is_row, items, keyword, skip, skip_any, split_before, tokenize,
+    Dialect, Engine, Node, is_row, items, keyword, skip, skip_any, split_before, starts_with_block,
+    tokenize,
 };
 use super::opaque::{Obstacle, Reason};
+use super::temporary::{self, Ddl};
+use super::value::{Name, SequenceRef, Value};
 
 /// Statements that cannot store an ID, except through `INTO`, a subquery or a function call.
 const HARMLESS: [&str; 29] = [
@@ -53,21 +57,42 @@ pub(super) struct Call {
     pub(super) is_procedure: bool,
 }
 
+/// The kind of text that is being parsed.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+enum Section {
+    #[default]
+    Statements,
+    /// The `DECLARE` section of a PL/pgSQL block.
+    Declarations,
+    /// The string of an `EXECUTE`.
+    Quoted,
+}
+
 /// Everything a routine does that can affect IDs. Names are not yet resolved.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
     engine: Engine,
-    in_declarations: bool,
+    section: Section,
+    /// The number of blocks that have begun so far.
+    blocks: usize,
     pub(super) writes: Vec<Write>,
     /// Assignments to variables, including `NEW` and its fields.
     pub(super) assignments: Vec<(Name, Value)>,
     /// The name and type of each PL/pgSQL variable.
     pub(super) variables: Vec<(String, Name)>,
+    /// The variables of the outermost block. Their names cannot refer to a parameter.
+    pub(super) locals: BTreeSet<String>,
     pub(super) calls: Vec<Call>,
-    /// The sequences passed to `nextval`. An empty name is one computed at run time.
-    pub(super) sequences: Vec<Name>,
+    /// The sequences that the routine advances. `None` is one that is chosen at run time.
+    pub(super) sequences: Vec<Option<SequenceRef>>,
+    /// The temporary tables that the routine creates.
+    pub(super) temporary_tables: BTreeSet<String>,
+    /// The tables that the routine drops or indexes.
+    pub(super) changed_tables: Vec<Name>,
     /// Every identifier in the body, in any position.
     pub(super) identifiers: BTreeSet<String>,
+    /// The identifiers in SQL that the routine may run from a string.
+    pub(super) quoted: BTreeSet<String>,
     /// Whether the routine may return something other than `NEW`, `OLD` or `NULL`.
     pub(super) returns_other_row: bool,
     pub(super) catches_errors: bool,
@@ -84,11 +109,19 @@ impl Effects {
                 let (_, body) = split_before(&nodes, starts_at);
                 let body = if body.is_empty() { &nodes } else { body };
                 effects.identifiers = names_in(body).into_iter().flatten().collect();
+                if dialect.engine == Engine::MySql && !starts_with_block(body) {
+                    effects.blocks = 1;
+                }
                 effects.block(body);
             }
             Err(problem) => effects.opaque = Some(Reason::Syntax.at(problem)),
         }
         effects
+    }
+
+    /// Returns every name that the routine may refer to.
+    pub(super) fn names(&self) -> impl Iterator<Item = &String> {
+        self.identifiers.union(&self.quoted)
     }
 
     fn reject(&mut self, nodes: &[Node]) {
@@ -111,22 +144,28 @@ impl Effects {
 
     /// Consumes one construct that precedes a statement, such as `BEGIN` or `IF ... THEN`.
     fn control_prefix<'n>(&mut self, nodes: &'n [Node]) -> Option<&'n [Node]> {
-        let rest = nodes.get(1..)?;
+        let rest = nodes.get(1..).filter(|_| self.section != Section::Quoted)?;
         let is_mysql = self.engine == Engine::MySql;
+        let end_of_loop_header = if is_mysql { "do" } else { "loop" };
         let terminator = match (keyword(nodes, 0), keyword(nodes, 1)) {
             (_, ":=" | "=") => return None,
             ("<<", _) | ("#", "variable_conflict") => return nodes.get(3..),
             (_, ":") => return nodes.get(2..),
             ("begin", _) => {
-                self.in_declarations = false;
+                self.section = Section::Statements;
+                self.blocks += 1;
                 return Some(skip_any(rest, &["not", "atomic"]));
             }
             ("declare", _) if !is_mysql => {
-                self.in_declarations = true;
+                self.section = Section::Declarations;
                 return Some(rest);
             }
-            _ if self.in_declarations => return None,
-            ("declare", "continue" | "exit") => return self.handler(skip(nodes, 4)),
+            _ if self.section == Section::Declarations => return None,
+            ("declare", "continue" | "exit") => {
+                let (conditions, action) = handlers::conditions(skip(nodes, 4))?;
+                self.catches_errors |= conditions.iter().any(|last| last.keyword() != "found");
+                return Some(action);
+            }
             ("exception", "when") => {
                 self.catches_errors = true;
                 return Some(rest);
@@ -136,11 +175,10 @@ impl Effects {
             ("do", _) if !is_mysql => return Some(skip_any(rest, &["instead"])),
             ("when", _) if self.engine == Engine::Sqlite => "begin",
             ("if" | "elsif" | "elseif" | "case" | "when", _) => "then",
-            ("while" | "for", _) if is_mysql => "do",
-            ("while", _) => "loop",
+            ("while", _) => end_of_loop_header,
             ("for" | "foreach", _) => {
                 self.assign_targets(rest);
-                "loop"
+                end_of_loop_header
             }
             _ => return None,
         };
@@ -149,24 +187,12 @@ impl Effects {
         body.get(1..)
     }
 
-    /// Consumes the conditions of a MySQL handler and returns its statement.
-    fn handler<'n>(&mut self, mut nodes: &'n [Node]) -> Option<&'n [Node]> {
-        loop {
-            self.catches_errors |= keyword(nodes, 0) != "not";
-            nodes = skip_any(nodes, &["not", "sqlstate", "value"]).get(1..)?;
-            if keyword(nodes, 0) != "," {
-                return Some(nodes);
-            }
-            nodes = skip(nodes, 1);
-        }
-    }
-
     /// Records the effects of one statement, or returns `None` if it is not on the allow-list.
     fn statement(&mut self, nodes: &[Node]) -> Option<()> {
-        if self.in_declarations {
+        if self.section == Section::Declarations {
             return self.declaration(nodes);
         }
-        if self.assignment(nodes).is_some() {
+        if self.assignment(nodes).or_else(|| self.select_next_value(nodes)).is_some() {
             return Some(());
         }
         let (first, mut rest) = nodes.split_first()?;
@@ -188,6 +214,23 @@ impl Effects {
             ("return", _) => self.returns_other_row |= !is_same_row(rest),
             // Inside a trigger, MySQL's DO discards errors from the functions it calls.
             ("do", Engine::MySql) => self.catches_errors = true,
+            ("declare", Engine::MySql) => {
+                let count = rest.chunks(2).take_while(|pair| keyword(pair, 1) == ",").count();
+                for name in rest.iter().step_by(2).take(count + 1) {
+                    self.declare(name, split_before(rest, &["default"]).1.get(1..))?;
+                }
+            }
+            ("execute", _) => rest = nodes,
+            ("create" | "drop", _) => match temporary::parse(nodes)? {
+                Ddl::Create { name, definition } => {
+                    self.temporary_tables.insert(name.clone());
+                    rest = definition;
+                }
+                Ddl::Change(tables) => {
+                    self.changed_tables.extend(tables);
+                    rest = &[];
+                }
+            },
             ("declare" | "open" | "set", _) => {}
             (word, _) if HARMLESS.contains(&word) => {}
             _ if matches!(first, Node::Parens(_)) => self.block(first.children()),
@@ -197,21 +240,78 @@ impl Effects {
         Some(())
     }
 
+    /// Records a PL/pgSQL declaration.
     fn declaration(&mut self, nodes: &[Node]) -> Option<()> {
         let [name, kind, rest @ ..] = nodes else { return None };
-        // An alias for anything but a parameter would hide assignments to the original.
-        let is_alias = kind.keyword() == "alias" && !keyword(rest, 1).starts_with('$');
-        if is_alias
-            || is_row(name.path())
-            || matches!(name.keyword(), "insert" | "update" | "merge")
-        {
+        if is_row(name.path()) || matches!(name.keyword(), "insert" | "update" | "merge") {
             return None;
         }
-        self.variables.push((name.path().first()?.clone(), kind.path().to_vec()));
-        if !skip_any(rest, &["%", "rowtype"]).is_empty() {
-            self.assign_targets(nodes);
+        let (modifiers, initializer) = split_before(rest, &[":=", "=", "default"]);
+        if kind.keyword() == "alias" {
+            // Assignments to an alias change the original, so neither has a known value.
+            let original = rest.get(1)?.path();
+            if original.chunks(1).any(is_row) {
+                return None;
+            }
+            self.assign(original, Value::Computed);
         }
+        if !skip_any(modifiers, &["%", "rowtype", "type"]).is_empty() && initializer.is_empty() {
+            self.assign(name.path(), Value::Computed);
+        }
+        self.variables.push((name.path().first()?.clone(), kind.path().to_vec()));
+        self.declare(name, initializer.get(1..))?;
         self.expression(rest, false);
+        Some(())
+    }
+
+    fn declare(&mut self, name: &Node, initializer: Option<&[Node]>) -> Option<()> {
+        // PL/pgSQL declares variables before `BEGIN`, and MySQL after it.
+        if self.blocks == usize::from(self.engine == Engine::MySql) {
+            self.locals.insert(name.path().first()?.clone());
+        }
+        if let Some(initializer) = initializer {
+            self.assign(name.path(), Value::parse(initializer, self.engine));
+        }
+        Some(())
+    }
+
+    fn assign(&mut self, target: &[String], value: Value) {
+        let values = value.into_alternatives().into_iter();
+        self.assignments.extend(values.map(|value| (target.to_vec(), value)));
+    }
+
+    /// Records `SELECT nextval(...) INTO target`, in which PL/pgSQL also allows `INTO` first.
+    fn select_next_value(&mut self, nodes: &[Node]) -> Option<()> {
+        let list = nodes.get(1..).filter(|_| keyword(nodes, 0) == "select")?;
+        let (before, into) = split_before(list, &["into"]);
+        let (target, after) = skip_any(into.get(1..)?, &["strict"]).split_first()?;
+        let (([], list) | (list, [])) = (before, after) else { return None };
+        let value @ Value::NextVal(_) = Value::parse(list, self.engine) else { return None };
+        self.assign(target.path(), value);
+        self.expression(list, false);
+        Some(())
+    }
+
+    /// Records the SQL after a PL/pgSQL `EXECUTE`, or returns `None` if it is not a constant.
+    fn execute(&mut self, nodes: &[Node]) -> Option<()> {
+        if self.engine != Engine::Postgres || self.section != Section::Statements {
+            return None;
+        }
+        let (command, _) = split_before(nodes, &["into", "using"]);
+        let parts = command.split(|node| node.keyword() == "||").map(|part| match part {
+            // The meaning of a backslash depends on `standard_conforming_strings`.
+            [Node::String(text)] if !text.contains('\\') => Some(text.as_str()),
+            _ => None,
+        });
+        let sql = tokenize(&parts.collect::<Option<String>>()?, Dialect::default()).ok()?;
+        self.quoted.extend(names_in(&sql).into_iter().flatten());
+        let earlier_writes = self.writes.len();
+        self.section = Section::Quoted;
+        self.block(&sql);
+        self.section = Section::Statements;
+        // The routine's variables are not visible in the string.
+        let writes = self.writes.iter_mut().skip(earlier_writes);
+        writes.flat_map(|write| &mut write.values).for_each(Value::distrust_variables);
         Some(())
     }
 
@@ -221,7 +321,7 @@ impl Effects {
         if target.path().is_empty() || !matches!(keyword(rest, subscripts), ":=" | "=") {
             return None;
         }
-        self.assignments.push((target.path().to_vec(), Value::parse(skip(rest, 1))));
+        self.assign(target.path(), Value::parse(skip(rest, 1), self.engine));
         self.expression(rest, false);
         Some(())
     }
@@ -229,7 +329,7 @@ impl Effects {
     /// Records assignments to the comma-separated variables at the start of `nodes`.
     fn assign_targets(&mut self, nodes: &[Node]) {
         for pair in nodes.chunks(2) {
-            self.assignments.push((pair[0].path().to_vec(), Value::Computed));
+            self.assign(pair[0].path(), Value::Computed);
             if keyword(pair, 1) != "," {
                 break;
             }
@@ -264,7 +364,13 @@ impl Effects {
                 // Row locks, and MySQL's INSERT() string function.
                 ("for" | "key", "update") if split_before(rest, &["set"]).1.is_empty() => {}
                 (_, "insert") if is_call && self.engine == Engine::MySql => {}
-                (_, "insert" | "update" | "execute" | ";") | ("merge" | "replace", "into") => {
+                (_, "execute") => {
+                    self.execute(rest).unwrap_or_else(|| self.reject(&nodes[index..]))
+                }
+                (_, "next") if !is_call => {
+                    self.sequences.extend(SequenceRef::next_value_for(&nodes[index..]).map(Some));
+                }
+                (_, "insert" | "update" | ";") | ("merge" | "replace", "into") => {
                     self.reject(&nodes[index..]);
                 }
                 (_, "into") => self.assign_targets(skip_any(rest, &["strict"])),
@@ -291,9 +397,8 @@ impl Effects {
             return;
         };
         let arguments = rest[0].children();
-        // A serial column's own sequence is already known from the catalog.
-        if function == "nextval" && keyword(arguments, 0) != "pg_get_serial_sequence" {
-            self.sequences.push(sequence_name(arguments).unwrap_or_default());
+        if matches!(function.as_str(), "nextval" | "setval") && !is_own_serial(arguments) {
+            self.sequences.push(SequenceRef::parse(arguments, self.engine));
         }
         self.calls.push(Call {
             name: name.to_vec(),
@@ -301,6 +406,14 @@ impl Effects {
             is_procedure: false,
         });
     }
+}
+
+/// Returns whether the arguments of `nextval` name a serial column of the trigger's table, whose
+/// sequence is already known from the catalog.
+fn is_own_serial(arguments: &[Node]) -> bool {
+    let is_own_table = |name: &String| matches!(name.as_str(), "tg_table_name" | "tg_relid");
+    keyword(arguments, 0) == "pg_get_serial_sequence"
+        && names_in(arguments).iter().flatten().any(is_own_table)
 }
 
 /// Returns whether an expression always evaluates to `NEW`, `OLD` or `NULL`.

@@ -2,7 +2,8 @@
 //!
 //! Each function returns `None` for syntax that it does not know.
 
-use super::lexer::{Engine, Node, is_row, items, keyword, skip, skip_any, split_before};
+use super::lexer::{Engine, Node, items, keyword, skip, skip_any, split_before};
+use super::value::{Name, Value};
 
 /// Keywords that may precede the table name.
 const MODIFIERS: [&str; 11] = [
@@ -18,78 +19,6 @@ const MODIFIERS: [&str; 11] = [
     "into",
     "only",
 ];
-
-/// A possibly qualified name.
-pub(super) type Name = Vec<String>;
-
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Value {
-    /// `DEFAULT` or `NULL`, which leave the ID to the column's counter.
-    Default,
-    /// Exactly `nextval('name')`.
-    NextVal(Name),
-    /// A field of `NEW` or `OLD`.
-    Field { row: String, column: String },
-    /// `name.*`, which fills several columns. The name is empty unless it is a row variable.
-    Star(String),
-    /// `ROW(...)`.
-    Row(Vec<Value>),
-    /// A variable or a query result, which may be an existing ID or a new one.
-    Unknown,
-    /// Any other expression.
-    Computed,
-}
-
-impl Value {
-    pub(super) fn parse(nodes: &[Node]) -> Self {
-        // `t.* AS alias` and `(t).*` expand too, unlike the `*` in a product.
-        let is_star = |(index, node): (usize, &Node)| {
-            let is_operator = node.path().len() == 1
-                && index > 0
-                && index + 1 < nodes.len()
-                && keyword(nodes, index - 1) != ".";
-            node.path().last().is_some_and(|last| last == "*") && !is_operator
-        };
-        match nodes {
-            [Node::Parens(inner)] if keyword(inner, 0) != "select" => Self::parse(inner),
-            [word] if matches!(word.keyword(), "null" | "default") => Self::Default,
-            [Node::Name(path)] if path.len() == 2 && path[1] == "*" => Self::Star(path[0].clone()),
-            _ if nodes.iter().enumerate().any(is_star) => Self::Star(String::new()),
-            [value @ Node::Parens(_), Node::Word(_) | Node::Name(_)]
-                if matches!(Self::parse(std::slice::from_ref(value)), Self::Star(_)) =>
-            {
-                Self::Star(String::new())
-            }
-            [value, word, _] if word.keyword() == "as" => Self::parse(std::slice::from_ref(value)),
-            [Node::Name(path)] if path.len() == 2 && is_row(&path[..1]) => {
-                Self::Field { row: path[0].clone(), column: path[1].clone() }
-            }
-            [Node::Word(_) | Node::Name(_)] => Self::Unknown,
-            [function, Node::Parens(arguments)] => match function.keyword() {
-                "nextval" => sequence_name(arguments).map_or(Self::Computed, Self::NextVal),
-                "row" => Self::Row(items(arguments).map(Self::parse).collect()),
-                _ => Self::Computed,
-            },
-            _ => Self::Computed,
-        }
-    }
-
-    /// Distrusts variable names, for statements in which a table alias could shadow them.
-    fn without_variables(self) -> Self {
-        match self {
-            Self::Field { .. } => Self::Unknown,
-            Self::Star(_) => Self::Star(String::new()),
-            other => other,
-        }
-    }
-}
-
-/// Returns the sequence that the arguments of `nextval` name, if it is a constant.
-pub(super) fn sequence_name(arguments: &[Node]) -> Option<Name> {
-    let [Node::String(name), cast @ ..] = arguments else { return None };
-    let parts = name.split('.').map(|part| part.trim_matches('"').to_owned());
-    skip_any(cast, &["::", "regclass"]).is_empty().then(|| parts.collect())
-}
 
 /// One inserted row, or one `SET` list.
 #[derive(Debug)]
@@ -122,9 +51,12 @@ pub(super) fn parse(nodes: &[Node], engine: Engine) -> Option<(Vec<Write>, &[Nod
             !split_before(rest, &["from"]).1.is_empty()
         }
     };
-    if has_aliases {
-        for write in &mut parser.writes {
-            write.values = write.values.drain(..).map(Value::without_variables).collect();
+    for write in &mut parser.writes {
+        for value in &mut write.values {
+            // In a `SET` list, a bare name may be one of the table's own columns.
+            if has_aliases || !(write.is_insert || matches!(value, Value::Field { .. })) {
+                value.distrust_variables();
+            }
         }
     }
     Some((parser.writes, rest))
@@ -133,7 +65,7 @@ pub(super) fn parse(nodes: &[Node], engine: Engine) -> Option<(Vec<Write>, &[Nod
 fn name(node: &Node) -> Option<Name> {
     match node {
         // SQLite accepts a string in place of an identifier.
-        Node::String(name) => Some(vec![name.clone()]),
+        Node::String(name) => Some(vec![name.to_lowercase()]),
         _ => Some(node.path().to_vec()).filter(|path| !path.is_empty()),
     }
 }
@@ -168,7 +100,7 @@ impl Parser {
         let parse = |item: &[Node]| match item {
             // MySQL generates an ID for 0 as it does for NULL.
             [zero] if zero.keyword() == "0" && self.engine == Engine::MySql => Value::Default,
-            _ => Value::parse(item),
+            _ => Value::parse(item, self.engine),
         };
         items(list).map(parse).collect()
     }
@@ -254,7 +186,7 @@ impl Parser {
                 values.resize(columns.len(), Value::Computed);
             } else {
                 columns.push(self.column(target)?);
-                values.push(Value::parse(value));
+                values.push(Value::parse(value, self.engine));
             }
         }
         self.push(columns, values, is_insert);

@@ -7,7 +7,19 @@ use std::cell::OnceCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::body::Effects;
-use super::schema::Routine;
+use super::lexer::words;
+use super::schema::{Routine, RoutineKind};
+
+/// The references to follow. Each variant includes those before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Follow {
+    /// Identifiers in the body. Digests depend on these, so they must be the same in all releases.
+    Identifiers,
+    /// Names in SQL that may be run from a string.
+    Strings,
+    /// The triggers of the tables that a routine names.
+    Triggers,
+}
 
 pub(super) struct Graph<'a> {
     routines: &'a [Routine],
@@ -34,8 +46,22 @@ impl<'a> Graph<'a> {
     }
 
     pub(super) fn effects(&self, index: usize) -> &Effects {
-        let Routine { text, dialect, starts_at, .. } = &self.routines[index];
-        self.effects[index].get_or_init(|| Effects::parse(text, *dialect, starts_at))
+        let Routine { text, dialect, starts_at, unsupported, .. } = &self.routines[index];
+        self.effects[index].get_or_init(|| {
+            let mut effects = Effects::parse(text, *dialect, starts_at);
+            if effects.opaque.is_some() || unsupported.is_some() {
+                effects.quoted.extend(words(text));
+            }
+            effects
+        })
+    }
+
+    /// Returns whether any of the application's routines creates a temporary table with this name.
+    pub(super) fn creates_temporary_table(&self, name: &str) -> bool {
+        self.routines.iter().enumerate().any(|(index, routine)| {
+            routine.kind != RoutineKind::Extension
+                && self.effects(index).temporary_tables.contains(name)
+        })
     }
 
     /// Returns the callable routines with this unqualified name.
@@ -47,23 +73,29 @@ impl<'a> Graph<'a> {
     pub(super) fn called_from(&self, filter: impl Fn(&Routine) -> bool) -> BTreeSet<usize> {
         self.reachable(
             (0..self.routines.len()).filter(|index| filter(&self.routines[*index])),
-            false,
+            Follow::Identifiers,
         )
     }
 
-    /// Returns `roots` and all that they may call, optionally including the triggers they may fire.
+    /// Returns `roots` and all routines that they refer to, directly or indirectly.
     pub(super) fn reachable(
         &self,
         roots: impl IntoIterator<Item = usize>,
-        with_triggers: bool,
+        follow: Follow,
     ) -> BTreeSet<usize> {
         let (mut reached, mut pending) = (BTreeSet::new(), Vec::from_iter(roots));
         while let Some(index) = pending.pop() {
             if reached.insert(index) {
-                for name in &self.effects(index).identifiers {
+                let Effects { identifiers, quoted, .. } = self.effects(index);
+                let quoted = quoted.iter().filter(|_| follow >= Follow::Strings);
+                for name in identifiers.iter().chain(quoted) {
                     pending.extend(self.named(name));
                     pending.extend(
-                        self.by_table.get(name).filter(|_| with_triggers).into_iter().flatten(),
+                        self.by_table
+                            .get(name)
+                            .filter(|_| follow == Follow::Triggers)
+                            .into_iter()
+                            .flatten(),
                     );
                 }
             }

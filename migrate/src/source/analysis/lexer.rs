@@ -88,7 +88,7 @@ impl sqlparser::dialect::Dialect for Dialect {
     }
 }
 
-/// A token or a bracketed group. All text is lowercase.
+/// A token or a bracketed group. All text is lowercase, except that of strings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Node {
     /// A keyword or a bare identifier.
@@ -183,7 +183,8 @@ fn build_tree(text: &str, dialect: Dialect) -> Result<Vec<Node>, String> {
                 }
             }
             Token::Mul => Node::Name(qualify(&mut nodes, "*".to_owned())),
-            Token::SingleQuotedString(text) => Node::String(text.replace("''", "'").to_lowercase()),
+            Token::SingleQuotedString(text) => Node::String(text.replace("''", "'")),
+            Token::DollarQuotedString(string) => Node::String(string.value.clone()),
             other => Node::Symbol(other.to_string()),
         };
         nodes.push(node);
@@ -218,6 +219,17 @@ fn qualify(nodes: &mut Vec<Node>, name: String) -> Vec<String> {
 /// Returns whether `path` is one of a trigger's row variables, `NEW` and `OLD`.
 pub(super) fn is_row(path: &[String]) -> bool {
     matches!(path, [name] if name == "new" || name == "old")
+}
+
+/// Returns whether `nodes` start with `BEGIN`, which may have a MySQL label.
+pub(super) fn starts_with_block(nodes: &[Node]) -> bool {
+    keyword(nodes, if keyword(nodes, 1) == ":" { 2 } else { 0 }) == "begin"
+}
+
+/// Returns the lowercase words of text in any language, including its strings and comments.
+pub(super) fn words(text: &str) -> impl Iterator<Item = String> {
+    let words = text.split(|c: char| !c.is_alphanumeric() && c != '_');
+    words.filter(|word| !word.is_empty()).map(str::to_lowercase)
 }
 
 /// Returns whether the server may read the start of `tokens` differently from the tokenizer.

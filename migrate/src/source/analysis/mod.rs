@@ -11,17 +11,21 @@
 mod body;
 mod dml;
 mod graph;
+mod handlers;
 mod lexer;
 mod opaque;
 mod resolve;
 mod schema;
+mod temporary;
 #[cfg(test)]
 mod tests;
+mod value;
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::iter::repeat;
 
 use self::body::Effects;
-use self::graph::Graph;
+use self::graph::{Follow, Graph};
 pub(super) use self::lexer::{Dialect, Engine};
 pub(crate) use self::opaque::Opaque;
 pub(super) use self::opaque::Reason;
@@ -37,11 +41,13 @@ use crate::supply::{ColumnPath, CounterPath, Supply};
 #[derive(Debug)]
 pub(crate) struct Writer {
     pub(crate) label: String,
-    pub(super) origin: Origin,
-    /// The name of the trigger or routine, if the write can happen as a result of a trigger.
-    trigger: Option<String>,
-    /// The sequences that the value may be derived from.
-    pub(super) sequences: BTreeSet<CounterPath>,
+    pub(crate) origin: Origin,
+    /// The name of the trigger, event or routine, if the write is a side effect of something other
+    /// than an insert of this row. Closing the table would make that fail.
+    pub(crate) trigger: Option<String>,
+    /// The sequences that the value may be derived from. For an unknown or computed value, these
+    /// are all that the routine, its callees and the callers that pass it arguments use.
+    pub(crate) sequences: BTreeSet<CounterPath>,
 }
 
 impl Writer {
@@ -69,33 +75,44 @@ pub(crate) struct Analysis {
     /// The sequences that each routine or its callees may use, by unqualified routine name.
     sequences: BTreeMap<String, BTreeSet<CounterPath>>,
     pub(crate) opaque: Vec<Opaque>,
-    /// Lowercase table names, each with a MySQL routine that may catch errors from writing to it.
+    /// Lowercase table names, each with the MySQL handler that can defeat its fence and advice.
     pub(super) error_handlers: BTreeMap<String, String>,
+    /// Lowercase columns, each with the `BEFORE` triggers that may change it in their own row.
+    pub(super) row_triggers: BTreeMap<ColumnPath, BTreeSet<String>>,
 }
 
 impl Analysis {
     pub(super) fn new(schema: &Schema) -> Self {
         let (mut analysis, graph) = (Self::default(), Graph::new(&schema.routines));
-        let triggered = graph.called_from(|routine| !routine.triggers.is_empty());
-        let active = graph.called_from(|routine| routine.kind != RoutineKind::Extension);
-        let active = active.into_iter().filter(|index| {
+        let triggers = schema.routines.iter().enumerate();
+        let triggers = triggers.filter(|(_, routine)| routine.trigger_name().is_some());
+        let triggered = graph.reachable(triggers.map(|(index, _)| index), Follow::Strings);
+        let mut active = graph.called_from(|routine| routine.kind != RoutineKind::Extension);
+        active.retain(|index| {
             let routine = &schema.routines[*index];
             routine.kind != RoutineKind::View && !routine.is_compiled_extension()
         });
-        let callees: BTreeMap<_, _> =
-            active.map(|index| (index, graph.reachable([index], false))).collect();
-        for (&index, reached) in &callees {
+        let used: BTreeMap<_, _> =
+            active.iter().map(|index| (*index, used_sequences(schema, &graph, *index))).collect();
+        let mut passed = passed_sequences(&graph, &used);
+        let mut obstacles = BTreeMap::new();
+        for (index, used) in used {
             let routine = &schema.routines[index];
-            let names = reached.iter().flat_map(|callee| &graph.effects(*callee).sequences);
-            let sequences: BTreeSet<_> =
-                names.flat_map(|name| schema.sequences(name)).cloned().collect();
+            let sequences = &used | &passed.remove(&index).unwrap_or_default();
             let direct_call = routine.triggers.is_empty().then_some(None);
-            let mut opaque = None;
             for trigger in routine.triggers.iter().map(Some).chain(direct_call) {
                 let resolved = Resolver::run(schema, &graph, index, trigger);
-                opaque = opaque.or(resolved.opaque);
+                if let Some(obstacle) = resolved.opaque {
+                    obstacles.entry(index).or_insert(obstacle);
+                }
                 let name = trigger.map_or(&routine.path[1], |trigger| &trigger.name);
-                for (column, origin) in resolved.writes {
+                for column in resolved.changed_fields {
+                    analysis.row_triggers.entry(column).or_default().insert(name.clone());
+                }
+                let fills_own_insert = trigger.is_some_and(|trigger| trigger.is_insert_only);
+                let writes = resolved.writes.into_iter().zip(repeat(triggered.contains(&index)));
+                let row_writes = resolved.row_writes.into_iter().zip(repeat(!fills_own_insert));
+                for ((column, origin), is_side_effect) in writes.chain(row_writes) {
                     let sequences = match &origin {
                         Origin::Sequence(sequence) => BTreeSet::from([sequence.clone()]),
                         Origin::Unknown | Origin::Computed => sequences.clone(),
@@ -103,24 +120,13 @@ impl Analysis {
                     };
                     let label = trigger
                         .map_or_else(|| routine.label.clone(), |_| format!("trigger {name}"));
-                    let trigger = triggered.contains(&index).then(|| name.clone());
+                    let trigger = is_side_effect.then(|| name.clone());
                     analysis.add(column, Writer { label, origin, trigger, sequences });
                 }
             }
-            analysis.sequences.entry(routine.path[1].to_lowercase()).or_default().extend(sequences);
-            if let Some(obstacle) = opaque {
-                // Callers and callees can supply the SQL that an opaque routine runs.
-                let related = callees
-                    .iter()
-                    .filter(|(other, called)| called.contains(&index) || reached.contains(other));
-                let definitions = related.map(|(other, _)| {
-                    let Routine { label, text, settings, .. } = &schema.routines[*other];
-                    format!("{label}\0{settings}\0{text}")
-                });
-                let Routine { label, text, .. } = routine;
-                analysis.opaque.push(obstacle.into_opaque(label, text, definitions.collect()));
-            }
+            analysis.sequences.entry(routine.path[1].to_lowercase()).or_default().extend(used);
         }
+        analysis.opaque = opaque::describe(schema, &graph, &active, &obstacles);
         for Cascade { name, column, references } in &schema.cascades {
             let (label, origin) =
                 (format!("foreign key {name}"), Origin::Copied(lowercase(references)));
@@ -129,7 +135,7 @@ impl Analysis {
                 Writer { label, origin, trigger: None, sequences: BTreeSet::new() },
             );
         }
-        analysis.error_handlers = error_handlers(schema, &graph);
+        analysis.error_handlers = handlers::exposed_tables(schema, &graph);
         analysis
     }
 
@@ -200,21 +206,39 @@ impl Analysis {
     }
 }
 
-/// Finds the tables that a MySQL trigger or function may write while catching errors. A procedure
-/// that only clients call is harmless, because the server rolls back its failed statements.
-fn error_handlers(schema: &Schema, graph: &Graph<'_>) -> BTreeMap<String, String> {
-    let mut handlers = BTreeMap::new();
-    let nested = graph.called_from(|routine| {
-        routine.dialect.engine == Engine::MySql && routine.kind != RoutineKind::Procedure
-    });
-    for index in nested.into_iter().filter(|index| graph.effects(*index).catches_errors) {
-        for reached in graph.reachable([index], true) {
-            for name in &graph.effects(reached).identifiers {
-                handlers.insert(name.clone(), schema.routines[index].label.clone());
+/// Returns the sequences that a routine or its callees may advance.
+fn used_sequences(schema: &Schema, graph: &Graph<'_>, index: usize) -> BTreeSet<CounterPath> {
+    let mut used = BTreeSet::new();
+    for callee in graph.reachable([index], Follow::Strings) {
+        let (routine, effects) = (&schema.routines[callee], graph.effects(callee));
+        for reference in &effects.sequences {
+            match reference {
+                Some(reference) => used.extend(schema.sequences(routine, reference)),
+                None => used.extend(&schema.sequences),
             }
         }
+        let is_quoted = |[_, name]: &&CounterPath| effects.quoted.contains(&name.to_lowercase());
+        if !effects.quoted.is_empty() {
+            used.extend(schema.sequences.iter().filter(is_quoted));
+        }
     }
-    handlers
+    used.into_iter().cloned().collect()
+}
+
+/// Returns the sequences whose values each routine may receive as an argument.
+fn passed_sequences(
+    graph: &Graph<'_>,
+    used: &BTreeMap<usize, BTreeSet<CounterPath>>,
+) -> BTreeMap<usize, BTreeSet<CounterPath>> {
+    let mut passed: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+    for (caller, sequences) in used.iter().filter(|(_, sequences)| !sequences.is_empty()) {
+        let calls = graph.effects(*caller).calls.iter().filter(|call| !call.arguments.is_empty());
+        let callees = calls.filter_map(|call| call.name.last()).flat_map(|name| graph.named(name));
+        for callee in graph.reachable(callees, Follow::Strings) {
+            passed.entry(callee).or_default().extend(sequences.iter().cloned());
+        }
+    }
+    passed
 }
 
 /// Analyzes `text` as a `BEFORE` trigger on `shop.orders (x, id)`.
@@ -232,9 +256,14 @@ fn analyze_sample(text: &str, dialect: Dialect) -> Analysis {
         });
     }
     schema.sequences = vec![path("orders_id_seq"), path("other")];
-    schema.builtins.extend(["now", "nextval"].map(str::to_owned));
-    let triggers =
-        vec![Trigger { name: "t".to_owned(), table: path("orders"), can_modify_row: true }];
+    schema.serials = vec![(["shop", "orders", "id"].map(str::to_owned), path("orders_id_seq"))];
+    schema.builtins.extend(["now", "nextval", "pg_get_serial_sequence"].map(str::to_owned));
+    let triggers = vec![Trigger {
+        name: "t".to_owned(),
+        table: path("orders"),
+        can_modify_row: true,
+        ..Trigger::default()
+    }];
     schema.routines.push(Routine {
         path: path("t"),
         text: text.to_owned(),

@@ -1,18 +1,28 @@
 //! Code that the analysis cannot follow, and the reasons why.
 
+use std::collections::{BTreeMap, BTreeSet};
+
 use sha2::{Digest as _, Sha256};
+
+use super::body::Effects;
+use super::graph::{Follow, Graph};
+use super::lexer::words;
+use super::schema::{Routine, Schema};
 
 /// Code whose effects are unknown, and which the operator must therefore review.
 #[derive(Clone, Debug)]
 pub(crate) struct Opaque {
     pub(crate) label: String,
-    /// A predicate such as "runs dynamic SQL", which is the same for all routines of one [`Reason`].
+    /// A predicate such as "runs dynamic SQL", which depends only on the [`Reason`].
     pub(crate) reason: String,
     /// The statement, name or language that `reason` refers to. May be empty.
     pub(crate) detail: String,
     /// Whether the text contains a keyword such as `INSERT`. This orders the review and proves
     /// nothing, because the code can run SQL that it receives as an argument.
     pub(crate) may_write: bool,
+    /// A trigger, rule or event that runs this code, if the code or a caller mentions `INSERT` or
+    /// `MERGE`.
+    pub(crate) trigger: Option<String>,
     /// Identifies the reviewed definitions, so that changing them revokes an acceptance.
     pub(crate) digest: String,
 }
@@ -23,7 +33,7 @@ impl Opaque {
         let hash = Sha256::digest(definitions.join("\0"));
         let prefix = hash.iter().take(8).fold(0, |prefix, byte| prefix << 8 | u64::from(*byte));
         let digest = format!("{prefix:016x}");
-        Self { label, reason, detail: String::new(), may_write: true, digest }
+        Self { label, reason, detail: String::new(), may_write: true, trigger: None, digest }
     }
 }
 
@@ -38,6 +48,7 @@ pub(crate) enum Reason {
     UnknownTarget,
     Extension,
     Proxy,
+    QuotedCall,
 }
 
 impl Reason {
@@ -55,6 +66,7 @@ impl Reason {
             Self::UnknownTarget => "writes to an unknown table or column",
             Self::Extension => "calls an extension function",
             Self::Proxy => "writes through a view or foreign table",
+            Self::QuotedCall => "may call opaque code from a string",
         }
     }
 }
@@ -66,17 +78,53 @@ pub(crate) struct Obstacle {
     detail: String,
 }
 
-impl Obstacle {
-    /// Describes the routine with this `label` and `text`. The digest covers `definitions`.
-    pub(super) fn into_opaque(self, label: &str, text: &str, definitions: Vec<String>) -> Opaque {
-        let is_write = |word: &str| {
-            let verbs = ["insert", "update", "merge", "replace", "copy"];
-            verbs.iter().any(|verb| word.eq_ignore_ascii_case(verb))
-        };
-        Opaque {
-            detail: self.detail,
-            may_write: text.split(|c: char| !c.is_alphanumeric() && c != '_').any(is_write),
-            ..Opaque::new(label.to_owned(), self.reason.phrase().to_owned(), definitions)
-        }
-    }
+/// Describes the `active` routines that have an obstacle, or that reach one from a string.
+pub(super) fn describe(
+    schema: &Schema,
+    graph: &Graph<'_>,
+    active: &BTreeSet<usize>,
+    obstacles: &BTreeMap<usize, Obstacle>,
+) -> Vec<Opaque> {
+    let callees = |follow| -> BTreeMap<usize, BTreeSet<usize>> {
+        active.iter().map(|index| (*index, graph.reachable([*index], follow))).collect()
+    };
+    let (named, possible) = (callees(Follow::Identifiers), callees(Follow::Strings));
+    // A digest does not cover a caller that names the routine only in a string, so such a caller
+    // needs its own review.
+    let quoted_call = |index: usize| {
+        let Effects { identifiers, quoted, .. } = graph.effects(index);
+        let roots = quoted.difference(identifiers).flat_map(|name| graph.named(name));
+        let mut reached = graph.reachable(roots, Follow::Strings).into_iter();
+        let callee = reached.find(|other| obstacles.contains_key(other) || !active.contains(other));
+        callee.map(|callee| Reason::QuotedCall.at(&schema.routines[callee].label))
+    };
+    let opaque = named.iter().filter_map(|(index, reached)| {
+        let Obstacle { reason, detail } =
+            obstacles.get(index).cloned().or_else(|| quoted_call(*index))?;
+        // Callers and callees can supply the SQL that an opaque routine runs.
+        let related = named
+            .iter()
+            .filter(|(other, called)| called.contains(index) || reached.contains(other));
+        let definitions = related.map(|(other, _)| {
+            let Routine { label, text, settings, .. } = &schema.routines[*other];
+            format!("{label}\0{settings}\0{text}")
+        });
+        let callers = possible.iter().filter(|(_, called)| called.contains(index));
+        let mut callers = callers.map(|(caller, _)| &schema.routines[*caller]);
+        let trigger = callers.clone().find_map(Routine::trigger_name);
+        let trigger =
+            trigger.filter(|_| callers.any(|caller| mentions(caller, &["insert", "merge"])));
+        let routine = &schema.routines[*index];
+        Some(Opaque {
+            detail,
+            may_write: mentions(routine, &["insert", "update", "merge", "replace", "copy"]),
+            trigger: trigger.cloned(),
+            ..Opaque::new(routine.label.clone(), reason.phrase().to_owned(), definitions.collect())
+        })
+    });
+    opaque.collect()
+}
+
+fn mentions(routine: &Routine, keywords: &[&str]) -> bool {
+    words(&routine.text).any(|word| keywords.contains(&word.as_str()))
 }

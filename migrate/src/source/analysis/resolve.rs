@@ -3,11 +3,12 @@
 use sqlparser::keywords::ALL_KEYWORDS;
 
 use super::body::{Call, Effects};
-use super::dml::{Name, Value, Write};
+use super::dml::Write;
 use super::graph::Graph;
 use super::lexer::{Engine, is_row};
 use super::opaque::{Obstacle, Reason};
 use super::schema::{Relation, RelationKind, Routine, Schema, Trigger, lowercase, may_refer_to};
+use super::value::{Name, Value};
 use crate::supply::{ColumnPath, CounterPath, dotted};
 
 /// Where a value stored in a column comes from, ordered from least to most dangerous.
@@ -28,12 +29,18 @@ pub(crate) enum Origin {
 /// Resolves one routine, as run by one of its triggers or by a direct call.
 pub(super) struct Resolver<'a> {
     schema: &'a Schema,
+    graph: &'a Graph<'a>,
     routine: &'a Routine,
     effects: &'a Effects,
     /// The table that `NEW` and `OLD` belong to.
     table: Option<&'a Relation>,
+    client_columns: &'a [String],
     assignments: Vec<(Name, Value)>,
     pub(super) writes: Vec<(ColumnPath, Origin)>,
+    /// The values that a `BEFORE` trigger stores in its own row.
+    pub(super) row_writes: Vec<(ColumnPath, Origin)>,
+    /// The columns that a `BEFORE` trigger may change in its own row, if only to `NULL`.
+    pub(super) changed_fields: Vec<ColumnPath>,
     /// The first reason why `writes` may be incomplete.
     pub(super) opaque: Option<Obstacle>,
 }
@@ -43,22 +50,35 @@ impl<'a> Resolver<'a> {
         schema: &'a Schema,
         graph: &'a Graph<'a>,
         index: usize,
-        trigger: Option<&Trigger>,
+        trigger: Option<&'a Trigger>,
     ) -> Self {
         let (routine, effects) = (&schema.routines[index], graph.effects(index));
         let tables =
             trigger.map(|trigger| schema.relations(&lowercase(&trigger.table))).unwrap_or_default();
         let mut resolver = Self {
             schema,
+            graph,
             routine,
             effects,
             table: only(&tables),
             assignments: effects.assignments.clone(),
+            client_columns: trigger.map_or(&[], |trigger| &trigger.client_columns),
             writes: Vec::new(),
+            row_writes: Vec::new(),
+            changed_fields: Vec::new(),
             opaque: routine.unsupported.clone().or_else(|| effects.opaque.clone()),
         };
         for call in &effects.calls {
-            resolver.call(call, graph);
+            resolver.call(call);
+        }
+        for write in &effects.writes {
+            resolver.write(write);
+        }
+        if !effects.changed_tables.iter().all(|table| resolver.is_temporary(table)) {
+            resolver.opaque.get_or_insert_with(|| Reason::Statement.at("DDL on a permanent table"));
+        }
+        if routine.is_read_only {
+            resolver.opaque = None;
         }
         // The caller is what the operator can review, and it is one decision for all overloads.
         let callees = effects.identifiers.iter().flat_map(|name| graph.named(name));
@@ -67,9 +87,6 @@ impl<'a> Resolver<'a> {
             .find(|callee| callee.is_compiled_extension())
         {
             resolver.reject(Reason::Extension, &callee.path[1..]);
-        }
-        for write in &effects.writes {
-            resolver.write(write);
         }
         if trigger.is_some_and(|trigger| trigger.can_modify_row) {
             for table in tables {
@@ -83,21 +100,11 @@ impl<'a> Resolver<'a> {
         self.opaque.get_or_insert_with(|| reason.at(dotted(name)));
     }
 
-    /// Adds the routine's own database to a name. PostgreSQL names depend on the caller instead.
-    fn qualify(&self, name: &[String]) -> Name {
-        match name {
-            [name] if self.routine.dialect.engine != Engine::Postgres => {
-                vec![self.routine.path[0].to_lowercase(), name.clone()]
-            }
-            _ => name.to_vec(),
-        }
-    }
-
     /// Checks that a callee exists. Its own writes are found when it is resolved in turn.
-    fn call(&mut self, call: &Call, graph: &Graph<'_>) {
+    fn call(&mut self, call: &Call) {
         let (name, function) =
-            (self.qualify(&call.name), call.name.last().map_or("", String::as_str));
-        let callees = graph.named(function).map(|index| &self.schema.routines[index]);
+            (self.routine.qualify(&call.name), call.name.last().map_or("", String::as_str));
+        let callees = self.graph.named(function).map(|index| &self.schema.routines[index]);
         let callees: Vec<_> = callees.filter(|callee| may_refer_to(&name, &callee.path)).collect();
         if callees.iter().any(|callee| callee.has_out_parameters) {
             self.assignments
@@ -115,11 +122,24 @@ impl<'a> Resolver<'a> {
         }
     }
 
+    /// Returns whether `name` can only refer to a temporary table that a routine creates.
+    fn is_temporary(&self, name: &[String]) -> bool {
+        let is_created = match name {
+            [table] => {
+                self.effects.temporary_tables.contains(table)
+                    || self.graph.creates_temporary_table(table)
+            }
+            [schema, _] => schema == "pg_temp" && self.routine.dialect.engine == Engine::Postgres,
+            _ => false,
+        };
+        is_created && self.schema.relations(&self.routine.qualify(name)).is_empty()
+    }
+
     fn write(&mut self, write: &Write) {
         let mut tables = Vec::new();
         for name in &write.tables {
-            let candidates = self.schema.relations(&self.qualify(name));
-            if candidates.is_empty() {
+            let candidates = self.schema.relations(&self.routine.qualify(name));
+            if candidates.is_empty() && !self.is_temporary(name) {
                 self.reject(Reason::UnknownTarget, name);
             } else if candidates.iter().any(|table| table.kind == RelationKind::Proxy) {
                 self.reject(Reason::Proxy, name);
@@ -149,7 +169,7 @@ impl<'a> Resolver<'a> {
                     }
                     origin => origin,
                 };
-                self.record(table, column, &origin);
+                self.writes.extend(stored_in(table, column, &origin));
             }
         }
     }
@@ -164,19 +184,17 @@ impl<'a> Resolver<'a> {
         for (position, column) in table.columns.iter().enumerate() {
             // A trigger may return OLD in place of NEW.
             let values = ["new", "old"].map(|row| self.assigned(row, position, column)).concat();
+            if !values.is_empty() || self.opaque.is_some() {
+                let [schema, name] = table.path.clone();
+                self.changed_fields.push([schema, name, column.clone()]);
+            }
             let origin = match merge(values.iter().map(|value| self.origin(value))) {
                 _ if self.effects.returns_other_row => Origin::Computed,
                 Origin::Default => continue,
                 origin @ Origin::Sequence(_) => origin,
                 _ => Origin::Computed,
             };
-            self.record(table, column, &origin);
-        }
-    }
-
-    fn record(&mut self, table: &Relation, column: &str, origin: &Origin) {
-        for [schema, name] in table.relatives.iter().chain([&table.path]) {
-            self.writes.push(([schema.clone(), name.clone(), column.to_owned()], origin.clone()));
+            self.row_writes.extend(stored_in(table, column, &origin));
         }
     }
 
@@ -248,17 +266,52 @@ impl<'a> Resolver<'a> {
         Some(if row == "old" { Origin::Archived(path) } else { Origin::Copied(path) })
     }
 
+    /// Returns the origin of a local variable, if it only ever holds the values of one sequence.
+    fn variable(&self, name: &String) -> Option<Origin> {
+        let assignments = self.assignments.iter().filter(|(target, _)| target.contains(name));
+        let values = assignments.map(|(_, value)| value);
+        let values = values.filter(|value| !matches!(value, Value::Variable(own) if own == name));
+        let is_direct = |value: &Value| matches!(value, Value::Default | Value::NextVal(_));
+        if !self.effects.locals.contains(name) || !values.clone().all(is_direct) {
+            return None;
+        }
+        self.single_sequence(values)
+    }
+
+    /// Returns the origin of `values` if all of them, apart from `NULL`, come from one sequence.
+    fn single_sequence<'v>(&self, values: impl Iterator<Item = &'v Value>) -> Option<Origin> {
+        Some(merge(values.map(|value| self.origin(value))))
+            .filter(|origin| matches!(origin, Origin::Sequence(_)))
+    }
+
+    /// Returns whether `value` is an explicit ID that a client has inserted into a view.
+    fn is_from_client(&self, value: &Value) -> bool {
+        matches!(value, Value::Field { column, .. } if self.client_columns.contains(column))
+            && matches!(self.origin(value), Origin::Copied(_))
+    }
+
     fn origin(&self, value: &Value) -> Origin {
         match value {
             Value::Default => Origin::Default,
-            Value::NextVal(name) => only(&self.schema.sequences(name))
+            Value::NextVal(reference) => only(&self.schema.sequences(self.routine, reference))
                 .cloned()
                 .map_or(Origin::Computed, Origin::Sequence),
+            Value::Variable(name) => self.variable(name).unwrap_or(Origin::Unknown),
+            Value::OneOf(values) => {
+                let generated = values.iter().filter(|value| !self.is_from_client(value));
+                self.single_sequence(generated).unwrap_or(Origin::Computed)
+            }
             Value::Field { row, column } => self.field(row, column).unwrap_or(Origin::Unknown),
             Value::Unknown | Value::Star(_) => Origin::Unknown,
             Value::Computed | Value::Row(_) => Origin::Computed,
         }
     }
+}
+
+/// Returns a write to `column` in `table` and in each table that shares its rows.
+fn stored_in(table: &Relation, column: &str, origin: &Origin) -> Vec<(ColumnPath, Origin)> {
+    let tables = table.relatives.iter().chain([&table.path]).cloned();
+    tables.map(|[schema, name]| ([schema, name, column.to_owned()], origin.clone())).collect()
 }
 
 /// Combines the possible origins of one value. Origins that disagree count as computed.

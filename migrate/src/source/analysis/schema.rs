@@ -2,8 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::lexer::Dialect;
+use super::lexer::{Dialect, Engine};
 use super::opaque::Obstacle;
+use super::value::SequenceRef;
 use crate::supply::{ColumnPath, CounterPath};
 
 /// The schema and name of a table or view.
@@ -15,6 +16,8 @@ pub(crate) struct Schema {
     relations: BTreeMap<String, Vec<Relation>>,
     pub(crate) routines: Vec<Routine>,
     pub(crate) sequences: Vec<CounterPath>,
+    /// PostgreSQL's serial and identity columns, each with the sequence that it owns.
+    pub(crate) serials: Vec<(ColumnPath, CounterPath)>,
     /// The lowercase names of built-in and trusted functions, and of types.
     pub(crate) builtins: BTreeSet<String>,
     pub(crate) cascades: Vec<Cascade>,
@@ -40,9 +43,24 @@ impl Schema {
             .collect()
     }
 
-    /// Returns every sequence that `name` can refer to under any search path.
-    pub(super) fn sequences(&self, name: &[String]) -> Vec<&CounterPath> {
-        self.sequences.iter().filter(|path| may_refer_to(name, path)).collect()
+    /// Returns every sequence that `reference` can refer to in `routine`, under any search path.
+    pub(super) fn sequences(
+        &self,
+        routine: &Routine,
+        reference: &SequenceRef,
+    ) -> Vec<&CounterPath> {
+        match reference {
+            SequenceRef::Named(name) => {
+                let name = routine.qualify(name);
+                self.sequences.iter().filter(|path| may_refer_to(&name, path)).collect()
+            }
+            SequenceRef::OwnedBy { table, column } => {
+                let owned = self.serials.iter().filter(|([owner @ .., name], _)| {
+                    may_refer_to(table, owner) && name.to_lowercase() == *column
+                });
+                owned.map(|(_, sequence)| sequence).collect()
+            }
+        }
     }
 }
 
@@ -92,12 +110,30 @@ pub(crate) struct Routine {
     pub(crate) settings: String,
     /// Why the text cannot be analyzed, if the catalog already shows that.
     pub(crate) unsupported: Option<Obstacle>,
+    /// Whether the server keeps the routine from writing rows, except through its callees.
+    pub(crate) is_read_only: bool,
     /// Whether a call can assign to its arguments.
     pub(crate) has_out_parameters: bool,
     pub(crate) triggers: Vec<Trigger>,
 }
 
 impl Routine {
+    /// Adds the routine's own database to a name. PostgreSQL names depend on the caller instead.
+    pub(super) fn qualify(&self, name: &[String]) -> Vec<String> {
+        match name {
+            [name] if self.dialect.engine != Engine::Postgres => {
+                vec![self.path[0].to_lowercase(), name.clone()]
+            }
+            _ => name.to_vec(),
+        }
+    }
+
+    /// Returns the name of a trigger, rule or event that runs the routine without a call.
+    pub(super) fn trigger_name(&self) -> Option<&String> {
+        let event = (self.kind == RoutineKind::Event).then_some(&self.path[1]);
+        self.triggers.first().map(|trigger| &trigger.name).or(event)
+    }
+
     pub(super) fn is_compiled_extension(&self) -> bool {
         self.kind == RoutineKind::Extension && self.unsupported.is_some()
     }
@@ -108,8 +144,10 @@ pub(crate) enum RoutineKind {
     /// A trigger or function, which runs as part of another statement.
     #[default]
     Function,
-    /// A MySQL procedure or event, whose statements run on their own.
+    /// A MySQL procedure, whose statements run on their own.
     Procedure,
+    /// A MySQL event, which is like a procedure that the server calls.
+    Event,
     /// Part of a PostgreSQL extension. Analyzed only if application code refers to it.
     Extension,
     /// A MySQL view. Used only to follow references from error handlers.
@@ -117,12 +155,16 @@ pub(crate) enum RoutineKind {
 }
 
 /// An attachment of a routine to a table.
-#[derive(Debug)]
+#[derive(Debug, Default)]
 pub(crate) struct Trigger {
     pub(crate) name: String,
     pub(crate) table: TablePath,
     /// Whether the routine can change a row before it is stored.
     pub(crate) can_modify_row: bool,
+    /// Whether the trigger fires on `INSERT` and on nothing else.
+    pub(crate) is_insert_only: bool,
+    /// The lowercase fields of `NEW` that hold only what a client has inserted into a view.
+    pub(crate) client_columns: Vec<String>,
 }
 
 /// One column of a foreign key with `ON UPDATE CASCADE`.

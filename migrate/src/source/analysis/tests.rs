@@ -248,7 +248,7 @@ fn error_handlers_are_followed_through_calls_and_triggers() {
         let trigger = table.map(|table| Trigger {
             name: name.to_owned(),
             table: path(table),
-            can_modify_row: false,
+            ..Trigger::default()
         });
         Routine {
             path: path(name),

@@ -19,6 +19,8 @@ pub(super) struct MySqlDialect {
     pub(super) path: String,
     /// Whether all installed fence triggers refer to the column by its current name.
     is_current: bool,
+    /// Whether an application trigger can change an ID after the fence has checked it.
+    pub(super) is_overridden: bool,
 }
 
 impl MySqlDialect {
@@ -30,6 +32,7 @@ impl MySqlDialect {
             path: format!("{label}.{column}"),
             label,
             is_current,
+            is_overridden: false,
             schema: quoted(schema),
             unquoted: [schema.clone(), table.clone()],
         }
@@ -114,7 +117,10 @@ impl Dialect for MySqlDialect {
     fn is_intact(&self, trigger: &FenceTrigger, all: &FenceTriggers) -> bool {
         let has_insert_guard =
             trigger.rejects == Rejects::MissingId || all.has_helper(INSERT_GUARD, trigger.last);
-        self.is_current && has_insert_guard && all.has_helper(UPDATE_GUARD, trigger.last)
+        self.is_current
+            && !self.is_overridden
+            && has_insert_guard
+            && all.has_helper(UPDATE_GUARD, trigger.last)
     }
 
     fn drop(&self, trigger: &str) -> String {

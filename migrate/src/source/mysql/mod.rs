@@ -2,12 +2,13 @@
 
 mod column;
 mod dialect;
+mod order;
 mod privileges;
 mod routines;
 mod survey;
 mod table;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use sqlx::MySql as Engine;
@@ -25,9 +26,11 @@ pub(super) struct MySql {
     database: String,
     is_mariadb: bool,
     timeout: Duration,
-    /// The routine that may catch fence errors, by table. This and the following fields are cached
+    /// The handlers that may catch fence errors, by table. This and the following fields are cached
     /// by the last survey.
     error_handlers: BTreeMap<String, String>,
+    /// The `BEFORE` triggers that may change each lowercase column.
+    row_triggers: BTreeMap<ColumnPath, BTreeSet<String>>,
     cascades: Vec<Cascade>,
     /// The engine of each non-transactional table.
     engines: BTreeMap<String, String>,
@@ -54,6 +57,7 @@ impl MySql {
             is_mariadb,
             timeout,
             error_handlers: BTreeMap::new(),
+            row_triggers: BTreeMap::new(),
             cascades: Vec::new(),
             engines: BTreeMap::new(),
             fences: Vec::new(),
@@ -125,11 +129,8 @@ impl MySql {
     fn check_bypass(&self, path: &ColumnPath, supply: &Supply) -> Result<(), Error> {
         let table = &path[1];
         let mut cascades = self.cascades.iter().filter(|key| key.column == *path);
-        let problem = if let Some(routine) = self.error_handlers.get(&table.to_lowercase()) {
-            format!(
-                "{routine} catches errors and may write to {table}, in which case the server \
-                 keeps rows that the fence rejects: remove its handler"
-            )
+        let problem = if let Some(problem) = self.error_handlers.get(&table.to_lowercase()) {
+            problem.clone()
         } else if let Some(key) = cascades.find(|key| !supply.columns.contains(&key.references)) {
             format!(
                 "foreign key {} changes IDs in {table} without firing the fence triggers: remove \
@@ -248,7 +249,8 @@ impl Catalog for MySql {
     ) -> Result<Vec<String>, Error> {
         let mut statements = Vec::new();
         for path in &supply.columns {
-            let (table, dialect) = self.table(path).await?;
+            let (table, mut dialect) = self.table(path).await?;
+            dialect.is_overridden = self.is_fence_overridden(path).await?;
             // The AUTO_INCREMENT column and the primary key can differ, and need distinct names.
             let name = if table.counter.is_some() { &dialect.label } else { &dialect.path };
             let own = table.statements(name, fence, limit, &dialect);

@@ -11,8 +11,8 @@ use crate::source::analysis::{
 use crate::source::connection::get;
 
 /// The catalog views of stored code, each with expressions for the kind, database, name, body, SQL
-/// mode, language, trigger table and trigger timing.
-const CODE: [(&str, [&str; 8]); 3] = [
+/// mode, language, and the table, timing and event of a trigger.
+const CODE: [(&str, [&str; 9]); 3] = [
     (
         "TRIGGERS",
         [
@@ -24,6 +24,7 @@ const CODE: [(&str, [&str; 8]); 3] = [
             "''",
             "EVENT_OBJECT_TABLE",
             "ACTION_TIMING",
+            "EVENT_MANIPULATION",
         ],
     ),
     (
@@ -37,11 +38,22 @@ const CODE: [(&str, [&str; 8]); 3] = [
             "EXTERNAL_LANGUAGE",
             "''",
             "''",
+            "''",
         ],
     ),
     (
         "EVENTS",
-        ["'EVENT'", "EVENT_SCHEMA", "EVENT_NAME", "EVENT_DEFINITION", "SQL_MODE", "''", "''", "''"],
+        [
+            "'EVENT'",
+            "EVENT_SCHEMA",
+            "EVENT_NAME",
+            "EVENT_DEFINITION",
+            "SQL_MODE",
+            "''",
+            "''",
+            "''",
+            "''",
+        ],
     ),
 ];
 
@@ -65,7 +77,7 @@ pub(super) async fn load(source: &mut MySql) -> Result<Schema, Error> {
             "{view} WHERE {database} = DATABASE() OR ({database} NOT IN ('sys', 'mysql') AND \
              LOCATE(LOWER(DATABASE()), LOWER({body})) > 0)"
         );
-        for [kind, database, name, body, mode, language, table, timing] in
+        for [kind, database, name, body, mode, language, table, timing, event] in
             source.catalog(columns, &from).await?
         {
             let is_local = database.eq_ignore_ascii_case(&source.database);
@@ -81,6 +93,8 @@ pub(super) async fn load(source: &mut MySql) -> Result<Schema, Error> {
                 name: name.clone(),
                 table: [database.clone(), table.clone()],
                 can_modify_row: timing == "BEFORE",
+                is_insert_only: event == "INSERT",
+                ..Trigger::default()
             };
             let unsupported = if language != "SQL" && !language.is_empty() {
                 Some(Reason::Language.at(language))
@@ -93,10 +107,10 @@ pub(super) async fn load(source: &mut MySql) -> Result<Schema, Error> {
             let path = [database, name];
             schema.routines.push(Routine {
                 label: format!("{} {}", kind.to_lowercase(), path.join(".")),
-                kind: if matches!(&*kind, "PROCEDURE" | "EVENT") {
-                    RoutineKind::Procedure
-                } else {
-                    RoutineKind::Function
+                kind: match &*kind {
+                    "PROCEDURE" => RoutineKind::Procedure,
+                    "EVENT" => RoutineKind::Event,
+                    _ => RoutineKind::Function,
                 },
                 text: original_text(source, &kind, &path, body, dialect).await?,
                 settings: format!("{mode} {timing} {table}"),
@@ -105,6 +119,7 @@ pub(super) async fn load(source: &mut MySql) -> Result<Schema, Error> {
                 path,
                 dialect,
                 unsupported,
+                is_read_only: false,
                 has_out_parameters,
             });
         }
@@ -151,7 +166,7 @@ async fn original_text(
     Ok(statement[start.unwrap_or(0)..].to_owned())
 }
 
-/// Loads the tables and views of every database that a routine belongs to or names.
+/// Loads the tables, views and sequences of every database that a routine belongs to or names.
 async fn load_relations(source: &mut MySql, schema: &mut Schema) -> Result<(), Error> {
     let mut databases = source.catalog(["SCHEMA_NAME"], "SCHEMATA").await?;
     databases.retain(|[name]| {
@@ -168,9 +183,11 @@ async fn load_relations(source: &mut MySql, schema: &mut Schema) -> Result<(), E
         for [table, column] in source.catalog(["TABLE_NAME", "COLUMN_NAME"], &from).await? {
             columns.entry(table).or_default().push(column);
         }
-        for [table, engine] in
-            source.catalog(["TABLE_NAME", "UPPER(ENGINE)"], &format!("TABLES {filter}")).await?
-        {
+        let fields = ["TABLE_NAME", "UPPER(ENGINE)", "TABLE_TYPE"];
+        for [table, engine, kind] in source.catalog(fields, &format!("TABLES {filter}")).await? {
+            if kind == "SEQUENCE" {
+                schema.sequences.push([database.clone(), table.clone()]);
+            }
             schema.add_relation(Relation {
                 kind: if LOCAL_ENGINES.contains(&&*engine) {
                     RelationKind::Table

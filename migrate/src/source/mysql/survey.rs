@@ -54,6 +54,7 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
     let mut survey = Survey { analysis: Analysis::new(&schema), ..Survey::default() };
     survey.hidden = hidden(source, &privileges, &schema).await?;
     source.error_handlers = std::mem::take(&mut survey.analysis.error_handlers);
+    source.row_triggers = std::mem::take(&mut survey.analysis.row_triggers);
     source.cascades = schema.cascades;
     source.sequences.clear();
     let mut by_default: BTreeMap<&str, usize> = BTreeMap::new();

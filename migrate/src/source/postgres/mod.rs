@@ -94,7 +94,10 @@ impl Catalog for Postgres {
     }
 
     async fn is_replica(&mut self) -> Result<bool, Error> {
-        get(&self.row("SELECT pg_is_in_recovery() AS is_replica").await?, "is_replica")
+        // Logical replication copies rows, but neither the publisher's counters nor our fences.
+        let sql = "SELECT pg_is_in_recovery() OR current_database() IN (SELECT d.datname FROM \
+             pg_subscription s JOIN pg_database d ON d.oid = s.subdbid) AS is_replica";
+        get(&self.row(sql).await?, "is_replica")
     }
 
     async fn survey(&mut self) -> Result<Survey, Error> {

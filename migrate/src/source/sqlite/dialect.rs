@@ -7,6 +7,20 @@ use crate::source::fence::{
 };
 use crate::source::quoted;
 
+/// The triggers on table `?1` that a newer `AFTER INSERT` trigger can skip.
+///
+/// The newest trigger runs first. `RAISE(IGNORE)` in it, or the `FAIL` conflict resolution in
+/// anything that it writes to, ends the statement and keeps the row. The patterns match too much,
+/// which only causes the fence to be created again.
+pub(super) const SKIPPABLE: &str = "
+SELECT name FROM sqlite_schema
+WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE AND rowid < (
+    SELECT max(rowid) FROM sqlite_schema
+    WHERE type = 'trigger' AND tbl_name = ?1 COLLATE NOCASE
+      AND sql LIKE '%after%insert%' AND sql NOT LIKE '%''lseq migrate: %'
+      AND (sql LIKE '%raise%ignore%' OR EXISTS (
+          SELECT 1 FROM sqlite_schema WHERE lower(sql) GLOB '*[^a-z_]fail[^a-z_]*')))";
+
 /// Generates fence SQL for one column.
 pub(super) struct SqliteDialect {
     pub(super) table: String,
@@ -18,6 +32,8 @@ pub(super) struct SqliteDialect {
     pub(super) is_derived: bool,
     /// The `CREATE TRIGGER` statement of each trigger on the table, by name.
     pub(super) triggers: BTreeMap<String, String>,
+    /// The rows of [`SKIPPABLE`].
+    pub(super) skippable: Vec<String>,
     /// Statements that drop this table's fence triggers from other tables, where a rename left
     /// them.
     pub(super) strays: Vec<String>,
@@ -96,9 +112,14 @@ impl Dialect for SqliteDialect {
         ]
     }
 
-    /// Checks the update guard, whose name goes stale when the table is renamed. Fences from the
-    /// first release have no guard, which is safe unless an application trigger updates rows.
+    /// Checks that the fence cannot be skipped, and checks the update guard, whose name goes stale
+    /// when the table is renamed. Fences from the first release have no guard, which is safe unless
+    /// an application trigger updates rows.
     fn is_intact(&self, trigger: &FenceTrigger, _: &FenceTriggers) -> bool {
+        // Skipping a `BEFORE` trigger also skips the row.
+        if trigger.rejects == Rejects::BeyondBoundary && self.skippable.contains(&trigger.name) {
+            return false;
+        }
         let [name, update_guard] = self.update_guard(trigger.last);
         let may_update = |(name, text): (&String, &String)| {
             !name.starts_with("lseq_") && text.to_ascii_lowercase().contains("update")

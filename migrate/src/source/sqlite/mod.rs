@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension as _};
 
-use self::dialect::{SqliteDialect, belongs};
+use self::dialect::{SKIPPABLE, SqliteDialect, belongs};
 use super::fence::{FenceTriggers, MAX_NAME_LEN, Table};
 use super::file::SourceFile;
 use super::{Catalog, Identity, Limit, Reading, Survey, quoted};
@@ -132,7 +132,9 @@ impl Sqlite {
             }
         }
         let is_derived = row.is_some_and(|row| row.parent.is_some());
-        Ok(SqliteDialect { table, column, name, is_derived, triggers, strays })
+        let mut query = self.connection.prepare(SKIPPABLE)?;
+        let skippable = query.query_map([&table], |row| row.get(0))?.collect::<Result<_, _>>()?;
+        Ok(SqliteDialect { table, column, name, is_derived, triggers, skippable, strays })
     }
 
     fn largest(&self, [_, table, column]: &ColumnPath) -> rusqlite::Result<Option<i64>> {

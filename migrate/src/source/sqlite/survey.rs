@@ -153,7 +153,7 @@ impl Sqlite {
                 text,
                 dialect: Dialect::new(Engine::Sqlite, ""),
                 starts_at: &["when", "begin"],
-                triggers: vec![Trigger { name, table: path(table), can_modify_row: false }],
+                triggers: vec![Trigger { name, table: path(table), ..Trigger::default() }],
                 ..Routine::default()
             })
         })?;

@@ -30,6 +30,10 @@ const TRUSTED_EXTENSIONS: [&str; 13] = [
     "uuid-ossp",
 ];
 
+/// Languages in which the server keeps `STABLE` and `IMMUTABLE` functions from writing rows.
+const READ_ONLY_LANGUAGES: [&str; 7] =
+    ["sql", "plpgsql", "plperl", "plperlu", "plpython3u", "pltcl", "pltclu"];
+
 const RELATIONS: &str = "
 SELECT ARRAY[n.nspname, c.relname]::text[] AS path, c.relkind IN ('v', 'f') AS is_proxy,
     ARRAY(SELECT attname::text FROM pg_attribute
@@ -78,11 +82,13 @@ WHERE p.oid >= 16384 AND p.prokind <> 'a' AND NOT pg_is_other_temp_schema(n.oid)
 ORDER BY label";
 
 /// Triggers, including disabled ones. The bits of `tgtype` are 1 for row, 2 for before, 4 for
-/// insert and 16 for update. `settings` names the root table, so a new partition changes no digest.
+/// insert, 8 for delete and 16 for update. `settings` names the root table, so a new partition
+/// changes no digest.
 const TRIGGERS: &str = "
 SELECT g.tgfoid::bigint AS function, g.tgname::text AS name,
     ARRAY[n.nspname, t.relname]::text[] AS path,
     g.tgtype & 3 = 3 AND g.tgtype & 20 <> 0 AS can_modify_row,
+    g.tgtype & 28 = 4 AS is_insert_only,
     format('(%s %s %s)',
         (pg_identify_object(t.tableoid, coalesce(pg_partition_root(t.oid), t.oid), 0)).identity,
         g.tgtype, encode(g.tgargs, 'hex')) AS settings
@@ -96,12 +102,37 @@ ORDER BY settings, name";
 const RULES: &str = "
 SELECT r.rulename::text AS name, ARRAY[n.nspname, t.relname]::text[] AS path,
     format('rule %I on %I.%I', r.rulename, n.nspname, t.relname) AS label,
-    pg_get_ruledef(r.oid) AS text
+    pg_get_ruledef(r.oid) AS text, false AS can_modify_row, r.ev_type = '3' AS is_insert_only
 FROM pg_rewrite r
 JOIN pg_class t ON t.oid = r.ev_class
 JOIN pg_namespace n ON n.oid = t.relnamespace
 WHERE r.oid >= 16384 AND r.ev_type <> '1' AND t.relpersistence <> 't'
 ORDER BY label";
+
+/// The columns of views whose inserted values only a client can choose: they have no default, and
+/// there is no second trigger that could change the row before the first sees it.
+const CLIENT_COLUMNS: &str = "
+SELECT ARRAY[n.nspname, c.relname]::text[] AS path, array_agg(lower(a.attname::text)) AS columns
+FROM pg_class c
+JOIN pg_namespace n ON n.oid = c.relnamespace
+JOIN pg_attribute a ON a.attrelid = c.oid
+JOIN pg_type t ON t.oid = a.atttypid
+WHERE c.oid >= 16384 AND c.relkind = 'v' AND NOT a.atthasdef AND t.typdefault IS NULL
+  AND c.oid NOT IN (SELECT tgrelid FROM pg_trigger WHERE tgtype & 5 = 5
+      GROUP BY tgrelid HAVING count(*) > 1)
+GROUP BY n.nspname, c.relname";
+
+/// The sequences that `pg_get_serial_sequence` returns.
+const SERIALS: &str = "
+SELECT ARRAY[n.nspname, t.relname, a.attname]::text[] AS path,
+    ARRAY[n.nspname, s.relname]::text[] AS sequence
+FROM pg_depend d
+JOIN pg_class t ON t.oid = d.refobjid
+JOIN pg_attribute a ON a.attrelid = t.oid AND a.attnum = d.refobjsubid
+JOIN pg_class s ON s.oid = d.objid
+JOIN pg_namespace n ON n.oid = s.relnamespace
+WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass
+  AND d.deptype IN ('a', 'i') AND s.relkind = 'S' AND s.relpersistence <> 't'";
 
 const CASCADES: &str = "
 SELECT c.conname::text AS name,
@@ -110,6 +141,9 @@ SELECT c.conname::text AS name,
     (pg_identify_object_as_address('pg_class'::regclass, c.confrelid, unnest(c.confkey)))
         .object_names AS referenced
 FROM pg_constraint c WHERE c.confupdtype = 'c' AND c.conparentid = 0";
+
+/// The rows of [`CLIENT_COLUMNS`].
+type Views = BTreeMap<TablePath, Vec<String>>;
 
 pub(super) async fn load(
     source: &mut Postgres,
@@ -133,12 +167,20 @@ pub(super) async fn load(
         });
     }
     schema.builtins.extend(get::<_, Vec<String>>(&source.row(BUILTINS).await?, "names")?);
+    for row in source.rows(SERIALS).await? {
+        schema.serials.push((get(&row, "path")?, get(&row, "sequence")?));
+    }
+    let mut views = Views::new();
+    for row in source.rows(CLIENT_COLUMNS).await? {
+        views.insert(get(&row, "path")?, get(&row, "columns")?);
+    }
     let mut triggers: BTreeMap<i64, Vec<PgRow>> = BTreeMap::new();
     for row in source.rows(TRIGGERS).await? {
         triggers.entry(get(&row, "function")?).or_default().push(row);
     }
     for row in source.rows(FUNCTIONS).await? {
-        let routine = function(&row, &triggers.remove(&get(&row, "id")?).unwrap_or_default())?;
+        let routine =
+            function(&row, &triggers.remove(&get(&row, "id")?).unwrap_or_default(), &views)?;
         if is_harmless(&row, &routine)? {
             schema.builtins.insert(routine.path[1].to_lowercase());
         } else {
@@ -146,13 +188,11 @@ pub(super) async fn load(
         }
     }
     for row in source.rows(RULES).await? {
-        let trigger =
-            Trigger { name: get(&row, "name")?, table: get(&row, "path")?, can_modify_row: false };
         schema.routines.push(Routine {
             label: get(&row, "label")?,
             text: get(&row, "text")?,
             starts_at: &["do"],
-            triggers: vec![trigger],
+            triggers: vec![trigger(&row, &views)?],
             ..Routine::default()
         });
     }
@@ -175,20 +215,33 @@ fn is_harmless(row: &PgRow, routine: &Routine) -> Result<bool, Error> {
     })
 }
 
-fn function(row: &PgRow, trigger_rows: &[PgRow]) -> Result<Routine, Error> {
+/// Parses a row of [`TRIGGERS`] or [`RULES`].
+fn trigger(row: &PgRow, views: &Views) -> Result<Trigger, Error> {
+    let (table, is_insert_only): (TablePath, bool) =
+        (get(row, "path")?, get(row, "is_insert_only")?);
+    Ok(Trigger {
+        name: get(row, "name")?,
+        can_modify_row: get(row, "can_modify_row")?,
+        client_columns: views.get(&table).filter(|_| is_insert_only).cloned().unwrap_or_default(),
+        is_insert_only,
+        table,
+    })
+}
+
+fn function(row: &PgRow, trigger_rows: &[PgRow], views: &Views) -> Result<Routine, Error> {
     let (mut triggers, mut settings) = (Vec::new(), vec![get::<_, &str>(row, "settings")?]);
     for row in trigger_rows {
-        triggers.push(Trigger {
-            name: get(row, "name")?,
-            table: get(row, "path")?,
-            can_modify_row: get(row, "can_modify_row")?,
-        });
+        triggers.push(trigger(row, views)?);
         settings.push(get(row, "settings")?);
     }
     settings.dedup();
     let (language, extension): (&str, Option<&str>) =
         (get(row, "language")?, get(row, "extension")?);
     let is_active = extension.is_none() || get(row, "is_used")?;
+    // Even a read-only trigger can change the row that is being stored.
+    let is_read_only = !get::<_, bool>(row, "is_volatile")?
+        && READ_ONLY_LANGUAGES.contains(&language)
+        && !triggers.iter().any(|trigger| trigger.can_modify_row);
     Ok(Routine {
         label: get(row, "label")?,
         path: get(row, "path")?,
@@ -198,6 +251,7 @@ fn function(row: &PgRow, trigger_rows: &[PgRow]) -> Result<Routine, Error> {
         settings: settings.concat(),
         unsupported: (!matches!(language, "sql" | "plpgsql"))
             .then(|| Reason::Language.at(language)),
+        is_read_only,
         has_out_parameters: get(row, "has_out_parameters")?,
         triggers,
         ..Routine::default()
