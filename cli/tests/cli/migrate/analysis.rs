@@ -1,5 +1,7 @@
 //! The decisions that triggers and routines require, and those that they must not require.
 
+use test_support::assert_contains;
+
 use super::server::Database;
 use super::{CUTOVER, FENCE, ROLLBACK, SEED, VERIFY, change, shop};
 use crate::env::TestEnv;
@@ -140,11 +142,11 @@ fn sources_verify_notices_every_indirect_writer_added_after_fencing() {
             "CREATE EXTENSION autoinc; CREATE TRIGGER a BEFORE INSERT ON orders FOR EACH ROW \
              EXECUTE FUNCTION autoinc(id, parts_id_seq)"
                 .to_owned(),
-            "function extra.autoinc(): is written in language c",
+            "function extra.autoinc(): is written in an unsupported language",
         ),
         (
             format!("CREATE EXTENSION dblink; {}", function("SELECT dblink_exec('')")),
-            "function extra.h(): calls the extension function dblink_exec",
+            "function extra.h(): calls an extension function",
         ),
     ] {
         database.run(&format!("CREATE SCHEMA extra; SET search_path = extra, public; {sql}"));
@@ -209,6 +211,76 @@ fn sources_a_new_caller_revokes_an_acceptance() {
     env.fails(1, "has changed since it was accepted", &VERIFY);
 }
 
+/// Plans store digests, so the same code must have the same digest in every release.
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_digests_match_those_of_earlier_releases() {
+    let database = Database::postgres_with(&format!(
+        "{POSTGRES_TABLES}; {DYNAMIC};
+         CREATE FUNCTION report(q text) RETURNS void LANGUAGE plpgsql STABLE AS 'BEGIN EXECUTE q; \
+         PERFORM run(q); END';
+         CREATE FUNCTION quoted() RETURNS void LANGUAGE plpgsql AS $$BEGIN EXECUTE 'SELECT \
+         run(''SELECT 1'')'; END$$"
+    ));
+    database.env.fails(1, "may call opaque code from a string", &DISCOVER);
+    let plan = database.env.plan();
+    assert_contains!(plan, "3017c1def9ae0e48", "f1dc5104699869aa");
+    assert!(!plan.contains("public.report"), "{plan}");
+}
+
+/// The analysis relies on the server to reject these writes.
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_a_read_only_function_is_trusted_unless_it_can_change_its_row() {
+    let database = Database::postgres_with(POSTGRES_TABLES);
+    database.run(&DYNAMIC.replace("plpgsql", "plpgsql STABLE"));
+    database.env.plan_and_fence("3");
+    for sql in [
+        "UPDATE orders SET id = 9",
+        "WITH w AS (UPDATE orders SET id = 9 RETURNING 1) SELECT 1",
+        "DO $$BEGIN UPDATE orders SET id = 9; END$$",
+        "ALTER SEQUENCE orders_id_seq NO MAXVALUE",
+    ] {
+        let error = database.session().run(&format!("SELECT run('{sql}')")).unwrap_err();
+        assert_contains!(error, "not allowed in a non-volatile function");
+    }
+    let trigger = postgres_trigger("BEFORE INSERT ON orders", "EXECUTE TG_ARGV[0] INTO NEW.x");
+    database.run(&trigger.replace("plpgsql", "plpgsql STABLE"));
+    database.env.fails(1, "runs dynamic SQL", &VERIFY);
+}
+
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_a_view_passes_on_client_ids_only_if_it_has_no_default() {
+    let database = Database::postgres_with(&format!(
+        "{POSTGRES_TABLES}; CREATE VIEW v AS SELECT * FROM orders;
+         CREATE RULE r AS ON INSERT TO v DO INSTEAD INSERT INTO orders (id) VALUES \
+         (coalesce(NEW.id, nextval('orders_id_seq')))"
+    ));
+    database.env.plan_and_fence("3");
+    assert!(!database.env.plan().contains("fence = "), "{}", database.env.plan());
+    database.run("ALTER VIEW v ALTER id SET DEFAULT 9");
+    database.env.fails(1, "trigger r", &VERIFY);
+}
+
+/// A subscriber receives rows whose IDs the publisher's counters have issued.
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_a_logical_replication_subscriber_requires_the_replica_flag() {
+    let (publisher, subscriber) =
+        (Database::postgres_with(POSTGRES_TABLES), Database::postgres_with(POSTGRES_TABLES));
+    subscriber.run(&format!(
+        "CREATE SUBSCRIPTION s CONNECTION '{}' PUBLICATION p WITH (connect = false, slot_name = \
+         NONE)",
+        publisher.url()
+    ));
+    subscriber.env.fails(1, "the source is a replica", &DISCOVER);
+    subscriber.env.ok(&[&DISCOVER[..], &["--replica"]].concat());
+    // The catalog of subscriptions is shared by all databases of a server.
+    publisher.env.ok(&DISCOVER);
+    subscriber.run("DROP SUBSCRIPTION s");
+}
+
 #[test]
 fn an_opaque_trigger_needs_a_current_acceptance_or_table_fences() {
     let env = shop("CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT)");
@@ -224,7 +296,7 @@ fn an_opaque_trigger_needs_a_current_acceptance_or_table_fences() {
     };
     install("notify_app");
     for step in [&VERIFY[..], &CUTOVER, &ROLLBACK] {
-        env.fails(1, "calls the unknown routine notify_app", step);
+        env.fails(1, "calls an unknown routine", step);
     }
     let output = env.run(&VERIFY);
     accept(&env, &output, " ");
@@ -256,7 +328,7 @@ fn sources_code_is_followed_across_mysql_databases() {
         let output = env.run(&VERIFY);
         database.run(&format!("DROP DATABASE {name}_audit"));
         assert!(output.contains("orders.id: receives IDs from trigger back"), "{output}");
-        env.fails(1, "writes to the unknown table", &VERIFY);
+        env.fails(1, "writes to an unknown table", &VERIFY);
     }
 }
 

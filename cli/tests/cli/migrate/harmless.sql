@@ -64,3 +64,33 @@ CREATE TRIGGER words BEFORE INSERT OR UPDATE ON posts
 CREATE TRIGGER log AFTER INSERT OR UPDATE OR DELETE ON posts
     FOR EACH ROW EXECUTE FUNCTION audit.log();
 CREATE TRIGGER search AFTER INSERT OR UPDATE ON posts FOR EACH ROW EXECUTE FUNCTION index_post();
+
+-- Routines that look dynamic, but whose effects the analysis can determine.
+CREATE FUNCTION report(filter text) RETURNS SETOF posts LANGUAGE plpgsql STABLE AS $$
+BEGIN
+    RETURN QUERY EXECUTE 'SELECT * FROM posts WHERE ' || filter;
+END $$;
+
+CREATE FUNCTION titled(wanted text) RETURNS SETOF posts LANGUAGE plpgsql AS $$
+DECLARE
+    pattern ALIAS FOR wanted;
+BEGIN
+    RETURN QUERY EXECUTE $sql$ SELECT * FROM posts WHERE title LIKE $1 $sql$ USING pattern;
+END $$;
+
+CREATE FUNCTION drafts() RETURNS void LANGUAGE plpgsql AS $$
+BEGIN
+    DROP TABLE IF EXISTS drafts;
+    CREATE TEMP TABLE drafts (id int PRIMARY KEY, title varchar(80)) ON COMMIT DROP;
+    CREATE INDEX ON drafts (title);
+    INSERT INTO drafts SELECT id + 1, title FROM posts;
+END $$;
+
+CREATE FUNCTION publish(heading text) RETURNS int LANGUAGE plpgsql AS $$
+DECLARE
+    post posts.id%TYPE;
+BEGIN
+    SELECT nextval(pg_get_serial_sequence('posts', 'id')) INTO post;
+    INSERT INTO posts (id, title) VALUES (post, heading);
+    RETURN post;
+END $$;

@@ -5,6 +5,7 @@ mod cluster;
 mod derived_keys;
 mod discover;
 mod explicit_ids;
+mod fence_bypass;
 mod file_formats;
 mod id_origins;
 mod ids_first;

@@ -162,7 +162,8 @@ impl<'a> Resolver<'a> {
                 let stored = targets.iter().zip(&origins).filter(|(name, _)| is_target(name));
                 let origin = match merge(stored.map(|(_, origin)| origin.clone())) {
                     Origin::Default if !write.is_insert => continue,
-                    // A copy can exempt a key from needing a sequence, so it must be certain.
+                    // A key that is a copy of another needs no sequence. If the name matches
+                    // several tables, we cannot tell which one receives the copy.
                     Origin::Archived(_) | Origin::Copied(_) if tables.len() > 1 => Origin::Unknown,
                     Origin::Archived(from) if !write.is_insert || from[2] != *column => {
                         Origin::Copied(from)

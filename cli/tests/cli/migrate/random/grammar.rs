@@ -140,6 +140,12 @@ const POSTGRES_RULES: Rules = &[
             "DECLARE r orders; BEGIN r := ROW({row}); {insert} {orders} VALUES (r.*); END",
             "DECLARE c refcursor; BEGIN OPEN c FOR {portable_write} RETURNING 1; MOVE c; END",
             "EXECUTE $e${write}$e$",
+            "EXECUTE 'SELECT 1; ' ||~$e${portable_write}$e$",
+            "DECLARE n int; BEGIN FOR n IN EXECUTE $e${portable_write} RETURNING 1$e$ LOOP END \
+             LOOP; END",
+            "CREATE TEMP TABLE t ON COMMIT DROP AS WITH w AS ({portable_write} RETURNING 1) TABLE w",
+            "CREATE TEMP TABLE t (n int) ON COMMIT DROP; INSERT INTO t VALUES ({value});
+             {insert} {orders} (id) SELECT n FROM t",
             "EXECUTE format('INSERT INTO %I (id) VALUES (20)', 'ord' || 'ers')",
             "DO $d$BEGIN {write}; END$d$",
         ],
@@ -158,8 +164,32 @@ const POSTGRES_RULES: Rules = &[
             "DECLARE n ALIAS FOR NEW; BEGIN n.id := {value}; END",
             "DECLARE r orders := NEW; BEGIN r.id := {value}; RETURN r; END",
             "IF false THEN NULL; ELSIF true THEN~{assign}; END IF",
+            "NEW.{id} := coalesce(nullif(NEW.id, NEW.id), {value}, {next})",
+            "EXECUTE 'SELECT 20' INTO NEW.{id}",
         ],
     ),
+    (
+        "next",
+        &[
+            "nextval('orders_id_seq')",
+            "pg_catalog.nextval('public.orders_id_seq'::regclass)::int",
+            "nextval(pg_get_serial_sequence('orders', 'id'))",
+        ],
+    ),
+    (
+        "overwrite",
+        &[
+            "v :=~{value}",
+            "v := v + 20",
+            "SELECT {value} INTO v",
+            "SELECT INTO v {next} + 20",
+            "EXECUTE 'SELECT 20' INTO v",
+            "DECLARE k ALIAS FOR v; BEGIN k := {value}; END",
+            "FOR v IN SELECT {value} LOOP END LOOP",
+        ],
+    ),
+    ("declare", &["CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$DECLARE v bigint"]),
+    ("fill", &[":= {next}; BEGIN", "; BEGIN v := {next};", "; BEGIN SELECT {next} INTO v;"]),
     ("begin", &["CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN~{noise}"]),
     ("end", &["; RETURN NEW; END$$; CREATE TRIGGER g"]),
     (
@@ -198,6 +228,13 @@ const POSTGRES_RULES: Rules = &[
             "CREATE FUNCTION h(int) RETURNS int {function_body}; {caller}",
             "CREATE FUNCTION h(int) RETURNS int {function_body}; {caller}",
             "CREATE RULE r AS ON INSERT TO inbox DO ALSO ({noise} {portable_write})",
+            "{declare} {fill} {overwrite}; {insert} {orders} ({id}) VALUES (v) {on_inbox}",
+            "{declare} {fill} {overwrite}; NEW.id := coalesce(v, NEW.id) {on_orders}",
+            "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql STABLE AS $$BEGIN {assign} \
+             {on_orders}",
+            "CREATE FUNCTION w(int) RETURNS int {function_body}; CREATE FUNCTION h(int) RETURNS \
+             int LANGUAGE plpgsql STABLE AS $$BEGIN EXECUTE format('SELECT w(%s)', 1); RETURN 1; \
+             END$$; {caller}",
             "CREATE PROCEDURE p(INOUT n bigint) LANGUAGE plpgsql AS $$BEGIN n := {value}; END$$;
              {begin} CALL p(NEW.id) {on_orders}",
         ],
@@ -212,12 +249,18 @@ const POSTGRES_RULES: Rules = &[
             "PERFORM pg_notify('c', {string})",
             "{insert} audit (id) VALUES (nextval('audit_id_seq'))",
             "IF NEW.id = 1 THEN {safe}; ELSE {safe}; END IF",
+            "NEW.{id} := coalesce(NEW.{id},~{next})",
+            "EXECUTE $e${log}$e$",
+            "CREATE TEMP TABLE t AS SELECT id FROM orders; UPDATE t SET id = {value}; DROP TABLE t",
         ],
     ),
     (
         "harmless",
         &[
             "{begin} {safe} {on_orders}",
+            "{declare} {fill} {insert} {orders} ({id}) VALUES (v) {on_inbox}",
+            "CREATE FUNCTION h(n int) RETURNS int LANGUAGE plpgsql STABLE AS $$BEGIN EXECUTE \
+             'SELECT ' || n; RETURN 1; END$$; {caller}",
             "{begin} UPDATE {orders} SET x = {other} WHERE {id} = 1 {on_inbox}",
             "CREATE FUNCTION h(int) RETURNS int BEGIN ATOMIC {log}; SELECT 1; END; {caller}",
             "CREATE RULE r AS ON INSERT TO inbox DO ALSO {log}",
@@ -266,6 +309,8 @@ const MYSQL_RULES: Rules = &[
             "SET @a = 1--1, NEW.{id} = {value}",
             "BEGIN DECLARE n int DEFAULT 20; SET NEW.x = {other}, NEW.id = n; END",
             "IF false THEN BEGIN END; ELSEIF true THEN~{assign}; END IF",
+            "SET NEW.{id} = IF(NEW.x = 1, {value}, NEW.id)",
+            "SET NEW.{id} = IFNULL(NULLIF(NEW.id, NEW.id),~{value})",
         ],
     ),
     ("on_inbox", &["CREATE TRIGGER g AFTER INSERT ON inbox FOR EACH ROW BEGIN~{noise}"]),
@@ -308,6 +353,10 @@ const MYSQL_RULES: Rules = &[
             "{on_orders} {safe}; END",
             "{on_inbox} UPDATE {orders} SET x = {other} WHERE {id} = 1; END",
             "CREATE PROCEDURE p(n bigint) {log}; {on_orders} CALL p(NEW.id); END",
+            "{on_inbox} CREATE TEMPORARY TABLE t (id int); INSERT INTO t VALUES ({value});
+             DROP TEMPORARY TABLE t; END",
+            "CREATE PROCEDURE p() BEGIN DECLARE EXIT HANDLER FOR SQLEXCEPTION BEGIN~ROLLBACK;~\
+             RESIGNAL; END; {insert} {orders} (x) VALUES ({other}); END",
         ],
     ),
 ];
@@ -317,6 +366,8 @@ const MARIADB_RULES: Rules = &[(
     &[
         "{on_orders} SET @a = 1 /*M! , NEW.id = 20 */; END",
         "{on_inbox} FOR i IN 1..1 DO {statement}; END FOR; END",
+        "CREATE SEQUENCE s START WITH 20; {on_orders} SET NEW.id = NEXT VALUE FOR s; END",
+        "CREATE SEQUENCE s START WITH 20; {on_orders} SET NEW.id = ifnull(nextval(s), NEW.id); END",
         "SET sql_mode = 'ORACLE'; {on_orders} :NEW.id := 20; END",
     ],
 )];
@@ -354,6 +405,8 @@ const SQLITE_RULES: Rules = &[
         &[
             "{begin} {write}; END",
             "{begin} {write}; {noise} END",
+            "CREATE TRIGGER h AFTER INSERT ON orders BEGIN SELECT RAISE(IGNORE); END;
+             {begin} {write}; END",
             "CREATE TRIGGER h INSTEAD OF INSERT ON renamed BEGIN {write}; END;
              {begin} INSERT INTO renamed (x) VALUES (1); END",
         ],
