@@ -19,6 +19,7 @@ spec:
           image: lseq:0.1.3
           args:
             - init
+            # Three replicas in every datacenter. To choose datacenters, use --replication=dc1=3.
             - --rf=3
           env:
             - {name: LSEQ_STORE, value: "cassandra://admin@cassandra/lseq"}

@@ -85,7 +85,8 @@ async fn check_initialized(ids: &Ids, name: &[u8], value: &[u8]) -> Result<(), S
             Ok(())
         }
         Err(AllocError::UnusedKey { initial, .. }) => Err(format!(
-            "cannot set a key: an unused key counts from {initial}; hint: use `lseq advance --key`"
+            "cannot set an unused key to any value but {initial}; nothing was changed; hint: use \
+             `lseq advance` to skip its first IDs"
         )),
         Err(error) => Err(with_hint(ids.explain(error, false).await)),
         Ok(()) => Ok(()),
