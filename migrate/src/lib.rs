@@ -36,6 +36,7 @@
 mod direction;
 mod error;
 mod plan;
+mod rules;
 mod sequences;
 mod source;
 mod steps;
@@ -51,6 +52,13 @@ pub use self::steps::{
     watch,
 };
 pub use self::supply::{ColumnPath, CounterPath, Fence, Supply};
+
+/// Items for `lseq`. They are not covered by the compatibility policy.
+#[doc(hidden)]
+pub mod __private {
+    pub use crate::rules::{Decisions, assumptions, other_generators, tables};
+    pub use crate::steps::{discover_with, extend_with};
+}
 
 /// Parser entry points for the fuzz targets in `verification/fuzz/`.
 #[cfg(fuzzing)]

@@ -22,6 +22,11 @@ impl Supply {
         Self { counter: None, columns: vec![column] }
     }
 
+    /// Returns the columns alone.
+    pub(crate) fn without_counter(&self) -> Self {
+        Self { counter: None, columns: self.columns.clone() }
+    }
+
     /// Returns the paths of the counter and of every column.
     pub(crate) fn paths(&self) -> impl Iterator<Item = &[String]> {
         let columns = self.columns.iter().map(|column| &column[..]);
@@ -64,6 +69,6 @@ pub enum Fence {
     /// Limits the counter. Sufficient only if nothing else in the database generates the IDs.
     #[default]
     Counter,
-    /// Rejects every row with an ID beyond the boundary, however the ID was generated.
+    /// Also rejects every row with an ID beyond the boundary, however the ID was generated.
     Table,
 }

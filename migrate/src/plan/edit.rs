@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use lamport_seq::__private::text::{self, atomic_write};
-use toml_edit::{DocumentMut, Item, Table};
+use toml_edit::{Array, DocumentMut, Item, Table};
 
 use super::{MAX_PLAN_BYTES, Plan, Planned, SeedRecord, Seeded, file};
 use crate::error::Error;
@@ -15,24 +15,41 @@ const SEEDED_COMMENT: &str = "# Written by `lseq migrate seed`: where the sequen
 type EditResult<T = ()> = Result<T, Box<dyn std::error::Error>>;
 
 impl Plan {
-    /// Appends entries to `[sequences]`, each preceded by its remarks as comments.
+    /// Appends the entries of `added` to `[sequences]`, each preceded by its remarks as comments,
+    /// and its new `ignored` and `independent` names to `[scope]`.
     pub(crate) fn add(
         &mut self,
-        added: &[Planned],
+        added: &Self,
         remarks: &[Vec<String>],
         timeout: Duration,
     ) -> Result<(), Error> {
-        if added.is_empty() {
+        let new = |all: &[String], known: &[String]| -> Vec<String> {
+            all.iter().filter(|name| !known.contains(name)).cloned().collect()
+        };
+        let lists = [
+            ("ignored", new(&added.scope.ignored, &self.scope.ignored)),
+            ("independent", new(&added.independent, &self.independent)),
+        ];
+        if added.sequences.is_empty() && lists.iter().all(|(_, names)| names.is_empty()) {
             return Ok(());
         }
-        let sequences = [&self.sequences[..], added].concat();
-        let entries = format!("\n{}", file::sequences(added, remarks));
-        let edit = |document: &mut DocumentMut| append(table(document, "sequences")?, &entries);
+        let sequences = [&self.sequences[..], &added.sequences].concat();
+        let entries = format!("\n{}", file::sequences(&added.sequences, remarks));
+        let edit = |document: &mut DocumentMut| {
+            for (key, names) in lists.iter().filter(|(_, names)| !names.is_empty()) {
+                let list = table(document, "scope")?.entry(key);
+                let list = list.or_insert_with(|| toml_edit::value(Array::new()));
+                list.as_array_mut().ok_or("not an array")?.extend(names);
+            }
+            append(table(document, "sequences")?, &entries)
+        };
         self.rewrite(edit, &sequences, self.seeded.as_ref(), timeout).map_err(|problem| {
             Error::refused(format!("cannot add to {}: {problem}", self.file.display()))
                 .with_hint("check that the plan is a writable file, then retry")
         })?;
         self.sequences = sequences;
+        self.scope.ignored.clone_from(&added.scope.ignored);
+        self.independent.clone_from(&added.independent);
         Ok(())
     }
 

@@ -20,7 +20,7 @@ struct File {
     version: u32,
     source: Identity,
     #[serde(default)]
-    scope: Scope,
+    scope: ScopeTable,
     /// The entries of a version 1 plan.
     #[serde(default)]
     sequence: Vec<Entry>,
@@ -30,6 +30,15 @@ struct File {
     seeded: Option<Seeded>,
     #[serde(default)]
     accepted: BTreeMap<String, Acceptance>,
+}
+
+#[derive(Default, serde::Deserialize)]
+#[serde(deny_unknown_fields, default)]
+struct ScopeTable {
+    schemas: Vec<String>,
+    tables: Vec<String>,
+    ignored: Vec<String>,
+    independent: Vec<String>,
 }
 
 #[derive(serde::Deserialize)]
@@ -73,7 +82,9 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
     if let Some((label, _)) = accepted.iter().find(|(_, entry)| entry.reason.trim().is_empty()) {
         return Err(format!("[accepted]: the `reason` for {label} is empty: state why it is safe"));
     }
-    Ok(Plan { seeded, accepted, ..Plan::new(source, scope, sequences) })
+    let ScopeTable { schemas, tables, ignored, independent } = scope;
+    let scope = Scope { schemas, tables, ignored };
+    Ok(Plan { seeded, accepted, independent, ..Plan::new(source, scope, sequences) })
 }
 
 fn planned(name: String, entry: Entry) -> Result<Planned, String> {
@@ -117,6 +128,9 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
         value(tables),
         value(ignored)
     );
+    if !plan.independent.is_empty() {
+        let _ = writeln!(text, "independent = {}", value(&plan.independent));
+    }
     let left_out = review.left_out();
     if !left_out.is_empty() {
         text.push('\n');
@@ -125,7 +139,15 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
         comment(&mut text, line);
     }
     text.push_str("\n[sequences]\n");
-    text + &sequences(&plan.sequences, &review.remarks)
+    text += &sequences(&plan.sequences, &review.remarks);
+    if !review.routines.is_empty() {
+        text.push('\n');
+        comment(&mut text, "Review each routine below, then put its line under [accepted].");
+    }
+    for line in &review.routines {
+        comment(&mut text, line);
+    }
+    text
 }
 
 /// Renders the entries that have review notes, each below its notes, followed by the rest.

@@ -17,7 +17,7 @@ pub(crate) use self::review::Review;
 pub(crate) use self::seeded::{SeedRecord, Seeded};
 use crate::direction::Direction;
 use crate::error::Error;
-use crate::source::{Identity, Opaque, Source, Survey};
+use crate::source::{Found, Identity, Source, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
 /// Large enough for tens of thousands of entries.
@@ -37,6 +37,8 @@ pub struct Plan {
     pub(crate) file: PathBuf,
     /// The store and sequence identities recorded by `seed`.
     pub(crate) seeded: Option<Seeded>,
+    /// The keys that no counter in the source feeds, according to the operator.
+    pub(crate) independent: Vec<String>,
     /// The opaque routines that the operator has reviewed, by label.
     pub(crate) accepted: BTreeMap<String, Acceptance>,
 }
@@ -117,7 +119,7 @@ pub struct Scope {
 
 impl Scope {
     /// Returns whether `ignored` lists the supply itself or all of its columns.
-    fn ignores(&self, supply: &Supply) -> bool {
+    pub(crate) fn ignores(&self, supply: &Supply) -> bool {
         let is_ignored = |name: String| self.ignored.contains(&name);
         let mut columns = supply.columns.iter().map(|column| dotted(column));
         is_ignored(supply.to_string()) || (!supply.columns.is_empty() && columns.all(is_ignored))
@@ -137,21 +139,6 @@ impl Scope {
     }
 }
 
-impl Survey {
-    /// Removes the supplies outside `scope`.
-    pub(crate) fn keep(&mut self, scope: &Scope) {
-        self.found.retain(|found| scope.covers(&found.supply));
-        self.unresolved.retain(|(supply, _)| scope.covers(supply));
-        self.derived.retain(|supply| scope.covers(supply));
-        // Hidden tables do not matter to a plan that names its own, but hidden code still does.
-        if !scope.tables.is_empty() && !self.hidden.is_empty() {
-            let hidden = std::mem::take(&mut self.hidden);
-            let reason = format!("cannot be ruled out ({})", hidden.join("; "));
-            self.analysis.opaque.push(Opaque::new("hidden code".to_owned(), reason, hidden));
-        }
-    }
-}
-
 impl Plan {
     pub(crate) fn new(source: Identity, scope: Scope, sequences: Vec<Planned>) -> Self {
         Self {
@@ -160,6 +147,7 @@ impl Plan {
             sequences,
             file: PathBuf::new(),
             seeded: None,
+            independent: Vec::new(),
             accepted: BTreeMap::new(),
         }
     }
@@ -182,6 +170,11 @@ impl Plan {
             )
         })?;
         Ok(Self { file: file.to_owned(), ..plan })
+    }
+
+    /// Returns the entry that has the counter and all columns of `supply`.
+    pub(crate) fn entry_of(&self, supply: &Supply) -> Option<&Planned> {
+        self.sequences.iter().find(|planned| planned.supply.covers(supply))
     }
 
     /// Returns the entries named in `only`, or all entries if it is empty.
@@ -253,10 +246,16 @@ impl Plan {
 
     /// Checks the source's identity and scans the part of its schema that is in scope.
     pub(crate) async fn survey(&self, source: &mut Source) -> Result<Survey, Error> {
-        self.check_source(source).await?;
-        let mut survey = source.survey().await?;
-        self.check_directions(&survey)?;
+        let mut survey = self.survey_all(source).await?;
         survey.keep(&self.scope);
+        Ok(survey)
+    }
+
+    /// Checks the source's identity and scans its whole schema.
+    pub(crate) async fn survey_all(&self, source: &mut Source) -> Result<Survey, Error> {
+        self.check_source(source).await?;
+        let survey = source.survey().await?;
+        self.check_directions(&survey)?;
         Ok(survey)
     }
 
@@ -264,7 +263,12 @@ impl Plan {
     fn check_directions(&self, survey: &Survey) -> Result<(), Error> {
         for planned in &self.sequences {
             let mut own = survey.found.iter().filter(|found| planned.supply.covers(&found.supply));
-            if let Some(found) = own.find(|found| found.direction() != planned.direction()) {
+            // A key that the operator has given a counter runs in the direction of that counter.
+            let is_opposite = |found: &&Found| {
+                found.direction() != planned.direction()
+                    && !(found.lacks_counter() && planned.supply.counter.is_some())
+            };
+            if let Some(found) = own.find(is_opposite) {
                 let message = format!(
                     "sequence `{}` runs in the opposite direction to {}",
                     planned.name, found.supply

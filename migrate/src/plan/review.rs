@@ -9,6 +9,10 @@ pub(crate) struct Review {
     pub(crate) remarks: Vec<Vec<String>>,
     /// Problems that must be resolved before the plan can be verified.
     pub(crate) missing: Vec<String>,
+    /// Keys that need a decision about where their IDs come from.
+    pub(crate) undecided: Vec<String>,
+    /// A line for `[accepted]` for each opaque routine that needs a review.
+    pub(crate) routines: Vec<String>,
     /// Keys that take their IDs from another table.
     pub(crate) derived: Vec<String>,
     /// A sentence that says how long the headroom lasts.
@@ -38,6 +42,7 @@ impl Review {
     pub(super) fn left_out(&self) -> Vec<String> {
         let mut lines: Vec<_> =
             self.missing.iter().map(|problem| format!("MISSING: {problem}")).collect();
+        lines.extend(self.undecided.iter().map(|key| format!("UNDECIDED: {key}")));
         if !self.derived.is_empty() {
             let keys = self.derived.join(", ");
             lines.push(format!(

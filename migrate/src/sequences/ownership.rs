@@ -10,6 +10,7 @@ use super::stored::{is_unused, starts_before};
 use super::{Lookup, Placed, Placement, STORE_UNAVAILABLE, Sequences, StoredSequence, stored};
 use crate::error::{Error, Problem, with_hint};
 use crate::plan::{Plan, Planned, SeedRecord, Seeded};
+use crate::rules::limits::is_fenced;
 use crate::source::{Limit, Source};
 
 /// Stores with fewer sequences than this are checked with one listing instead of many lookups.
@@ -250,7 +251,7 @@ async fn check_recovered(
         ));
     }
     if !stored.may_be_recovered(planned) {
-        return Err("the sequence was created anew, so it may reissue the IDs of the one that \
+        return Err("the sequence was created again, so it may reissue the IDs of the one that \
                     this plan seeded: follow docs/recovery.md, so that the evidence of \
                     every host moves it past them"
             .to_owned());
@@ -259,7 +260,7 @@ async fn check_recovered(
     let nearer = boundary.saturating_sub(planned.direction().unit());
     // A plan with an earlier boundary has issued IDs that this one would leave to the source.
     if starts_before(&stored.info.definition, planned)
-        && source.holds(supply, *fence, Limit::Fence(nearer)).await
+        && is_fenced(source, planned, nearer).await
         && !source.holds(supply, *fence, Limit::Close(boundary)).await
     {
         return Err("the source is fenced by another plan: continue with that plan".to_owned());
@@ -334,8 +335,7 @@ async fn is_limited(planned: &Planned, boundary: i64, source: &mut Source) -> bo
 async fn is_fenced_at_boundary(planned: &Planned, source: &mut Source) -> bool {
     let boundary = planned.last_of_source();
     let nearer = boundary.saturating_sub(planned.direction().unit());
-    source.holds(&planned.supply, planned.fence, Limit::Fence(boundary)).await
-        && !source.holds(&planned.supply, planned.fence, Limit::Fence(nearer)).await
+    is_fenced(source, planned, boundary).await && !is_fenced(source, planned, nearer).await
 }
 
 /// Builds the seed record, unless another client may have allocated IDs before the boundary since

@@ -119,7 +119,7 @@ pub(super) fn failure(error: sqlx::Error) -> Error {
                 Some(1419) => SUPER_REQUIRED,
                 Some(1045) => WRONG_PASSWORD,
                 Some(1044 | 1142 | 1227) => {
-                    "the source user lacks a required privilege (see docs/migration.md)"
+                    "the source user lacks a required privilege (see docs/migration-reference.md)"
                 }
                 _ => "the source rejected the statement",
             };

@@ -6,7 +6,8 @@ use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 use super::{Limit, Reading};
 use crate::supply::Fence;
 
-/// The boundary used to close an `accepted` entry, whose table may already contain any ID.
+/// The boundary used to close a table that generates no IDs, and so may already contain any ID.
+/// Earlier releases used it for every `accepted` entry.
 pub(crate) const NO_BOUNDARY: i64 = i64::MAX;
 
 /// Name prefix of the trigger that rejects an explicit ID beyond the boundary before the insert.
@@ -164,6 +165,7 @@ impl Table {
     pub(super) fn reading(&self) -> Reading {
         let counter = match (self.counter, self.triggers.last()) {
             // After cutover, the counter only follows explicit IDs.
+            _ if self.triggers.closed_boundary() == Some(NO_BOUNDARY) => None,
             _ if self.triggers.closed_boundary().is_some() => {
                 Some(self.largest_generated.unwrap_or(0))
             }
@@ -200,7 +202,7 @@ impl Table {
         let marker = if is_closing_at_boundary { CLOSED_MARKER } else { "" };
         let holds = |trigger: &FenceTrigger| {
             trigger.rejects == rejects
-                && trigger.last <= last
+                && (trigger.last <= last || trigger.last == NO_BOUNDARY)
                 && trigger.name.contains(marker)
                 && dialect.is_intact(trigger, &self.triggers)
         };

@@ -31,7 +31,7 @@ use self::options::bounded;
 pub use self::options::{Progress, SourceOptions};
 use self::postgres::Postgres;
 use self::sqlite::Sqlite;
-pub(crate) use self::survey::{Found, Reading, Survey};
+pub(crate) use self::survey::{Feed, Found, Reading, Survey};
 use crate::error::Error;
 use crate::supply::{Fence, Supply};
 
@@ -70,6 +70,20 @@ trait Catalog {
 
     /// Reads the counter and the furthest stored ID of a supply.
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error>;
+
+    /// Returns whether a table of the supply generates IDs itself, as with `AUTO_INCREMENT`.
+    fn generates_ids(&self, _supply: &Supply) -> bool {
+        true
+    }
+
+    /// Fails if something can give the supply's columns new IDs despite the fence.
+    fn check_fence(
+        &mut self,
+        _supply: &Supply,
+        _fence: Fence,
+    ) -> impl Future<Output = Result<(), Error>> {
+        ready(Ok(()))
+    }
 
     /// Returns the statements needed to enforce `limit`, without running them.
     async fn statements(
@@ -128,7 +142,7 @@ impl Source {
                 return Err(Error::refused(message)
                     .with_hint("nothing was changed: connect to the primary, or pass --replica"));
             }
-            dispatch!(self, database => database.survey().await).map(Survey::with_writers)
+            dispatch!(self, database => database.survey().await).map(Survey::linked)
         })
     }
 
@@ -137,6 +151,20 @@ impl Source {
         supply: &'a Supply,
     ) -> BoxFuture<'a, Result<Reading, Error>> {
         Box::pin(async { dispatch!(self, database => database.read(supply).await) })
+    }
+
+    pub(crate) fn generates_ids(&mut self, supply: &Supply) -> bool {
+        dispatch!(self, database => database.generates_ids(supply))
+    }
+
+    pub(crate) fn check_fence<'a>(
+        &'a mut self,
+        supply: &'a Supply,
+        fence: Fence,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(
+            async move { dispatch!(self, database => database.check_fence(supply, fence).await) },
+        )
     }
 
     pub(crate) fn statements<'a>(
@@ -166,8 +194,8 @@ impl Source {
         })
     }
 
-    /// Returns whether a counter fence bounds a sequence object instead of using table triggers.
-    pub(crate) fn limits_counters(&self) -> bool {
+    /// Returns whether the source is PostgreSQL, whose fences use no triggers.
+    pub(crate) fn is_postgres(&self) -> bool {
         matches!(self.database, Database::Postgres(_))
     }
 

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::analysis::Analysis;
 use crate::direction::Direction;
+use crate::plan::Planned;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply, dotted};
 
 /// The counters and ID columns in a source's catalog.
@@ -15,55 +16,31 @@ pub(crate) struct Survey {
     pub(crate) unresolved: Vec<(Supply, String)>,
     /// Keys that take their IDs from another table, through a foreign key or a trigger.
     pub(crate) derived: Vec<Supply>,
-    /// Columns whose counter a trigger relies on, each with the trigger's name.
-    pub(crate) filled: Vec<(Supply, String)>,
-    /// The sequences that may feed each column through a trigger or function.
+    /// The sequences that the default of each column calls.
+    pub(crate) defaults: BTreeMap<ColumnPath, BTreeSet<CounterPath>>,
+    /// The sequences that the functions in each column's default may use.
     pub(crate) indirect: BTreeMap<ColumnPath, BTreeSet<CounterPath>>,
+    /// The sequences that feed no known column, including those outside the scope.
+    pub(crate) standalone: BTreeSet<CounterPath>,
     /// Warnings about objects that the database user lacks the privileges to see.
     pub(crate) hidden: Vec<String>,
     pub(crate) analysis: Analysis,
 }
 
 impl Survey {
-    /// Applies the analysis of stored code to the supplies that the catalog lists.
-    pub(super) fn with_writers(mut self) -> Self {
-        for found in &mut self.found {
-            for column in &found.supply.columns {
-                let trigger = self
-                    .analysis
-                    .filling_trigger(column, &found.supply)
-                    .filter(|_| !found.is_explicit);
-                self.filled.extend(trigger.map(|name| (Supply::of(column.clone()), name)));
-                let Some(writer) = self.analysis.bypass(column, &found.supply) else { continue };
-                let sequences =
-                    self.analysis.writers(column).iter().flat_map(|writer| &writer.sequences);
-                self.indirect.entry(column.clone()).or_default().extend(sequences.cloned());
-                if writer.generates_ids() {
-                    (found.fence, found.is_explicit) = (Fence::Table, false);
-                    let superseded = Generator::Application.remark(column);
-                    found.remarks.retain(|remark| *remark != superseded);
-                    let generator =
-                        Generator::Database(format!("{} may set its IDs", writer.label));
-                    found.remarks.push(generator.remark(column));
-                }
-            }
-        }
-        self
-    }
-
-    /// Returns the sequence that indirectly feeds a key without a counter, if there is exactly one.
-    pub(crate) fn indirect_counter(&self, key: &Supply) -> Option<&CounterPath> {
-        let sequences = self.indirect.get(key.columns.first()?)?;
-        sequences.first().filter(|_| sequences.len() == 1 && key.counter.is_none())
+    /// Returns the supplies that have a column in the plan entry.
+    pub(crate) fn of<'a>(&'a self, planned: &'a Planned) -> impl Iterator<Item = &'a Found> {
+        let is_planned = |column| planned.supply.columns.contains(column);
+        self.found.iter().filter(move |found| found.supply.columns.iter().any(is_planned))
     }
 }
 
 /// An origin of a column's IDs other than a plain counter.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(super) enum Generator {
-    /// Code in the database, with a description for the operator.
+    /// An expression in the catalog, with a description for the operator.
     Database(String),
-    /// The application, which inserts explicit IDs.
+    /// Stored code or the application, which inserts explicit IDs.
     Application,
 }
 
@@ -79,12 +56,33 @@ impl Generator {
     pub(super) fn remark(&self, column: &ColumnPath) -> String {
         let cause = match self {
             Self::Database(description) => description,
-            Self::Application => "the application generates its IDs",
+            Self::Application => "it has no counter of its own",
         };
         format!(
             "{}: {cause}, so it needs a table fence, which also rejects explicit target IDs",
             dotted(column)
         )
+    }
+}
+
+/// What the catalog shows about the values in a column, from most to least certain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(crate) enum Feed {
+    /// They are the values of a counter.
+    Counter,
+    /// A default computes them, possibly from a counter.
+    Expression,
+    /// Nothing generates them.
+    Unknown,
+}
+
+impl Feed {
+    pub(super) fn of(generator: Option<&Generator>) -> Self {
+        match generator {
+            None => Self::Counter,
+            Some(Generator::Database(_)) => Self::Expression,
+            Some(Generator::Application) => Self::Unknown,
+        }
     }
 }
 
@@ -95,8 +93,8 @@ pub(crate) struct Found {
     pub(crate) increment_by: i64,
     /// The weakest fence that enforces the boundary.
     pub(crate) fence: Fence,
-    /// Whether the application supplies the IDs because nothing in the database generates them.
-    pub(crate) is_explicit: bool,
+    /// The least certain feed of any column.
+    pub(crate) feed: Feed,
     /// The range of the narrowest column.
     pub(crate) bounds: (i64, i64),
     /// Notes for the operator to review.
@@ -110,13 +108,13 @@ impl Found {
         bounds: (i64, i64),
         generator: Option<&Generator>,
     ) -> Self {
-        let deleted = "deleted IDs above the current maximum are unknown; if the column only \
-            repeats another table's IDs, list it in `ignored`";
+        let deleted = "deleted IDs above the current maximum are unknown: check that \
+            `start_value` is beyond them";
         Self {
             supply: Supply::of(column.clone()),
             increment_by: 1,
             fence: if generator.is_some() { Fence::Table } else { Fence::Counter },
-            is_explicit: generator == Some(&Generator::Application),
+            feed: Feed::of(generator),
             bounds,
             remarks: generator
                 .map(|generator| vec![generator.remark(column), deleted.to_owned()])
@@ -129,6 +127,7 @@ impl Found {
         self.supply.columns.extend(other.supply.columns);
         self.bounds = (self.bounds.0.max(other.bounds.0), self.bounds.1.min(other.bounds.1));
         self.remarks.extend(other.remarks);
+        self.feed = self.feed.max(other.feed);
         if other.fence == Fence::Table {
             self.fence = Fence::Table;
         }
@@ -138,9 +137,9 @@ impl Found {
         Direction::of(self.increment_by)
     }
 
-    /// Returns whether the application may fill this key from the standalone counter `other`.
-    pub(crate) fn may_take_from(&self, other: &Self) -> bool {
-        self.is_explicit && self.supply.counter.is_none() && other.supply.columns.is_empty()
+    /// Returns whether this is a key that no known counter feeds.
+    pub(crate) fn lacks_counter(&self) -> bool {
+        self.supply.counter.is_none() && self.feed != Feed::Counter
     }
 }
 

@@ -5,12 +5,13 @@ use std::time::Duration;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::checks::{check_entries, coverage_problems};
-use super::limits::pending_statements;
 use super::{Change, Measured, Report};
 use crate::error::{Error, Problem};
-use crate::plan::{Plan, Planned};
+use crate::plan::Plan;
+use crate::rules::limits::pending_statements;
+use crate::rules::{dynamic_trigger, filling_trigger};
 use crate::sequences::Sequences;
-use crate::source::{Limit, Source, Survey};
+use crate::source::{Limit, Source};
 
 /// Options for [`cutover()`].
 #[derive(Clone, Debug)]
@@ -21,7 +22,8 @@ pub struct Cutover {
     /// then on. Not supported for PostgreSQL, which accepts generated and explicit IDs
     /// concurrently.
     pub in_use: bool,
-    /// The sequences to cut over. Empty means all.
+    /// The sequences to cut over. Empty means all, except that none is closed if a trigger may
+    /// insert into any table through dynamic SQL.
     pub only: Vec<SequenceName>,
 }
 
@@ -34,8 +36,8 @@ pub struct Closed {
     pub statements: Vec<String>,
     /// The last ID that the source issued.
     pub furthest: i64,
-    /// A trigger that inserts into the table without an ID. Such a table stays fenced instead of
-    /// closed, or every statement that fires the trigger would fail.
+    /// A trigger that may insert into the table. Such a table stays fenced instead of closed, or
+    /// every statement that fires the trigger would fail.
     pub filled_by: Option<String>,
 }
 
@@ -60,7 +62,7 @@ pub async fn cutover(
 ) -> Result<Result<Report<Closed>, Vec<Problem>>, Error> {
     let Cutover { over, in_use, only } = options;
     let chosen = plan.chosen(only)?;
-    if *in_use && source.limits_counters() {
+    if *in_use && source.is_postgres() {
         let message = "--in-use is not supported for PostgreSQL";
         return Err(Error::refused(message).with_hint(
             "cut over once the source is idle; until then, PostgreSQL accepts both generated IDs \
@@ -71,19 +73,20 @@ pub async fn cutover(
     let sequences = Sequences::checked(store, &source.options).await?;
     let mut blockers = coverage_problems(plan, &survey);
     blockers.extend(sequences.orphaned(plan).await);
-    let advice = if source.limits_counters() {
+    let advice = if source.is_postgres() {
         ""
     } else {
         ": stop its writers, or pass `--in-use` if they can supply IDs from now on"
     };
+    let dynamic = dynamic_trigger(source, &survey).filter(|_| only.is_empty());
     let mut ready = Vec::new();
     for (planned, status) in check_entries(source, plan, &sequences, *over).await? {
         if !chosen.contains(&planned) {
             continue;
         }
         // Check every entry before closing any.
-        let (dependent_trigger, last) =
-            (dependent_trigger(planned, &survey), planned.last_of_source());
+        let (filling, last) = (filling_trigger(planned, &survey), planned.last_of_source());
+        let dependent_trigger = filling.or(dynamic);
         let limit =
             if dependent_trigger.is_some() { Limit::Fence(last) } else { Limit::Close(last) };
         let can_close = pending_statements(source, planned, limit).await;
@@ -91,7 +94,7 @@ pub async fn cutover(
             can_close.map_err(|error| error.in_one_line())?;
             match moved {
                 0 => Ok(furthest),
-                _ if *in_use || dependent_trigger.is_some() => Ok(furthest),
+                _ if *in_use || filling.is_some() => Ok(furthest),
                 _ => Err(format!("the source issued {moved} more IDs within {over:.0?}{advice}")),
             }
         });
@@ -115,10 +118,4 @@ pub async fn cutover(
         report.add(&planned.name, closed);
     }
     Ok(Ok(report))
-}
-
-/// Returns a trigger that relies on the entry's table to generate IDs.
-fn dependent_trigger<'s>(planned: &Planned, survey: &'s Survey) -> Option<&'s str> {
-    let mut filled = survey.filled.iter().filter(|(supply, _)| planned.supply.covers(supply));
-    filled.next().map(|(_, trigger)| &**trigger)
 }

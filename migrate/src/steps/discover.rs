@@ -1,6 +1,6 @@
 //! The `discover` step: finds ID columns and proposes a plan.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::path::Path;
 use std::time::Duration;
@@ -8,13 +8,14 @@ use std::time::Duration;
 use lamport_seq::SequenceName;
 
 use super::Measured;
-use super::checks::{code_problems, read_failure, unplanned};
+use super::checks::read_failure;
 use super::measure::measure;
-use super::propose::{names, pair_by_name, pair_by_usage, propose};
+use super::propose::{names, propose};
 use crate::error::Error;
-use crate::plan::{Plan, Planned, Review, Scope, render};
+use crate::plan::{Plan, Planned, Review, Scope, acceptance, render};
+use crate::rules::{Decisions, description, findings, is_undecided, open_routines, unplanned};
 use crate::source::{Found, Source, Survey};
-use crate::supply::Supply;
+use crate::supply::{Fence, Supply};
 
 /// Options for [`discover()`].
 #[derive(Clone, Debug, Default)]
@@ -70,11 +71,24 @@ impl Discovery {
 /// - [`Refused`](crate::ErrorKind::Refused): the source has no ID columns or counters.
 /// - [`Unavailable`](crate::ErrorKind::Unavailable): the source is unreachable.
 pub async fn discover(source: &mut Source, options: Discover) -> Result<Discovery, Error> {
-    let identity = source.identity().await?;
+    discover_with(source, &options, &Decisions::default()).await
+}
+
+/// Like [`discover()`], with the operator's answers about keys that have no known counter.
+///
+/// # Errors
+///
+/// Also [`Invalid`](crate::ErrorKind::Invalid) if an answer names an unknown key or counter.
+pub async fn discover_with(
+    source: &mut Source,
+    options: &Discover,
+    decisions: &Decisions,
+) -> Result<Discovery, Error> {
+    let mut plan = Plan::new(source.identity().await?, options.scope.clone(), Vec::new());
     let mut survey = source.survey().await?;
-    survey.keep(&options.scope);
-    let plan = Plan::new(identity, options.scope.clone(), Vec::new());
-    let discovery = propose_all(source, survey, plan, BTreeSet::new(), &options).await?;
+    decisions.apply(&mut plan, &mut survey)?;
+    survey.keep(&plan.scope);
+    let discovery = propose_all(source, survey, plan, BTreeSet::new(), options, decisions).await?;
     if discovery.plan.sequences.is_empty() && discovery.missing().is_empty() {
         let message = "no ID columns or counters were found in the source";
         let hint = "nothing was written: check --source, --schema and --table";
@@ -98,10 +112,29 @@ pub async fn extend(
     source: &mut Source,
     options: &Discover,
 ) -> Result<Discovery, Error> {
-    let mut survey = plan.survey(source).await?;
-    let is_new = |supply: &Supply| !plan.sequences.iter().any(|own| own.supply.covers(supply));
-    survey.found.retain(|found| is_new(&found.supply));
-    survey.unresolved.retain(|(supply, _)| is_new(supply));
+    extend_with(plan, source, options, &Decisions::default()).await
+}
+
+/// Like [`extend()`], with the operator's answers about keys that have no known counter.
+///
+/// # Errors
+///
+/// Also [`Invalid`](crate::ErrorKind::Invalid) if an answer names an unknown key or counter.
+pub async fn extend_with(
+    plan: &mut Plan,
+    source: &mut Source,
+    options: &Discover,
+    decisions: &Decisions,
+) -> Result<Discovery, Error> {
+    let mut survey = plan.survey_all(source).await?;
+    let mut new = Plan::new(plan.source.clone(), plan.scope.clone(), plan.sequences.clone());
+    new.accepted.clone_from(&plan.accepted);
+    new.independent.clone_from(&plan.independent);
+    decisions.apply(&mut new, &mut survey)?;
+    new.sequences.clear();
+    survey.keep(&new.scope);
+    survey.found.retain(|found| plan.entry_of(&found.supply).is_none());
+    survey.unresolved.retain(|(supply, _)| plan.entry_of(supply).is_none());
     // A renamed table would look new and get a second sequence that duplicates the first.
     for planned in &plan.sequences {
         if let Err(error) = source.read(&planned.supply).await {
@@ -120,37 +153,45 @@ pub async fn extend(
     survey.found = disjoint;
     let known = known.iter().map(|found| unplanned(plan, found).to_string()).collect::<Vec<_>>();
     let taken = plan.sequences.iter().map(|own| own.name.clone()).collect();
-    let mut new = Plan::new(plan.source.clone(), plan.scope.clone(), Vec::new());
-    new.accepted.clone_from(&plan.accepted);
-    let mut added = propose_all(source, survey, new, taken, options).await?;
+    let mut added = propose_all(source, survey, new, taken, options, decisions).await?;
     added.review.missing.extend(known);
-    plan.add(&added.plan.sequences, added.remarks(), source.options().timeout)?;
+    plan.add(&added.plan, added.remarks(), source.options().timeout)?;
     Ok(added)
 }
 
-/// Fills an empty `plan` with an entry for each supply, avoiding the names in `taken`.
+/// Fills an empty `plan` with an entry for each decided supply, avoiding the names in `taken`.
 async fn propose_all(
     source: &mut Source,
     mut survey: Survey,
     mut plan: Plan,
     taken: BTreeSet<SequenceName>,
     options: &Discover,
+    decisions: &Decisions,
 ) -> Result<Discovery, Error> {
-    let found = pair_by_name(pair_by_usage(std::mem::take(&mut survey.found), &survey));
+    let undecided = survey.found.iter().filter(|found| is_undecided(&plan, found));
+    let mut review = Review {
+        undecided: undecided.map(|found| found.supply.to_string()).collect(),
+        derived: survey.derived.iter().map(ToString::to_string).collect(),
+        ..Review::default()
+    };
+    // A counter without columns waits for the decisions, which may give it some.
+    let is_ready = |found: &mut Found| {
+        !is_undecided(&plan, found)
+            && (review.undecided.is_empty() || !found.supply.columns.is_empty())
+    };
+    let mut found: Vec<_> = survey.found.extract_if(.., is_ready).collect();
+    for found in found.iter_mut().filter(|found| !found.supply.columns.is_empty()) {
+        if decisions.fence == Fence::Table || found.lacks_counter() {
+            found.fence = Fence::Table;
+        }
+    }
     let over = if options.head_room.is_some() { Duration::ZERO } else { options.measure };
     let supplies = found.iter().map(|found| (&found.supply, found.direction()));
     let measured = measure(source, supplies, over).await?;
-    let names = names(found.iter().map(|found| &found.supply), taken);
-    let missing = survey.unresolved.iter().map(|(supply, problem)| format!("{supply} {problem}"));
-    let derived = survey.derived.iter().map(ToString::to_string).collect();
-    let mut review = Review { missing: missing.collect(), derived, ..Review::default() };
+    let named: Vec<_> = found.iter().map(|found| named_part(source, &survey, found)).collect();
+    let names = names(named.iter(), taken);
+    let others = other_counters(&found, &measured, &survey);
     let mut measurements = Vec::new();
-    let furthest = |own: &Found| {
-        let others = found.iter().zip(&measured).filter(|(other, _)| own.may_take_from(other));
-        let others = others.filter_map(|(_, measured)| Some(measured.as_ref().ok()?.furthest));
-        others.reduce(|a, b| own.direction().furthest(a, b))
-    };
-    let others: Vec<Option<i64>> = found.iter().map(furthest).collect();
     for (((found, others), measured), name) in
         found.into_iter().zip(others).zip(measured).zip(names)
     {
@@ -161,6 +202,9 @@ async fn propose_all(
         });
         match proposed {
             Ok((planned, remarks, measured)) => {
+                if let Err(error) = source.check_fence(&planned.supply, planned.fence).await {
+                    review.missing.push(format!("{}: {}", planned.name, error.in_one_line()));
+                }
                 plan.sequences.push(planned);
                 review.remarks.push(remarks);
                 measurements.push(measured);
@@ -169,10 +213,38 @@ async fn propose_all(
         }
     }
     review.lasts = lasts(&plan.sequences, &measurements, over);
-    review
-        .missing
-        .extend(code_problems(&plan, &plan.sequences, &survey).iter().map(ToString::to_string));
+    review.missing.extend(findings(&plan, &survey).iter().map(ToString::to_string));
+    let routines = open_routines(&plan, &survey).into_iter();
+    review.routines = routines
+        .map(|opaque| format!("{} # {}", acceptance(opaque), description(opaque)))
+        .collect();
     Ok(Discovery { plan, review, hidden: survey.hidden })
+}
+
+/// Returns the part of a supply that its entry is named after. Tables whose defaults call a MariaDB
+/// sequence give the name of the first table, on which released scripts rely.
+fn named_part(source: &Source, survey: &Survey, Found { supply, .. }: &Found) -> Supply {
+    let defaults = supply.columns.first().and_then(|column| survey.defaults.get(column));
+    let has_default = defaults.is_some_and(|counters| !counters.is_empty());
+    if has_default && !source.is_postgres() { supply.without_counter() } else { supply.clone() }
+}
+
+/// Returns, for each supply, the high-water mark of the other counters that also feed its columns.
+fn other_counters(
+    found: &[Found],
+    measured: &[Result<Measured, Error>],
+    survey: &Survey,
+) -> Vec<Option<i64>> {
+    let positions = found.iter().zip(measured).filter_map(|(found, measured)| {
+        Some((found.supply.counter.as_ref()?, measured.as_ref().ok()?.reading.counter?))
+    });
+    let positions: BTreeMap<_, _> = positions.collect();
+    let furthest = |own: &Found| {
+        let counters = own.supply.columns.iter().flat_map(|column| survey.proven_counters(column));
+        let reached = counters.filter_map(|counter| positions.get(counter).copied());
+        reached.reduce(|a, b| own.direction().furthest(a, b))
+    };
+    found.iter().map(furthest).collect()
 }
 
 /// Describes how long the headroom lasts until the first counter reaches its boundary.

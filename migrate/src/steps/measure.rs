@@ -44,30 +44,26 @@ impl Measured {
         Self { earlier, reading, furthest: reading.furthest(direction), moved, over }
     }
 
-    /// Discards IDs that the source did not issue: target IDs reserved up to `value`, and counter
-    /// values that the table rejected.
+    /// Discards the stored IDs that came from the target, which has reserved up to `value`.
     pub(super) fn without_target_ids(self, source: &Source, planned: &Planned, value: i64) -> Self {
+        // A table fence admits no target IDs, and a CSV source cannot show where an ID came from.
+        if planned.fence == Fence::Table || !source.has_counters() {
+            return self;
+        }
         let (direction, boundary) = (planned.direction(), planned.last_of_source());
-        let is_target_id =
-            |id: &i64| direction.is_beyond(*id, boundary) && !direction.is_beyond(*id, value);
-        // An accepted table has no trigger fence before cutover, so target IDs advance its counter.
-        let is_unfenced = planned.accepted.is_some() && !source.limits_counters();
-        let source_only = |reading: Reading| match (planned.fence, reading.counter) {
-            (Fence::Table, Some(counter)) => {
-                Reading { counter: Some(direction.nearest(counter, boundary)), ..reading }
+        let source_only = |reading: Reading| {
+            let is_target_id = reading.stored.is_some_and(|id| {
+                direction.is_beyond(id, boundary) && !direction.is_beyond(id, value)
+            });
+            match reading.counter {
+                // Explicit IDs do not move a sequence or the reading of a fenced table.
+                Some(_) if is_target_id => Reading { stored: None, ..reading },
+                // The target's rows hide the source's, so the last known position stands.
+                None if is_target_id && planned.accepted.is_some() => {
+                    Reading { stored: Some(planned.furthest), ..reading }
+                }
+                _ => reading,
             }
-            (Fence::Counter, Some(counter)) if is_unfenced => Reading {
-                counter: Some(direction.nearest(counter, boundary)),
-                stored: reading.stored.filter(|id| !is_target_id(id)),
-            },
-            // Trust the counter: explicit IDs do not move a PostgreSQL sequence or the reading of a
-            // fenced table. Without a counter, the entry must be accepted.
-            (Fence::Counter, counter)
-                if source.has_counters() && (counter.is_some() || planned.accepted.is_some()) =>
-            {
-                Reading { stored: reading.stored.filter(|id| !is_target_id(id)), ..reading }
-            }
-            _ => reading,
         };
         Self::new(source_only(self.earlier), source_only(self.reading), self.over, direction)
     }

@@ -1,10 +1,10 @@
 //! The migration steps.
 
+mod change;
 mod checks;
 mod cutover;
 mod discover;
 mod fence;
-mod limits;
 mod measure;
 mod propose;
 mod rollback;
@@ -12,10 +12,10 @@ mod seed;
 mod verify;
 mod watch;
 
+pub use self::change::Change;
 pub use self::cutover::{Closed, Cutover, cutover};
-pub use self::discover::{Discover, Discovery, discover, extend};
+pub use self::discover::{Discover, Discovery, discover, discover_with, extend, extend_with};
 pub use self::fence::{Fenced, fence};
-pub use self::limits::Change;
 pub use self::measure::Measured;
 pub use self::rollback::{Returned, rollback};
 pub use self::seed::{Seed, Seeded, seed};

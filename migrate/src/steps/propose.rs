@@ -8,7 +8,7 @@ use unicode_normalization::UnicodeNormalization as _;
 
 use super::measure::Measured;
 use crate::plan::Planned;
-use crate::source::{Found, Survey};
+use crate::source::Found;
 use crate::supply::{Fence, Supply, dotted};
 
 /// The minimum default headroom, unless the column is too small for it.
@@ -22,7 +22,7 @@ const NEARLY_FULL_DAYS: f64 = 365.0;
 
 /// Returns a plan entry for `found` and its review notes, or the reason why none is possible.
 ///
-/// `others` is the high-water mark of standalone counters that the application may use for it.
+/// `others` is the high-water mark of the counters of other entries that also feed its columns.
 pub(super) fn propose(
     name: SequenceName,
     found: Found,
@@ -57,57 +57,6 @@ pub(super) fn propose(
     Ok((Planned { name, definition, furthest, supply, fence, accepted: None }, remarks))
 }
 
-/// Merges each key that has no counter into the sequence that its trigger or default function uses.
-pub(super) fn pair_by_usage(found: Vec<Found>, survey: &Survey) -> Vec<Found> {
-    let (keys, mut found): (Vec<_>, Vec<_>) =
-        found.into_iter().partition(|key| survey.indirect_counter(&key.supply).is_some());
-    for key in keys {
-        let counter = survey.indirect_counter(&key.supply);
-        let is_counter = |other: &&mut Found| {
-            other.supply.counter.as_ref() == counter && other.direction() == key.direction()
-        };
-        match found.iter_mut().find(is_counter) {
-            Some(sequence) => sequence.merge(key),
-            None => found.push(key),
-        }
-    }
-    found
-}
-
-/// Pairs each key that has no counter with a standalone sequence named after it, as ORMs do.
-pub(super) fn pair_by_name(found: Vec<Found>) -> Vec<Found> {
-    let is_standalone = |found: &Found| found.supply.columns.is_empty();
-    let (mut standalone, mut found): (Vec<_>, Vec<_>) = found.into_iter().partition(is_standalone);
-    for key in &mut found {
-        let (None, [[schema, table, column]]) = (&key.supply.counter, &key.supply.columns[..])
-        else {
-            continue;
-        };
-        let names = [format!("{table}_seq"), format!("{table}_{column}_seq")];
-        let has_matching_name = |other: &Found| {
-            let mut counters = other.supply.counter.iter();
-            counters.any(|[place, name]| {
-                place == schema && names.iter().any(|expected| expected.eq_ignore_ascii_case(name))
-            })
-        };
-        let Some(at) = standalone.iter().position(has_matching_name) else { continue };
-        let other = standalone.remove(at);
-        if key.is_explicit {
-            key.remarks = vec![format!(
-                "the application generates the IDs of {table}.{column}, probably from {}. The \
-                 table fence also rejects explicit target IDs; replace `fence` with `accepted = \
-                 \"...\"` if that sequence is their only origin",
-                dotted(other.supply.counter.as_ref().map_or(&[], |counter| &counter[..]))
-            )];
-        }
-        key.remarks.extend(other.remarks);
-        key.supply.counter = other.supply.counter;
-        key.increment_by = other.increment_by;
-    }
-    found.extend(standalone);
-    found
-}
-
 /// Returns the default headroom, capped at 1% of the column's range and half of the remaining IDs.
 #[expect(
     clippy::cast_possible_truncation,
@@ -130,8 +79,8 @@ fn remarks(found: &Found, measured: &Measured, end: i64, left: u64) -> Vec<Strin
     }
     if columns.is_empty() {
         remarks.push(
-            "no column default uses this counter: add the columns that store its IDs, with `fence \
-             = \"table\"`, or list it in `ignored`"
+            "no known column uses this counter: add the columns that store its IDs, with `fence = \
+             \"table\"`, or list it in `ignored`"
                 .to_owned(),
         );
     }

@@ -5,13 +5,14 @@ use std::fmt::Display;
 use lamport_seq::recovery::Observation;
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
-use super::checks::entry_problem;
+use super::checks::read_failure;
 use super::{Change, Report};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
+use crate::rules::limits::is_fenced;
+use crate::rules::manual_generator;
 use crate::sequences::{Sequences, StoredSequence, is_unused};
-use crate::source::{Limit, Source};
-use crate::supply::{Fence, dotted};
+use crate::source::{Limit, Source, Survey};
 
 /// The result of [`rollback()`] for one sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,12 +54,7 @@ pub async fn rollback(
     let sequences = Sequences::checked(store, &source.options).await?;
     let mut report = Report::new();
     for planned in chosen {
-        // After a schema change, the plan may name a counter that no longer feeds the column.
-        let returned = match entry_problem(plan, planned, &survey) {
-            None => roll_back_entry(plan, planned, source, &sequences, change).await,
-            Some(problem) => Err(problem),
-        };
-        match returned {
+        match roll_back_entry(plan, planned, source, &survey, &sequences, change).await {
             Ok(returned) => report.done.extend(returned),
             Err(problem) => report.problems.push(problem),
         }
@@ -71,6 +67,7 @@ async fn roll_back_entry(
     plan: &Plan,
     planned: &Planned,
     source: &mut Source,
+    survey: &Survey,
     sequences: &Sequences,
     change: Change,
 ) -> Result<Option<Returned>, Problem> {
@@ -84,8 +81,14 @@ async fn roll_back_entry(
     }
     // Do not drop the sequence unless the source can resume.
     let limit = reopen(planned, &stored.info);
-    check_can_resume(planned, source, &stored.info)
-        .map_err(|problem| Problem::new(name, problem))?;
+    let reading = source.read(&planned.supply).await;
+    let reading = reading.map_err(|error| Problem::new(name, read_failure(planned, error)))?;
+    let manual = if source.has_counters() {
+        manual_generator(planned, survey, reading)
+    } else {
+        Some("it is a CSV source".to_owned())
+    };
+    check_can_resume(planned, manual.as_deref(), &stored.info)?;
     let statements =
         source.statements(&planned.supply, planned.fence, limit).await.map_err(refused)?;
     if change.execute && !stored.info.retired && !statements.is_empty() {
@@ -104,7 +107,7 @@ async fn roll_back_entry(
         stored.info
     };
     // The sequence may have reserved more IDs before it was dropped.
-    check_can_resume(planned, source, &info).map_err(|problem| Problem::new(name, problem))?;
+    check_can_resume(planned, manual.as_deref(), &info)?;
     let statements = change.set(source, planned, reopen(planned, &info)).await;
     let statements = statements.map_err(|error| {
         let dropped = if info.retired {
@@ -164,9 +167,8 @@ async fn has_resumed(
     source: &mut Source,
     info: &SequenceInfo,
 ) -> Result<bool, Error> {
-    let boundary = Limit::Fence(planned.last_of_source());
     if is_unused(info) {
-        return Ok(!source.holds(&planned.supply, planned.fence, boundary).await);
+        return Ok(!is_fenced(source, planned, planned.last_of_source()).await);
     }
     let reading = source.read(&planned.supply).await?;
     let furthest = reading.counter.or(reading.stored);
@@ -175,7 +177,7 @@ async fn has_resumed(
         return Ok(false);
     }
     // An interrupted rollback may have advanced the counter but left a trigger.
-    let is_open = source.limits_counters()
+    let is_open = source.is_postgres()
         || source.holds(&planned.supply, planned.fence, reopen(planned, info)).await;
     Ok(is_open)
 }
@@ -217,35 +219,24 @@ fn reopen(planned: &Planned, info: &SequenceInfo) -> Limit {
     Limit::Reopen { last, boundary: planned.last_of_source() }
 }
 
-/// Requires confirmation for ID generators that this tool cannot advance. `accepted` must contain
-/// the last reserved ID, so that an earlier note about the fence does not count.
-fn check_can_resume(planned: &Planned, source: &Source, info: &SequenceInfo) -> Result<(), String> {
+/// Requires confirmation if the source has a generator that only the operator can advance.
+/// `accepted` must contain the last reserved ID, so that an earlier note does not count.
+fn check_can_resume(
+    planned: &Planned,
+    manual: Option<&str>,
+    info: &SequenceInfo,
+) -> Result<(), Problem> {
     let last = info.timestamp.value;
-    let is_automatic =
-        planned.fence == Fence::Counter && planned.accepted.is_none() && source.has_counters();
     let confirms_last_id = |text: &String| {
         let is_not_numeric = |c: char| !c.is_ascii_digit() && c != '-';
         text.split_whitespace().any(|word| word.trim_matches(is_not_numeric) == last.to_string())
     };
-    if is_automatic || is_unused(info) || planned.accepted.as_ref().is_some_and(confirms_last_id) {
-        return Ok(());
-    }
-    if let Some(counter) = &planned.supply.counter {
-        return Err(format!(
-            "rollback advances {} past {last}, but other ID generators may exist: advance them \
-             too, then confirm it in the plan entry, including that number: `accepted = \"... \
-             {last} ...\"`",
-            dotted(counter)
-        ));
-    }
-    let why = if source.has_counters() {
-        "its IDs do not come from a counter"
-    } else {
-        "it is a CSV source"
-    };
-    Err(format!(
-        "cannot advance the source past {last} because {why}: stop the target's clients, advance \
-         the ID generator manually, then confirm it in the plan entry, including that number: \
-         `accepted = \"... {last} ...\"`"
-    ))
+    let is_confirmed = is_unused(info) || planned.accepted.as_ref().is_some_and(confirms_last_id);
+    let Some(why) = manual.filter(|_| !is_confirmed) else { return Ok(()) };
+    let problem = format!(
+        "cannot advance the source past {last} because {why}: stop the target's clients, make \
+         sure that the source's next ID will be beyond that number, then confirm it in the plan \
+         entry, including the number: `accepted = \"... {last} ...\"`"
+    );
+    Err(Problem::new(&planned.name, problem))
 }

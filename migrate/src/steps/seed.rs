@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 
 use super::Report;
-use super::checks::check_bounds;
+use super::checks::{check_bounds, check_crossing};
 use super::measure::{Measured, measure_plan};
 use crate::error::{Error, Problem, with_hint};
 use crate::plan::{Plan, Planned};
@@ -130,7 +130,7 @@ async fn ready<'b>(
         let checked = async {
             let measured = measured.map_err(|error| error.in_one_line())?;
             let measured = measured.without_target_ids(source, planned, reserved);
-            let boundary = planned.check_boundary(measured.furthest);
+            let boundary = check_crossing(source, planned, &measured).await;
             boundary.map_err(|problem| explain_crossing(plan, planned, lookup, problem))?;
             check_bounds(planned, survey)?;
             check_ownership(plan, planned, lookup, measured.furthest, adopt, source).await?;

@@ -6,9 +6,10 @@ use lamport_seq::{SequenceName, StoreHandle};
 
 use super::Report;
 use super::checks::{check_entries, coverage_problems};
-use super::limits::pending_statements;
 use crate::error::Error;
 use crate::plan::{Plan, Planned};
+use crate::rules::limits::{is_closed, pending_statements};
+use crate::rules::rows_ahead_of_counter;
 use crate::sequences::Sequences;
 use crate::source::{Limit, Source};
 use crate::supply::Fence;
@@ -50,10 +51,17 @@ pub async fn verify(
     report.problems.extend(sequences.orphaned(plan).await);
     let checked = check_entries(source, plan, &sequences, Duration::ZERO).await?;
     for ((planned, checked), fence) in checked.into_iter().zip(fences) {
-        let verified = checked.and_then(|(value, measured)| {
-            let furthest = measured.furthest;
-            fence.map(|()| Verified { sequence: planned.name.clone(), value, furthest })
-        });
+        let verified = async {
+            let (value, measured) = checked?;
+            fence?;
+            if let Some(problem) = rows_ahead_of_counter(planned, &survey, measured.reading)
+                && !is_closed(source, planned).await
+            {
+                return Err(problem);
+            }
+            Ok(Verified { sequence: planned.name.clone(), value, furthest: measured.furthest })
+        };
+        let verified = verified.await;
         report.add(&planned.name, verified);
     }
     Ok(report)
@@ -65,7 +73,9 @@ async fn check_fence(planned: &Planned, source: &mut Source) -> Result<(), Strin
         Ok(statements) if statements.is_empty() => Ok(()),
         // A table fence, which the first release always installed, is stricter and also suffices.
         Ok(_) if source.holds(&planned.supply, Fence::Table, limit).await => Ok(()),
-        Ok(_) => Err("the source is not fenced; run `lseq migrate fence`".to_owned()),
+        Ok(_) => {
+            Err("the source is not fenced, or only in part; run `lseq migrate fence`".to_owned())
+        }
         Err(error) => Err(error.in_one_line()),
     }
 }

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use lamport_seq::SequenceName;
 
-use super::limits::is_closed;
 use super::measure::measure_plan;
 use super::{Measured, Report};
 use crate::error::Error;
 use crate::plan::Plan;
+use crate::rules::limits::is_closed;
 use crate::source::Source;
 
 /// The result of [`watch()`] for one sequence.
@@ -40,8 +40,8 @@ pub async fn watch(
     let readings = measure_plan(source, &plan.sequences, over).await?;
     for (planned, measured) in plan.sequences.iter().zip(readings) {
         let is_closed = is_closed(source, planned).await;
-        let found = survey.found.iter().find(|found| planned.supply.covers(&found.supply));
-        let increment = found.map_or(1, |found| found.increment_by.unsigned_abs());
+        let found = survey.found.iter().filter(|found| planned.supply.covers(&found.supply));
+        let increment = found.map(|found| found.increment_by.unsigned_abs()).max().unwrap_or(1);
         let watched = measured.map_err(|error| error.in_one_line()).map(|measured| {
             // This step does not read the store, so it assumes that stored IDs beyond the boundary
             // came from the target.

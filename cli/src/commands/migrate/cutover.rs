@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
-use lamport_seq_migrate::{Closed, Cutover, cutover};
+use lamport_seq_migrate::{Closed, Cutover, Plan, cutover};
 use serde_json::json;
 
-use super::{ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, script};
+use super::{Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, script};
 use crate::duration;
 use crate::exit::Exit;
+use crate::failure::Failure;
 
 /// Stop the source from issuing IDs
 ///
@@ -18,8 +19,9 @@ use crate::exit::Exit;
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Exits with 1 if any check fails.
-With --json: {\"sequence\":..,\"statements\":[..],\"furthest\":..,\"filled_by\":..,\"dry_run\":..}
-for each sequence. A table that a trigger inserts into (filled_by) is not closed.")]
+With --json: {\"sequence\":..,\"statements\":[..],\"tables\":[..],\"furthest\":..,\"filled_by\":..,
+\"dry_run\":..} for each sequence. Inserts into those tables fail from now on. A table that a trigger
+may insert into (filled_by) is not closed.")]
 pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
@@ -35,13 +37,17 @@ pub(crate) struct Args {
     /// Cut over only this sequence; can be repeated
     #[arg(long, value_name = "SEQUENCE")]
     only: Vec<SequenceName>,
+    /// Cut over all sequences but this one; can be repeated
+    #[arg(long, value_name = "SEQUENCE", conflicts_with = "only")]
+    except: Vec<SequenceName>,
 }
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let (printer, execute) = (context.printer, self.change.execute);
         let (plan, mut source, client) = self.plan.open_both(context)?;
-        let options = Cutover { over: self.measure, in_use: self.in_use, only: self.only };
+        let only = if self.except.is_empty() { self.only } else { all_but(&plan, &self.except)? };
+        let options = Cutover { over: self.measure, in_use: self.in_use, only };
         let cutover = cutover(&plan, &mut source, &client.store, self.change.into(), &options);
         let report = client.wait(cutover)?;
         let mut outcome = Outcome::new(context, execute);
@@ -58,9 +64,12 @@ impl Args {
         };
         outcome.problems(&report.problems);
         for Closed { sequence, statements, furthest, filled_by } in &report.done {
+            let Affected { tables, statements: what, rejects_target_ids } =
+                Affected::by(&plan, sequence);
             let object = json!({
                 "sequence": sequence.as_str(),
                 "statements": statements,
+                "tables": if filled_by.is_none() { &tables[..] } else { &[] },
                 "furthest": furthest,
                 "filled_by": filled_by,
                 "dry_run": !execute,
@@ -69,20 +78,43 @@ impl Args {
                 None => {
                     let state = if statements.is_empty() { ", already closed" } else { "" };
                     let is = if self.in_use { "is" } else { "is idle" };
-                    format!("{sequence}: the source {is} at {furthest}{state}")
+                    let is_open = !rejects_target_ids && !tables.is_empty();
+                    let unless = if is_open { " without a target ID" } else { "" };
+                    format!(
+                        "{sequence}: the source {is} at {furthest}{state}; {what} now fail{unless}"
+                    )
                 }
-                Some(trigger) => format!(
-                    "{sequence}: not closed, because trigger {trigger} inserts rows without an \
-                     ID; to keep the table, use `rollback --only` before it reaches its boundary"
-                ),
+                Some(trigger) => {
+                    format!("{sequence}: not closed, because trigger {trigger} may insert into it")
+                }
             };
             outcome.answer(script(&summary, &mut source, statements), &object);
         }
         outcome.note_dry_run();
+        if report.done.iter().any(|closed| closed.filled_by.is_some()) {
+            printer.note(
+                "tables that are not closed stay fenced; to keep one, use `rollback --only` before \
+                 it reaches its boundary. If a trigger runs dynamic SQL, name the tables that it \
+                 fills with --except to close the others",
+            );
+        }
         if !report.done.is_empty() {
             let blocks = "running generators need no restart: their blocks are beyond the boundary";
             printer.note(blocks);
         }
         outcome.exit("cutover incomplete", RETRY_HINT)
     }
+}
+
+/// Returns the plan's sequences without those in `except`.
+fn all_but(plan: &Plan, except: &[SequenceName]) -> Result<Vec<SequenceName>, Failure> {
+    let mut names: Vec<_> = plan.sequences.iter().map(|planned| planned.name.clone()).collect();
+    let unknown = except.iter().find(|name| !names.contains(name));
+    names.retain(|name| !except.contains(name));
+    let problem = match unknown {
+        Some(name) => format!("the plan has no sequence `{name}`"),
+        None if names.is_empty() => "--except leaves no sequence to cut over".to_owned(),
+        None => return Ok(names),
+    };
+    Err(Failure::usage(problem).hint("nothing was changed: check the names in the plan"))
 }

@@ -4,7 +4,9 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lamport_seq_migrate::{Discover, Discovery, Plan, Planned, Scope, discover, extend};
+use lamport_seq::__private::text::shell_word;
+use lamport_seq_migrate::__private::{Decisions, discover_with, extend_with};
+use lamport_seq_migrate::{Discover, Discovery, Fence, Plan, Planned, Scope};
 use serde_json::json;
 
 use super::{Context, Outcome, SourceArgs};
@@ -18,9 +20,12 @@ use crate::printer::Printer;
 /// Reads the catalog, every counter and the largest ID of every column, without changing anything.
 /// Each sequence starts beyond both the counter and the largest ID, leaving headroom for the IDs
 /// that the source issues until cutover.
+///
+/// A key that no known counter feeds needs a decision: --counter, --independent or --ignore. KEYS is
+/// a comma-separated list of [SCHEMA.]TABLE[.COLUMN], or '*' for all remaining undecided keys.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Exits with 1 if a column cannot be read or migrated, or a routine needs a decision. The plan is
+Exits with 1 if a column cannot be read or migrated, or a key or routine needs a decision. The plan is
 still written, with those problems marked MISSING.
 With --json, prints one object per sequence, and writes the plan only if -o is given:
 {\"sequence\":..,\"source\":..,\"furthest\":..,\"start_value\":..,\"remarks\":[..]}")]
@@ -33,6 +38,20 @@ pub(crate) struct Args {
     /// Include only this table, as NAME or SCHEMA.NAME (repeatable)
     #[arg(long = "table", value_name = "NAME")]
     tables: Vec<String>,
+    /// The weakest fence to use; `table` needs no code review, but rejects rows with target IDs
+    #[arg(long, value_name = "KIND", default_value = "counter", value_parser = ["counter", "table"])]
+    fence: String,
+    /// These keys take their IDs from this sequence or auto-increment column (repeatable)
+    ///
+    /// {table} and {column} in COUNTER stand for the names of each key, as in '*={table}_seq'.
+    #[arg(long = "counter", value_name = "KEYS=COUNTER", value_parser = parse_counter)]
+    counters: Vec<(String, String)>,
+    /// These keys are generated, but by no counter in the database (repeatable)
+    #[arg(long, value_name = "KEYS", value_delimiter = ',')]
+    independent: Vec<String>,
+    /// These keys or counters need no sequence, for example natural keys (repeatable)
+    #[arg(long = "ignore", value_name = "KEYS", value_delimiter = ',')]
+    ignored: Vec<String>,
     /// How many more IDs the source may issue [default: one million or 30 days' worth, at most 1%
     /// of the column's range]
     #[arg(long = "headroom", alias = "head-room", value_name = "N", allow_negative_numbers = true)]
@@ -60,12 +79,22 @@ impl Args {
             Some(file) => Some(Plan::read(file, context.timeout()?)?),
             None => None,
         };
+        let hint = self.hint();
         let (mut source, runner) = self.source.connect(context)?;
+        let counters = self.counters.iter().flat_map(|(keys, counter)| {
+            keys.split(',').map(|key| (key.to_owned(), counter.clone()))
+        });
+        let decisions = Decisions {
+            counters: counters.collect(),
+            independent: self.independent,
+            ignored: self.ignored,
+            fence: if self.fence == "table" { Fence::Table } else { Fence::Counter },
+        };
         let scope = Scope { schemas: self.schemas, tables: self.tables, ignored: Vec::new() };
         let options = Discover { scope, head_room: self.head_room, measure: self.measure };
         let discovery = match &mut plan {
-            Some(plan) => runner.wait(extend(plan, &mut source, &options))?,
-            None => runner.wait(discover(&mut source, options))?,
+            Some(plan) => runner.wait(extend_with(plan, &mut source, &options, &decisions))?,
+            None => runner.wait(discover_with(&mut source, &options, &decisions))?,
         };
         if let Some(file) = &self.output {
             discovery.write(file).map_err(|error| unwritable(file, error))?;
@@ -83,11 +112,28 @@ impl Args {
         for problem in discovery.missing() {
             outcome.error(problem);
         }
-        outcome.exit(
-            "the plan is incomplete",
-            "fix the errors above and discover again, or resolve them in the plan",
+        outcome.exit("the plan is incomplete", &hint)
+    }
+
+    /// Says how to continue with an incomplete plan.
+    fn hint(&self) -> String {
+        let Some(file) = self.output.as_ref().or(self.add_to.as_ref()) else {
+            return "fix the errors above and discover again, or resolve them in the plan"
+                .to_owned();
+        };
+        let fence = if self.fence == "table" { " --fence table" } else { "" };
+        let headroom = self.head_room.map(|ids| format!(" --headroom {ids}")).unwrap_or_default();
+        format!(
+            "resolve the errors above in the plan or the source; to decide about keys, add the \
+             options to `lseq migrate discover --add-to={}{fence}{headroom}`",
+            shell_word(&file.to_string_lossy())
         )
     }
+}
+
+fn parse_counter(text: &str) -> Result<(String, String), &'static str> {
+    let (keys, counter) = text.rsplit_once('=').ok_or("expected KEYS=COUNTER")?;
+    Ok((keys.to_owned(), counter.to_owned()))
 }
 
 fn show(discovery: &Discovery, outcome: &mut Outcome) {

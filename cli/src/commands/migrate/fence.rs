@@ -2,23 +2,24 @@
 
 use std::time::Duration;
 
-use lamport_seq_migrate::{Fenced, Planned, fence};
+use lamport_seq_migrate::{Fenced, fence};
 use serde_json::json;
 
-use super::{ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, script};
+use super::{Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, script};
 use crate::duration;
 use crate::exit::Exit;
 
 /// Prevent the source from issuing IDs in the target's range
 ///
-/// Sets a bound or a CHECK constraint in PostgreSQL, and installs triggers in MySQL, MariaDB and
-/// SQLite. Prints the SQL and the remaining headroom. The plan must have been seeded into the
-/// selected store.
+/// Bounds every counter, with triggers in MySQL, MariaDB and SQLite, and adds any table fences.
+/// Prints the SQL, the remaining headroom and the tables whose inserts will fail at the
+/// boundary. The plan must have been seeded into the selected store.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Exits with 1 if any sequence cannot be fenced; the others are still processed.
-With --json: {\"sequence\":..,\"statements\":[..],\"left\":..,\"days_left\":..,\"dry_run\":..}
-for each sequence; days_left is null while the source is idle.")]
+With --json: {\"sequence\":..,\"statements\":[..],\"tables\":[..],\"left\":..,\"days_left\":..,
+\"dry_run\":..} for each sequence. Inserts into those tables fail at the boundary; days_left is null
+while the source is idle.")]
 pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
@@ -39,21 +40,26 @@ impl Args {
         let report = client.wait(fence)?;
         outcome.problems(&report.problems);
         for Fenced { sequence, statements, left, measured } in &report.done {
+            let Affected { tables, statements: what, rejects_target_ids } =
+                Affected::by(&plan, sequence);
             let object = json!({
                 "sequence": sequence.as_str(),
                 "statements": statements,
+                "tables": tables,
                 "left": left,
                 "days_left": measured.days(*left),
                 "dry_run": !execute,
             });
-            let is_accepted =
-                |planned: &Planned| planned.name == *sequence && planned.accepted.is_some();
-            let state = match statements.is_empty() {
-                true if plan.sequences.iter().any(is_accepted) => "marked `accepted` in the plan, ",
-                true => "already fenced, ",
-                false => "",
+            let state = match (statements.is_empty(), source.has_counters()) {
+                (true, false) => "fenced manually according to the plan, ",
+                (true, true) => "already fenced, ",
+                (false, _) => "",
             };
-            let summary = format!("{sequence}: {state}{left} IDs left, {}", measured.lasts(*left));
+            let lasts = measured.lasts(*left);
+            let also = if rejects_target_ids { " or with a target ID" } else { "" };
+            let summary = format!(
+                "{sequence}: {state}{left} IDs left, {lasts}; {what} fail at the boundary{also}"
+            );
             outcome.answer(script(&summary, &mut source, statements), &object);
         }
         outcome.note_dry_run();

@@ -14,7 +14,8 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use clap::Subcommand;
-use lamport_seq_migrate::{Change, Plan, Source};
+use lamport_seq::SequenceName;
+use lamport_seq_migrate::{__private, Change, Fence, Plan, Source};
 
 use self::outcome::Outcome;
 use self::source::SourceArgs;
@@ -102,6 +103,30 @@ fn script(summary: &str, source: &mut Source, statements: &[String]) -> String {
     let summary = summary.replace(char::is_control, " ");
     let script = source.script(statements);
     format!("-- {summary}{}{script}", if script.is_empty() { "" } else { "\n" })
+}
+
+/// What the fence of one plan entry can make fail in the application.
+#[derive(Default)]
+struct Affected {
+    tables: Vec<String>,
+    /// The failing statements, such as "inserts into shop.orders".
+    statements: String,
+    /// Whether inserts fail even if they supply a target ID.
+    rejects_target_ids: bool,
+}
+
+impl Affected {
+    fn by(plan: &Plan, sequence: &SequenceName) -> Self {
+        let Some(planned) = plan.sequences.iter().find(|planned| planned.name == *sequence) else {
+            return Self::default();
+        };
+        let tables = __private::tables(planned);
+        let statements = match &tables[..] {
+            [] => format!("calls of {}", planned.supply),
+            tables => format!("inserts into {}", tables.join(", ")),
+        };
+        Self { tables, statements, rejects_target_ids: planned.fence == Fence::Table }
+    }
 }
 
 /// The default duration of a rate measurement.

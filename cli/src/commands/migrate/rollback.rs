@@ -1,6 +1,7 @@
 //! `lseq migrate rollback`
 
 use lamport_seq::SequenceName;
+use lamport_seq_migrate::__private::other_generators;
 use lamport_seq_migrate::{Returned, rollback};
 use serde_json::json;
 
@@ -33,6 +34,9 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let execute = self.change.execute;
         let (plan, mut source, client) = self.plan.open_both(context)?;
+        for warning in client.wait(other_generators(&plan, &mut source))? {
+            context.printer.warning(&warning.to_string());
+        }
         let rollback = rollback(&plan, &mut source, &client.store, self.change.into(), &self.only);
         let report = client.wait(rollback)?;
         let mut outcome = Outcome::new(context, execute);

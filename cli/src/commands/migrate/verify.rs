@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use lamport_seq::store::cql::scylla::client::session::Session;
+use lamport_seq_migrate::__private::assumptions;
 use lamport_seq_migrate::{Target, Targeted, Verified, verify, verify_targets};
 use serde_json::json;
 
@@ -13,7 +14,7 @@ use crate::failure::Failure;
 
 /// Check that the plan is complete and that source and target cannot issue the same ID
 ///
-/// Changes nothing. Run it again after every schema change in the source.
+/// Changes nothing, and lists what rests only on statements in the plan. Run it again after every schema change in the source.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Prints each problem and exits with 1 if there are any.
@@ -59,6 +60,9 @@ impl Args {
                     json!({ "sequence": sequence.as_str(), "value": value, "target": furthest });
                 outcome.answer(format!("{sequence}: at {value}, its table at {furthest}"), &object);
             }
+        }
+        for assumption in assumptions(&plan) {
+            context.printer.note(&format!("not checked, but stated in the plan: {assumption}"));
         }
         outcome.exit("verification failed", "see docs/migration.md for how to resolve each problem")
     }

@@ -3,7 +3,7 @@
 use test_support::assert_contains;
 
 use super::server::Database;
-use super::{CUTOVER, FENCE, ROLLBACK, SEED, VERIFY, change, shop};
+use super::{CUTOVER, FENCE, SEED, VERIFY, change, shop};
 use crate::env::TestEnv;
 
 const DISCOVER: [&str; 6] = ["migrate", "discover", "--headroom", "3", "-o", "plan.toml"];
@@ -70,17 +70,22 @@ fn sources_ordinary_triggers_that_generate_ids_get_a_table_fence() {
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
 fn sources_a_key_and_the_sequence_in_its_trigger_share_one_entry() {
-    for body in ["NEW.id := nextval('s')", "SELECT next_id() INTO NEW.id"] {
+    // Only the first trigger proves where the IDs come from.
+    for (body, decision, problem) in [
+        ("NEW.id := nextval('s')", &[][..], "are in the separate plan entries `orders`, `s`"),
+        ("SELECT next_id() INTO NEW.id", &["--counter", "orders=s"], "s may feed public.orders.id"),
+    ] {
         let database = Database::postgres_with(
             "CREATE SEQUENCE s; CREATE FUNCTION next_id() RETURNS bigint RETURN nextval('s');
              CREATE TABLE orders (id int PRIMARY KEY); INSERT INTO orders VALUES (1500)",
         );
         let env = &database.env;
         // Without the trigger, the plan has the two entries that earlier releases proposed with it.
-        env.plan_and_fence("500");
+        env.plan_with("500", &["--independent", "orders"]);
+        env.seed_and_fence();
         database.run(&postgres_trigger("BEFORE INSERT ON orders", body));
-        env.fails(1, "s: public.s may feed public.orders.id", &VERIFY);
-        let plan = env.ok(&["migrate", "discover", "--headroom", "500"]);
+        env.fails(1, problem, &VERIFY);
+        let plan = env.ok(&[&["migrate", "discover", "--headroom", "500"], decision].concat());
         assert!(plan.contains("Sequences: 1.") && plan.contains("start_value = 2001"), "{plan}");
         assert!(plan.contains(r#"counter = ["public", "s"]"#), "{plan}");
     }
@@ -295,7 +300,7 @@ fn an_opaque_trigger_needs_a_current_acceptance_or_table_fences() {
         );
     };
     install("notify_app");
-    for step in [&VERIFY[..], &CUTOVER, &ROLLBACK] {
+    for step in [&VERIFY[..], &CUTOVER] {
         env.fails(1, "calls an unknown routine", step);
     }
     let output = env.run(&VERIFY);

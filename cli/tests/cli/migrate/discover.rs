@@ -83,12 +83,13 @@ fn every_key_of_an_sqlite_file_is_found_and_no_other() {
             expected.push(format!("main.{table}.{name}"));
         }
     }
-    let found = objects(&env.ok(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
+    let discover = ["migrate", "discover", "--headroom", "0", "--independent", "*"];
+    let found = objects(&env.ok(&[&discover[..], &["--json"]].concat()), "source");
     assert_eq!(expected.len(), 40);
     expected.extend(["int", "desc", "rowid"].map(|table| format!("main.filled_{table}.id")));
     expected.sort_unstable();
     assert_eq!(found.into_keys().collect::<Vec<_>>(), expected);
-    let plan = env.ok(&["migrate", "discover", "--headroom", "0"]);
+    let plan = env.ok(&discover);
     assert!(plan.contains("need no sequence: main.no_own.id\n\n[sequences]\n"), "{plan}");
 }
 

@@ -195,13 +195,10 @@ fn sources_a_mysql_trigger_cannot_generate_a_target_id() {
              IF NEW.x = 1 THEN SET NEW.id = (SELECT next FROM counters); UPDATE counters SET next \
              = next + 1; END IF; END",
         );
-        env.run(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
+        env.plan_with("5", &["--ignore", "copies"]);
         let plan = env.plan();
         assert!(plan.contains("\"orders\", \"id\"]], fence = \"table\" }"), "{plan}");
-        let accepted = "\"copies\", \"id\"]], accepted = \"they follow orders\" }";
-        env.write("plan.toml", &plan.replacen("\"copies\", \"id\"]] }", accepted, 1));
         env.seed_and_fence();
-        env.ok(&["alloc", "copies", "--count", "30"]);
         // A trigger created after the fence also fires after it.
         database.run(
             "CREATE TRIGGER doubled BEFORE INSERT ON orders FOR EACH ROW IF NEW.x = 2 THEN SET \

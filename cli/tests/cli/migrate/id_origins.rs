@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use test_support::assert_contains;
 
 use super::server::Database;
-use super::{CUTOVER, FENCE, ROLLBACK, SEED, VERIFY, objects};
+use super::{CUTOVER, FENCE, INDEPENDENT, ROLLBACK, SEED, VERIFY, objects};
 use crate::env::{TestEnv, assert_distinct, ids};
 
 const PLAN: &str = "plan.toml";
@@ -13,7 +13,7 @@ const HEADROOM: &str = "100";
 
 fn discovered(sql: &str) -> Database {
     let database = Database::postgres_with(sql);
-    database.env.ok(&["migrate", "discover", "--headroom", HEADROOM, "-o", PLAN]);
+    database.env.plan_with(HEADROOM, &INDEPENDENT);
     database
 }
 
@@ -170,15 +170,16 @@ fn sources_no_id_origin_causes_duplicates() {
         .map(|(_, create, insert)| format!("{create}; {insert}; {insert}; {insert}"))
         .collect();
     let database = Database::postgres_with(&sql.join("; "));
-    let discover = ["migrate", "discover", "--headroom", HEADROOM, "-o", PLAN];
-    database.env.fails(1, "public.s10 may feed public.ruled.id", &discover);
+    let decisions = [
+        ["--counter", "hilo=hibernate_sequence"],
+        ["--counter", "hidden=s3"],
+        ["--independent", "timed,tabled"],
+    ];
+    let discover = [&["migrate", "discover", "--headroom", HEADROOM], decisions.as_flattened()];
+    database.env.fails(1, "public.s10 may feed public.ruled.id", &discover.concat());
     // These sequences feed columns that already have a counter, so the target does not need them.
-    database
-        .env
-        .edit_plan("ignored = []", r#"ignored = ["public.s4", "public.s10", "public.s11"]"#);
-    let plan = database.env.plan();
-    let is_kept = |line: &&str| !matches!(line.split(' ').next(), Some("s4" | "s10" | "s11"));
-    database.env.write(PLAN, &plan.lines().filter(is_kept).collect::<Vec<_>>().join("\n"));
+    let ignored = [decisions.as_flattened(), &["--ignore", "s4,s10,s11"]];
+    database.env.plan_with(HEADROOM, &ignored.concat());
     database.env.seed_and_fence();
     for (table, _, insert) in ORIGINS {
         assert!(
@@ -187,7 +188,7 @@ fn sources_no_id_origin_causes_duplicates() {
         );
     }
     database.env.ok(&VERIFY);
-    database.env.fails(1, "multiplied: rollback advances public.s1 past", &ROLLBACK);
+    database.env.fails(1, "because an expression computes its IDs", &ROLLBACK);
 }
 
 /// Plans of the first release had only counter fences.
@@ -211,6 +212,8 @@ fn sources_verify_explains_an_insufficient_counter_fence() {
     let accepted = format!("{columns}, accepted = \"nobody inserts there\"");
     env.write(PLAN, &seeded.replace(columns, &accepted));
     env.ok(&VERIFY);
+    database.run(&[ORIGINS[0].2; 2].join(";"));
+    env.fails(1, "its IDs have reached 3, but public.s1 is only at 2", &VERIFY);
     env.write(PLAN, &seeded.replace(columns, &format!("{columns}, fence = \"table\"")));
     env.fails(1, "multiplied: the source is not fenced", &VERIFY);
     env.seed_and_fence();
@@ -236,10 +239,28 @@ fn sources_a_foreign_table_cannot_be_fenced() {
          (table_name 'near')"
     ));
     let env = &database.env;
-    env.plan_and_seed(HEADROOM);
-    for step in [&FENCE[..], &VERIFY] {
-        env.fails(1, "far: cannot fence \"public\".\"far\" because it is not a local table", step);
+    database.run(
+        "CREATE SEQUENCE t; CREATE TABLE sharded (id bigint DEFAULT nextval('t') * 2, x int) \
+         PARTITION BY LIST (x);
+         CREATE TABLE rest (id bigint, x int); CREATE FOREIGN TABLE shard PARTITION OF sharded \
+         DEFAULT SERVER other OPTIONS (table_name 'rest')",
+    );
+    let discover = ["migrate", "discover", "--headroom", HEADROOM, "-o", PLAN];
+    let discovered = env.run(&discover);
+    env.ok(&SEED);
+    for output in [discovered, env.run(&FENCE), env.run(&VERIFY)] {
+        assert_contains!(
+            output,
+            "--- exit 1\n",
+            "far: cannot fence \"public\".\"far\" because far is not a local table",
+            "sharded: cannot fence \"public\".\"sharded\" because shard is not a local table"
+        );
     }
+    // The operator has fenced the other server. The counters are bounded all the same.
+    env.edit_plan("fence = \"table\"", "fence = \"table\", accepted = \"fenced there\"");
+    env.fence_and_verify();
+    let bounded = "SELECT count(*) FROM pg_sequence WHERE seqmax = 100";
+    assert_eq!(database.session().ids(bounded), [2]);
 }
 
 /// Foreign keys, inherited keys and `currval` defaults take their IDs from another column.
@@ -255,13 +276,13 @@ fn sources_every_key_is_planned_unless_it_is_derived() {
          pair int, UNIQUE (code, pair));
          CREATE TABLE small (id serial PRIMARY KEY); ALTER SEQUENCE small_id_seq MAXVALUE 50000",
     );
-    let discover = ["migrate", "discover", "--json", "--headroom", HEADROOM];
+    let discover = ["migrate", "discover", "--json", "--headroom", HEADROOM, "--independent", "*"];
     let found = objects(&database.env.ok(&discover), "source");
     let names: BTreeSet<&str> = found.keys().map(String::as_str).collect();
     assert_eq!(names, BTreeSet::from(["public.codes.code", "public.small.id", "public.users.id"]));
     let remarks = |name: &str| found[name]["remarks"].to_string();
     assert!(remarks("public.users.id").contains("public.copies.id copies its IDs with currval"));
-    assert!(remarks("public.codes.code").contains("the application generates its IDs"));
+    assert!(remarks("public.codes.code").contains("it has no counter of its own"));
     assert!(remarks("public.small.id").contains("its counter ends at 50000"));
     let plan = database.env.plan();
     let derived = "need no sequence: public.profiles.user_id\n\n[sequences]\n";

@@ -90,7 +90,7 @@ fn sources_a_plan_for_mariadb_is_seeded_and_verified() {
             database.run(sql);
         }
         let env = &database.env;
-        env.ok(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
+        env.ok(&["migrate", "discover", "--measure", "1ms", "--ignore", "*", "-o", "plan.toml"]);
         env.seed_and_fence();
         assert_eq!(env.ok(&["alloc", "int_signed_by_hand"]), "1000121\n");
         assert_eq!(
@@ -107,14 +107,14 @@ fn sources_unsupported_mariadb_objects_are_reported() {
     let database = Database::mariadb();
     database.run(
         "CREATE TABLE beyond (id bigint unsigned AUTO_INCREMENT PRIMARY KEY);
-         INSERT INTO beyond VALUES (9223372036854775809); CREATE SEQUENCE numbers;
+         INSERT INTO beyond VALUES (9223372036854775809); CREATE SEQUENCE numbers INCREMENT -1;
          CREATE TABLE good (id int AUTO_INCREMENT PRIMARY KEY)",
     );
     let output = database.env.run(&["migrate", "discover", "--measure", "1ms", "-o", "plan.toml"]);
     let output = output.replace(database.name(), "shop");
     assert!(output.starts_with("good: starts at 1000001"), "{output}");
     assert_contains!(output, "shop.beyond.id: 9223372036854775810 is not a valid bigint");
-    assert_contains!(output, "shop.numbers is a sequence object that no column default uses");
+    assert_contains!(output, "shop.numbers: cannot be planned: descending");
     database.run("ALTER TABLE good ENGINE = MyISAM");
     database.env.ok(&SEED);
     let fence = ["migrate", "fence", "plan.toml", "--measure", "1ms"];
@@ -138,14 +138,11 @@ fn sources_mariadb_keys_without_auto_increment_get_table_fences() {
          CREATE TRIGGER ticks BEFORE INSERT ON clocks FOR EACH ROW SET NEW.id = UUID_SHORT()",
     );
     let env = &database.env;
-    let discovered = env.run(&["migrate", "discover", "--headroom", "5", "-o", "plan.toml"]);
-    assert!(discovered.contains("unused is a sequence object that no column default uses"));
+    env.plan_with("5", &["--independent", "customers,clocks", "--ignore", "unused"]);
     let plan = env.plan();
     assert_eq!(plan.matches(", fence = \"table\" }").count(), 3, "{plan}");
     let borrowed = format!("need no sequence: {}.profiles.customer\n\n[seq", database.name());
     assert!(plan.contains(&borrowed), "the key holds another table's IDs: {plan}");
-    let ignored = format!("ignored = [\"{}.unused\"]", database.name());
-    env.write("plan.toml", &plan.replace("ignored = []", &ignored));
     env.seed_and_fence();
     let mut session = database.session();
     for table in ["customers", "orders"] {

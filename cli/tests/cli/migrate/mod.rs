@@ -22,6 +22,7 @@ mod random;
 mod recovery;
 mod rollback;
 mod round_trip;
+mod rules;
 mod schema_changes;
 mod scripts;
 mod seed;
@@ -48,6 +49,9 @@ const CUTOVER: [&str; 8] =
 const ROLLBACK: [&str; 6] =
     ["migrate", "rollback", "plan.toml", "--execute", "--lock-timeout", "2m"];
 
+/// Answers every decision about a key with "independent".
+const INDEPENDENT: [&str; 2] = ["--independent", "*"];
+
 impl TestEnv {
     fn plan(&self) -> String {
         self.read("plan.toml")
@@ -70,6 +74,12 @@ impl TestEnv {
     fn plan_and_fence(&self, headroom: &str) {
         self.ok(&["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"]);
         self.seed_and_fence();
+    }
+
+    /// Writes `plan.toml` with the given headroom and further options, such as decisions.
+    fn plan_with(&self, headroom: &str, options: &[&str]) {
+        let discover = ["migrate", "discover", "--headroom", headroom, "-o", "plan.toml"];
+        self.ok(&[&discover, options].concat());
     }
 
     /// Runs a step in three concurrent processes and asserts that all succeed.
@@ -119,7 +129,8 @@ fn try_change(env: &TestEnv, sql: &str) -> Result<(), String> {
 
 /// Returns the high-water mark of each ID source that `discover` finds.
 fn high_water_marks(env: &TestEnv) -> BTreeMap<String, i64> {
-    let found = objects(&env.ok(&["migrate", "discover", "--json", "--headroom", "0"]), "source");
+    let discover = ["migrate", "discover", "--json", "--headroom", "0", "--independent", "*"];
+    let found = objects(&env.ok(&discover), "source");
     found.into_iter().map(|(name, object)| (name, object["furthest"].as_i64().unwrap())).collect()
 }
 

@@ -26,7 +26,7 @@ fn sources_steps_leak_no_settings_into_pooled_connections() {
     let source = without_password(&pooled);
     env.ok(&["init"]);
     let steps: [&[&str]; 9] = [
-        &["discover", "-o", PLAN, "--measure", "1ms"],
+        &["discover", "-o", PLAN, "--measure", "1ms", "--independent", "others"],
         &["seed", PLAN],
         &["seed", PLAN, "--execute"],
         &["fence", PLAN, "--measure", "1ms"],

@@ -152,7 +152,7 @@ fn plan_does_not_adopt_a_sequence_that_was_created_anew() {
         let env = migrating().without("LSEQ_WATERMARK_DIR");
         std::fs::remove_file(env.path("ids.db")).unwrap();
         run(&env, create);
-        env.fails(1, "the sequence was created anew", &arguments(ADOPT));
+        env.fails(1, "the sequence was created again", &arguments(ADOPT));
     }
 }
 

@@ -86,7 +86,7 @@ fn fence_can_be_restored_on_a_recreated_table() {
     env.ok(&CUTOVER);
     assert_eq!(env.ok(&["alloc", "orders", "--count", "2"]), "4\n5\n");
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    let keep = include_str!("../../../../docs/migration.md")
+    let keep = include_str!("../../../../docs/migration-reference.md")
         .split('"')
         .find(|text| text.starts_with("SELECT replace(sql"));
     let mut triggers = source.prepare(keep.unwrap()).unwrap();
@@ -174,8 +174,7 @@ fn sources_rollback_rejects_a_replaced_counter() {
          SELECT setval('wide_id_seq', 2); ALTER TABLE orders RENAME TO narrow; ALTER TABLE wide \
          RENAME TO orders",
     );
-    let advice = "public.orders.id now takes its IDs from public.wide_id_seq: set `counter = \
-         [\"public\", \"wide_id_seq\"]`";
+    let advice = "set `counter = [\"public\", \"wide_id_seq\"]` in its plan entry";
     for step in [&VERIFY[..], &ROLLBACK] {
         env.fails(1, advice, step);
     }
@@ -196,7 +195,7 @@ fn sources_rollback_rejects_a_changed_default() {
         "CREATE FUNCTION next_id() RETURNS int LANGUAGE sql AS 'SELECT max(id) + 1 FROM orders';
          ALTER TABLE orders ALTER id SET DEFAULT next_id()",
     );
-    env.fails(1, "public.orders.id: a counter fence does not limit its IDs", &ROLLBACK);
+    env.fails(1, "because an expression computes its IDs", &ROLLBACK);
     assert_eq!(env.ok(&["alloc", "orders"]), "10\n", "the sequence must not be dropped");
 }
 
@@ -241,7 +240,8 @@ fn sources_accepted_entry_removes_the_table_fence() {
         "CREATE TABLE orders (id int PRIMARY KEY, x int); INSERT INTO orders VALUES (1, 1)",
     );
     let env = &database.env;
-    env.plan_and_fence("5");
+    env.plan_with("5", &["--independent", "orders"]);
+    env.seed_and_fence();
     let mut session = database.session();
     session.run("INSERT INTO orders VALUES (7, 1)").unwrap_err();
     edit(env, "fence = \"table\"", "accepted = \"all IDs come from the target\"");
@@ -261,7 +261,7 @@ fn sources_hibernate_entity_and_sequence_share_one_entry() {
          INSERT INTO customer SELECT value, 1 FROM nextval('customer_seq') AS value",
     );
     let env = &database.env;
-    env.ok(&["migrate", "discover", "--headroom", "100", "-o", "plan.toml"]);
+    env.plan_with("100", &["--counter", "*={table}_seq"]);
     let plan = env.plan();
     assert_eq!(plan.matches("start_value = ").count(), 1, "{plan}");
     assert!(plan.contains("counter = [\"public\", \"customer_seq\"]"), "{plan}");
@@ -271,8 +271,6 @@ fn sources_hibernate_entity_and_sequence_share_one_entry() {
     // An old instance uses the rest of its batch while a new one inserts a target ID.
     database.run(&format!("INSERT INTO customer VALUES (50, 1), ({first}, 2)"));
     env.ok(&VERIFY);
-    env.fails(1, &format!("advances public.customer_seq past {first}"), &ROLLBACK);
-    edit(env, "customer_seq only", &format!("customer_seq only, resuming after {first}"));
     env.ok(&ROLLBACK);
     assert!(database.session().ids("SELECT nextval('customer_seq')")[0] > first);
 }
@@ -286,7 +284,8 @@ fn sources_small_table_does_not_block_a_shared_sequence() {
         "CREATE SEQUENCE hibernate_sequence; SELECT setval('hibernate_sequence', 500000);
          CREATE TABLE small (id bigint PRIMARY KEY, x int); INSERT INTO small VALUES (3, 1)",
     );
-    database.env.plan_and_fence("5");
+    database.env.plan_with("5", &["--counter", "small=hibernate_sequence"]);
+    database.env.seed_and_fence();
     database.run("INSERT INTO small VALUES (nextval('hibernate_sequence'), 2)");
     database.env.ok(&VERIFY);
 }

@@ -28,21 +28,21 @@ fn the_source_stops_at_the_fence() {
     let env = seeded("3");
     assert_snapshot!(env.run(&VERIFY), @r#"
     --- exit 1
-    error: old "items: the source is not fenced; run `lseq migrate fence`
-    error: orders: the source is not fenced; run `lseq migrate fence`
+    error: old "items: the source is not fenced, or only in part; run `lseq migrate fence`
+    error: orders: the source is not fenced, or only in part; run `lseq migrate fence`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem
     "#);
     assert_snapshot!(env.run(&["migrate", "fence", "plan.toml", "--measure", "1ms"]), @r#"
-    -- old "items: 3 IDs left, and the source is idle
+    -- old "items: 3 IDs left, and the source is idle; inserts into main.old "items fail at the boundary
     .bail on
     BEGIN IMMEDIATE;
     SELECT CASE WHEN EXISTS (SELECT 1 FROM "old ""items" WHERE "id" > 73) THEN json_extract('{}', 'IDs beyond 73 already exist') END;
     CREATE TRIGGER "lseq_fence_73_old ""items" AFTER INSERT ON "old ""items" WHEN NEW."id" > 73 BEGIN SELECT RAISE(ABORT, 'lseq migrate: IDs beyond 73 are fenced off; see `lseq migrate cutover`'); END;
     CREATE TRIGGER "lseq_moves_73_old ""items" BEFORE UPDATE ON "old ""items" WHEN NEW."id" > 73 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 73'); END;
     COMMIT;
-    -- orders: 3 IDs left, and the source is idle
+    -- orders: 3 IDs left, and the source is idle; inserts into main.orders fail at the boundary
     .bail on
     BEGIN IMMEDIATE;
     SELECT CASE WHEN EXISTS (SELECT 1 FROM "orders" WHERE "id" > 5003) THEN json_extract('{}', 'IDs beyond 5003 already exist') END;
@@ -51,16 +51,16 @@ fn the_source_stops_at_the_fence() {
     CREATE TRIGGER "lseq_moves_5003_orders" BEFORE UPDATE ON "orders" WHEN NEW."id" > 5003 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 5003'); END;
     COMMIT;
     --- exit 0
-    note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate
+    note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate. Until cutover, a table that generates IDs also rejects target IDs
     note: dry run, nothing was changed; pass --execute to apply
     "#);
     let first = env.ok(&FENCE);
     assert!(first.contains("CREATE TRIGGER"), "{first}");
     assert_snapshot!(env.run(&FENCE), @r#"
-    -- old "items: already fenced, 3 IDs left, and the source is idle
-    -- orders: already fenced, 3 IDs left, and the source is idle
+    -- old "items: already fenced, 3 IDs left, and the source is idle; inserts into main.old "items fail at the boundary
+    -- orders: already fenced, 3 IDs left, and the source is idle; inserts into main.orders fail at the boundary
     --- exit 0
-    note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate
+    note: each statement waits for other writers, up to the lock timeout; at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate. Until cutover, a table that generates IDs also rejects target IDs
     "#);
     env.ok(&VERIFY);
     let issued: Vec<i64> = (0..3).map(|_| insert(&env, "orders").unwrap()).collect();
@@ -130,7 +130,8 @@ fn self_inserting_table_never_generates_a_target_id() {
 fn each_key_of_a_table_has_its_own_fence() {
     let env =
         shop("CREATE TABLE u (x INT UNIQUE, y INT UNIQUE); INSERT INTO u VALUES (1, 1), (2, 2);");
-    env.plan_and_fence("5");
+    env.plan_with("5", &["--independent", "u"]);
+    env.seed_and_fence();
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
     for row in ["(8, 3)", "(3, 8)"] {
         source.execute_batch(&format!("INSERT INTO u VALUES {row}")).unwrap_err();
@@ -274,14 +275,14 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     let env = seeded("3");
     assert_eq!(insert(&env, "orders"), Ok(5001));
     assert_snapshot!(env.run(&CUTOVER), @r#"
-    -- old "items: the source is idle at 70
+    -- old "items: the source is idle at 70; inserts into main.old "items now fail without a target ID
     .bail on
     BEGIN IMMEDIATE;
     SELECT CASE WHEN EXISTS (SELECT 1 FROM "old ""items" WHERE "id" > 73) THEN json_extract('{}', 'IDs beyond 73 already exist') END;
     CREATE TRIGGER "lseq_closed_73_old ""items" BEFORE INSERT ON "old ""items" WHEN coalesce(NEW."id", 0) < 1 BEGIN SELECT RAISE(ABORT, 'lseq migrate: this table no longer generates IDs; insert an ID from its sequence'); END;
     CREATE TRIGGER "lseq_moves_73_old ""items" BEFORE UPDATE ON "old ""items" WHEN NEW."id" > 73 AND NEW."id" IS NOT OLD."id" BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot update an ID to a value beyond 73'); END;
     COMMIT;
-    -- orders: the source is idle at 5001
+    -- orders: the source is idle at 5001; inserts into main.orders now fail without a target ID
     .bail on
     BEGIN IMMEDIATE;
     SELECT CASE WHEN EXISTS (SELECT 1 FROM "orders" WHERE "id" > 5003) THEN json_extract('{}', 'IDs beyond 5003 already exist') END;
@@ -293,8 +294,8 @@ fn source_stops_after_cutover_and_resumes_after_rollback() {
     note: running generators need no restart: their blocks are beyond the boundary
     "#);
     assert_snapshot!(env.run(&CUTOVER), @r#"
-    -- old "items: the source is idle at 70, already closed
-    -- orders: the source is idle at 5001, already closed
+    -- old "items: the source is idle at 70, already closed; inserts into main.old "items now fail without a target ID
+    -- orders: the source is idle at 5001, already closed; inserts into main.orders now fail without a target ID
     --- exit 0
     note: running generators need no restart: their blocks are beyond the boundary
     "#);

@@ -118,7 +118,7 @@ fn maximum_durations_do_not_overflow() {
 #[ignore = "sources: needs PostgreSQL, MariaDB and MySQL"]
 fn sources_maximum_durations_do_not_overflow() {
     for database in [Database::postgres()].into_iter().chain(Database::mariadb_and_mysql()) {
-        database.run("CREATE TABLE orders (id int PRIMARY KEY)");
+        database.run("CREATE TABLE orders (id serial PRIMARY KEY)");
         run_with_maximum_durations(&database.env, &database.url());
     }
 }

@@ -91,7 +91,7 @@ const AUDITED: &str = "CREATE TABLE orders (id {} PRIMARY KEY, x int); CREATE TA
 
 fn stays_open(env: &TestEnv, mut run: impl FnMut(&str) -> Result<(), String>) {
     env.plan_and_fence("5");
-    assert_contains!(env.ok(&CUTOVER), "audit: not closed, because trigger trail inserts rows");
+    assert_contains!(env.ok(&CUTOVER), "audit: not closed, because trigger trail may insert");
     let id: i64 = env.ok(&["alloc", "orders"]).trim().parse().unwrap();
     run(&format!("INSERT INTO orders VALUES ({id}, 1)")).unwrap();
     run("INSERT INTO orders (x) VALUES (1)").unwrap_err();
@@ -140,7 +140,7 @@ fn sources_cutover_leaves_a_table_filled_by_a_trigger_open() {
 
 /// Rollback cannot advance a counter that is stored in an ordinary table.
 #[test]
-fn rollback_refuses_ids_generated_by_a_trigger() {
+fn rollback_warns_about_ids_generated_by_a_trigger() {
     let env = shop(
         "CREATE TABLE counters (last); INSERT INTO counters VALUES (0);
          CREATE TABLE orders (id INTEGER PRIMARY KEY AUTOINCREMENT, x);
@@ -151,7 +151,7 @@ fn rollback_refuses_ids_generated_by_a_trigger() {
     );
     fenced(&env);
     assert_eq!(env.ok(&["alloc", "orders"]), "7\n");
-    env.fails(1, "past 7 because its IDs do not come from a counter", &ROLLBACK);
+    assert_contains!(env.run(&ROLLBACK), "--- exit 0\n", "trigger number writes main.orders.id");
 }
 
 /// Some ORMs add `id = VALUES(id)` to upserts, which assigns a new ID to the existing row.
@@ -239,7 +239,9 @@ fn sources_a_trigger_that_catches_errors_is_reported() {
              (NEW.x); END",
         );
         let env = &database.env;
-        env.plan_and_seed("5");
+        let discover = ["migrate", "discover", "--headroom", "5", "-o", "plan.toml"];
+        env.fails(1, "note catches errors and may write to log", &discover);
+        env.ok(&super::SEED);
         env.fails(1, "note catches errors and may write to log", &super::FENCE);
         env.fails(1, "note catches errors and may write to log", &VERIFY);
         env.edit_plan("\"log\", \"id\"]] }\n", "\"log\", \"id\"]], accepted = \"unused\" }\n");

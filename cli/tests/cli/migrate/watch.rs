@@ -1,7 +1,7 @@
 //! `watch` distinguishes a closed source from one that has exhausted its headroom.
 
 use super::server::{Database, Session};
-use super::{CUTOVER, ROLLBACK, VERIFY, change, shop};
+use super::{CUTOVER, INDEPENDENT, ROLLBACK, VERIFY, change, shop};
 use crate::env::TestEnv;
 
 const WATCH: [&str; 5] = ["migrate", "watch", "plan.toml", "--measure", "1ms"];
@@ -11,7 +11,8 @@ const EXPLICIT: &str = "INSERT INTO t VALUES (5, 1)";
 /// Checks `watch` before and after cutover, where `insert` uses up a headroom of five IDs.
 fn assert_alerts_until_cutover(env: &TestEnv, mut session: Session, id: &str, insert: &str) {
     session.run(&format!("CREATE TABLE t (id {id} PRIMARY KEY, x int)")).unwrap();
-    env.plan_and_fence("5");
+    env.plan_with("5", &INDEPENDENT);
+    env.seed_and_fence();
     session.run(insert).unwrap();
     env.fails(1, "t: 0 IDs left", &WATCH);
     env.ok(&CUTOVER);

@@ -13,6 +13,7 @@ mod dml;
 mod graph;
 mod handlers;
 mod lexer;
+mod links;
 mod opaque;
 mod resolve;
 mod schema;
@@ -64,7 +65,7 @@ impl Writer {
     }
 
     /// Returns whether the writer evidently generates IDs, as opposed to possibly copying them.
-    pub(super) fn generates_ids(&self) -> bool {
+    pub(crate) fn generates_ids(&self) -> bool {
         matches!(self.origin, Origin::Sequence(_) | Origin::Computed)
     }
 }
@@ -182,15 +183,6 @@ impl Analysis {
             }
             _ => None,
         }
-    }
-
-    /// Returns a trigger that relies on the counter of `supply` to fill `column`.
-    pub(super) fn filling_trigger(&self, column: &ColumnPath, supply: &Supply) -> Option<String> {
-        let mut writers = self.writers(column).iter().filter(|writer| {
-            matches!(writer.origin, Origin::Default | Origin::Sequence(_))
-                && writer.stays_within(supply)
-        });
-        writers.find_map(|writer| writer.trigger.clone())
     }
 
     /// Returns the sequences used by the functions that a PostgreSQL expression calls.

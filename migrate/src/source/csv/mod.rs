@@ -8,7 +8,7 @@ use lamport_seq::__private::text;
 
 use self::parse::Entry;
 use super::file::SourceFile;
-use super::{Catalog, Found, Identity, Limit, Reading, Survey};
+use super::{Catalog, Feed, Found, Identity, Limit, Reading, Survey};
 use crate::error::Error;
 use crate::supply::{Fence, Supply};
 
@@ -58,7 +58,7 @@ impl Catalog for Csv {
             supply: Supply::of([String::new(), entry.table.clone(), entry.column.clone()]),
             increment_by: 1,
             fence: Fence::Counter,
-            is_explicit: false,
+            feed: Feed::Counter,
             remarks: Vec::new(),
         });
         Ok(Survey { found: found.collect(), ..Survey::default() })

@@ -1,9 +1,9 @@
 //! Classifies a MySQL or MariaDB column by how its IDs are generated.
 
 use super::dialect::quoted;
-use crate::source::Found;
 use crate::source::survey::Generator;
-use crate::supply::Supply;
+use crate::source::{Feed, Found};
+use crate::supply::{CounterPath, Supply};
 
 pub(super) struct Column {
     pub(super) table: String,
@@ -25,14 +25,19 @@ impl Column {
         Self { table, name, kind, is_auto_increment, is_key: key == "PRI", default }
     }
 
-    /// Returns the quoted name of the sequence object that the default calls.
-    pub(super) fn sequence(&self) -> Option<&str> {
-        let (_, rest) = self.default.split_once("nextval(")?;
-        rest.split_once(')').map(|(sequence, _)| sequence)
+    /// Returns the sequence object that the default calls, if it calls exactly one.
+    pub(super) fn sequence(&self) -> Option<CounterPath> {
+        let (_, rest) = self.default.split_once("nextval(`")?;
+        let (path, rest) = rest.split_once("`)")?;
+        let (database, name) = path.split_once("`.`").filter(|_| !rest.contains("nextval("))?;
+        Some([database, name].map(|part| part.replace("``", "`")))
     }
 
-    pub(super) fn uses_sequence(&self, name: &str) -> bool {
-        self.sequence().is_some() && self.default.contains(&format!("{})", quoted(name)))
+    /// Returns whether the default is a call of a sequence and nothing else.
+    fn is_plain_call(&self) -> bool {
+        let call =
+            |path: CounterPath| format!("nextval({})", path.map(|own| quoted(&own)).join("."));
+        self.sequence().is_some_and(|path| self.default == call(path))
     }
 
     pub(super) fn is_integer(&self) -> bool {
@@ -68,6 +73,12 @@ impl Column {
         };
         let supply = self.supply(database);
         let mut found = Found::column(&supply.columns[0], bounds, generator.as_ref());
+        if self.is_auto_increment || self.is_plain_call() {
+            found.feed = Feed::Counter;
+        }
+        if self.is_plain_call() {
+            found.remarks.clear();
+        }
         if !is_indexed {
             found
                 .remarks

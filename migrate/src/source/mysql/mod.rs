@@ -5,6 +5,7 @@ mod dialect;
 mod order;
 mod privileges;
 mod routines;
+mod sequence;
 mod survey;
 mod table;
 
@@ -17,7 +18,7 @@ use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 use self::dialect::quoted;
 use super::analysis::Cascade;
 use super::connection::{Connection, first, get};
-use super::{Catalog, Identity, Limit, Reading, Survey, bigint};
+use super::{Catalog, Identity, Limit, NO_BOUNDARY, Reading, Survey};
 use crate::error::{Error, ErrorKind};
 use crate::supply::{ColumnPath, Fence, Supply};
 
@@ -36,8 +37,8 @@ pub(super) struct MySql {
     engines: BTreeMap<String, String>,
     /// The name and table of each fence trigger.
     fences: Vec<(String, String)>,
-    /// The sequence object that each column default calls, by table and column.
-    sequences: BTreeMap<(String, String), String>,
+    /// The lowercase table and name of each `AUTO_INCREMENT` column.
+    auto_increment: BTreeSet<[String; 2]>,
 }
 
 impl MySql {
@@ -61,7 +62,7 @@ impl MySql {
             cascades: Vec::new(),
             engines: BTreeMap::new(),
             fences: Vec::new(),
-            sequences: BTreeMap::new(),
+            auto_increment: BTreeSet::new(),
         })
     }
 
@@ -140,7 +141,7 @@ impl MySql {
         } else {
             return Ok(());
         };
-        Err(Error::refused(format!("{problem}, or set `accepted = \"...\"`")))
+        Err(Error::refused(format!("{problem}, or set `accepted = \"...\"` if that cannot happen")))
     }
 
     /// Rejects non-transactional engines, which keep a row even if a trigger raises an error.
@@ -230,15 +231,22 @@ impl Catalog for MySql {
         for column in &supply.columns {
             let (table, _) = self.table(column).await?;
             reading = reading.max(table.reading());
-            let [_, table, name] = column;
-            if let Some(sequence) = self.sequences.get(&(table.clone(), name.clone())).cloned() {
-                // Values in the server's sequence cache count as issued.
-                let sql = format!("SELECT CAST(next_not_cached_value - 1 AS CHAR) FROM {sequence}");
-                let counter = Some(bigint(&get::<_, String>(&self.row(&sql).await?, 0)?)?);
-                reading = reading.max(Reading { counter, stored: None });
-            }
+        }
+        if let Some(path) = &supply.counter {
+            let counter = Some(self.sequence(path).await?.last_covered_id());
+            reading = reading.max(Reading { counter, stored: None });
         }
         Ok(reading)
+    }
+
+    fn generates_ids(&self, supply: &Supply) -> bool {
+        supply.columns.iter().any(|[_, table, column]| {
+            self.auto_increment.contains(&[table.to_lowercase(), column.to_lowercase()])
+        })
+    }
+
+    async fn check_fence(&mut self, supply: &Supply, _: Fence) -> Result<(), Error> {
+        supply.columns.iter().try_for_each(|column| self.check_bypass(column, supply))
     }
 
     async fn statements(
@@ -247,7 +255,11 @@ impl Catalog for MySql {
         fence: Fence,
         limit: Limit,
     ) -> Result<Vec<String>, Error> {
-        let mut statements = Vec::new();
+        // The sequence comes first, so that it has advanced before its tables are reopened.
+        let mut statements = match &supply.counter {
+            Some(path) => self.sequence(path).await?.statements(limit),
+            None => Vec::new(),
+        };
         for path in &supply.columns {
             let (table, mut dialect) = self.table(path).await?;
             dialect.is_overridden = self.is_fence_overridden(path).await?;
@@ -255,9 +267,8 @@ impl Catalog for MySql {
             let name = if table.counter.is_some() { &dialect.label } else { &dialect.path };
             let own = table.statements(name, fence, limit, &dialect);
             // Check fenced tables too: the schema may have changed since they were fenced.
-            if !matches!(limit, Limit::Reopen { .. }) {
+            if !matches!(limit, Limit::Reopen { .. } | Limit::Close(NO_BOUNDARY)) {
                 self.check_engine(path)?;
-                self.check_bypass(path, supply)?;
             }
             statements.extend(own);
         }
@@ -284,7 +295,8 @@ impl Catalog for MySql {
         "each table is locked briefly: the lock waits for open transactions, and other queries \
          queue behind it for up to the lock timeout. At the boundary, an INSERT without an ID \
          fails with SQLSTATE 45000 and a message that mentions lseq migrate. The triggers run \
-         with this user's privileges: if the user is dropped, every INSERT fails"
+         with this user's privileges: if the user is dropped, every INSERT fails. Until cutover, \
+         an AUTO_INCREMENT table also rejects target IDs"
     }
 
     /// Changes the delimiter, because trigger bodies contain semicolons.

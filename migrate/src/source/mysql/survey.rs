@@ -8,16 +8,13 @@ use super::dialect::quoted;
 use super::privileges::Privileges;
 use super::routines::{self, FOREIGN_KEYS};
 use crate::error::{Error, ErrorKind};
-use crate::source::Survey;
 use crate::source::analysis::{Analysis, RoutineKind, Schema};
 use crate::source::connection::get;
-use crate::supply::Supply;
+use crate::source::{Feed, Found, Survey};
+use crate::supply::{CounterPath, Fence, Supply};
 
-/// Columns that are auto-incremented, default to a sequence, or are part of a primary key.
 const COLUMNS: &str = "
-COLUMNS WHERE TABLE_SCHEMA = DATABASE()
-  AND (EXTRA LIKE '%auto_increment%' OR COLUMN_KEY = 'PRI' OR COLUMN_DEFAULT LIKE '%nextval(%')
-ORDER BY TABLE_NAME, ORDINAL_POSITION";
+COLUMNS WHERE TABLE_SCHEMA = DATABASE() ORDER BY TABLE_NAME, ORDINAL_POSITION";
 
 /// The leading column of each index.
 const INDEXED: &str = "STATISTICS WHERE TABLE_SCHEMA = DATABASE() AND SEQ_IN_INDEX = 1";
@@ -56,15 +53,22 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
     source.error_handlers = std::mem::take(&mut survey.analysis.error_handlers);
     source.row_triggers = std::mem::take(&mut survey.analysis.row_triggers);
     source.cascades = schema.cascades;
-    source.sequences.clear();
-    let mut by_default: BTreeMap<&str, usize> = BTreeMap::new();
+    let generating = columns.iter().filter(|column| column.is_auto_increment);
+    source.auto_increment =
+        generating.map(|own| [own.table.to_lowercase(), own.name.to_lowercase()]).collect();
+    let mut sequences = sequences(source, &columns, &mut survey).await?;
+    let fed: BTreeMap<_, _> = survey.analysis.fed_columns().collect();
+    let mut key_parts: BTreeMap<&str, usize> = BTreeMap::new();
+    for column in columns.iter().filter(|column| column.is_key) {
+        *key_parts.entry(&column.table).or_default() += 1;
+    }
     for column in &columns {
         let (key, supply) = ((column.table.clone(), column.name.clone()), column.supply(&database));
-        source.sequences.extend(column.sequence().map(|name| (key.clone(), name.to_owned())));
-        let key_parts = columns.iter().filter(|other| other.is_key && other.table == column.table);
-        let is_whole_key = column.is_key && key_parts.count() == 1;
-        let has_counter = column.is_auto_increment || column.sequence().is_some();
-        if !has_counter && !is_whole_key {
+        let is_whole_key = column.is_key && key_parts[&*column.table] == 1;
+        let has_counter = column.is_auto_increment || column.default.contains("nextval(");
+        let path = supply.columns[0].each_ref().map(|name| name.to_lowercase());
+        let is_fed = fed.get(&path).is_some_and(|is_plain| *is_plain || column.is_key);
+        if !has_counter && !is_whole_key && !is_fed {
             continue;
         }
         let is_copy =
@@ -74,38 +78,53 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
             continue;
         }
         let engine = source.engines.get(&column.table).map(String::as_str);
-        match column.found(
-            &database,
-            indexed.contains(&key),
-            engine,
-            periods.contains(&column.table),
-        ) {
-            Ok(found) => {
-                // Columns with the same sequence default share one ID space.
-                let next = survey.found.len();
-                let index = column
-                    .sequence()
-                    .map_or(next, |_| *by_default.entry(&column.default).or_insert(next));
-                match survey.found.get_mut(index) {
-                    Some(first) => first.merge(found),
-                    None => survey.found.push(found),
-                }
-            }
+        let has_period = periods.contains(&column.table);
+        match column.found(&database, indexed.contains(&key), engine, has_period) {
+            Ok(found) => match column.sequence().and_then(|path| sequences.get_mut(&path)) {
+                Some(sequence) => sequence.merge(found),
+                None => survey.found.push(found),
+            },
             Err(problem) if has_counter => survey.unresolved.push((supply, problem)),
             Err(_) => {}
         }
     }
-    for [sequence] in source.catalog(["TABLE_NAME"], SEQUENCES).await? {
-        // A sequence that a default uses is covered by the fence on that column's table.
-        if !columns.iter().any(|column| column.uses_sequence(&sequence)) {
-            let problem = "is a sequence object that no column default uses: if it supplies the \
-                IDs of a key, set `fence = \"table\"` in that key's plan entry; then list the \
-                sequence in `ignored`";
-            let counter = Some([database.clone(), sequence]);
-            survey.unresolved.push((Supply { counter, columns: Vec::new() }, problem.to_owned()));
+    survey.found.extend(sequences.into_values());
+    Ok(survey)
+}
+
+/// Describes the database's MariaDB sequences, and those of other databases that a default calls.
+async fn sequences(
+    source: &mut MySql,
+    columns: &[Column],
+    survey: &mut Survey,
+) -> Result<BTreeMap<CounterPath, Found>, Error> {
+    let mut paths: BTreeSet<_> = columns.iter().filter_map(Column::sequence).collect();
+    let own = source.catalog(["TABLE_NAME"], SEQUENCES).await?;
+    paths.extend(own.into_iter().map(|[name]| [source.database.clone(), name]));
+    let mut sequences = BTreeMap::new();
+    for path in paths {
+        let supply = Supply { counter: Some(path.clone()), columns: Vec::new() };
+        match source.sequence(&path).await {
+            Ok(sequence) => {
+                let found = Found {
+                    supply,
+                    increment_by: sequence.increment,
+                    fence: Fence::Counter,
+                    feed: Feed::Counter,
+                    bounds: (i64::MIN, i64::MAX),
+                    remarks: Vec::new(),
+                };
+                sequences.insert(path, found);
+            }
+            Err(error) if error.kind() == ErrorKind::Refused => {
+                survey
+                    .unresolved
+                    .push((supply, format!("cannot be planned: {}", error.in_one_line())));
+            }
+            Err(error) => return Err(error),
         }
     }
-    Ok(survey)
+    Ok(sequences)
 }
 
 /// Describes the objects that missing privileges may have hidden from the survey.
@@ -159,12 +178,15 @@ fn check_trigger_privilege(
     privileges: &Privileges,
     columns: &[Column],
 ) -> Result<(), Error> {
-    let is_hidden = |column: &&Column| !privileges.can_see_triggers(database, &column.table);
+    let is_hidden = |column: &&Column| {
+        (column.is_key || column.is_auto_increment)
+            && !privileges.can_see_triggers(database, &column.table)
+    };
     let Some(Column { table, .. }) = columns.iter().find(is_hidden) else { return Ok(()) };
     let message = format!("the user cannot see the triggers of {table}, so a fence may be hidden");
     Err(Error::refused(message).with_hint(format!(
-        "nothing was changed: GRANT SELECT, TRIGGER ON {}.* to the user; docs/migration.md lists \
-         the privileges that each step needs",
+        "nothing was changed: GRANT SELECT, TRIGGER ON {}.* to the user; \
+         docs/migration-reference.md lists the privileges that each step needs",
         quoted(database)
     )))
 }

@@ -1,6 +1,6 @@
 //! PostgreSQL table fences: `CHECK` constraints whose names encode the boundary.
 
-use super::{closed_marker, literal, path};
+use super::{closed_marker, literal, number_in_text, path};
 use crate::direction::Direction;
 use crate::source::quoted;
 use crate::supply::ColumnPath;
@@ -42,14 +42,15 @@ impl Constraint {
 /// The fences of one column.
 pub(super) struct Checks<'c> {
     column: &'c ColumnPath,
+    is_text: bool,
     fences: Vec<Constraint>,
 }
 
 impl<'c> Checks<'c> {
-    pub(super) fn new(column: &'c ColumnPath, constraints: Vec<Constraint>) -> Self {
+    pub(super) fn new(column: &'c ColumnPath, is_text: bool, constraints: Vec<Constraint>) -> Self {
         let is_fence = |constraint: &Constraint| boundary_in_name(&constraint.name).is_some();
         let fences = constraints.into_iter().filter(is_fence).collect();
-        Self { column, fences }
+        Self { column, is_text, fences }
     }
 
     /// Returns the statements that fence the table at `last`, or remove the fence for `None`.
@@ -72,10 +73,10 @@ impl<'c> Checks<'c> {
         let (intact, broken): (Vec<_>, Vec<_>) =
             local.partition(|constraint| constraint.last.is_some());
         let operator = if direction == Direction::Ascending { "<=" } else { ">=" };
+        let id = if self.is_text { number_in_text(&quoted(column)) } else { quoted(column) };
         let create = format!(
-            "ALTER TABLE {table} ADD CONSTRAINT {} CHECK ({} {operator} {last}) NOT VALID",
+            "ALTER TABLE {table} ADD CONSTRAINT {} CHECK ({id} {operator} {last}) NOT VALID",
             quoted(&name(column, last)),
-            quoted(column)
         );
         let broken = broken.into_iter().map(drop);
         broken.chain([create]).chain(intact.into_iter().map(drop)).collect()
@@ -120,7 +121,7 @@ mod tests {
                 name.split('_').nth(2).map(|last| format!("CHECK ((id <= '{last}'::integer))"));
             Constraint::new(name.to_owned(), inherited, &text.unwrap_or_default(), None)
         });
-        Checks::new(&column, fences.collect()).statements(direction, last)
+        Checks::new(&column, false, fences.collect()).statements(direction, last)
     }
 
     #[test]
@@ -161,7 +162,7 @@ mod tests {
         let broken =
             Constraint::new("lseq_fence_50_id".to_owned(), false, "CHECK ((id <= 5000))", None);
         let statements =
-            Checks::new(&column, vec![broken]).statements(Direction::Ascending, Some(50));
+            Checks::new(&column, false, vec![broken]).statements(Direction::Ascending, Some(50));
         assert!(
             statements[0].contains(" DROP ") && statements[1].contains(" ADD "),
             "{statements:?}"

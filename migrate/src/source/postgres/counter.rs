@@ -58,6 +58,20 @@ impl State {
         }
     }
 
+    /// Returns the statements for a sequence whose tables have a fence of their own.
+    ///
+    /// Its values may be only a part of each ID, so a cycle that ends before the boundary is kept.
+    /// Under the table fences of earlier releases, it may have passed the boundary.
+    pub(super) fn statements_with_table_fence(&self, path: &str, limit: Limit) -> Vec<String> {
+        let Limit::Fence(last) = limit else { return self.statements(path, limit) };
+        let is_beyond = |value| self.direction().is_beyond(value, self.fence_bound(last));
+        match (is_beyond(self.bound.end), is_beyond(self.last_value)) {
+            (false, _) => Vec::new(),
+            (true, false) => self.fence(path, last),
+            (true, true) => self.close(path, last),
+        }
+    }
+
     /// Returns the bound that a fence at `boundary` sets, allowing for the IDs that one value
     /// covers.
     fn fence_bound(&self, boundary: i64) -> i64 {

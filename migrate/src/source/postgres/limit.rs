@@ -31,10 +31,10 @@ impl Postgres {
             let path = counter_path(counter);
             let state = self.state(&path).await?;
             direction = state.direction();
-            // A table fence leaves the counter unbounded until cutover.
-            if fence == Fence::Counter || !matches!(limit, Limit::Fence(_)) {
-                statements = state.statements(&path, limit);
-            }
+            statements = match fence {
+                Fence::Counter => state.statements(&path, limit),
+                Fence::Table => state.statements_with_table_fence(&path, limit),
+            };
         }
         let last = match (fence, limit) {
             (Fence::Counter, _) | (_, Limit::Reopen { .. }) => None,
@@ -46,12 +46,8 @@ impl Postgres {
             }
         };
         for column in &supply.columns {
-            let checks = self.checks(column).await?;
-            let changes = checks.statements(direction, last);
-            if last.is_some() && !changes.is_empty() {
-                self.check_table(column).await?;
-            }
-            statements.extend(changes);
+            let Some(checks) = self.checks(column).await? else { continue };
+            statements.extend(checks.statements(direction, last));
             if let Limit::Close(boundary) = limit
                 && last == Some(boundary)
             {
@@ -83,38 +79,52 @@ impl Postgres {
         })
     }
 
-    /// Rejects foreign tables, which accept constraints but do not enforce them.
-    async fn check_table(&mut self, [schema, table, _]: &ColumnPath) -> Result<(), Error> {
+    /// Rejects views, and tables with a foreign table at or below them. A foreign table accepts
+    /// constraints but does not enforce them.
+    pub(super) async fn check_table(
+        &mut self,
+        [schema, table, _]: &ColumnPath,
+    ) -> Result<(), Error> {
         let path = path([schema, table]);
         let sql = format!(
-            "SELECT relkind IN ('r', 'p') AS is_local FROM pg_class WHERE oid = {}::regclass",
+            "WITH RECURSIVE tree AS (SELECT {}::regclass::oid AS oid UNION SELECT inhrelid FROM \
+             pg_inherits, tree WHERE inhparent = tree.oid) SELECT oid::regclass::text AS name \
+             FROM tree JOIN pg_class USING (oid) WHERE relkind NOT IN ('r', 'p') LIMIT 1",
             literal(&path)
         );
-        if get(&self.row(&sql).await?, "is_local")? {
-            return Ok(());
-        }
+        let Some(row) = self.rows(&sql).await?.pop() else { return Ok(()) };
+        let other: String = get(&row, "name")?;
         Err(Error::refused(format!(
-            "cannot fence {path} because it is not a local table: fence the underlying table \
+            "cannot fence {path} because {other} is not a local table: fence the underlying table \
              manually, then add `accepted = \"...\"` to the plan entry"
         )))
     }
 
-    async fn checks<'c>(&mut self, column: &'c ColumnPath) -> Result<Checks<'c>, Error> {
+    /// Returns the fences of a column, or `None` if it is not in a local table.
+    async fn checks<'c>(&mut self, column: &'c ColumnPath) -> Result<Option<Checks<'c>>, Error> {
         let [schema, table, name] = column;
         let sql = format!(
-            "SELECT c.conname::text AS name, c.coninhcount > 0 AS inherited, \
+            "SELECT t.typcategory = 'S' AS is_text, r.relkind IN ('r', 'p') AS is_local, \
+             c.conname::text AS name, c.coninhcount > 0 AS inherited, \
              pg_get_constraintdef(c.oid) AS definition, obj_description(c.oid, 'pg_constraint') \
-             AS comment FROM pg_constraint c JOIN pg_attribute a ON a.attrelid = c.conrelid AND \
-             c.conkey = ARRAY[a.attnum] WHERE c.contype = 'c' AND c.conrelid = {}::regclass AND \
-             a.attname = {}",
-            literal(&path([schema, table])),
-            literal(name)
+             AS comment FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid JOIN pg_class r \
+             ON r.oid = a.attrelid LEFT JOIN pg_constraint c ON c.conrelid = {table}::regclass \
+             AND c.contype = 'c' AND c.conkey = ARRAY[a.attnum] WHERE a.attrelid = \
+             {table}::regclass AND a.attname = {}",
+            literal(name),
+            table = literal(&path([schema, table])),
         );
         let rows = self.rows(&sql).await?;
-        let constraints = rows.iter().map(|row| {
-            let (name, inherited) = (get(row, "name")?, get(row, "inherited")?);
-            Ok(Constraint::new(name, inherited, get(row, "definition")?, get(row, "comment")?))
-        });
-        Ok(Checks::new(column, constraints.collect::<Result<_, Error>>()?))
+        let first = rows.first().ok_or_else(|| {
+            Error::refused(format!("{} has no column {name}", path([schema, table])))
+        })?;
+        let mut constraints = Vec::new();
+        for row in &rows {
+            let Some(name) = get(row, "name")? else { continue };
+            let (inherited, definition) = (get(row, "inherited")?, get(row, "definition")?);
+            constraints.push(Constraint::new(name, inherited, definition, get(row, "comment")?));
+        }
+        let checks = Checks::new(column, get(first, "is_text")?, constraints);
+        Ok(get::<_, bool>(first, "is_local")?.then_some(checks))
     }
 }

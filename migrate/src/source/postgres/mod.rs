@@ -131,6 +131,17 @@ impl Catalog for Postgres {
         Ok(Reading { counter: Some(counter), stored: get(&row, "stored")? })
     }
 
+    fn generates_ids(&self, _: &Supply) -> bool {
+        false
+    }
+
+    async fn check_fence(&mut self, supply: &Supply, fence: Fence) -> Result<(), Error> {
+        for column in supply.columns.iter().filter(|_| fence == Fence::Table) {
+            self.check_table(column).await?;
+        }
+        Ok(())
+    }
+
     async fn statements(
         &mut self,
         supply: &Supply,
@@ -165,14 +176,19 @@ impl Catalog for Postgres {
 /// integer columns can use an index.
 fn stored(aggregate: &str, [schema, table, column]: &ColumnPath) -> String {
     let (path, name, identifier) = (path([schema, table]), literal(column), quoted(column));
+    let number = number_in_text(&identifier);
     format!(
         ", CASE WHEN EXISTS (SELECT FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid \
          WHERE a.attrelid = {}::regclass AND a.attname = {name} AND t.typcategory = 'S') THEN \
-         (SELECT {aggregate}(substring(trim({identifier}::text) FROM \
-         '^-?[0-9]{{1,18}}$')::bigint) FROM {path}) ELSE (SELECT {aggregate}({identifier}) FROM \
+         (SELECT {aggregate}({number}) FROM {path}) ELSE (SELECT {aggregate}({identifier}) FROM \
          {path})::bigint END",
         literal(&path)
     )
+}
+
+/// Returns the SQL for the integer in a text column, which is NULL for any other text.
+fn number_in_text(column: &str) -> String {
+    format!("substring(trim({column}::text) FROM '^-?[0-9]{{1,18}}$')::bigint")
 }
 
 /// Returns the quoted, schema-qualified name of a table or sequence.

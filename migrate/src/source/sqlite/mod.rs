@@ -197,6 +197,10 @@ impl Catalog for Sqlite {
         Ok(reading)
     }
 
+    fn generates_ids(&self, supply: &Supply) -> bool {
+        supply.columns.iter().any(|column| self.rowid_key(column).is_some())
+    }
+
     async fn statements(
         &mut self,
         supply: &Supply,
@@ -247,7 +251,8 @@ impl Catalog for Sqlite {
 
     fn about_limits(&self) -> &'static str {
         "each statement waits for other writers, up to the lock timeout; at the fence, an INSERT \
-         fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate"
+         fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate. Until cutover, a \
+         table that generates IDs also rejects target IDs"
     }
 
     /// Starts with `.bail on`, because the `sqlite3` shell continues after errors by default.

@@ -17,9 +17,11 @@ ORDER BY path";
 /// Every ID column, once for each sequence that feeds it. A partition's column is reported as that
 /// of its root table.
 ///
-/// - `direct`: identity columns and defaults that call a sequence, including those that name it as
-///   text and so record no dependency.
-/// - `owned`: columns that own a sequence but whose default calls none.
+/// - `direct`: identity columns, and defaults of columns or domains that call a sequence, including
+///   those that name it as text and so record no dependency.
+/// - `owned`: columns that own a sequence, which does not prove that they use it.
+/// - `coded`: columns that stored code fills from a sequence, if they hold nothing else or are in a
+///   unique index. `{coded}` stands for the rows that the analysis supplies.
 /// - `others`: columns with no known sequence: keys (ignoring partitioning columns), view columns
 ///   whose default is a call, defaults that reach `nextval` indirectly, and defaults that override
 ///   a parent table's sequence.
@@ -37,6 +39,10 @@ WITH RECURSIVE domains AS (
 ), defaults AS (
     SELECT oid, adrelid AS tab, adnum AS att, pg_get_expr(adbin, adrelid) AS expression FROM
         pg_attrdef
+), referring AS (
+    SELECT c.conrelid AS tab, k.att FROM pg_constraint c CROSS JOIN LATERAL unnest(c.conkey) AS k
+        (att)
+    WHERE c.contype = 'f' AND NOT (c.confrelid = c.conrelid AND c.confkey = c.conkey)
 ), direct AS (
     SELECT d.objid AS sequence, d.refobjid AS tab, d.refobjsubid AS att, NULL AS expression
     FROM pg_depend d JOIN pg_sequence q ON q.seqrelid = d.objid
@@ -51,14 +57,28 @@ WITH RECURSIVE domains AS (
     SELECT q.seqrelid, f.tab, f.att, f.expression FROM defaults f
     JOIN pg_sequence q ON q.seqrelid = to_regclass(replace(substring(f.expression
         FROM 'nextval[(][(]''((?:[^'']|'''')+)''::text[)]::regclass[)]'), '''''', ''''))
+    UNION
+    SELECT d.refobjid, a.attrelid, a.attnum, pg_get_expr(t.typdefaultbin, 0) FROM pg_type t
+    JOIN pg_depend d ON d.classid = 'pg_type'::regclass AND d.objid = t.oid
+    JOIN pg_sequence q ON q.seqrelid = d.refobjid
+    JOIN pg_attribute a ON a.atttypid = t.oid AND NOT a.atthasdef AND NOT a.attisdropped
+    JOIN pg_class c ON c.oid = a.attrelid AND c.relkind <> 'v'
+    WHERE d.refclassid = 'pg_class'::regclass AND t.typtype = 'd'
+      AND (a.attrelid, a.attnum) NOT IN (SELECT tab, att FROM referring)
 ), owned AS (
-    SELECT d.objid AS sequence, d.refobjid AS tab, d.refobjsubid AS att, f.expression
+    SELECT d.refobjid AS tab, d.refobjsubid AS att
     FROM pg_depend d JOIN pg_sequence q ON q.seqrelid = d.objid
-    LEFT JOIN defaults f ON f.tab = d.refobjid AND f.att = d.refobjsubid
     WHERE d.classid = 'pg_class'::regclass AND d.refclassid = 'pg_class'::regclass
       AND d.refobjsubid > 0 AND d.deptype = 'a'
-      AND NOT EXISTS (SELECT FROM direct WHERE direct.tab = d.refobjid AND direct.att =
-          d.refobjsubid)
+), coded AS (
+    SELECT a.attrelid AS tab, a.attnum AS att
+    FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid
+    JOIN pg_namespace n ON n.oid = c.relnamespace
+    JOIN (VALUES (NULL, NULL, NULL, false){coded}) AS w (nspname, relname, attname, is_plain)
+        ON (w.nspname, w.relname, w.attname) = (lower(n.nspname::text COLLATE \"default\"),
+            lower(c.relname::text COLLATE \"default\"), lower(a.attname::text COLLATE \"default\"))
+    WHERE w.is_plain OR EXISTS (SELECT FROM pg_index i
+        WHERE i.indrelid = a.attrelid AND i.indisunique AND a.attnum = ANY (i.indkey::int2[]))
 ), keys AS (
     SELECT i.indrelid AS tab, min(k.att) AS att
     FROM pg_index i
@@ -73,10 +93,6 @@ WITH RECURSIVE domains AS (
     SELECT DISTINCT i.indrelid AS tab, i.indkey[0] AS att
     FROM pg_index i JOIN pg_class c ON c.oid = i.indexrelid JOIN pg_am m ON m.oid = c.relam
     WHERE i.indisvalid AND i.indpred IS NULL AND m.amname = 'btree'
-), referring AS (
-    SELECT c.conrelid AS tab, k.att FROM pg_constraint c CROSS JOIN LATERAL unnest(c.conkey) AS k
-        (att)
-    WHERE c.contype = 'f' AND NOT (c.confrelid = c.conrelid AND c.confkey = c.conkey)
 ), calling AS (
     SELECT f.tab, f.att FROM defaults f WHERE f.expression ~* 'nextval'
     UNION
@@ -100,18 +116,19 @@ WITH RECURSIVE domains AS (
     SELECT tab, att FROM calling
     UNION
     SELECT tab, att FROM inherited
+    UNION
+    SELECT tab, att FROM owned
+    UNION
+    SELECT tab, att FROM coded
 ), derived AS (
     SELECT tab, att FROM referring EXCEPT SELECT tab, att FROM calling EXCEPT SELECT tab, att FROM
         inherited
 ), fed AS (
     SELECT sequence, tab, att, expression, true AS is_direct FROM direct
     UNION ALL
-    SELECT sequence, tab, att, expression, false FROM owned
-    UNION ALL
     SELECT NULL, o.tab, o.att, f.expression, false FROM others o
     LEFT JOIN defaults f ON f.tab = o.tab AND f.att = o.att
     WHERE NOT EXISTS (SELECT FROM direct WHERE direct.tab = o.tab AND direct.att = o.att)
-      AND NOT EXISTS (SELECT FROM owned WHERE owned.tab = o.tab AND owned.att = o.att)
 ), passthrough AS (
     SELECT r.ev_class AS tab, k.sequence FROM pg_rewrite r
     JOIN pg_depend d ON d.classid = 'pg_rewrite'::regclass AND d.objid = r.oid
@@ -122,6 +139,7 @@ SELECT DISTINCT ARRAY[n.nspname, t.relname, a.attname]::text[] AS path,
     x.tab IS NOT NULL AS is_indexed,
     CASE WHEN s.oid IS NOT NULL THEN ARRAY[sn.nspname, s.relname]::text[] END AS sequence,
     coalesce(f.expression, CASE WHEN NOT f.is_direct THEN ty.typdefault END) AS expression,
+    (f.tab, f.att) IN (SELECT tab, att FROM keys) AS is_key,
     f.is_direct, t.relkind = 'v' AS is_view, a.attidentity = 'a' AS is_generated_always,
     f.sequence IS NULL AND (f.tab, f.att) IN (SELECT tab, att FROM derived) AS is_derived,
     ((f.tab, f.sequence) IN (SELECT * FROM passthrough)) IS TRUE AS is_passthrough

@@ -7,7 +7,7 @@ use crate::error::Error;
 use crate::source::connection::get;
 use crate::source::survey::Generator;
 use crate::source::{self, Found, quoted};
-use crate::supply::{ColumnPath, CounterPath, dotted};
+use crate::supply::{ColumnPath, CounterPath, Fence, dotted};
 
 pub(super) struct Column {
     pub(super) path: ColumnPath,
@@ -17,6 +17,8 @@ pub(super) struct Column {
     is_text: bool,
     kind: String,
     is_indexed: bool,
+    /// Whether the column is a whole key.
+    is_key: bool,
     pub(super) sequence: Option<CounterPath>,
     /// Whether the default repeats another row's ID by calling `currval`.
     is_copied: bool,
@@ -48,6 +50,7 @@ impl Column {
             is_text: digits.is_some(),
             kind,
             is_indexed: get(row, "is_indexed")?,
+            is_key: get(row, "is_key")?,
             sequence: get(row, "sequence")?,
             is_copied: expression.is_some_and(|default| is_call("currval", default)),
             generator,
@@ -79,11 +82,13 @@ impl Column {
     /// Describes a key whose sequence is unknown or cannot be planned.
     pub(super) fn found(self) -> Option<Found> {
         let extension = || Generator::Database("its sequence belongs to an extension".to_owned());
-        Some(Found::column(
-            &self.path,
-            self.bounds?,
-            Some(&self.generator.unwrap_or_else(extension)),
-        ))
+        let generator = self.generator.unwrap_or_else(extension);
+        let mut found = Found::column(&self.path, self.bounds?, Some(&generator));
+        // Such a column is planned for the sake of the sequence that code fills it from.
+        if !self.is_key && generator == Generator::Application {
+            found.fence = Fence::Counter;
+        }
+        Some(found)
     }
 }
 

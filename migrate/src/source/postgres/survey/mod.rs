@@ -11,14 +11,14 @@ use sqlx::postgres::PgRow;
 
 use self::catalog::{ANCESTORS, COLUMNS, SEQUENCES};
 use self::column::Column;
-use super::Postgres;
 use super::counter::end_of_type;
+use super::{Postgres, literal};
 use crate::direction::Direction;
 use crate::error::Error;
 use crate::source::analysis::{Analysis, TablePath};
 use crate::source::connection::get;
 use crate::source::survey::Generator;
-use crate::source::{Found, Survey};
+use crate::source::{Feed, Found, Survey};
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply, dotted};
 
 pub(super) async fn survey(source: &mut Postgres) -> Result<Survey, Error> {
@@ -31,7 +31,11 @@ pub(super) async fn survey(source: &mut Postgres) -> Result<Survey, Error> {
     let mut schema = routines::load(source, &ancestors).await?;
     schema.sequences = sequences.iter().map(|sequence| sequence.path.clone()).collect();
     let mut survey = Survey { analysis: Analysis::new(&schema), ..Survey::default() };
-    let rows = source.rows(COLUMNS).await?;
+    let coded = survey.analysis.fed_columns().map(|(column, is_plain)| {
+        format!(", ({}, {is_plain})", column.each_ref().map(|name| literal(name)).join(", "))
+    });
+    let rows =
+        source.rows(&COLUMNS.replace("{coded}", &coded.collect::<Vec<_>>().concat())).await?;
     let all = rows.iter().map(Column::new).collect::<Result<Vec<_>, _>>()?;
     let mut supplies = BTreeMap::new();
     for Column { sequence, path, .. } in all.iter().filter(|column| column.sequence.is_some()) {
@@ -84,7 +88,10 @@ pub(super) async fn survey(source: &mut Postgres) -> Result<Survey, Error> {
     grouped.others.extend(grouped.by_sequence.into_values().flatten());
     survey.found.extend(grouped.others.into_iter().filter_map(Column::found));
     survey.derived.extend(derived.into_iter().map(|key| Supply::of(key.path)));
-    survey.unresolved.extend(grouped.ambiguous);
+    for (column, counters) in grouped.ambiguous {
+        survey.unresolved.push(ambiguous(column.clone(), &counters));
+        survey.defaults.insert(column, counters);
+    }
     Ok(survey)
 }
 
@@ -94,7 +101,7 @@ struct Grouped {
     /// Columns with no known sequence.
     others: Vec<Column>,
     /// Columns fed by several sequences, which one target sequence cannot replace automatically.
-    ambiguous: Vec<(Supply, String)>,
+    ambiguous: Vec<(ColumnPath, BTreeSet<CounterPath>)>,
 }
 
 impl Grouped {
@@ -155,7 +162,7 @@ impl Grouped {
                 (None, 0) => grouped.others.push(column),
                 // Report the column only once.
                 (sequence, 2..) if sequence.as_ref() == counters.first() => {
-                    grouped.ambiguous.push(ambiguous(column.path, counters));
+                    grouped.ambiguous.push((column.path, counters.clone()));
                 }
                 _ => {}
             }
@@ -198,7 +205,8 @@ impl Sequence {
         let mut remarks: Vec<String> = columns.iter().filter_map(Column::remark).collect();
         remarks.extend(columns.iter().filter_map(|column| column.always_remark.clone()));
         let columns: Vec<Column> = columns.into_iter().filter(Column::is_id_column).collect();
-        let is_counter_only = columns.iter().all(|column| column.generator.is_none());
+        let feeds = columns.iter().map(|column| Feed::of(column.generator.as_ref()));
+        let feed = feeds.max().unwrap_or(Feed::Counter);
         // The columns determine the range, because the sequence may be wider.
         let bounds = columns.iter().filter_map(|column| column.bounds);
         let bounds = bounds.reduce(|a, b| (a.0.max(b.0), a.1.min(b.1)));
@@ -209,8 +217,8 @@ impl Sequence {
         Found {
             supply: Supply { counter: Some(self.path), columns },
             increment_by: self.increment_by,
-            fence: if is_counter_only { Fence::Counter } else { Fence::Table },
-            is_explicit: false,
+            fence: if feed == Feed::Counter { Fence::Counter } else { Fence::Table },
+            feed,
             bounds,
             remarks,
         }

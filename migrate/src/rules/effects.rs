@@ -1,0 +1,86 @@
+//! Predicts what closing or reopening a plan entry does to the application.
+
+use super::findings::bypass;
+use super::some_of;
+use crate::error::{Error, Problem};
+use crate::plan::{Plan, Planned};
+use crate::source::{Feed, Found, Reading, Source, Survey};
+use crate::supply::{Fence, dotted};
+
+/// Returns the tables whose inserts the fence of an entry can reject.
+pub fn tables(planned: &Planned) -> Vec<String> {
+    let mut tables: Vec<_> = planned.supply.columns.iter().map(|own| dotted(&own[..2])).collect();
+    tables.sort_unstable();
+    tables.dedup();
+    tables
+}
+
+/// Returns a trigger that would fail if the entry were closed.
+pub(crate) fn filling_trigger<'s>(planned: &Planned, survey: &'s Survey) -> Option<&'s str> {
+    let (analysis, supply) = (&survey.analysis, &planned.supply);
+    // A closed counter fence still accepts explicit IDs.
+    let explicit_ids_fail = planned.fence == Fence::Table;
+    let mut columns = supply.columns.iter();
+    let writing = columns.find_map(|column| analysis.trigger_writing(column, explicit_ids_fail));
+    writing.or_else(|| analysis.trigger_using(supply.counter.as_ref()?))
+}
+
+/// Returns a trigger that may insert into any table, because it builds its SQL at run time.
+pub(crate) fn dynamic_trigger<'s>(source: &Source, survey: &'s Survey) -> Option<&'s str> {
+    // Only PostgreSQL allows dynamic SQL in triggers.
+    let opaque = survey.analysis.opaque.iter().filter(|_| source.is_postgres());
+    opaque.into_iter().find_map(|opaque| opaque.trigger.as_deref())
+}
+
+/// Says why advancing the entry's counter does not move the source past the target's IDs.
+///
+/// This uses only the catalog. [`other_generators`] reports stored code, which is no obstacle.
+pub(crate) fn manual_generator(
+    planned: &Planned,
+    survey: &Survey,
+    reading: Reading,
+) -> Option<String> {
+    let own = planned.supply.counter.as_ref();
+    for column in &planned.supply.columns {
+        let mut defaults = survey.defaults.get(column).into_iter().flatten();
+        if let Some(other @ [schema, name]) = defaults.find(|counter| Some(*counter) != own) {
+            return Some(format!(
+                "{} now takes its IDs from {} (if that is its only counter, set `counter = \
+                 [\"{schema}\", \"{name}\"]` in its plan entry and retry)",
+                dotted(column),
+                dotted(other)
+            ));
+        }
+    }
+    if survey.of(planned).any(|found| found.feed == Feed::Expression) {
+        return Some("an expression computes its IDs".to_owned());
+    }
+    let is_auto_increment =
+        |found: &Found| found.supply.counter.is_none() && !found.lacks_counter();
+    let is_counted = match survey.of(planned).next() {
+        None => reading.counter.is_some(),
+        // Without AUTOINCREMENT, SQLite continues after the largest row. Only a counter fence lets
+        // the target's rows be copied back first.
+        Some(_) => {
+            survey.of(planned).any(is_auto_increment)
+                && (reading.counter.is_some() || planned.fence == Fence::Counter)
+        }
+    };
+    (own.is_none() && !is_counted).then(|| "its IDs do not come from a counter".to_owned())
+}
+
+/// Returns the entries whose IDs stored code may write. A rollback cannot advance such code.
+///
+/// # Errors
+///
+/// The errors of [`rollback()`](crate::rollback()).
+pub async fn other_generators(plan: &Plan, source: &mut Source) -> Result<Vec<Problem>, Error> {
+    let survey = plan.survey(source).await?;
+    let writers = plan.sequences.iter().filter_map(|planned| bypass(planned, &survey));
+    let writers: Vec<_> =
+        writers.map(|(column, writer)| format!("{writer} writes {}", dotted(column))).collect();
+    let advice = "rollback advances only counters; if this code generates IDs, move it past the \
+        target's IDs before the application resumes";
+    let problem = (!writers.is_empty()).then(|| Problem::new(&some_of(writers), advice));
+    Ok(problem.into_iter().collect())
+}

@@ -1,0 +1,299 @@
+//! Finds the ways in which a source could still issue the target's IDs, despite its plan.
+
+use std::collections::BTreeMap;
+
+use super::decisions::{is_undecided, question};
+use super::some_of;
+use crate::error::Problem;
+use crate::plan::{Plan, Planned, acceptance};
+use crate::source::{Feed, Found, Opaque, Reading, Survey};
+use crate::supply::{ColumnPath, CounterPath, Fence, dotted};
+
+/// Up to this many opaque routines are reported one by one. More are grouped by reason.
+const UNGROUPED_ROUTINES: usize = 3;
+
+/// Returns the ID columns and counters that the plan omits or does not fence well enough.
+pub(crate) fn findings(plan: &Plan, survey: &Survey) -> Vec<Problem> {
+    let mut problems: Vec<_> = question(plan, survey).into_iter().collect();
+    // A counter without columns may turn out to belong to the keys in question.
+    let is_in_question = |found: &&Found| {
+        is_undecided(plan, found) || (!problems.is_empty() && found.supply.columns.is_empty())
+    };
+    let found = survey.found.iter().filter(|found| !is_in_question(found));
+    let found: Vec<_> = found.filter_map(|found| supply_problem(plan, found, survey)).collect();
+    problems.extend(found);
+    for (supply, problem) in &survey.unresolved {
+        if plan.entry_of(supply).is_none_or(needs_review) {
+            problems.push(Problem::new(supply, problem));
+        }
+    }
+    for planned in &plan.sequences {
+        problems.extend(second_sequence(planned, plan, survey));
+        problems.extend(unbounded_counter(planned, plan, survey));
+    }
+    problems.extend(bypasses(plan, survey));
+    problems.extend(opaque_routines(&open_routines(plan, survey), plan));
+    problems
+}
+
+/// Lists what the safety of a plan owes to the operator's word alone.
+pub fn assumptions(plan: &Plan) -> Vec<String> {
+    let entries = plan.sequences.iter().filter_map(|planned| {
+        Some(format!("`{}` is accepted: {}", planned.name, planned.accepted.as_ref()?))
+    });
+    let lists = [
+        ("these routines write no planned IDs", plan.accepted.keys().cloned().collect()),
+        ("no counter in the source feeds these keys", plan.independent.clone()),
+        ("these keys and counters need no sequence", plan.scope.ignored.clone()),
+    ];
+    let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
+    entries.chain(lists.map(|(claim, names)| format!("{claim}: {}", names.join(", ")))).collect()
+}
+
+/// Returns whether stored code could write target IDs to an entry without the operator knowing.
+fn needs_review(planned: &Planned) -> bool {
+    planned.fence == Fence::Counter && planned.accepted.is_none()
+}
+
+fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem> {
+    let Some(planned) = plan.entry_of(&found.supply) else { return Some(unplanned(plan, found)) };
+    // A bypass is reported separately, with the name of the routine.
+    if found.fence == Fence::Table && needs_review(planned) && bypass(planned, survey).is_none() {
+        let problem = format!(
+            "a counter fence does not limit its IDs: set `fence = \"table\"` in the plan entry \
+             `{}`, or set `accepted = \"...\"` to the reason why duplicates are impossible",
+            planned.name
+        );
+        return Some(Problem::new(&found.supply, problem));
+    }
+    Some(Problem::new(&planned.name, range_problem(planned, found)?))
+}
+
+/// Describes a supply that no single plan entry covers, and how to add it.
+pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Problem {
+    let overlaps = |planned: &&Planned| {
+        supply.paths().any(|path| planned.supply.paths().any(|own| own == path))
+    };
+    let entries: Vec<_> = plan.sequences.iter().filter(overlaps).collect();
+    let fence = if *fence == Fence::Table { ", with `fence = \"table\"`" } else { "" };
+    match (&entries[..], &supply.counter) {
+        ([], _) => {
+            let problem = format!(
+                "uses IDs but is not in the plan: if it was renamed, update its plan entry; if it \
+                 is new, run `lseq migrate discover --add-to`, add it to the `columns` of the \
+                 sequence that issues its IDs{fence}, or list it in `ignored`"
+            );
+            Problem::new(supply, problem)
+        }
+        ([planned], Some(counter @ [schema, name])) if planned.supply.counter != supply.counter => {
+            let problem = format!(
+                "{supply} now takes its IDs from {}: set `counter = [\"{schema}\", \"{name}\"]` \
+                 in its plan entry, then run `lseq migrate fence`",
+                dotted(counter)
+            );
+            Problem::new(&planned.name, problem)
+        }
+        ([planned], _) => {
+            let new = supply.columns.iter().filter(|own| !planned.supply.columns.contains(own));
+            let problem = format!(
+                "uses IDs but is not in the plan: add it to the `columns` of `{}`{fence}",
+                planned.name
+            );
+            Problem::new(&some_of(new.map(|column| dotted(column))), problem)
+        }
+        _ => {
+            let problem = format!(
+                "share a counter, but are in the separate plan entries {}, which would issue the \
+                 same IDs: roll those back if they are seeded, remove them, and run `lseq migrate \
+                 discover --add-to`",
+                some_of(entries.iter().map(|planned| format!("`{}`", planned.name)))
+            );
+            Problem::new(supply, problem)
+        }
+    }
+}
+
+/// Reports a column whose type is too narrow for the range of its sequence.
+pub(crate) fn range_problem(planned: &Planned, found: &Found) -> Option<String> {
+    let (min, max) = found.bounds;
+    let (name, end, last) = match planned.direction().unit() {
+        1 => ("max_value", max, planned.definition.max_value()),
+        _ => ("min_value", min, planned.definition.min_value()),
+    };
+    let problem = format!(
+        "the column's range ends at {end} but the sequence's at {last}: set `{name} = {end}` in \
+         the plan entry or, if it is already seeded, widen the column"
+    );
+    planned.direction().is_beyond(last, end).then_some(problem)
+}
+
+/// Reports an entry without columns whose counter may feed a column of another entry. That column
+/// could then receive IDs from two target sequences.
+fn second_sequence(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<Problem> {
+    let counter = planned.supply.counter.as_ref().filter(|counter| {
+        planned.supply.columns.is_empty()
+            && planned.accepted.is_none()
+            && survey.standalone.contains(*counter)
+    })?;
+    let mut columns = plan.sequences.iter().flat_map(|other| &other.supply.columns);
+    let column = columns.find(|column| survey.possible_counters(column).contains(counter))?;
+    let problem = format!(
+        "{} may feed {} through a trigger or function, but they are in separate plan entries: \
+         merge them into one entry that starts beyond both, or remove this entry and list the \
+         counter in `ignored`, or set `accepted = \"...\"`",
+        dotted(counter),
+        dotted(column)
+    );
+    Some(Problem::new(&planned.name, problem))
+}
+
+/// Reports a counter that can carry a column of an accepted entry past its boundary.
+fn unbounded_counter(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<Problem> {
+    let (direction, boundary) = (planned.direction(), planned.last_of_source());
+    let can_reach = |counter: &&CounterPath| {
+        !plan.sequences.iter().any(|owner| {
+            owner.supply.counter.as_ref() == Some(counter)
+                && owner.direction() == direction
+                && !direction.is_beyond(owner.last_of_source(), boundary)
+        })
+    };
+    let problem = |column: &ColumnPath| {
+        let key = dotted(column);
+        if let Some(counter) = survey.proven_counters(column).into_iter().find(can_reach) {
+            return Some(format!(
+                "{} feeds {key} and can pass the boundary, {boundary}, which `accepted` does not \
+                 prevent: set `fence = \"table\"` in the plan entry, or stop using that counter \
+                 for the key",
+                dotted(counter)
+            ));
+        }
+        let is_unexplained =
+            |found: &Found| found.lacks_counter() && found.supply.columns.contains(column);
+        let is_explained = planned.supply.counter.is_some() || plan.independent.contains(&key);
+        if is_explained || !survey.found.iter().any(is_unexplained) {
+            return None;
+        }
+        let candidates = survey.possible_counters(column).into_iter().chain(&survey.standalone);
+        let counter = dotted(candidates.into_iter().find(can_reach)?);
+        Some(format!(
+            "{counter} may feed {key} and can pass the boundary, {boundary}. If it does, they \
+             must share an entry: run `lseq migrate rollback`, then discover a new plan with \
+             `--counter`. If no counter feeds the key, add \"{key}\" to `independent` under [scope]"
+        ))
+    };
+    let is_exposed = planned.fence == Fence::Counter && planned.accepted.is_some();
+    let problem = planned.supply.columns.iter().filter(|_| is_exposed).find_map(problem)?;
+    Some(Problem::new(&planned.name, problem))
+}
+
+/// Reports IDs that are ahead of the counter that is supposed to issue them. Bounding such a
+/// counter does not bound the IDs. `reading` must not include target IDs.
+pub(crate) fn rows_ahead_of_counter(
+    planned: &Planned,
+    survey: &Survey,
+    reading: Reading,
+) -> Option<String> {
+    let counter = planned.supply.counter.as_ref().filter(|_| planned.fence == Fence::Counter)?;
+    let (direction, position) = (planned.direction(), reading.counter?);
+    let furthest = direction.furthest(planned.furthest, reading.furthest(direction));
+    let is_unproven = survey.of(planned).any(|found| found.feed != Feed::Counter);
+    (is_unproven && direction.is_beyond(furthest, position)).then(|| {
+        format!(
+            "its IDs have reached {furthest}, but {} is only at {position}. If they are computed \
+             from the counter, as with hi/lo, bounding it does not bound them: set `fence = \
+             \"table\"` in the plan entry. If those rows were inserted by hand, advance the \
+             counter to {furthest}",
+            dotted(counter)
+        )
+    })
+}
+
+/// Returns a column of the entry that code writes without using its counter, and that code.
+pub(super) fn bypass<'a>(
+    Planned { supply, .. }: &'a Planned,
+    survey: &'a Survey,
+) -> Option<(&'a ColumnPath, &'a str)> {
+    let writer = |column| Some((column, &*survey.analysis.bypass(column, supply)?.label));
+    supply.columns.iter().find_map(writer)
+}
+
+fn bypasses(plan: &Plan, survey: &Survey) -> Vec<Problem> {
+    let exposed = plan.sequences.iter().filter(|planned| needs_review(planned));
+    let problems = exposed.filter_map(|planned| {
+        let (column, writer) = bypass(planned, survey)?;
+        let problem = format!(
+            "receives IDs from {writer}, which the counter fence of `{}` does not stop",
+            planned.name
+        );
+        Some(Problem::new(&dotted(column), problem))
+    });
+    with_advice(
+        problems.collect(),
+        "For each such entry, set `fence = \"table\"`, or set `accepted = \"...\"` to the reason \
+         why duplicates are impossible. If a column only copies another table's IDs, remove its \
+         entry and list the column in `ignored`",
+    )
+}
+
+/// Returns the opaque routines that the operator has yet to review, those that write first.
+pub(crate) fn open_routines<'s>(plan: &Plan, survey: &'s Survey) -> Vec<&'s Opaque> {
+    let is_exposed =
+        |planned: &Planned| needs_review(planned) && !planned.supply.columns.is_empty();
+    if !plan.sequences.iter().any(is_exposed) {
+        return Vec::new();
+    }
+    let is_open = |opaque: &&Opaque| {
+        plan.accepted.get(&opaque.label).is_none_or(|accepted| accepted.digest != opaque.digest)
+    };
+    let mut open: Vec<_> = survey.analysis.opaque.iter().filter(is_open).collect();
+    open.sort_by_key(|opaque| !opaque.may_write);
+    open
+}
+
+fn opaque_routines(open: &[&Opaque], plan: &Plan) -> Vec<Problem> {
+    if open.len() <= UNGROUPED_ROUTINES {
+        let problem = |opaque: &&Opaque| {
+            let changed = match plan.accepted.get(&opaque.label) {
+                Some(_) => "; it or related code has changed since it was accepted",
+                None => "",
+            };
+            let problem = format!(
+                "{}, so it may write IDs to any table{changed}. Set `fence = \"table\"` for each \
+                 table whose IDs it writes, and put this under [accepted] in the plan, with a \
+                 reason: {}",
+                description(opaque),
+                acceptance(opaque)
+            );
+            Problem::new(&opaque.label, problem)
+        };
+        return open.iter().map(problem).collect();
+    }
+    let mut groups: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
+    for opaque in open {
+        groups.entry(&opaque.reason).or_default().push(&opaque.label);
+    }
+    let problems = groups.into_iter().map(|(reason, labels)| {
+        let each = if labels.len() == 1 { "" } else { "each " };
+        Problem::new(&some_of(labels), format!("{each}{reason}"))
+    });
+    with_advice(
+        problems.collect(),
+        "These routines may write IDs to any table. If the source never has to store target IDs, \
+         table fences make a review unnecessary: discover with `--fence table`. Otherwise review \
+         each one, and copy its line from the plan that `lseq migrate discover` prints to \
+         [accepted]",
+    )
+}
+
+/// Says why a routine is opaque.
+pub(crate) fn description(Opaque { reason, detail, .. }: &Opaque) -> String {
+    if detail.is_empty() { reason.clone() } else { format!("{reason} ({detail})") }
+}
+
+/// Appends advice that applies to all `problems` to the last one.
+fn with_advice(mut problems: Vec<Problem>, advice: &str) -> Vec<Problem> {
+    if let Some(Problem { problem, .. }) = problems.last_mut() {
+        *problem = format!("{problem}. {advice}");
+    }
+    problems
+}

@@ -1,0 +1,75 @@
+//! Chooses the statements that bound a plan entry in the source.
+
+use crate::error::Error;
+use crate::plan::Planned;
+use crate::source::{Limit, NO_BOUNDARY, Source};
+use crate::supply::{Fence, Supply};
+
+/// Returns the statements that enforce `limit`, or none if it is already enforced.
+///
+/// Fails if something in the source would defeat them, unless the entry is accepted.
+pub(crate) async fn pending_statements(
+    source: &mut Source,
+    planned: &Planned,
+    limit: Limit,
+) -> Result<Vec<String>, Error> {
+    let Planned { supply, fence, accepted, .. } = planned;
+    if matches!(limit, Limit::Reopen { .. }) {
+        return source.statements(supply, *fence, limit).await;
+    }
+    if accepted.is_none() {
+        check_enforceable(source, planned).await?;
+    } else if !source.has_counters() {
+        // The operator fences a CSV source manually.
+        return Ok(Vec::new());
+    }
+    if *fence == Fence::Table || source.is_postgres() || source.generates_ids(supply) {
+        return source.statements(supply, *fence, limit).await;
+    }
+    // These tables generate no IDs, so they need no triggers and may hold target IDs already.
+    // Closing them replaces any table fence that the entry had before.
+    let counter = Supply { counter: supply.counter.clone(), columns: Vec::new() };
+    let mut statements = source.statements(&counter, *fence, limit).await?;
+    if matches!(limit, Limit::Close(_)) {
+        let tables = supply.without_counter();
+        statements.extend(source.statements(&tables, *fence, Limit::Close(NO_BOUNDARY)).await?);
+    }
+    Ok(statements)
+}
+
+/// Fails unless the database alone can enforce the entry's fence.
+async fn check_enforceable(source: &mut Source, planned: &Planned) -> Result<(), Error> {
+    let Planned { supply, fence, .. } = planned;
+    source.check_fence(supply, *fence).await?;
+    // Otherwise, removing `fence = "table"` from the entry would silently drop its only fence.
+    if *fence == Fence::Counter && supply.counter.is_none() && !source.generates_ids(supply) {
+        return Err(Error::refused(
+            "the plan entry has no counter to fence: set `fence = \"table\"`",
+        ));
+    }
+    Ok(())
+}
+
+/// Returns whether `cutover` has closed the source of this plan entry.
+pub(crate) async fn is_closed(source: &mut Source, planned: &Planned) -> bool {
+    let has_nothing_to_close = !source.has_counters()
+        || (source.is_postgres()
+            && planned.fence == Fence::Counter
+            && planned.supply.counter.is_none());
+    let close = Limit::Close(planned.last_of_source());
+    !has_nothing_to_close
+        && pending_statements(source, planned, close).await.is_ok_and(|left| left.is_empty())
+}
+
+/// Returns whether the entry has a table fence that its tables enforce, whatever its counter does.
+pub(crate) async fn tables_hold(source: &mut Source, planned: &Planned, boundary: i64) -> bool {
+    let tables = planned.supply.without_counter();
+    planned.fence == Fence::Table
+        && source.holds(&tables, Fence::Table, Limit::Fence(boundary)).await
+}
+
+/// Returns whether the entry's fence, or at least the part on its tables, holds at `boundary`.
+pub(crate) async fn is_fenced(source: &mut Source, planned: &Planned, boundary: i64) -> bool {
+    source.holds(&planned.supply, planned.fence, Limit::Fence(boundary)).await
+        || tables_hold(source, planned, boundary).await
+}

@@ -1,0 +1,89 @@
+//! Links columns to the counters that provably feed them, and only then applies the scope.
+
+use std::collections::BTreeSet;
+
+use crate::plan::Scope;
+use crate::source::{Feed, Found, Opaque, Survey};
+use crate::supply::{ColumnPath, CounterPath, Fence, dotted};
+
+impl Survey {
+    /// Applies the analysis of stored code to the supplies that the catalog lists.
+    pub(crate) fn linked(mut self) -> Self {
+        for Found { supply, .. } in &self.found {
+            for column in &supply.columns {
+                self.defaults.entry(column.clone()).or_default().extend(supply.counter.clone());
+            }
+        }
+        let all = std::mem::take(&mut self.found);
+        let (fed, mut found): (Vec<_>, Vec<_>) =
+            all.into_iter().partition(|key| self.only_counter(key).is_some());
+        for key in fed {
+            let counter = self.only_counter(&key);
+            match found.iter_mut().find(|other| other.supply.counter.as_ref() == counter) {
+                Some(sequence) => {
+                    sequence.merge(Found { feed: Feed::Counter, remarks: Vec::new(), ..key });
+                }
+                None => found.push(key),
+            }
+        }
+        for Found { supply, fence, remarks, .. } in &mut found {
+            for column in &supply.columns {
+                let writer = self.analysis.bypass(column, supply);
+                if let Some(writer) = writer.filter(|writer| writer.generates_ids()) {
+                    *fence = Fence::Table;
+                    remarks.push(format!(
+                        "{}: {} may set its IDs, so it needs a table fence, which also rejects \
+                         explicit target IDs",
+                        dotted(column),
+                        writer.label
+                    ));
+                }
+            }
+        }
+        let standalone = found.iter().filter(|found| found.supply.columns.is_empty());
+        self.standalone = standalone.filter_map(|found| found.supply.counter.clone()).collect();
+        self.found = found;
+        self
+    }
+
+    /// Returns the counter of a key that has no default, if code generates its IDs in no other way.
+    fn only_counter(&self, key: &Found) -> Option<&CounterPath> {
+        let column = key.supply.columns.first().filter(|_| key.feed == Feed::Unknown)?;
+        self.analysis.only_sequence(column)
+    }
+
+    /// Returns the counters that a default or stored code certainly uses for `column`.
+    pub(crate) fn proven_counters(&self, column: &ColumnPath) -> BTreeSet<&CounterPath> {
+        let defaults = self.defaults.get(column).into_iter().flatten();
+        defaults.chain(self.analysis.stored_sequences(column)).collect()
+    }
+
+    /// Returns the counters that a default or stored code may use for `column`.
+    pub(super) fn possible_counters(&self, column: &ColumnPath) -> BTreeSet<&CounterPath> {
+        let mut counters = self.proven_counters(column);
+        counters.extend(self.indirect.get(column).into_iter().flatten());
+        counters.extend(self.analysis.related_sequences(column));
+        counters
+    }
+
+    /// Removes the supplies outside `scope`, except for counters that feed a column inside it.
+    pub(crate) fn keep(&mut self, scope: &Scope) {
+        self.unresolved.retain(|(supply, _)| scope.covers(supply));
+        self.derived.retain(|supply| scope.covers(supply));
+        let supplies = self.found.iter().map(|found| &found.supply);
+        let supplies = supplies.chain(self.unresolved.iter().map(|(supply, _)| supply));
+        let columns = supplies.filter(|supply| scope.covers(supply)).flat_map(|own| &own.columns);
+        let feeding: BTreeSet<_> =
+            columns.flat_map(|column| self.proven_counters(column)).cloned().collect();
+        self.found.retain(|Found { supply, .. }| {
+            let is_feeding = supply.counter.as_ref().is_some_and(|own| feeding.contains(own));
+            scope.covers(supply) || (is_feeding && !scope.ignores(supply))
+        });
+        // Hidden tables do not matter to a plan that names its own, but hidden code still does.
+        if !scope.tables.is_empty() && !self.hidden.is_empty() {
+            let hidden = std::mem::take(&mut self.hidden);
+            let reason = format!("cannot be ruled out ({})", hidden.join("; "));
+            self.analysis.opaque.push(Opaque::new("hidden code".to_owned(), reason, hidden));
+        }
+    }
+}

@@ -1,0 +1,40 @@
+//! The rules that keep the source and the target from issuing the same ID. Every step uses them.
+//!
+//! 1. **Every planned counter is bounded.** A table fence adds to that bound, and `accepted` waives
+//!    a finding but never removes a fence. See [`limits`].
+//! 2. **The origin of a key's IDs is never guessed.** It is proven by the catalog ([`link`]) or
+//!    decided by the operator ([`decisions`]).
+//! 3. **Keys are linked to counters before the scope is applied**, so that the scope cannot hide a
+//!    counter. See [`link`].
+//! 4. **A table fence needs no code review.** Stored code is a finding only for an entry that
+//!    accepts target IDs. See [`findings`].
+//! 5. **No step breaks the application silently.** A table that the database fills stays open, and
+//!    stored code never blocks a rollback. See [`effects`].
+
+mod decisions;
+mod effects;
+mod findings;
+pub(crate) mod limits;
+mod link;
+
+pub use self::decisions::Decisions;
+pub(crate) use self::decisions::is_undecided;
+pub(crate) use self::effects::{dynamic_trigger, filling_trigger, manual_generator};
+pub use self::effects::{other_generators, tables};
+pub use self::findings::assumptions;
+pub(crate) use self::findings::{
+    description, findings, open_routines, range_problem, rows_ahead_of_counter, unplanned,
+};
+
+/// The number of names that a message lists in full.
+const LISTED: usize = 5;
+
+/// Joins the first few `names`, and counts the rest.
+fn some_of(names: impl IntoIterator<Item = impl ToString>) -> String {
+    let mut names = names.into_iter();
+    let first: Vec<_> = names.by_ref().take(LISTED).map(|name| name.to_string()).collect();
+    match names.count() {
+        0 => first.join(", "),
+        rest => format!("{} and {rest} more", first.join(", ")),
+    }
+}

@@ -1,0 +1,101 @@
+//! Reads, fences, closes and reopens MariaDB sequences.
+
+use super::MySql;
+use super::dialect::quoted;
+use crate::error::Error;
+use crate::source::connection::get;
+use crate::source::{Limit, bigint};
+use crate::supply::CounterPath;
+
+/// The current definition and position of an ascending sequence.
+pub(super) struct Sequence {
+    /// The quoted, qualified name.
+    name: String,
+    /// The first value that is not in the server's cache. All earlier values count as issued.
+    next: i64,
+    /// The smallest `MAXVALUE` that the server accepts.
+    lowest_end: i64,
+    end: i64,
+    pub(super) increment: i64,
+    cycles: bool,
+}
+
+impl MySql {
+    pub(super) async fn sequence(&mut self, path: &CounterPath) -> Result<Sequence, Error> {
+        let name = path.each_ref().map(|part| quoted(part)).join(".");
+        let fields = [
+            "next_not_cached_value",
+            "GREATEST(start_value, minimum_value + 1)",
+            "maximum_value",
+            // An increment of 0 follows `auto_increment_increment`.
+            "IF(increment = 0, @@auto_increment_increment, increment)",
+            "cycle_option",
+        ];
+        let fields = fields.map(|field| format!("CAST({field} AS CHAR)")).join(", ");
+        let row = self.row(&format!("SELECT {fields} FROM {name}")).await?;
+        let number = |index| bigint(&get::<_, String>(&row, index)?);
+        let sequence = Sequence {
+            name,
+            next: number(0)?,
+            lowest_end: number(1)?,
+            end: number(2)?,
+            increment: number(3)?,
+            cycles: number(4)? != 0,
+        };
+        if sequence.increment < 0 {
+            return Err(Error::refused(
+                "descending MariaDB sequences are unsupported: list it in `ignored` and migrate it \
+                 manually",
+            ));
+        }
+        Ok(sequence)
+    }
+}
+
+impl Sequence {
+    /// Returns the last ID that the sequence may have issued, including the IDs that a pooling ORM
+    /// takes from each value.
+    pub(super) fn last_covered_id(&self) -> i64 {
+        let last_value =
+            (self.next > self.end).then(|| self.end.saturating_add(self.increment - 1));
+        (self.next - 1).max(last_value.unwrap_or(i64::MIN))
+    }
+
+    /// Returns the statements that enforce `limit`. `ALTER SEQUENCE` also empties the cache.
+    pub(super) fn statements(&self, limit: Limit) -> Vec<String> {
+        let name = &self.name;
+        let fence_end = |boundary: i64| boundary.saturating_sub(self.increment - 1);
+        let end_at = |end: i64| format!("ALTER SEQUENCE {name} MAXVALUE {end} NOCYCLE");
+        match limit {
+            Limit::Fence(boundary) if self.end <= fence_end(boundary) => Vec::new(),
+            Limit::Fence(boundary) => vec![end_at(fence_end(boundary))],
+            // A closed sequence ends before the fence, which distinguishes it from one whose last
+            // values are still in the cache.
+            Limit::Close(boundary) => {
+                let end = (self.next - 1).min(fence_end(boundary) - 1).max(self.lowest_end);
+                if self.end <= end && self.next > self.end && !self.cycles {
+                    return Vec::new();
+                }
+                let exhaust =
+                    (self.next <= end).then(|| format!("SET @lseq_value = SETVAL({name}, {end})"));
+                exhaust.into_iter().chain([end_at(end)]).collect()
+            }
+            Limit::Reopen { last, boundary } => {
+                // A pooling ORM may use the IDs just before a value.
+                let after = |id: i64| id.saturating_add(self.increment);
+                let is_behind = self.next < after(last);
+                let is_limited = self.end <= boundary.max(last) && (is_behind || !self.cycles);
+                let mut changes = Vec::new();
+                changes.extend(is_limited.then(|| "NO MAXVALUE".to_owned()));
+                // A restart at a value that the sequence can still reach could move it backward.
+                if is_behind || (is_limited && self.next > self.end) {
+                    let resume = after(last.max(self.last_covered_id()));
+                    changes.push(format!("RESTART WITH {resume}"));
+                }
+                // One statement makes both changes, so that no value is issued in between.
+                let reopen = format!("ALTER SEQUENCE {name} {}", changes.join(" "));
+                if changes.is_empty() { Vec::new() } else { vec![reopen] }
+            }
+        }
+    }
+}
