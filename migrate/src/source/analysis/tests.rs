@@ -46,6 +46,9 @@ fn statements_that_compute_ids_are_detected() {
             "UPDATE orders SET x = (SELECT 1 FROM log WHERE x = 1), id = id + 4",
             "UPDATE orders SET x = 1 IS DISTINCT FROM 2, id = 4",
             "INSERT INTO orders VALUES (NULL, 7)",
+            "EXECUTE 'INSERT INTO orders ' || $$VALUES (NULL, 7)$$",
+            "CREATE TEMP TABLE orders (x int, id int); INSERT INTO orders VALUES (NULL, 7)",
+            "CREATE TEMP TABLE t AS WITH w AS (UPDATE orders SET id = 7 RETURNING x) TABLE w",
             "INSERT INTO orders VALUES (ARRAY[1, NULL, 2], 7)",
             "INSERT INTO orders (x, id) OVERRIDING SYSTEM VALUE VALUES (NULL, 7)",
             "INSERT INTO orders (id) VALUES (NULL), (NEW.x * 2)",
@@ -111,6 +114,11 @@ fn changes_to_the_new_row_are_detected() {
             "t.new.id := 7",
             "OLD.id := 7; RETURN OLD",
             "GET DIAGNOSTICS NEW.id = ROW_COUNT",
+            "EXECUTE 'SELECT $1' USING NEW INTO NEW",
+            "NEW.id := coalesce(NEW.id, nextval('other'))",
+            "NEW.id := coalesce(NEW.x, nextval('orders_id_seq'))",
+            "NEW.id := 1 + nextval('orders_id_seq')::int",
+            "NEW.id := nextval(orders_id_seq)",
             "FOR NEW.id IN SELECT 7 LOOP RETURN NEW; END LOOP;",
         ],
     );
@@ -170,6 +178,11 @@ fn statements_that_leave_the_id_to_the_counter_are_safe() {
             "INSERT INTO orders (x) VALUES (NEW.id), (2) ON CONFLICT (x) DO UPDATE SET x = 1",
             "INSERT INTO orders VALUES (7, DEFAULT); INSERT INTO orders DEFAULT VALUES",
             "INSERT INTO orders VALUES (NEW.*)",
+            "NEW.id := coalesce(nullif(NEW.id, 0), nextval('orders_id_seq')::int)",
+            "SELECT INTO NEW.id nextval(pg_get_serial_sequence('shop.orders', 'id'))",
+            "EXECUTE 'UPDATE orders SET x = $1 RETURNING id' INTO n USING 1",
+            "DECLARE k ALIAS FOR parameter; BEGIN k := 7; END",
+            "CREATE TEMP TABLE t (id int); CREATE INDEX ON t (id); UPDATE t SET id = 7; DROP TABLE t",
         ],
     );
     assert_all(
@@ -179,6 +192,9 @@ fn statements_that_leave_the_id_to_the_counter_are_safe() {
             "SET NEW.x = INSERT(NEW.id, 1, 1, 'a')",
             r"SET @why = 'can\', NEW.id = 7'",
             "INSERT INTO orders VALUES (7, 0), (8, NULL)",
+            "SET NEW.id = IFNULL(NEW.id, NEXT VALUE FOR shop.orders_id_seq)",
+            "SET NEW.id = IF(NEW.id = 0, NEXTVAL(`orders_id_seq`), NEW.id)",
+            "BEGIN DECLARE a, v INT; SET v = nextval(orders_id_seq); SET NEW.id = v; END",
         ],
     );
 }
@@ -189,7 +205,17 @@ fn anything_outside_the_allow_list_is_opaque() {
         Verdict::Opaque,
         Postgres,
         &[
-            "EXECUTE 'SELECT $1' USING NEW INTO NEW",
+            "EXECUTE 'SELECT ' || q",
+            "EXECUTE 'COPY orders FROM ' || '''file'''",
+            "EXECUTE 'DECLARE c CURSOR FOR SELECT 1; COPY orders FROM stdin'",
+            "EXECUTE 'EXECUTE prepared'",
+            r"EXECUTE 'UPD\101TE orders SET id = 7'",
+            "CREATE TABLE t (id int)",
+            "CREATE TEMP TABLE t () INHERITS (orders)",
+            "CREATE TEMP TABLE t AS EXECUTE prepared",
+            "CREATE TEMP TABLE orders (id int); DROP TABLE orders",
+            "CREATE TEMP TABLE t (id int); DROP TABLE t, log",
+            "DECLARE n ALIAS FOR t.new; BEGIN END",
             "FOR r IN EXECUTE q LOOP END LOOP",
             "OPEN c FOR UPDATE orders SET id = 7 RETURNING id",
             "DO $$ BEGIN END $$",
@@ -221,6 +247,100 @@ fn anything_outside_the_allow_list_is_opaque() {
             "SET @a = elsewhere.f()",
         ],
     );
+}
+
+#[test]
+fn a_variable_is_safe_only_while_it_holds_a_value_of_the_counter() {
+    const INSERT: &str = "INSERT INTO orders (id) VALUES (v)";
+    let with = |statements: &str| {
+        let text = format!("DECLARE v int := nextval('orders_id_seq'); BEGIN {statements}; END");
+        verdict(Postgres, &text)
+    };
+    assert_eq!(with(INSERT), Verdict::Safe);
+    assert_eq!(with("v := coalesce(v, nextval('orders_id_seq')); NEW.id := v"), Verdict::Safe);
+    for change in [
+        "v := v + 1",
+        "v := w",
+        "t.v := 7",
+        "v := nextval('other')",
+        "SELECT 7 INTO v",
+        "FOR v IN 1..9 LOOP END LOOP",
+        "DECLARE k ALIAS FOR v; BEGIN k := 7; END",
+        "DECLARE v int := 7; BEGIN END",
+    ] {
+        assert_eq!(with(&format!("{change}; {INSERT}")), Verdict::Undecided, "{change}");
+    }
+    for shadowed in [
+        "INSERT INTO orders (id) SELECT v FROM log",
+        "UPDATE orders SET id = v",
+        "EXECUTE 'INSERT INTO orders (id) SELECT v'",
+    ] {
+        assert_eq!(with(shadowed), Verdict::Undecided, "{shadowed}");
+    }
+    // Outside the inner block, `v` is a parameter.
+    let inner =
+        format!("BEGIN DECLARE v int := nextval('orders_id_seq'); BEGIN END; {INSERT}; END");
+    assert_eq!(verdict(Postgres, &inner), Verdict::Undecided);
+}
+
+#[test]
+fn a_writer_lists_every_sequence_that_its_value_may_come_from() {
+    let column = ["shop", "log", "id"].map(str::to_owned);
+    for (engine, value, expected) in [
+        (Postgres, "nextval('other') * 2", &["other"][..]),
+        (Postgres, "setval('other', 7)", &["other"]),
+        (Postgres, "nextval(pg_get_serial_sequence('orders', 'id')) * 2", &["orders_id_seq"]),
+        (Postgres, "nextval(name)", &["orders_id_seq", "other"]),
+        (Postgres, "7", &[]),
+        (MySql, "nextval(other) * 2", &["other"]),
+        (MySql, "2 * (NEXT VALUE FOR other)", &["other"]),
+    ] {
+        let text = format!("INSERT INTO log (id) VALUES ({value})");
+        let analysis = analyze_sample(&text, Dialect::new(engine, ""));
+        let [writer] = analysis.writers(&column) else { panic!("{analysis:?}") };
+        assert_eq!(writer.origin, Origin::Computed, "{value}");
+        assert!(writer.sequences.iter().map(|[_, name]| name).eq(expected), "{writer:?}");
+    }
+}
+
+#[test]
+fn only_handlers_that_can_return_a_rejected_id_expose_a_table() {
+    const INSERT: &str = "INSERT INTO log (x) SELECT x FROM orders";
+    let exposed = |declarations: &str, caller: &str| {
+        let procedure = |name: &str, text: String| Routine {
+            path: ["shop", name].map(str::to_owned),
+            kind: RoutineKind::Procedure,
+            dialect: Dialect::new(MySql, ""),
+            text,
+            ..Routine::default()
+        };
+        let mut schema = Schema::default();
+        schema.routines = vec![
+            procedure("p", format!("BEGIN {declarations}; {INSERT}; END")),
+            procedure("caller", format!("BEGIN CALL p(); {caller}; END")),
+        ];
+        Vec::from_iter(Analysis::new(&schema).error_handlers.into_keys())
+    };
+    for (handler, leaks) in [
+        ("CONTINUE HANDLER FOR SQLEXCEPTION SET failed = 1", true),
+        ("CONTINUE HANDLER FOR SQLEXCEPTION ROLLBACK", true),
+        ("CONTINUE HANDLER FOR NOT FOUND, 1644 BEGIN END", true),
+        ("CONTINUE HANDLER FOR SQLSTATE VALUE '45000' BEGIN END", true),
+        ("CONTINUE HANDLER FOR named_condition BEGIN END", true),
+        ("EXIT HANDLER FOR SQLEXCEPTION BEGIN END", true),
+        ("EXIT HANDLER FOR SQLEXCEPTION BEGIN IF a THEN SET b = 1; RESIGNAL; END IF; END", true),
+        ("EXIT HANDLER FOR SQLEXCEPTION BEGIN ROLLBACK; SELECT LAST_INSERT_ID(); END", true),
+        ("a INT; BEGIN DECLARE EXIT HANDLER FOR SQLEXCEPTION ROLLBACK; END", true),
+        ("EXIT HANDLER FOR SQLEXCEPTION ROLLBACK", false),
+        ("EXIT HANDLER FOR SQLEXCEPTION BEGIN IF a THEN ROLLBACK; END IF; RESIGNAL; END", false),
+        ("EXIT HANDLER FOR 1062 BEGIN END; DECLARE EXIT HANDLER FOR 1644 ROLLBACK", false),
+        ("CONTINUE HANDLER FOR NOT FOUND, SQLWARNING, SQLSTATE '23000' BEGIN END", false),
+    ] {
+        let expected = Vec::from_iter(leaks.then_some("log"));
+        assert_eq!(exposed(&format!("DECLARE {handler}"), "SELECT 1"), expected, "{handler}");
+    }
+    let rollback = "DECLARE EXIT HANDLER FOR SQLEXCEPTION ROLLBACK";
+    assert_eq!(exposed(rollback, "SELECT LAST_INSERT_ID()"), ["log"]);
 }
 
 #[test]
@@ -305,6 +425,13 @@ const TOKENS: &[&str] = &[
     ";",
     "=",
     "7",
+    "execute",
+    "create temp table",
+    "drop table",
+    "alias for",
+    "handler for",
+    "coalesce",
+    ":: int",
 ];
 const FRAGMENTS: &[&str] =
     &["(", ")", ".", "--", "/*", "\n", "'", "\"", "[", "ü", "\\", "#", "$", "$$", "$a$"];
