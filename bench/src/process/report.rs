@@ -20,7 +20,7 @@ pub(crate) struct Report {
     pub(crate) shares: Vec<u64>,
     pub(crate) tally: Tally,
     pub(crate) reservations: Reservations,
-    /// The first client's block size over time, as `(seconds, size)`, including the warm-up.
+    /// The busiest client's block size over time, as `(seconds, size)`, including the warm-up.
     pub(crate) blocks: Vec<(f64, u64)>,
     /// All issued IDs, including those of the warm-up.
     pub(crate) issued: Vec<Span>,
@@ -29,9 +29,9 @@ pub(crate) struct Report {
 }
 
 impl Report {
-    /// Merges another worker's results, except `issued`. Keeps the first worker's block sizes.
+    /// Merges another worker's results, except `issued`. Keeps the busiest client's block sizes.
     pub(crate) fn merge(&mut self, other: Self) {
-        if self.shares.is_empty() {
+        if other.shares.iter().max() > self.shares.iter().max() {
             self.blocks = other.blocks;
         }
         self.shares.extend(other.shares);
@@ -39,5 +39,23 @@ impl Report {
         self.reservations = self.reservations.and(other.reservations);
         self.duplicates += other.duplicates;
         self.out_of_order += other.out_of_order;
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn merging_keeps_the_block_sizes_of_the_busiest_client() {
+        let mut all = Report::default();
+        for (share, block) in [(5, 100), (900, 7000), (40, 200)] {
+            all.merge(Report {
+                shares: vec![share],
+                blocks: vec![(1.0, block)],
+                ..Report::default()
+            });
+        }
+        assert_eq!(all.blocks[0].1, 7000);
     }
 }

@@ -139,9 +139,9 @@ async fn run_callers(trial: &Trial, clients: &[Source]) -> Result<Report, Error>
             tasks.spawn(async move { (client, caller.run(schedule).await) });
         }
     }
-    report.blocks = sample_blocks(clients, began, window.from).await;
+    let mut samples = sample_blocks(clients, began, window.from).await;
     let before = reservations(clients);
-    report.blocks.extend(sample_blocks(clients, began, window.until).await);
+    samples.extend(sample_blocks(clients, began, window.until).await);
     report.reservations = reservations(clients).since(before);
     while let Some(ended) = tasks.join_next().await {
         let (client, outcome) = ended.map_err(io::Error::from)?;
@@ -150,6 +150,9 @@ async fn run_callers(trial: &Trial, clients: &[Source]) -> Result<Report, Error>
         report.tally.merge(&tally);
         report.out_of_order += out_of_order;
     }
+    let busiest = (0..clients.len()).max_by_key(|client| report.shares[*client]);
+    let block = |(seconds, sizes): &(f64, Vec<u64>)| Some((*seconds, sizes[busiest?]));
+    report.blocks = samples.iter().filter_map(block).collect();
     let mut issued = lock(&issued);
     report.duplicates = issued.duplicates;
     report.issued = issued.take();
@@ -161,16 +164,16 @@ fn reservations(clients: &[Source]) -> Reservations {
     all.reduce(Reservations::and).unwrap_or_default()
 }
 
-/// Samples the first client's block size up to `until`. Times are in seconds since `began`.
-async fn sample_blocks(clients: &[Source], began: Instant, until: Instant) -> Vec<(f64, u64)> {
+/// Samples each client's block size up to `until`. Times are in seconds since `began`.
+async fn sample_blocks(clients: &[Source], began: Instant, until: Instant) -> Vec<(f64, Vec<u64>)> {
     const SAMPLES: u32 = 100;
     let now = Instant::now();
     let step = until.saturating_duration_since(now) / SAMPLES;
     let mut blocks = Vec::new();
     for sample in 1..=SAMPLES {
         tokio::time::sleep_until((now + step * sample).into()).await;
-        let block = clients.first().map_or(0, |client| client.reservations().block);
-        blocks.push((began.elapsed().as_secs_f64(), block));
+        let sizes = clients.iter().map(|client| client.reservations().block);
+        blocks.push((began.elapsed().as_secs_f64(), sizes.collect()));
     }
     blocks
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use super::metric::{amount, count, duration};
 use super::plot::{Line, Plot};
 use super::row::{Case, Row};
-use super::table;
+use super::table::{self, Column};
 use crate::environment::Fact;
 
 /// The start of the document, including its styles.
@@ -20,7 +20,9 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     page += "<h1>ID throughput and latency</h1>\n";
     page += "<p>Medians over all rounds. No duplicate IDs were found.</p>\n";
     let _ = writeln!(page, "<code>{}</code>", escaped(command));
-    section(&mut page, "Results", "", &format!("<div class=\"scroll\">{}</div>", cells(rows)));
+    let columns = table::columns(rows);
+    let results = format!("<div class=\"scroll\">{}</div>{}", cells(&columns), legend(&columns));
+    section(&mut page, "Results", "", &results);
     // Plot latency and block size for the last client count, which is usually the largest.
     let last = rows.last().map(|row| (row.case.clients, row.case.callers)).unwrap_or_default();
     let is_last = |row: &&Row| (row.case.clients, row.case.callers) == last;
@@ -34,7 +36,7 @@ pub fn page(rows: &[Row], command: &str, facts: &[Fact]) -> String {
     section(&mut page, "Latency", &what, &latency(&rows).svg());
     let blocks = blocks(&rows);
     if !blocks.lines.is_empty() {
-        let what = format!("One client's block size during a trial, with {of}.");
+        let what = format!("The busiest client's block size during the last round, with {of}.");
         section(&mut page, "Block size", &what, &blocks.svg());
     }
     section(&mut page, "Environment", "", &list(facts));
@@ -50,10 +52,9 @@ fn section(page: &mut String, title: &str, what: &str, body: &str) {
     let _ = write!(page, "{body}\n</section>\n");
 }
 
-fn cells(rows: &[Row]) -> String {
-    let columns = table::columns(rows);
+fn cells(columns: &[Column]) -> String {
     let mut table = "<table>".to_owned();
-    for index in 0..=rows.len() {
+    for index in 0..columns.first().map_or(0, Vec::len) {
         table += "<tr>";
         for (number, column) in columns.iter().enumerate() {
             let _ = match (index, number) {
@@ -65,6 +66,15 @@ fn cells(rows: &[Row]) -> String {
         table += "</tr>";
     }
     table + "</table>"
+}
+
+/// Explains the columns that the table has.
+fn legend(columns: &[Column]) -> String {
+    let entries = columns.iter().filter_map(|column| {
+        let heading = &column[0];
+        Some(format!("<dt>{heading}</dt><dd>{}</dd>", table::meaning(heading)?))
+    });
+    format!("<dl class=\"legend\">{}</dl>", entries.collect::<String>())
 }
 
 /// Plots each mode's throughput by client and caller count.

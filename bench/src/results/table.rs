@@ -36,6 +36,33 @@ pub(crate) fn columns(rows: &[Row]) -> Vec<Column> {
     columns
 }
 
+/// Explains the column with this heading.
+pub(crate) fn meaning(heading: &str) -> Option<&'static str> {
+    Some(match heading {
+        "MODE" => "The source of the IDs; lseq bench --help describes each mode",
+        "CLIENTS" => "Generators, which share only the row in the store",
+        "CALLERS" => "Tasks that share each generator",
+        "IDS/S" => "Total IDs per second",
+        "SPREAD" => "Half the difference between the best and worst round, relative to the median",
+        "X FIRST" => "Throughput relative to the first row of the same mode",
+        "RESERVED/S" => "Successful reservations per second",
+        "CONFLICTS" => "Reservations that lost a race",
+        "UNKNOWN" => "Reservations with an unknown outcome, whose IDs may be burned",
+        "WAITS" => "Calls that found the buffer empty",
+        "FAILED" => "Calls that returned no ID within the timeout",
+        "LATE" => "Calls that were due but never started, because the rate was too high",
+        "SLOWEST" => "The throughput of the slowest client, relative to the mean of all clients",
+        "P50" => "The median latency of a call",
+        "P99" => "The 99th percentile of latency",
+        "P99.9" => "The 99.9th percentile of latency",
+        "MAX" => "The highest latency",
+        _ if heading.starts_with("X ") => {
+            "Throughput relative to that mode with the same number of clients"
+        }
+        _ => return None,
+    })
+}
+
 pub(crate) fn column<R>(heading: &str, rows: &[R], cell: impl Fn(&R) -> String) -> Column {
     std::iter::once(heading.to_owned()).chain(rows.iter().map(cell)).collect()
 }

@@ -121,6 +121,9 @@ fn html_report_is_self_contained() {
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"), "{page}");
     assert_eq!(page.matches("<svg").count(), 3, "throughput, latency, block size");
     assert_eq!(page.matches("<tr>").count(), 7, "a heading and six rows");
+    for (heading, _) in page.split("<th>").filter_map(|rest| rest.split_once("</th>")) {
+        assert!(page.contains(&format!("<dt>{heading}</dt>")), "{heading} is not explained");
+    }
     assert!(page.contains("--html page.html</code>") && page.contains("sqlite:"), "{page}");
     for foreign in ["http", "src=", "href=", "url(", "NaN", "inf"] {
         assert!(!page.contains(foreign), "{foreign}: {page}");
