@@ -11,6 +11,7 @@ use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use lamport_seq::{Catalog, Definition, Error, SequenceName, StoreHandle};
 use tokio::runtime::{Builder, Runtime};
 
+use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::missing::Connection;
 use crate::settings::{self, Settings};
@@ -207,11 +208,16 @@ pub(crate) fn cluster(runner: &Runner, settings: &Settings) -> anyhow::Result<Cq
     runner.wait(CqlStore::connect(options)).map_err(connect_error)
 }
 
-/// Adds a hint about where the URL is configured to invalid-option errors.
+/// Describes an error as a failure to connect, or says where an invalid URL is configured.
 fn connect_error(error: Error) -> anyhow::Error {
     match error {
         Error::InvalidOption(message) => {
             Failure::usage(message).hint(settings::URL_SOURCE_HINT).into()
+        }
+        Error::Unavailable { location, source: Some(source), .. } => {
+            let hint = source.hint().unwrap_or("check the store's address and health").to_owned();
+            let message = format!("cannot connect to {location}");
+            Failure::new(Exit::Unavailable, message).source(source).hint(hint).into()
         }
         error => error.into(),
     }

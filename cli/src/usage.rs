@@ -31,20 +31,39 @@ pub(crate) fn report(error: &clap::Error) -> Exit {
             let arguments = || std::env::args_os().skip(1);
             let text = error.render().to_string();
             let (message, mut hints) = split(&text);
-            if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand)
-                && is_compiled_out(name)
-            {
-                hints = vec![
-                    "`cargo install --locked --path cli` installs every subcommand".to_owned(),
-                ];
+            let path = subcommand(arguments());
+            if let Some(hint) = alternative(error, &path) {
+                hints = vec![hint.to_owned()];
             }
             if hints.is_empty() {
-                hints.push(format!("`lseq{} --help` shows details", subcommand(arguments())));
+                hints.push(format!("`lseq{path} --help` shows details"));
             }
             let printer = Printer::new(wants_json(arguments()), false);
             printer.error(&message, &[], &hints, Exit::Usage.code());
             Exit::Usage
         }
+    }
+}
+
+/// Returns a hint for an unknown word whose intent is clear. clap only suggests similar spellings.
+fn alternative(error: &clap::Error, path: &str) -> Option<&'static str> {
+    const ADVANCE: &str = "a sequence can only move forward; `lseq advance NAME --above ID` makes \
+        it continue after ID";
+    if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) {
+        return match name.as_str() {
+            "next" | "nextval" | "incr" => Some("`lseq alloc NAME` allocates the next ID"),
+            "setval" => Some(ADVANCE),
+            name => is_compiled_out(name)
+                .then_some("`cargo install --locked --path cli` installs every subcommand"),
+        };
+    }
+    let ContextValue::String(option) = error.get(ContextKind::InvalidArg)? else { return None };
+    match (path, option.as_str()) {
+        (" alter", "--start" | "--restart") => Some(ADVANCE),
+        (" alter", "--increment" | "--strict" | "--per-key") => {
+            Some("only the bounds of a sequence can change; `lseq alter --help` shows details")
+        }
+        _ => None,
     }
 }
 

@@ -4,7 +4,7 @@ use std::io;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use lamport_seq::{Definition, Error, IdRange, PerKeySequence, Sequence};
+use lamport_seq::{Definition, Error, IdRange, Key, PerKeySequence, Sequence};
 use serde_json::json;
 
 use crate::client::Client;
@@ -14,7 +14,7 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::history::History;
 use crate::ids::IdWriter;
-use crate::printer::OutputError;
+use crate::printer::{OutputError, Printer};
 use crate::progress::Progress;
 use crate::rollback;
 use crate::target::{Target, TargetArgs};
@@ -77,7 +77,7 @@ impl Args {
             client,
             history,
         };
-        let sequence = job.open_or_create()?;
+        let sequence = job.open_or_create(context.printer)?;
         if self.range {
             let range = job.reserve(&sequence, self.count)?;
             print_range(context, &job.target, range).map_err(burned)?;
@@ -99,7 +99,7 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
-    fn open_or_create(&self) -> Result<Sequence, Error> {
+    fn open_or_create(&self, printer: Printer) -> Result<Sequence, Error> {
         let Self { client, target, .. } = self;
         match self.open(client.remaining()) {
             Err(Error::NotFound { .. }) if self.args.create => {}
@@ -107,6 +107,13 @@ impl Job<'_> {
         }
         if target.key.is_none() {
             client.create_if_missing(&target.name)?;
+            if let Some((prefix, key)) = Key::split(target.name.as_str()) {
+                printer.warning(&format!(
+                    "created `{target}` as an ordinary sequence, not as the key `{key}` of \
+                     `{prefix}`; to create a per-key sequence, use another name and pass the key \
+                     with --key"
+                ));
+            }
         } else {
             match client.wait(client.catalog().create_per_key(&target.name, Definition::default()))
             {

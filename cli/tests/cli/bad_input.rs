@@ -211,13 +211,27 @@ fn invalid_stores() {
 }
 
 #[test]
+fn words_from_other_databases_lead_to_the_right_command() {
+    let env = TestEnv::bare();
+    for (hint, command) in [
+        ("`lseq alloc NAME`", "next orders"),
+        ("`lseq alloc NAME`", "nextval status"),
+        ("`lseq advance NAME --above ID`", "setval orders 5000"),
+        ("`lseq advance NAME --above ID`", "alter orders --start 5000"),
+        ("`lseq advance NAME --above ID`", "alter orders --restart=5000"),
+        ("only the bounds", "alter orders --strict"),
+    ] {
+        env.fails(2, hint, &command.split(' ').collect::<Vec<_>>());
+    }
+}
+
+#[test]
 fn unreachable_cluster() {
     let env = TestEnv::bare();
     let started = Instant::now();
     assert_snapshot!(env.run(&["list", "--store", "cassandra://127.0.0.1:1/shop", "--timeout", "2s"]), @"
     --- exit 4
-    error: cassandra://127.0.0.1:1/shop was not available for [TIME]
-    caused by: cannot connect
+    error: cannot connect to cassandra://127.0.0.1:1/shop
     caused by: connection refused
 
     hint: check that the cluster is running and that the host and port are correct

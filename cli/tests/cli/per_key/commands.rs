@@ -57,7 +57,9 @@ fn reads_and_mistakes_create_no_key() {
 #[test]
 fn ordinary_sequences_keep_names_with_a_colon() {
     let env = tickets();
-    assert_eq!(ok(&env, "alloc shop:orders --create"), "1\n");
+    let created = env.run(&["alloc", "shop:orders", "--create"]);
+    assert!(created.starts_with("1\n--- exit 0\nwarning: created `shop:orders` as an ordinary"));
+    assert!(created.contains("--key"), "{created}");
     fails(&env, 1, "shop:orders", "create shop --per-key");
     env.rename("shop:orders", "tickets:old");
     assert_eq!(ok(&env, "alloc tickets:old"), "2\n");
