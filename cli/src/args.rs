@@ -77,10 +77,11 @@ pub(crate) struct Global {
     #[arg(long, value_name = "URL", global = true)]
     store: Option<String>,
     /// Read the configuration from this TOML file [env: LSEQ_CONFIG]
-    #[arg(long, value_name = "FILE", global = true)]
+    #[arg(long, value_name = "FILE", global = true, hide_short_help = true)]
     config: Option<PathBuf>,
     /// Store timeout, such as 500ms, 10s or 2m; at most 1h [default: 10s, or 2m for init]
     #[arg(long, value_name = "TIME", global = true, value_parser = duration::parse)]
+    #[arg(hide_short_help = true)]
     timeout: Option<Duration>,
     #[command(flatten)]
     watermarks: WatermarkFlags,
@@ -88,10 +89,10 @@ pub(crate) struct Global {
     #[arg(long, global = true)]
     json: bool,
     /// Increase log verbosity (-v, -vv or -vvv)
-    #[arg(short, long, action = ArgAction::Count, global = true)]
+    #[arg(short, long, action = ArgAction::Count, global = true, hide_short_help = true)]
     verbose: u8,
     /// Suppress warnings and notes, except about the default store and terminated processes
-    #[arg(short, long, global = true, conflicts_with = "verbose")]
+    #[arg(short, long, global = true, conflicts_with = "verbose", hide_short_help = true)]
     quiet: bool,
 }
 

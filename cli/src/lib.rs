@@ -10,6 +10,7 @@ mod definition;
 mod duration;
 mod exit;
 mod failure;
+mod help;
 mod history;
 mod id_list;
 mod ids;
@@ -35,7 +36,7 @@ mod watermarks;
 
 use std::process::ExitCode;
 
-use clap::{CommandFactory as _, Parser as _};
+use clap::FromArgMatches as _;
 
 use crate::args::Cli;
 use crate::exit::Exit;
@@ -70,17 +71,23 @@ pub fn fuzz_key_list(bytes: &[u8]) {
 
 /// Runs `lseq` with the arguments of the current process.
 pub fn main() -> ExitCode {
-    let exit = match Cli::try_parse() {
+    let exit = match parse() {
         Ok(cli) => run(cli),
         Err(error) => usage::report(&error),
     };
     exit.into()
 }
 
+fn parse() -> Result<Cli, clap::Error> {
+    let mut command = help::command();
+    let mut matches = command.try_get_matches_from_mut(std::env::args_os())?;
+    Cli::from_arg_matches_mut(&mut matches).map_err(|error| error.format(&mut command))
+}
+
 fn run(cli: Cli) -> Exit {
     let context = cli.global.context(&cli.command);
     let has_key = cli.command.has_key();
-    match commands::run(cli.command, &context, Cli::command) {
+    match commands::run(cli.command, &context, help::command) {
         Ok(exit) => exit,
         Err(error) => report::report(&missing::explain(error, &context, has_key), &context),
     }

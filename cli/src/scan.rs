@@ -31,14 +31,15 @@ pub(crate) struct ScanArgs {
     column: Vec<(SequenceName, Column)>,
     /// Scan at most this many rows per second; 0 removes the limit
     #[arg(long, value_name = "ROWS", requires = "scanning")]
-    #[arg(default_value_t = ScanOptions::DEFAULT_RATE)]
+    #[arg(default_value_t = ScanOptions::DEFAULT_RATE, hide_short_help = true)]
     scan_rate: u32,
     /// Scan this many token ranges in parallel
     #[arg(long, value_name = "N", value_parser = value_parser!(u8).range(1..), requires = "scanning")]
-    #[arg(default_value_t = ScanOptions::DEFAULT_CONCURRENCY)]
+    #[arg(default_value_t = ScanOptions::DEFAULT_CONCURRENCY, hide_short_help = true)]
     scan_concurrency: u8,
     /// Scan at this consistency level
     #[arg(long, value_name = "LEVEL", value_enum, default_value_t, requires = "scanning")]
+    #[arg(hide_short_help = true)]
     scan_consistency: ScanConsistency,
 }
 

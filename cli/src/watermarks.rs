@@ -18,13 +18,13 @@ use crate::settings::{Settings, URL_HINT, dir_variable};
 #[derive(clap::Args, Debug)]
 pub(crate) struct WatermarkFlags {
     /// Directory for this host's watermarks, or `off` [env: LSEQ_WATERMARK_DIR]
-    #[arg(long, value_name = "DIR", global = true)]
+    #[arg(long, value_name = "DIR", global = true, hide_short_help = true)]
     watermark_dir: Option<String>,
     /// Also keep watermarks in this independent store [env: LSEQ_WATERMARK_STORE]
-    #[arg(long, value_name = "URL", global = true)]
+    #[arg(long, value_name = "URL", global = true, hide_short_help = true)]
     watermark_store: Option<String>,
     /// Name under which the store's watermarks are kept [env: LSEQ_WATERMARK_SCOPE]
-    #[arg(long, value_name = "NAME", global = true)]
+    #[arg(long, value_name = "NAME", global = true, hide_short_help = true)]
     watermark_scope: Option<String>,
 }
 

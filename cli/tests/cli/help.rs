@@ -8,16 +8,48 @@ fn no_arguments_prints_help_and_fails() {
     assert!(output.starts_with("--- exit 2\nUnique integer IDs"), "{output}");
 }
 
-#[test]
-fn every_option_is_documented_within_100_columns() {
+/// Returns the name of every command, such as `lseq migrate seed`, with its output for `flag`.
+fn help_pages(flag: &str) -> Vec<(String, String)> {
     let env = TestEnv::bare();
     std::fs::create_dir(env.path("pages")).unwrap();
     env.ok(&["man", "--dir", "pages"]);
-    for page in std::fs::read_dir(env.path("pages")).unwrap() {
+    let files = std::fs::read_dir(env.path("pages")).unwrap();
+    let pages = files.map(|file| {
         // File names look like `lseq-migrate-seed.1`.
-        let page = page.unwrap().file_name().into_string().unwrap();
-        let subcommand = page.trim_end_matches(".1").split('-').skip(1);
-        let help = env.ok(&subcommand.chain(["--help"]).collect::<Vec<_>>());
+        let name = file.unwrap().path().file_stem().unwrap().to_str().unwrap().replace('-', " ");
+        let help = env.ok(&name.split(' ').skip(1).chain([flag]).collect::<Vec<_>>());
+        (name, help)
+    });
+    pages.collect()
+}
+
+#[test]
+fn short_help_fits_on_a_screen() {
+    for (page, help) in help_pages("-h") {
+        assert!(help.lines().count() <= 40, "{page} has too many lines:\n{help}");
+        assert!(help.lines().all(|line| line.chars().count() <= 100), "{page}:\n{help}");
+        assert!(!help.contains("{\""), "{page} shows a JSON format:\n{help}");
+        assert!(help.contains("see more with '--help'"), "{page}:\n{help}");
+    }
+}
+
+#[test]
+fn every_command_is_in_one_group() {
+    let help = TestEnv::bare().ok(&["--help"]);
+    let groups = help.split("\n\n").filter_map(|section| section.split_once(" commands:\n"));
+    let entries = groups.flat_map(|(_, entries)| entries.lines());
+    let mut listed: Vec<_> = entries.filter_map(|line| line.split_whitespace().next()).collect();
+    let pages = help_pages("-h");
+    let names = pages.iter().filter_map(|(page, _)| page.strip_prefix("lseq "));
+    let mut names: Vec<_> = names.filter(|name| !name.contains(' ')).collect();
+    listed.sort_unstable();
+    names.sort_unstable();
+    assert_eq!(listed, names);
+}
+
+#[test]
+fn every_option_is_documented_within_100_columns() {
+    for (page, help) in help_pages("--help") {
         let mut lines = help.lines().peekable();
         while let Some(line) = lines.next() {
             assert!(line.chars().count() <= 100, "{page}: {line}");

@@ -26,7 +26,9 @@ fn render(env: &TestEnv, path: &[&str]) -> String {
     }
     let lines: Vec<_> = help.trim_end().lines().map(str::trim_end).collect();
     let mut page = format!("\n## `{}`\n\n```text\n{}\n```\n", path.join(" "), lines.join("\n"));
-    let entries = section(&help, "Commands:").lines().filter(|line| !line.starts_with("   "));
+    let headings = help.lines().filter(|line| *line == "Commands:" || line.ends_with(" commands:"));
+    let entries = headings.flat_map(|heading| section(&help, heading).lines());
+    let entries = entries.filter(|line| !line.starts_with("   "));
     for name in entries.filter_map(|line| line.split_whitespace().next()) {
         page += &render(env, &[path, &[name]].concat());
     }

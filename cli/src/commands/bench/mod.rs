@@ -58,6 +58,7 @@ pub(crate) struct Args {
     processes: bool,
     /// Unmeasured time at the start of each trial
     #[arg(long, value_name = "TIME", default_value = "2s", value_parser = duration::parse)]
+    #[arg(hide_short_help = true)]
     warm_up: Duration,
     /// Measured time of each trial
     #[arg(long, value_name = "TIME", default_value = "10s", value_parser = duration::parse)]
@@ -74,6 +75,7 @@ pub(crate) struct Args {
     block: Option<u64>,
     /// Maximum adaptive block size [default: 1048576]
     #[arg(long, value_name = "N", value_parser = at_most(MAX_BLOCK), conflicts_with = "block")]
+    #[arg(hide_short_help = true)]
     ceiling: Option<u64>,
     /// Use an existing sequence, permanently consuming up to millions of its IDs per second
     #[arg(long, requires = "name")]

@@ -27,6 +27,7 @@ action is keep, advance, restore, revive, skip or blocked. A blocked sequence ca
 A per-key sequence has no before, after, next or evidence, and adds "per_key":true and "keys":
 null, or the counts and lists of `lseq import` plus "unchecked".
 With --publish: {"sequence":..,"published":..,"sources":[..]}."#)]
+#[command(mut_args = summarize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent command-line flags")]
 pub(crate) struct Args {
     /// Sequence names [default: every sequence that any source knows]
@@ -50,27 +51,27 @@ pub(crate) struct Args {
     pub(super) keys: Vec<PathBuf>,
     /// Recover per-key sequences without a key list; a lost key that no watermark shows then
     /// reissues its IDs
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub(super) without_keys: bool,
     /// Move every key by the margin, even if no evidence shows it to be behind; each run moves the
     /// keys again
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub(super) all_keys: bool,
     /// Use an ID that you know was issued as evidence
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     above: Option<i64>,
     /// IDs to skip beyond the evidence [default: the larger of a million and ten blocks, at most 1%
     /// of those remaining; for a key 100, or 0 if --watermark-store is the only evidence needed]
-    #[arg(long, value_name = "N", allow_negative_numbers = true)]
+    #[arg(long, value_name = "N", allow_negative_numbers = true, hide_short_help = true)]
     margin: Option<u64>,
     /// Bring the named sequences back even if they were dropped
     #[arg(long, requires = "names")]
     pub(super) revive: bool,
     /// Also use watermarks that appear to belong to another store with the same name
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     all_watermarks: bool,
     /// Proceed without evidence that cannot be read; this can reissue IDs
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     pub(super) ignore_unreadable: bool,
     /// Confirm that your evidence or margin may skip more than a million IDs and 1% of those
     /// remaining
@@ -79,17 +80,22 @@ pub(crate) struct Args {
     /// Time for running servers to publish their evidence [default: 5s on a cluster without
     /// --watermark-store, otherwise 0s]
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
-    #[arg(requires = "execute")]
+    #[arg(requires = "execute", hide_short_help = true)]
     pub(super) wait: Option<Duration>,
     #[command(flatten)]
     pub(super) scan: ScanArgs,
     #[command(flatten)]
     pub(super) definition: DefinitionArgs,
     /// Restore a per-key sequence, if no source knows its kind
-    #[arg(long)]
+    #[arg(long, hide_short_help = true)]
     per_key: bool,
     #[command(flatten)]
     pub(super) list: KeyListArgs,
+}
+
+/// Leaves the options that describe a definition or a key list to `--help`.
+fn summarize(option: clap::Arg) -> clap::Arg {
+    if option.get_help_heading().is_some() { option.hide_short_help(true) } else { option }
 }
 
 impl Args {

@@ -74,46 +74,49 @@ pub(crate) struct Args {
     only: Vec<SequenceName>,
     /// Make nextval('NAME') allocate a block of IDS IDs from SEQUENCE, for ORMs such as Hibernate
     /// that assign IDs from a block locally
-    #[arg(long, value_name = "NAME=SEQUENCE:IDS", value_parser = view)]
+    #[arg(long, value_name = "NAME=SEQUENCE:IDS", value_parser = view, hide_short_help = true)]
     view: Vec<View>,
     /// Create this sequence with default settings if it does not exist (for development)
     #[arg(long, value_name = "NAME", value_parser = sequence)]
     create: Vec<SequenceName>,
     /// Maximum number of IDs per request [default: 10000]
-    #[arg(long, value_name = "N", value_parser = count)]
+    #[arg(long, value_name = "N", value_parser = count, hide_short_help = true)]
     ids_per_call: Option<u64>,
     /// Maximum number of concurrent connections [default: 1024]
-    #[arg(long, value_name = "N", value_parser = count)]
+    #[arg(long, value_name = "N", value_parser = count, hide_short_help = true)]
     connections: Option<u64>,
     /// Threads that serve connections [default: one less than the CPU cores, at least 1]
-    #[arg(long, value_name = "N", value_parser = count)]
+    #[arg(long, value_name = "N", value_parser = count, hide_short_help = true)]
     threads: Option<u64>,
     /// Close Redis and PostgreSQL connections that are idle for this long [default: never]
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
+    #[arg(hide_short_help = true)]
     idle_timeout: Option<Duration>,
     /// Memory in MiB that all connections together may use for queued and pipelined commands,
     /// prepared statements and unsent responses [default: 64]
-    #[arg(long, value_name = "MIB", value_parser = count)]
+    #[arg(long, value_name = "MIB", value_parser = count, hide_short_help = true)]
     client_memory: Option<u64>,
     /// Limit the IDs per reservation, for one sequence or all; smaller blocks burn fewer IDs on
     /// restart; can be repeated [default: 100..1048576]
-    #[arg(long, value_name = "[NAME=]MIN..MAX", value_parser = block_size)]
+    #[arg(long, value_name = "[NAME=]MIN..MAX", value_parser = block_size, hide_short_help = true)]
     block_size: Vec<BlockSize>,
     /// Keys of each per-key sequence to keep in memory; eviction burns no IDs [default: 10000]
-    #[arg(long, value_name = "N", value_parser = count)]
+    #[arg(long, value_name = "N", value_parser = count, hide_short_help = true)]
     key_cache: Option<u64>,
     /// How long a request waits for the store when no IDs are buffered [default: 5s]
-    #[arg(long, value_name = "TIME", value_parser = duration::parse)]
+    #[arg(long, value_name = "TIME", value_parser = duration::parse, hide_short_help = true)]
     wait: Option<Duration>,
     /// Buffer enough IDs to outlast a store outage of this length; a restart burns up to twice that
     /// many [default: 1m]
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
+    #[arg(hide_short_help = true)]
     ahead: Option<Duration>,
     /// How long to keep serving after SIGTERM, so load balancers can react [default: 5s]
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
+    #[arg(hide_short_help = true)]
     linger: Option<Duration>,
     /// Record reservations and issued IDs in this file, for `lseq check`
-    #[arg(long, value_name = "FILE")]
+    #[arg(long, value_name = "FILE", hide_short_help = true)]
     history: Option<PathBuf>,
 }
 
