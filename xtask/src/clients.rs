@@ -1,20 +1,29 @@
 //! `cargo xtask clients`: tests `lseq serve` with real client libraries.
 //!
-//! Each directory in `xtask/clients/` holds one language's test programs and package list.
+//! Each directory in `xtask/clients/` holds one language's test programs and package list. Our own
+//! clients, in `clients/`, each have a `check` script.
 
 mod keys;
+mod keyspace;
 mod language;
+mod placeholders;
 mod program;
+mod servers;
 
 use std::collections::HashMap;
+use std::path::{Path, PathBuf};
+use std::process::Command;
 
-use anyhow::{Context as _, bail};
+use anyhow::{Context as _, bail, ensure};
 
-use self::language::LANGUAGES;
+use self::keyspace::Keyspace;
+use self::language::{LANGUAGES, Language};
+use self::placeholders::Placeholders;
 use self::program::Program;
-use crate::cluster::{self, BackendOptions, Connection, Consistency, Guard};
-use crate::server::{Server, lseq};
-use crate::{cargo, interrupt, out, paths};
+use self::servers::{FIRST_ID, Servers};
+use crate::cluster::{self, BackendOptions, CONTACT_POINTS, Guard};
+use crate::tools::{self, Tool};
+use crate::{cargo, interrupt, out, paths, step};
 
 /// Clients that this command does not test, with the reason.
 const UNTESTED: [(&str, &str); 2] = [
@@ -22,136 +31,171 @@ const UNTESTED: [(&str, &str); 2] = [
     ("StackExchange.Redis", "needs a .NET SDK and NuGet"),
 ];
 
-const STORE: &str = "sqlite:ids.db";
+/// Our own clients, with the tools that their `check` scripts need.
+const OWN_CLIENTS: [(&str, &[Tool]); 2] =
+    [("python", &[Tool::PythonVenv]), ("java", &[Tool::Jdk, Tool::Maven])];
 
 #[derive(clap::Args)]
 #[command(after_help = "\
 Installs the clients into target/clients with each language's package manager, and starts a server
-on loopback. Each client runs in two concurrent processes, and every ID must be unique. The
-Cassandra recipes start a local cluster.
+on loopback. Each client runs in two concurrent processes, and every ID must be unique. `python` and
+`java` also run the `check` script of our own client. Tests that need Cassandra start a local
+cluster, unless LSEQ_TEST_CASSANDRA is set.
 
-A client that cannot be installed is reported as skipped.")]
+A third-party client that cannot be installed is reported as skipped.")]
 pub(crate) struct Options {
     /// Clients or languages, as in `psycopg java` [default: all]
     #[arg(value_name = "NAME")]
     only: Vec<String>,
+    /// Use this `lseq` binary instead of building one
+    #[arg(long, value_name = "FILE", value_parser = paths::existing_file)]
+    binary: Option<PathBuf>,
     #[command(flatten)]
     cluster: BackendOptions,
 }
 
-/// The default Redis, PostgreSQL and HTTP ports, which the manual's examples use.
-const DEFAULT_PORTS: [&str; 3] = ["7379", "7432", "7080"];
-
-/// Replaces the default ports in a program with `ports`.
-fn replace_ports(text: &str, ports: [u16; 3]) -> String {
-    let ports = DEFAULT_PORTS.iter().zip(ports);
-    ports.fold(text.to_owned(), |text, (default, own)| text.replace(default, &own.to_string()))
-}
-
-/// The clients that passed or were skipped.
+/// The clients that passed, failed or were skipped.
 #[derive(Default)]
 pub(crate) struct Summary {
     pub(crate) passed: usize,
     /// The name of each skipped client, with the reason.
     pub(crate) skipped: Vec<String>,
+    failed: Vec<String>,
 }
 
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
-    cargo::build_tests()?;
-    let only: Vec<&str> = options.only.iter().map(String::as_str).collect();
-    run_clients(&only, &mut Guard::new(&options.cluster, false)?)?;
-    if only.is_empty() {
-        for (client, reason) in UNTESTED {
-            row(client, "", "", 0, &format!("skipped: {reason}"));
-        }
+    if options.binary.is_none() {
+        cargo::build_tests()?;
     }
+    let lseq = options.binary.clone().unwrap_or_else(|| cargo::program(cargo::PROFILE, "lseq"));
+    let only: Vec<&str> = options.only.iter().map(String::as_str).collect();
+    run_clients(&only, &lseq, &mut Guard::new(&options.cluster, false)?)?;
     Ok(())
 }
 
-/// Creates the table that the Cassandra recipes write to, and returns a node's address.
-fn prepare_cassandra(cluster: &mut Guard) -> anyhow::Result<String> {
-    let spec = cluster.up_without_faults()?;
-    let node = Connection::open(&spec, 1)?;
-    let replication = "{'class': 'SimpleStrategy', 'replication_factor': 1}";
-    let keyspace = format!("CREATE KEYSPACE IF NOT EXISTS shop WITH replication = {replication}");
-    let table = "CREATE TABLE IF NOT EXISTS shop.orders (id bigint PRIMARY KEY, item text)";
-    node.run(&keyspace, Consistency::One)?;
-    node.run(table, Consistency::One)?;
-    cluster::wait_until_ready(&spec)?;
-    Ok(spec.address(1).to_string())
-}
-
-/// Runs the named clients or languages (all if `only` is empty) and prints a table row for each.
+/// Runs the named clients or languages (all if `only` is empty) against the binary `lseq`.
 ///
-/// Fails if a client fails or receives a duplicate ID. `lseq` must already be built.
-pub(crate) fn run_clients(only: &[&str], cluster: &mut Guard) -> anyhow::Result<Summary> {
-    let dir = paths::clients_dir();
-    std::fs::create_dir_all(&dir)?;
-    let options = ["--create", "orders", "--view", "orders_seq=orders:50"];
-    keys::create(STORE, &dir)?;
-    let mut lseq = lseq(STORE);
-    let server = Server::start(lseq.current_dir(&dir), &options, &dir.join("server.log"))?;
-    let mut summary = Summary::default();
-    let mut failed = Vec::new();
-    let mut issued = IssuedIds::default();
+/// Fails if a client fails or receives a duplicate ID.
+pub(crate) fn run_clients(
+    only: &[&str],
+    lseq: &Path,
+    cluster: &mut Guard,
+) -> anyhow::Result<Summary> {
+    let is_wanted = |name: &str| only.is_empty() || only.contains(&name);
+    tools::require(&[Tool::RedisServer])?;
+    let mut run = Run {
+        servers: Servers::start(lseq)?,
+        issued: IssuedIds::default(),
+        summary: Summary::default(),
+    };
     out::result(format_args!(
         "| Client | Packages | Scenario | IDs | Result |\n|---|---|---|---|---|"
     ));
     for language in &LANGUAGES {
-        let is_wanted = |program: &Program| {
-            only.is_empty() || only.contains(&language.name) || only.contains(&&*program.name)
-        };
         let mut programs = program::all(language)?;
-        programs.retain(is_wanted);
-        if programs.is_empty() {
-            continue;
+        programs.retain(|program| is_wanted(language.name) || is_wanted(&program.name));
+        if !programs.is_empty() {
+            run.language(language, &programs, cluster)?;
         }
-        let needs_cassandra = programs.iter().any(|it| it.description.contains("Cassandra"));
-        let node = if needs_cassandra { prepare_cassandra(cluster)? } else { String::new() };
-        program::write(language, |text| {
-            replace_ports(text, server.ports).replace("cassandra-1", &node)
-        })?;
+    }
+    for (client, reason) in UNTESTED.into_iter().filter(|_| only.is_empty()) {
+        row(client, "", "", 0, &format!("skipped: {reason}"));
+    }
+    let mut summary = run.summary;
+    ensure!(summary.failed.is_empty(), "these clients failed: {}", summary.failed.join(", "));
+    for (name, needed) in OWN_CLIENTS.into_iter().filter(|(name, _)| is_wanted(name)) {
+        tools::require(needed)?;
+        let mut check = Command::new(paths::workspace().join("clients").join(name).join("check"));
+        check.arg(lseq).current_dir(paths::workspace());
+        step::run(check.env(CONTACT_POINTS, contact_points(cluster)?))?;
+        summary.passed += 1;
+    }
+    if summary.passed + summary.skipped.len() == 0 {
+        bail!("unknown client or language: {}", only.join(", "));
+    }
+    Ok(summary)
+}
+
+/// Returns the nodes of the user's cluster, or else starts a local one.
+fn contact_points(cluster: &mut Guard) -> anyhow::Result<String> {
+    match cluster::external() {
+        Some(hosts) => Ok(hosts),
+        None => Ok(cluster.up_without_faults()?.contact_points()),
+    }
+}
+
+/// One run of the programs in `xtask/clients/`.
+struct Run {
+    servers: Servers,
+    issued: IssuedIds,
+    summary: Summary,
+}
+
+impl Run {
+    /// Installs a language's packages, and prints a table row for each of `programs`.
+    fn language(
+        &mut self,
+        language: &Language,
+        programs: &[Program],
+        cluster: &mut Guard,
+    ) -> anyhow::Result<()> {
+        let needs_cassandra = programs.iter().any(Program::needs_cassandra);
+        let keyspace =
+            needs_cassandra.then(|| Keyspace::create(&contact_points(cluster)?)).transpose()?;
+        let values = Placeholders::new(&self.servers, keyspace.as_ref());
+        // Go installs only the packages that some program imports.
+        for program in program::all(language)? {
+            program.write(language, &values)?;
+        }
         let packages = language.install();
         for program in programs {
             interrupt::check()?;
-            let Program { name, description, .. } = &program;
+            let Program { name, description, .. } = program;
             let packages = match &packages {
                 Ok(packages) => program.versions(packages),
                 Err(error) => {
                     let reason = format!("{error:#}");
                     let reason = reason.lines().next().unwrap_or_default();
                     row(name, "", description, 0, &format!("skipped: {reason}"));
-                    summary.skipped.push(format!("{name} ({reason})"));
+                    self.summary.skipped.push(format!("{name} ({reason})"));
                     continue;
                 }
             };
-            let result = language.run(&program).and_then(|printed| {
-                if name.ends_with("-keys") {
-                    keys::check(&printed)?;
-                }
-                issued.add(name, &printed)
-            });
-            match result {
+            match self.program(language, program, &values) {
                 Ok(ids) => {
                     row(name, &packages, description, ids, "passed");
-                    summary.passed += 1;
+                    self.summary.passed += 1;
                 }
                 Err(error) => {
                     row(name, &packages, description, 0, "**failed**");
                     out::note(format_args!("{name}: {error:#}"));
-                    failed.push(program.name);
+                    self.summary.failed.push(name.clone());
                 }
             }
         }
+        Ok(())
     }
-    if !failed.is_empty() {
-        bail!("these clients failed: {}", failed.join(", "));
+
+    /// Tests one program and returns the number of IDs that it received.
+    fn program(
+        &mut self,
+        language: &Language,
+        program: &Program,
+        values: &Placeholders,
+    ) -> anyhow::Result<usize> {
+        let printed = language.run(program)?;
+        if program.name.ends_with("-keys") {
+            keys::check(&printed)?;
+        }
+        if program.is_recipe() {
+            for (server, port) in self.servers.wrong_ports()? {
+                program.write(language, &values.with_id_server([port; 3]))?;
+                language.expect_failure(program).with_context(|| format!("against {server}"))?;
+            }
+        }
+        self.issued.add(&program.name, &printed)
     }
-    if summary.passed + summary.skipped.len() == 0 {
-        bail!("unknown client or language: {}", only.join(", "));
-    }
-    Ok(summary)
 }
 
 fn row(client: &str, packages: &str, description: &str, ids: usize, result: &str) {
@@ -166,7 +210,8 @@ impl IssuedIds {
     /// Records the IDs that a client printed, one per line, and returns their count.
     fn add(&mut self, client: &str, printed: &str) -> anyhow::Result<usize> {
         for line in printed.lines() {
-            let id = line.trim().parse().with_context(|| format!("{line:?} is not an ID"))?;
+            let id: i64 = line.trim().parse().with_context(|| format!("{line:?} is not an ID"))?;
+            ensure!(id >= FIRST_ID, "ID {id} did not come from the sequence");
             if let Some(other) = self.0.insert(id, client.to_owned()) {
                 bail!("duplicate ID {id}, first issued to {other}");
             }
@@ -185,14 +230,19 @@ mod tests {
     #[test]
     fn detects_duplicates_across_clients() {
         let mut issued = IssuedIds::default();
-        assert_eq!(issued.add("psql", "1\n2\n").unwrap(), 2);
-        let error = issued.add("redis-cli", "3\n2\n").unwrap_err().to_string();
-        assert_eq!(error, "duplicate ID 2, first issued to psql");
+        assert_eq!(issued.add("psql", "5001\n5002\n").unwrap(), 2);
+        let error = issued.add("redis-cli", "5003\n5002\n").unwrap_err().to_string();
+        assert_eq!(error, "duplicate ID 5002, first issued to psql");
+    }
+
+    #[test]
+    fn rejects_a_counter_that_started_again() {
+        assert!(IssuedIds::default().add("psql", "1\n").is_err());
     }
 
     #[test]
     fn rejects_empty_or_non_integer_output() {
         assert!(IssuedIds::default().add("psql", "").is_err());
-        assert!(IssuedIds::default().add("psql", "1\n1.5\n").is_err());
+        assert!(IssuedIds::default().add("psql", "5001\n5001.5\n").is_err());
     }
 }

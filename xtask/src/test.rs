@@ -69,7 +69,7 @@ enum Suite {
     Soak,
     /// Tests on a healthy cluster
     Live,
-    /// Shell, Python and Java clients of `lseq serve`
+    /// Our Python and Java clients, and other shell, Python and Java clients of `lseq serve`
     Clients,
 }
 
@@ -80,13 +80,9 @@ impl Suite {
             _ if options.no_cluster && self >= Self::Sources => Some("--no-cluster"),
             Self::Long if options.suites.is_empty() && !options.long => Some("needs --long"),
             Self::Privileged if !rustix::process::geteuid().is_root() => Some("needs root"),
-            Self::Secured
-            | Self::Stock
-            | Self::Compat
-            | Self::Nodes
-            | Self::Long
-            | Self::Soak
-            | Self::Clients => cluster::external().map(|_| "external cluster"),
+            Self::Secured | Self::Stock | Self::Compat | Self::Nodes | Self::Long | Self::Soak => {
+                cluster::external().map(|_| "external cluster")
+            }
             _ => None,
         }
     }
@@ -154,7 +150,8 @@ fn run_suite(
         Suite::Soak => live::soak(cluster).map(|()| 1),
         Suite::Live => live::healthy(cluster, skipped),
         Suite::Clients => {
-            let summary = clients::run_clients(&LANGUAGES, cluster)?;
+            let lseq = cargo::program(cargo::PROFILE, "lseq");
+            let summary = clients::run_clients(&LANGUAGES, &lseq, cluster)?;
             skipped.extend(summary.skipped);
             Ok(summary.passed)
         }

@@ -16,7 +16,12 @@ func main() {
 }
 
 func run(ctx context.Context) error {
-EXAMPLE pgxpool.New
+	ids, err := pgxpool.New(ctx, "postgres://127.0.0.1:7432/")
+	if err != nil {
+		return err
+	}
+	var id int64
+	err = ids.QueryRow(ctx, "SELECT nextval('orders')").Scan(&id)
 	for i := 0; err == nil && i < 9; i++ {
 		fmt.Println(id)
 		err = ids.QueryRow(ctx, "SELECT nextval($1)", "orders").Scan(&id)

@@ -1,12 +1,6 @@
-<?php // php-doctrine-orm: 10 rows of an entity
-require 'Doctrine/ORM/autoload.php';
-EXAMPLE Doctrine\ORM
-$config = Doctrine\ORM\ORMSetup::createAttributeMetadataConfiguration([], true);
-$rows = DriverManager::getConnection(['driver' => 'pdo_sqlite', 'memory' => true]);
-$rows->executeStatement('CREATE TABLE orders (id bigint PRIMARY KEY)');
-$manager = new Doctrine\ORM\EntityManager($rows, $config);
+<?php // php-doctrine-dbal: 10 IDs on one connection
+require 'Doctrine/DBAL/autoload.php';
+$ids = Doctrine\DBAL\DriverManager::getConnection(['driver' => 'pdo_pgsql', 'host' => '127.0.0.1', 'port' => 7432]);
 for ($i = 0; $i < 10; $i++) {
-    $manager->persist(new Order());
+    echo $ids->fetchOne("SELECT nextval('orders')"), "\n";
 }
-$manager->flush();
-echo implode("\n", $rows->fetchFirstColumn('SELECT id FROM orders')), "\n";

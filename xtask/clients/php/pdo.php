@@ -1,5 +1,6 @@
 <?php // php-pgsql: one ID, then 9 with a prepared statement
-EXAMPLE new PDO(
+$ids = new PDO("pgsql:host=127.0.0.1;port=7432");
+echo $ids->query("SELECT nextval('orders')")->fetchColumn(), "\n";
 $next = $ids->prepare('SELECT nextval(?)');
 for ($i = 0; $i < 9; $i++) {
     $next->execute(['orders']);

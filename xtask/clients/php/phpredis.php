@@ -1,5 +1,7 @@
 <?php // php-redis: one ID, then 9 in a transaction
-EXAMPLE new Redis()
+$ids = new Redis();
+$ids->connect("127.0.0.1", 7379);
+echo $ids->incr("orders"), "\n";
 $several = $ids->multi();
 for ($i = 0; $i < 9; $i++) {
     $several->incr('orders');

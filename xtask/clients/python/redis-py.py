@@ -1,5 +1,8 @@
 # redis: one ID, 4 in a transaction, then 5 by INCRBY
-EXAMPLE import redis
+import redis
+
+ids = redis.Redis(port=7379)
+print(ids.incr("orders"))
 pipeline = ids.pipeline()
 for _ in range(4):
     pipeline.incr("orders")

@@ -1,11 +1,8 @@
-# sqlalchemy psycopg: 10 rows of a mapped class
-EXAMPLE from sqlalchemy
-from sqlalchemy import select
-from sqlalchemy.orm import Session
+# sqlalchemy psycopg psycopg2-binary: 10 IDs with each driver, each in a separate transaction
+from sqlalchemy import Sequence, create_engine
 
-rows = create_engine("sqlite://")
-Base.metadata.create_all(rows)
-with Session(rows) as session:
-    session.add_all(Order() for _ in range(10))
-    session.commit()
-    print(*session.scalars(select(Order.id)), sep="\n")
+for driver in ["psycopg", "psycopg2"]:
+    ids = create_engine(f"postgresql+{driver}://127.0.0.1:7432/ids", pool_pre_ping=True)
+    for _ in range(10):
+        with ids.begin() as connection:
+            print(connection.scalar(Sequence("orders")))

@@ -3,27 +3,21 @@
 //! Each key is advanced to its own range of IDs. Any other spelling of it would start at 1.
 
 use std::collections::BTreeSet;
-use std::path::Path;
-use std::time::Duration;
 
 use anyhow::ensure;
 
-use crate::exec;
-use crate::server::lseq;
+use super::servers::Store;
 
 /// The standard spellings. The IDs of the first key follow [`RANGE`], and so on.
 const KEYS: [&str; 3] = ["42", "7c9e6679-7425-40de-944b-e07fc1f90ae7", "2027-03-01"];
 const RANGE: i64 = 1_000_000_000_000;
-const TIMEOUT: Duration = Duration::from_secs(60);
 
 /// Creates the per-key sequence `tickets` in `store`, and advances its keys.
-pub(super) fn create(store: &str, dir: &Path) -> anyhow::Result<()> {
-    let run =
-        |arguments: &[&str]| exec::capture(lseq(store).current_dir(dir).args(arguments), TIMEOUT);
-    run(&["create", "tickets", "--per-key", "--if-not-exists"])?;
+pub(super) fn create(store: &Store<'_>) -> anyhow::Result<()> {
+    store.run(&["create", "tickets", "--per-key"])?;
     for (number, key) in (1..).zip(KEYS) {
         let above = (number * RANGE).to_string();
-        run(&["advance", "tickets", "--key", key, "--above", &above, "--yes"])?;
+        store.run(&["advance", "tickets", "--key", key, "--above", &above, "--yes"])?;
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use std::path::PathBuf;
 use std::process::Command;
 use std::time::Duration;
 
-use anyhow::bail;
+use anyhow::{bail, ensure};
 
 use super::program::Program;
 use crate::exec::{self, Group};
@@ -117,30 +117,47 @@ impl Language {
 
     /// Runs a program in two concurrent processes and returns their combined output.
     pub(super) fn run(&self, program: &Program) -> anyhow::Result<String> {
-        let file = |extension: &str| self.dir().join(format!("{}.{extension}", program.name));
-        if !self.compile.is_empty() {
-            exec::capture(
-                &mut self.command(&self.compile.replace("NAME", &program.name)),
-                RUN_TIMEOUT,
-            )?;
-        }
-        let start = |process: u8| {
-            let mut command = self.command(&self.run.replace("NAME", &program.name));
-            command.stdout(File::create(file(&format!("{process}.out")))?);
-            command.stderr(File::create(file(&format!("{process}.log")))?);
-            Group::spawn(&mut command)
-        };
-        let both = [start(1)?, start(2)?];
+        self.compile(program)?;
+        let both = [self.start(program, 1)?, self.start(program, 2)?];
         let mut printed = String::new();
         for (process, mut group) in (1..).zip(both) {
-            let log = file(&format!("{process}.log"));
+            let log = self.file(program, process, "log");
             let status = group.wait(RUN_TIMEOUT)?;
             if !status.success() {
                 bail!("{status}; {} contains:\n{}", log.display(), std::fs::read_to_string(&log)?);
             }
-            printed += &std::fs::read_to_string(file(&format!("{process}.out")))?;
+            printed += &std::fs::read_to_string(self.file(program, process, "out"))?;
         }
         Ok(printed)
+    }
+
+    /// Runs a program that must exit with an error, and without printing an ID.
+    pub(super) fn expect_failure(&self, program: &Program) -> anyhow::Result<()> {
+        self.compile(program)?;
+        let status = self.start(program, 1)?.wait(RUN_TIMEOUT)?;
+        let printed = std::fs::read_to_string(self.file(program, 1, "out"))?;
+        let has_id = printed.lines().any(|line| line.trim().parse::<i64>().is_ok());
+        ensure!(!status.success() && !has_id, "expected a failure, got {status} and {printed:?}");
+        Ok(())
+    }
+
+    fn compile(&self, program: &Program) -> anyhow::Result<()> {
+        if !self.compile.is_empty() {
+            let line = self.compile.replace("NAME", &program.name);
+            exec::capture(&mut self.command(&line), RUN_TIMEOUT)?;
+        }
+        Ok(())
+    }
+
+    fn start(&self, program: &Program, process: u8) -> anyhow::Result<Group> {
+        let mut command = self.command(&self.run.replace("NAME", &program.name));
+        command.stdout(File::create(self.file(program, process, "out"))?);
+        command.stderr(File::create(self.file(program, process, "log"))?);
+        Group::spawn(&mut command)
+    }
+
+    fn file(&self, program: &Program, process: u8, extension: &str) -> PathBuf {
+        self.dir().join(format!("{}.{process}.{extension}", program.name))
     }
 
     fn command(&self, line: &str) -> Command {

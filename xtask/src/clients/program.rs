@@ -3,13 +3,11 @@
 use anyhow::Context as _;
 
 use super::language::Language;
+use super::placeholders::Placeholders;
 use crate::paths;
 
-const PAGES: &str = concat!(
-    include_str!("../../../docs/serve.md"),
-    include_str!("../../../docs/recipes.md"),
-    include_str!("../../../docs/cassandra-clients.md")
-);
+const PAGES: &str =
+    concat!(include_str!("../../../docs/serve.md"), include_str!("../../../docs/recipes.md"));
 /// A line with this prefix is replaced by the example that contains the rest of the line.
 const EXAMPLE: &str = "EXAMPLE ";
 
@@ -20,6 +18,7 @@ pub(super) struct Program {
     pub(super) name: String,
     packages: Vec<String>,
     pub(super) description: String,
+    text: String,
 }
 
 /// Returns a language's programs, sorted by name.
@@ -32,33 +31,11 @@ pub(super) fn all(language: &Language) -> anyhow::Result<Vec<Program>> {
             .split_once(": ")
             .with_context(|| format!("{name}: line 1 must be `PACKAGE...: description`"))?;
         let packages = packages.split(' ').map(str::to_owned).collect();
-        programs.push(Program { name, packages, description: description.to_owned() });
+        let description = description.to_owned();
+        programs.push(Program { name, packages, description, text });
     }
     programs.sort_by(|a, b| a.name.cmp(&b.name));
     Ok(programs)
-}
-
-/// Writes a language's programs to its working directory, expanding examples and applying
-/// `substitute`.
-pub(super) fn write(
-    language: &Language,
-    substitute: impl Fn(&str) -> String,
-) -> anyhow::Result<()> {
-    std::fs::create_dir_all(language.dir())?;
-    for (name, text) in files(language)? {
-        let lines = text.lines().map(|line| match line.strip_prefix(EXAMPLE) {
-            Some(words) => {
-                example(words).with_context(|| format!("{name}: no example contains {words}"))
-            }
-            None => Ok(line),
-        });
-        let text = lines.collect::<anyhow::Result<Vec<_>>>()?.join("\n") + "\n";
-        // Java requires a separate file for each public class.
-        let text = text.replace("\npublic class ", "\nclass ");
-        let file = language.dir().join(format!("{name}.{}", language.extension));
-        std::fs::write(file, substitute(&text))?;
-    }
-    Ok(())
 }
 
 /// Returns the name and source text of each of a language's programs.
@@ -88,6 +65,32 @@ fn example(words: &str) -> Option<&'static str> {
 }
 
 impl Program {
+    /// Returns whether the program is an application that stores rows with a recipe.
+    pub(super) fn is_recipe(&self) -> bool {
+        self.name.ends_with("-recipe")
+    }
+
+    pub(super) fn needs_cassandra(&self) -> bool {
+        self.text.contains(super::placeholders::CASSANDRA)
+    }
+
+    /// Writes the program to its language's directory, with examples and placeholders replaced.
+    pub(super) fn write(&self, language: &Language, values: &Placeholders) -> anyhow::Result<()> {
+        let name = &self.name;
+        let lines = self.text.lines().map(|line| match line.strip_prefix(EXAMPLE) {
+            Some(words) => {
+                example(words).with_context(|| format!("{name}: no example contains {words}"))
+            }
+            None => Ok(line),
+        });
+        let text = lines.collect::<anyhow::Result<Vec<_>>>()?.join("\n") + "\n";
+        // Java requires a separate file for each public class.
+        let text = text.replace("\npublic class ", "\nclass ");
+        std::fs::create_dir_all(language.dir())?;
+        let file = language.dir().join(format!("{name}.{}", language.extension));
+        Ok(std::fs::write(file, values.fill(&text))?)
+    }
+
     /// Formats the program's packages with the versions found in `list`.
     pub(super) fn versions(&self, list: &str) -> String {
         let packages = self.packages.iter();

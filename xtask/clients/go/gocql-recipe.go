@@ -1,10 +1,14 @@
-// github.com/gocql/gocql github.com/redis/go-redis/v9: 10 rows written to Cassandra and read back
+// github.com/gocql/gocql: 10 rows stored in Cassandra
 package main
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"log"
+	"net/http"
+	"strconv"
+	"time"
 
 	"github.com/gocql/gocql"
 	"github.com/redis/go-redis/v9"
@@ -13,7 +17,10 @@ import (
 EXAMPLE gocql.Session
 
 func main() {
-	ids := redis.NewClient(&redis.Options{Addr: "127.0.0.1:7379"})
+	cache := redis.NewClient(&redis.Options{Addr: "127.0.0.1:6379"})
+	if err := cache.Set(context.Background(), "page", "cached", 0).Err(); err != nil {
+		log.Fatal(err)
+	}
 	cluster := gocql.NewCluster("cassandra-1")
 	cluster.Keyspace = "shop"
 	db, err := cluster.CreateSession()
@@ -22,7 +29,7 @@ func main() {
 	}
 	defer db.Close()
 	for range 10 {
-		id, err := createOrder(context.Background(), ids, db, "lamp")
+		id, err := createOrder(db, "lamp")
 		if err != nil {
 			log.Fatal(err)
 		}

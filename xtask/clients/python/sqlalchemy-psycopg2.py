@@ -1,7 +1,0 @@
-# sqlalchemy psycopg2-binary: 10 IDs, each in a separate transaction
-from sqlalchemy import Sequence, create_engine
-
-ids = create_engine("postgresql+psycopg2://127.0.0.1:7432/ids", pool_pre_ping=True)
-for _ in range(10):
-    with ids.begin() as connection:
-        print(connection.scalar(Sequence("orders")))
