@@ -33,7 +33,7 @@ const UNTESTED: [(&str, &str); 2] = [
 
 /// Our own clients, with the tools that their `check` scripts need.
 const OWN_CLIENTS: [(&str, &[Tool]); 2] =
-    [("python", &[Tool::PythonVenv]), ("java", &[Tool::Jdk, Tool::Maven])];
+    [("python", &[Tool::PythonVenv, Tool::OpenSsl]), ("java", &[Tool::Jdk, Tool::Maven])];
 
 #[derive(clap::Args)]
 #[command(after_help = "\

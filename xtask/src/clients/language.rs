@@ -86,8 +86,9 @@ pub(super) const LANGUAGES: [Language; 7] = [
         extension: "java",
         packages: "pom.xml",
         install: "mvn --quiet --batch-mode --strict-checksums dependency:copy-dependencies",
-        compile: "javac -d NAME.classes -cp jars/* NAME.java",
-        run: "java -cp NAME.classes:jars/* Main",
+        // These JVMs exit before the optimizing compiler would pay off.
+        compile: "javac -J-XX:TieredStopAtLevel=1 -d NAME.classes -cp jars/* NAME.java",
+        run: "java -XX:TieredStopAtLevel=1 -cp NAME.classes:jars/* Main",
     },
 ];
 
