@@ -169,10 +169,11 @@ fn join(column: &ColumnPath, counter: &str, survey: &mut Survey) -> Result<bool,
     let key = survey.found.extract_if(.., is_key).next();
     if let (Some(key), Some(found)) = (key, survey.found.iter_mut().find(|own| is_counter(own))) {
         let remark = format!(
-            "you named {counter} as the counter of these keys. To let them accept target IDs, \
-             replace `fence` with `accepted = \"...\"`, but only if they store its values \
-             unchanged. If their IDs are computed from it, as with hi/lo, keep the table fence, \
-             and check that `start_value` is beyond any deleted rows"
+            "you named {counter} as the counter of these keys. Its fence also stops any other table \
+             that uses it, so add those to `columns`. To let the tables accept target IDs, replace \
+             `fence` with `accepted = \"...\"`, but only if they store its values unchanged. If \
+             their IDs are computed from it, as with hi/lo, keep the table fence, and check that \
+             `start_value` is beyond any deleted rows"
         );
         let remarks = match key.feed {
             Feed::Expression => key.remarks,

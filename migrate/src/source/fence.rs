@@ -227,8 +227,11 @@ impl Table {
         let mut statements = dialect.check(last, boundary);
         // Rows may have been inserted and deleted since the last read. Skip the check on a fenced
         // table, where rejected rows also advance the counter.
-        if fence == Fence::Counter && self.triggers.main.is_empty() && self.counter.is_some() {
-            statements.push(dialect.check_counter(last));
+        if let Limit::Fence(boundary) | Limit::Close(boundary) = limit
+            && self.triggers.main.is_empty()
+            && self.counter.is_some()
+        {
+            statements.push(dialect.check_counter(boundary));
         }
         statements.extend(same.into_iter().map(drop));
         statements.extend(self.triggers.helpers.iter().map(|(name, _)| dialect.drop(name)));
@@ -383,5 +386,6 @@ mod tests {
             |table: Table| table.statements("t", Fence::Table, Limit::Close(50), &TestDialect);
         assert_eq!(close(table(&[], None, Some(7)))[1], "create lseq_fence_7_t");
         assert_eq!(close(table(&["lseq_fence_7_t"], None, Some(7))), [""; 0]);
+        assert_eq!(close(table(&[], Some(9), Some(7)))[1], "check counter 50");
     }
 }
