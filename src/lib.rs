@@ -41,8 +41,7 @@
 //!
 //! All features are additive.
 //!
-//! - `cassandra` (default): the CQL store, using the `scylla` driver. It is also written for
-//!   ScyllaDB, but has not been run against it.
+//! - `cassandra` (default): the CQL store for Cassandra and ScyllaDB, using the `scylla` driver.
 //! - `tls`: TLS for the CQL store, using rustls.
 //! - `sqlite`: an embedded store for a single machine.
 //! - `testing`: an in-memory store and the store conformance suite.

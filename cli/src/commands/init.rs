@@ -12,7 +12,7 @@ use crate::client::{self, Runner};
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::printer::Printer;
+use crate::report::on_the_same_store;
 use crate::settings::Settings;
 
 /// Schema changes need agreement from all nodes, and a busy Cassandra node that misses one pulls it
@@ -22,10 +22,16 @@ const TIMEOUT: Duration = Duration::from_secs(120);
 const REPLICATION_HINT: &str =
     "`lseq init --rf 3` keeps three replicas per datacenter, which tolerates one node failure";
 
+const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
+    "to add sequences, see `lseq create --help`, or `lseq migrate --help` for existing IDs"
+} else {
+    "to add sequences, see `lseq create --help`"
+};
+
 /// Initialize the store: create the keyspace and tables, or the SQLite file
 ///
-/// Prints each CQL statement that it runs. Safe to repeat: existing objects are left unchanged. The
-/// default timeout is two minutes.
+/// Prints a summary; -v also prints each CQL statement. Safe to repeat: existing objects are left
+/// unchanged. A step that times out is retried until --timeout, which is two minutes by default.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"statement":"CQL","dry_run":..} for each statement.
@@ -84,7 +90,11 @@ impl Args {
         let created = !existed && !self.dry_run;
         let object = json!({ "file": path.to_string_lossy(), "created": created });
         let text = format!("{what}: {}", path.display());
-        super::check_output(context.printer.answer(text, &object), !self.dry_run)
+        super::check_output(context.printer.answer(text, &object), !self.dry_run)?;
+        if created {
+            context.printer.note(FIRST_SEQUENCE_NOTE);
+        }
+        Ok(())
     }
 
     fn tables(self, context: &Context, settings: &Settings) -> anyhow::Result<()> {
@@ -99,40 +109,98 @@ impl Args {
         for warning in warnings(&runner, &store, replication, &plan)? {
             context.printer.warning(&warning);
         }
-        self.apply(context.printer, &runner, &schema, &plan)
+        self.apply(context, &runner, &schema, &plan)
     }
 
     fn apply(
         &self,
-        printer: Printer,
+        context: &Context,
         runner: &Runner,
         schema: &Schema,
         plan: &SchemaPlan,
     ) -> anyhow::Result<()> {
+        let printer = context.printer;
         plan.notes().iter().for_each(|note| printer.note(note));
+        let shows_statements = self.dry_run || printer.is_json() || context.verbose > 0;
         let mut outcome = Ok(());
         let mut print = |statement: &str| {
-            if outcome.is_ok() {
+            if shows_statements && outcome.is_ok() {
                 let object = json!({ "statement": statement, "dry_run": self.dry_run });
                 outcome = printer.answer(format_args!("{statement};"), &object);
             }
         };
+        let is_empty = plan.statements().next().is_none();
         if self.dry_run {
             plan.statements().for_each(&mut print);
         } else {
-            let adopted = runner.wait(schema.apply(plan, runner.remaining(), &mut print))?;
-            if adopted > 0 {
-                printer.note(&format!("{adopted} sequences were adopted"));
+            let applied = runner.wait(schema.apply(plan, runner.remaining(), &mut print));
+            let records = applied.map_err(unfinished)?;
+            // Standard output stays empty if there was nothing to do, and --json has no summary.
+            if !is_empty && !printer.is_json() {
+                outcome = outcome
+                    .and_then(|()| printer.answer(self.summary(plan, records), &json!(null)));
+            } else if records > 0 {
+                printer.note(&format!("{records} sequences were adopted"));
             }
         }
         super::check_output(outcome, !self.dry_run)?;
-        if plan.statements().next().is_none() {
+        if is_empty {
             printer.note("the schema is up to date; nothing was changed");
         } else if self.dry_run {
             printer.note("nothing was changed: this was a dry run");
+        } else {
+            printer.note(&on_the_same_store("next, check the cluster with `lseq doctor`", context));
+            if makes_keyspace(plan) {
+                printer.note(FIRST_SEQUENCE_NOTE);
+            }
         }
         Ok(())
     }
+
+    /// Describes the changes of an applied plan, one per line.
+    fn summary(&self, plan: &SchemaPlan, records: u64) -> String {
+        let names = |prefix| {
+            let rests = plan.statements().filter_map(|cql| cql.strip_prefix(prefix));
+            rests.filter_map(|rest| rest.split_whitespace().next()).collect::<Vec<_>>()
+        };
+        let mut lines = Vec::new();
+        for (prefix, change) in [
+            ("CREATE KEYSPACE IF NOT EXISTS ", "created keyspace"),
+            ("ALTER TABLE ", "added columns to"),
+            ("CREATE TABLE IF NOT EXISTS ", "created tables"),
+        ] {
+            let names = names(prefix);
+            if !names.is_empty() {
+                lines.push(format!("{change}: {}", names.join(", ")));
+            }
+        }
+        if self.adopt {
+            lines.push(format!("creation records written: {records}"));
+        }
+        lines.push("the schema is complete".to_owned());
+        lines.join("\n")
+    }
+}
+
+/// Rewords a transient failure, whose usual message speaks of burned IDs or denies any change.
+fn unfinished(error: Error) -> anyhow::Error {
+    let (exit, location, source) = match error {
+        Error::Unknown { location, source } => (Exit::Unknown, location, source),
+        Error::Unavailable { location, source: Some(source), .. } => {
+            (Exit::Unavailable, location, source)
+        }
+        error => return error.into(),
+    };
+    let message =
+        format!("{location}: initialization did not finish; the schema may be incomplete");
+    let retry = "run the same command again, with a longer --timeout if the cluster is busy";
+    let hint =
+        source.hint().map_or_else(|| retry.to_owned(), |first| format!("{first}; then {retry}"));
+    Failure::new(exit, message).source(source).hint(hint).into()
+}
+
+fn makes_keyspace(plan: &SchemaPlan) -> bool {
+    plan.statements().any(|cql| cql.starts_with("CREATE KEYSPACE"))
 }
 
 /// Returns the `lseq doctor` findings that do not depend on table contents.
@@ -142,10 +210,9 @@ fn warnings(
     replication: Option<&Replication>,
     plan: &SchemaPlan,
 ) -> Result<Vec<String>, Error> {
-    let makes_keyspace = plan.statements().any(|cql| cql.starts_with("CREATE KEYSPACE"));
     // Replication may be omitted only on a single-node cluster.
     let planned = replication.unwrap_or(&Replication::Everywhere(1));
-    let planned = makes_keyspace.then_some(planned);
+    let planned = makes_keyspace(plan).then_some(planned);
     let findings = runner.wait(before_use(store, planned, runner.remaining()))?;
     let mut warnings: Vec<_> = findings
         .into_iter()
@@ -171,4 +238,30 @@ fn datacenters(text: &str) -> Result<Replication, String> {
         return Err("expected DATACENTER=N, such as dc1=3,dc2=3".to_owned());
     }
     text.parse::<Replication>().map_err(|error| error.to_string())
+}
+
+#[cfg(test)]
+mod tests {
+    use lamport_seq::store::{StoreError, StoreErrorKind};
+
+    use super::*;
+    use crate::report::Diagnostic;
+
+    #[test]
+    fn timeout_says_to_repeat_the_command_and_mentions_no_ids() {
+        let source = || StoreError::new(StoreErrorKind::Unknown, "timed out");
+        let unknown = Error::Unknown { location: "db".into(), source: source() };
+        let unavailable =
+            Error::Unavailable { location: "db".into(), waited: TIMEOUT, source: Some(source()) };
+        for (error, exit) in [(unknown, Exit::Unknown), (unavailable, Exit::Unavailable)] {
+            let shown = Diagnostic::of(&unfinished(error));
+            assert_eq!(shown.exit, exit);
+            assert_eq!(
+                shown.message,
+                "db: initialization did not finish; the schema may be incomplete"
+            );
+            assert_eq!(shown.causes, ["timed out"]);
+            assert!(shown.hint.unwrap().starts_with("run the same command again"));
+        }
+    }
 }

@@ -4,7 +4,7 @@
 
 use std::process::{Child, Output};
 use std::thread::JoinHandle;
-use std::time::Duration;
+use std::time::{Duration, SystemTime};
 
 use insta::assert_snapshot;
 use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
@@ -59,6 +59,18 @@ impl Live {
         let shown = self.env.run(arguments);
         shown.replace(&self.keyspace, "[KEYSPACE]").replace(&contact_points(), "[HOSTS]")
     }
+
+    /// Runs `lseq init`, and removes what the output has on ScyllaDB in addition to Cassandra's.
+    fn init(&self, arguments: &[&str]) -> String {
+        let shown = self.run(&[&["init"], arguments].concat());
+        if !topology().is_scylladb() {
+            return shown;
+        }
+        let is_advice =
+            |line: &str| line.contains("Paxos promises") || line.contains("uses vnodes");
+        let shown: String = shown.split_inclusive('\n').filter(|line| !is_advice(line)).collect();
+        shown.replace("\n    AND tombstone_gc = {'mode': 'timeout'}", "")
+    }
 }
 
 /// Executes CQL statements directly, bypassing `lseq`.
@@ -90,6 +102,11 @@ pub(crate) fn query(statements: &[String]) -> Result<QueryResult, Box<dyn std::e
     })
 }
 
+/// Returns a write timestamp that is two days ahead. ScyllaDB rejects one beyond three days.
+pub(crate) fn future_timestamp() -> u128 {
+    (SystemTime::UNIX_EPOCH.elapsed().unwrap() + Duration::from_secs(2 * 86_400)).as_micros()
+}
+
 impl Drop for Live {
     fn drop(&mut self) {
         if should_drop_keyspaces() {
@@ -116,11 +133,11 @@ fn live_adopts_an_existing_table() {
     live.env.fails(1, "was created manually", &["init"]);
     live.env.fails(1, "--adopt", &["init"]);
     let adopted = live.run(&["init", "--adopt"]);
-    assert!(adopted.contains("--- exit 0\n") && adopted.contains("ALTER TABLE"), "{adopted}");
+    assert!(adopted.contains("--- exit 0\n") && adopted.contains("added columns"), "{adopted}");
     assert!(adopted.contains("must be the LAST ID"), "{adopted}");
     assert_eq!(live.env.ok(&["alloc", "old", "--count", "2"]), "42\n43\n");
     let twice = live.env.ok(&["init", "--adopt"]);
-    assert!(!twice.contains("ALTER TABLE"), "{twice}");
+    assert!(!twice.contains("added columns"), "{twice}");
 }
 
 #[test]
@@ -146,7 +163,7 @@ fn live_init_is_idempotent() {
     live.env.fails(2, "there is no datacenter `nowhere`", &elsewhere);
     let too_many = (nodes + 1).to_string();
     live.env.fails(2, &format!("cannot hold {too_many} replicas"), &["init", "--rf", &too_many]);
-    let dry = live.run(&["init", "--rf", &replicas().to_string(), "--dry-run"]);
+    let dry = live.init(&["--rf", &replicas().to_string(), "--dry-run"]);
     assert_snapshot!(dry.replace(&replication(replicas()), "[REPLICATION]"), @r#"
     CREATE KEYSPACE IF NOT EXISTS "[KEYSPACE]"
         WITH replication = [REPLICATION]
@@ -236,16 +253,13 @@ fn live_init_is_idempotent() {
     note: nothing was changed: this was a dry run
     "#);
     live.env.fails(1, "there is no keyspace", &["list"]);
-    let applied = live.run(&["init", "--replication", &format!("{datacenter}={}", replicas())]);
-    assert_eq!(
-        applied,
-        dry.replace("--- exit 0\nnote: nothing was changed: this was a dry run\n", "")
-    );
-    assert_snapshot!(live.run(&["init"]), @"
+    let applied = live.init(&["--replication", &format!("{datacenter}={}", replicas())]);
+    assert!(applied.contains("the schema is complete\n--- exit 0\nnote: next, "), "{applied}");
+    assert_snapshot!(live.init(&[]), @"
     --- exit 0
     note: the schema is up to date; nothing was changed
     ");
-    assert_snapshot!(live.run(&["init", "--rf", &replicas().to_string(), "--json"]), @r#"
+    assert_snapshot!(live.init(&["--rf", &replicas().to_string(), "--json"]), @r#"
     --- exit 0
     {"note":"keyspace [KEYSPACE] already exists; its replication is unchanged"}
     {"note":"the schema is up to date; nothing was changed"}

@@ -13,6 +13,7 @@ mod explain;
 mod failures;
 mod fixtures;
 mod help;
+mod init;
 mod input_normalization;
 #[cfg(target_os = "linux")]
 mod lease;

@@ -9,7 +9,11 @@ fn init_is_idempotent() {
     let env = TestEnv::embedded();
     assert_snapshot!(env.run(&["init", "--dry-run"]), @"would be created: [FOLDER]/ids.db");
     assert!(!exists(&env.path("ids.db")));
-    assert_snapshot!(env.run(&["init"]), @"created: [FOLDER]/ids.db");
+    assert_snapshot!(env.run(&["init"]), @"
+    created: [FOLDER]/ids.db
+    --- exit 0
+    note: to add sequences, see `lseq create --help`, or `lseq migrate --help` for existing IDs
+    ");
     assert!(exists(&env.path("ids.db")));
     assert_snapshot!(env.run(&["init", "--json"]), @r#"{"file":"[FOLDER]/ids.db","created":false}"#);
     assert_snapshot!(env.run(&["init", "--rf", "3"]), @"

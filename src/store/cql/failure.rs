@@ -210,7 +210,7 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
              `tablets_mode_for_new_keyspaces: enabled`",
         );
     }
-    if reason.contains("rf-rack-valid") {
+    if reason.contains("rf-rack-valid") || reason.contains("exceeds the number of racks") {
         return Some(
             "this cluster requires one replica per rack (`rf_rack_valid_keyspaces`); spread the \
              nodes over three racks, or set the replication factor to the number of racks",

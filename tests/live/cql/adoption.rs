@@ -1,10 +1,11 @@
 //! Adoption of a manually created three-column table.
 
+use lamport_seq::store::cql::Schema;
 use lamport_seq::store::{Change, Row, Store, Swapped};
 use uuid::Uuid;
 
 use super::{at, conflicting_value, deadline, empty, name, table};
-use crate::support::{init, run};
+use crate::support::{TIMEOUT, init, lock_schema, run};
 
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
@@ -16,21 +17,19 @@ async fn live_three_column_table_is_adopted() {
         &format!("CREATE TABLE {counters} (name text PRIMARY KEY, node uuid, value bigint)"),
     )
     .await;
-    run(
-        &store,
-        &format!("INSERT INTO {counters} (name, value) VALUES ('orders', 41) IF NOT EXISTS"),
-    )
-    .await;
-    run(
-        &store,
-        &format!("INSERT INTO {counters} (name, node) VALUES ('torn', uuid()) IF NOT EXISTS"),
-    )
-    .await;
+    run(&store, &format!("INSERT INTO {counters} (name, value) VALUES ('orders', 41)")).await;
+    run(&store, &format!("INSERT INTO {counters} (name, node) VALUES ('torn', uuid())")).await;
 
     let error = store.check(deadline()).await.unwrap_err();
     assert!(error.hint().unwrap().contains("--adopt"), "{error}");
-    assert_eq!(init(&store, None, true).await, 1, "only the valid row gets a creation record");
-    assert_eq!(init(&store, None, true).await, 0, "creation records are written once");
+    let plan = Schema::inspect(&store, TIMEOUT).await.unwrap().plan(None, true).unwrap();
+    init(&store, None, true).await;
+    // A retry finds that the columns and the creation records exist.
+    let schema = Schema::inspect(&store, TIMEOUT).await.unwrap();
+    let guard = lock_schema().await;
+    assert_eq!(schema.apply(&plan, TIMEOUT, |_| ()).await.unwrap(), 0);
+    drop(guard);
+    assert_eq!(store.read_birth(&name("torn"), deadline()).await.unwrap(), None);
     store.check(deadline()).await.unwrap();
 
     let orders = name("orders");

@@ -1,17 +1,25 @@
-//! ScyllaDB, simulated from its documentation and source code.
+//! ScyllaDB, simulated from its source code and from recorded responses.
 
 use std::collections::BTreeSet;
 use std::time::Duration;
 
 use lamport_seq::Error;
-use lamport_seq::store::Store;
 use lamport_seq::store::cql::scylla::errors::{DbError, WriteType};
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::{CqlStore, Schema};
-use test_support::mock_cql::{Cluster, LWT_ON_TABLETS, MockNode, Running, collection, host_id};
-use test_support::{assert_contains, assert_matches};
+use lamport_seq::store::{Store, StoreErrorKind};
+use test_support::assert_contains;
+use test_support::mock_cql::{
+    Cluster, FIRST_TRANSACTION_FAILURES, LWT_ON_TABLETS, MockNode, Running, bigint, collection,
+    host_id,
+};
+use tokio::time::Instant;
+use uuid::Uuid;
 
 use super::{TIMEOUT, plan, within};
+
+/// The timeout of an operation that must succeed, however busy the machine is.
+const PATIENCE: Duration = Duration::from_secs(120);
 
 fn tablets(node: &mut MockNode) {
     node.scylladb(LWT_ON_TABLETS);
@@ -98,30 +106,100 @@ async fn learning_the_tablet_map_keeps_the_coordinator() {
 }
 
 async fn init(store: &CqlStore) -> Result<u64, Error> {
-    let schema = Schema::inspect(store, TIMEOUT).await?;
-    schema.apply(&schema.plan(Some(&"3".parse()?), false)?, TIMEOUT, |_| ()).await
+    init_with(store, false, PATIENCE).await
 }
 
-#[tokio::test]
-async fn init_creates_the_paxos_tables() {
-    let running = Cluster::new().each(|node| node.scylladb(LWT_ON_TABLETS)).start().await;
-    init(&running.connect().await.unwrap()).await.unwrap();
-    for table in ["counters", "sequences", "leases"] {
-        assert!(running.requests(&format!("FROM shop.{table} "))[0].consistency.is_serial());
+async fn init_with(store: &CqlStore, adopt: bool, timeout: Duration) -> Result<u64, Error> {
+    let schema = Schema::inspect(store, PATIENCE).await?;
+    schema.apply(&schema.plan(Some(&"3".parse()?), adopt)?, timeout, |_| ()).await
+}
+
+/// Makes each node answer the first statements that contain `text` with the recorded failures.
+fn time_out(text: &str) -> impl Fn(&mut MockNode) {
+    move |node| {
+        for (error, reason) in FIRST_TRANSACTION_FAILURES {
+            node.refuse_first(1, text, error, reason);
+        }
     }
 }
 
 #[tokio::test]
-async fn too_few_racks_get_a_hint() {
-    let reason = "The option `rf_rack_valid_keyspaces` is enabled. It requires that all keyspaces \
-        are RF-rack-valid.";
-    let cluster = Cluster::new().each(|node| {
-        node.scylladb(LWT_ON_TABLETS);
-        node.refuse("CREATE KEYSPACE", DbError::Invalid, reason);
+async fn init_retries_each_step_on_every_server() {
+    for server in [|_: &mut MockNode| (), |node: &mut MockNode| node.scylladb(LWT_ON_TABLETS)] {
+        for step in ["TABLE IF NOT EXISTS shop.leases", "INSERT INTO shop.lseq_meta"] {
+            let running = Cluster::new().each(server).each(time_out(step)).start().await;
+            init(&running.connect().await.unwrap()).await.unwrap();
+            assert!(running.requests(step).len() > FIRST_TRANSACTION_FAILURES.len(), "{step}");
+        }
+    }
+}
+
+#[tokio::test]
+async fn adoption_retries_its_reads_and_writes() {
+    for step in ["SELECT value FROM shop.lseq_meta", "shop.counters LIMIT", "INTO shop.sequences"] {
+        let row = [("name", "orders".into()), ("value", bigint(41))];
+        let cluster = Cluster::with_tables().each(|node| node.row("shop.counters", row.clone()));
+        let running = cluster.each(tablets).each(time_out(step)).start().await;
+        let adopted = init_with(&running.connect().await.unwrap(), true, PATIENCE).await;
+        assert_eq!(adopted.unwrap(), 1, "{step}");
+    }
+}
+
+/// The schema is complete, as after an interrupted run or with manually created tables.
+#[tokio::test]
+async fn init_makes_the_first_transaction_on_each_table_and_writes_nothing() {
+    let cluster = Cluster::with_tables().each(tablets).each(time_out("FROM shop.counters "));
+    let running = cluster.start().await;
+    init(&running.connect().await.unwrap()).await.unwrap();
+    assert!(running.requests("FROM shop.counters ").len() > FIRST_TRANSACTION_FAILURES.len());
+    for table in ["counters", "sequences", "lseq_meta", "leases"] {
+        assert!(running.requests(&format!("FROM shop.{table} "))[0].consistency.is_serial());
+    }
+    assert_eq!(running.requests("shop.").len(), running.requests("FROM shop.").len());
+}
+
+#[tokio::test]
+async fn first_transaction_needs_no_privilege_on_an_unused_table() {
+    let cluster = Cluster::with_tables().each(tablets).each(|node| {
+        node.refuse("shop.leases", DbError::Unauthorized, "User app has no SELECT permission");
     });
     let running = cluster.start().await;
-    let error = init(&running.connect().await.unwrap()).await.unwrap_err();
-    assert_contains!(error.hint().unwrap(), "one replica per rack");
+    init(&running.connect().await.unwrap()).await.unwrap();
+    assert_eq!(running.requests("shop.leases").len(), 1);
+}
+
+#[tokio::test]
+async fn init_fails_if_the_first_transaction_never_succeeds() {
+    let [_, (error, reason)] = FIRST_TRANSACTION_FAILURES;
+    let refuse = |node: &mut MockNode| node.refuse("FROM shop.counters ", error.clone(), reason);
+    let running = Cluster::with_tables().each(tablets).each(refuse).start().await;
+    let failed = init_with(&running.connect().await.unwrap(), false, Duration::from_secs(1)).await;
+    assert_contains!(format!("{:?}", failed.unwrap_err()), "first transaction on shop.counters");
+}
+
+#[tokio::test]
+async fn reservation_records_are_purged_without_a_repair() {
+    let running = Cluster::new().each(|node| node.scylladb(LWT_ON_TABLETS)).start().await;
+    let (mut statements, _) = plan(&running).await;
+    statements.retain(|statement| statement.ends_with("tombstone_gc = {'mode': 'timeout'}"));
+    assert_eq!(statements.len(), 1);
+    assert_contains!(statements[0], "shop.reservations");
+}
+
+#[tokio::test]
+async fn too_few_racks_get_a_hint() {
+    let invalid = "The option `rf_rack_valid_keyspaces` is enabled. It requires that all keyspaces \
+        are RF-rack-valid.";
+    let too_few = "Replication factor 3 exceeds the number of racks (1) in dc dc1";
+    for (error, reason) in [(DbError::Invalid, invalid), (DbError::ConfigError, too_few)] {
+        let cluster = Cluster::new().each(|node| {
+            node.scylladb(LWT_ON_TABLETS);
+            node.refuse("CREATE KEYSPACE", error.clone(), reason);
+        });
+        let running = cluster.start().await;
+        let error = init(&running.connect().await.unwrap()).await.unwrap_err();
+        assert_contains!(error.hint().unwrap(), "one replica per rack");
+    }
 }
 
 #[tokio::test]
@@ -143,11 +221,14 @@ async fn s3_timeout_after_the_decision_is_unknown() {
         required: 2,
         write_type: WriteType::Cas,
     };
-    let cluster = Cluster::new().each(|node| {
+    let cluster = Cluster::with_tables().each(|node| {
         node.scylladb("LWT");
         node.refuse("INSERT", timeout.clone(), "Operation timed out");
     });
     let running = cluster.start().await;
-    assert_matches!(init(&running.connect().await.unwrap()).await, Err(Error::Unknown { .. }));
+    let store = running.connect().await.unwrap();
+    let deadline = Instant::now() + PATIENCE;
+    let written = store.write_birth(&"orders".parse().unwrap(), Uuid::nil(), None, deadline).await;
+    assert_eq!(written.unwrap_err().kind(), StoreErrorKind::Unknown);
     assert_eq!(running.requests("INSERT").len(), 1);
 }

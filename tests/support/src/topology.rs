@@ -23,6 +23,13 @@ pub struct Topology {
     pub nodes: u32,
 }
 
+impl Topology {
+    /// Returns whether the cluster runs ScyllaDB.
+    pub fn is_scylladb(&self) -> bool {
+        self.product == "ScyllaDB"
+    }
+}
+
 /// Returns the topology of the test cluster, reading it on the first call.
 pub fn topology() -> &'static Topology {
     static TOPOLOGY: LazyLock<Topology> = LazyLock::new(|| {

@@ -6,6 +6,7 @@ pub(super) mod check;
 mod ddl;
 mod layout;
 pub(super) mod query;
+mod retry;
 mod tablets;
 mod warnings;
 
@@ -19,6 +20,7 @@ use self::agreement::{Scope, await_agreement};
 pub use self::ddl::Replication;
 use self::layout::{Layout, SEQUENCE_TABLES, TableStatus, all};
 use self::query::Query;
+use self::retry::retry;
 use super::CqlStore;
 use super::rows::Counter;
 use super::statements::Action;
@@ -69,7 +71,10 @@ pub struct SchemaPlan {
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Step {
-    Ddl(String),
+    /// Creates a keyspace or table, unless it exists.
+    Create(String),
+    /// Adds the missing columns to an adopted table.
+    AddColumns(String),
     WriteFormat(String),
     /// Writes a creation record for each adopted row.
     WriteCreations(String),
@@ -80,7 +85,8 @@ enum Step {
 impl Step {
     fn text(&self) -> &str {
         match self {
-            Self::Ddl(text)
+            Self::Create(text)
+            | Self::AddColumns(text)
             | Self::WriteFormat(text)
             | Self::WriteCreations(text)
             | Self::RestoreCreations(text) => text,
@@ -115,7 +121,10 @@ impl Schema {
     /// table runs on Accord.
     pub async fn inspect(store: &CqlStore, timeout: Duration) -> Result<Self, Error> {
         let (started, deadline) = (Instant::now(), end_of(timeout)?);
-        Self::read(store, deadline).await.map_err(|error| store.error(error, started))
+        let schema = retry(deadline, || Self::read(store, deadline)).await;
+        schema.map_err(|error| {
+            Error::from_read_error(store.location.clone(), started.elapsed(), error)
+        })
     }
 
     async fn read(store: &CqlStore, deadline: Instant) -> Result<Self, StoreError> {
@@ -182,7 +191,7 @@ impl Schema {
         if let Some(replicas) = replicas {
             plan.warnings = warnings::for_replicas(&replicas, "use `--rf 3`");
             let statement = ddl::keyspace(tables, &replicas, self.without_tablets);
-            plan.steps.push(Step::Ddl(statement));
+            plan.steps.push(Step::Create(statement));
         }
         plan.warnings.extend(warnings::for_server(&self.server));
         plan.warnings.extend(warnings::for_settings(&self.settings));
@@ -206,16 +215,19 @@ impl Schema {
         adopt: bool,
     ) -> Result<Option<Step>, Error> {
         let tables = self.tables();
-        let statement = match status {
-            TableStatus::Missing => ddl::table(tables, table, &self.table_options(table)?),
-            TableStatus::MissingColumns(columns) if adopt => Some(ddl::adopt(tables, &columns)),
+        Ok(match status {
+            TableStatus::Missing => {
+                ddl::table(tables, table, &self.table_options(table)?).map(Step::Create)
+            }
+            TableStatus::MissingColumns(columns) if adopt => {
+                Some(Step::AddColumns(ddl::adopt(tables, &columns)))
+            }
             status => {
                 let require_valid = check::require_valid(tables, table, status);
                 require_valid.map_err(|error| self.store.error(error, Instant::now()))?;
                 None
             }
-        };
-        Ok(statement.map(Step::Ddl))
+        })
     }
 
     /// Returns the options that this server needs in addition to those in cql/tables.cql.
@@ -223,6 +235,9 @@ impl Schema {
         let mut options = Vec::new();
         if self.server.has_accord() {
             options.push(PAXOS_OPTION.to_owned());
+        }
+        if table == Tables::RESERVATIONS && self.server.has_tablets() {
+            options.push(tablets::PURGE_WITHOUT_REPAIR.to_owned());
         }
         // S17: this ID tells a recreated cluster from one that lost its rows.
         if table == Tables::COUNTERS && self.repeats_table_ids() {
@@ -302,11 +317,15 @@ impl Schema {
         Ok(replicas)
     }
 
-    /// Executes a plan, calling `before` with each statement before it is sent. Returns the number
-    /// of creation records written.
+    /// Executes a plan, calling `before` once with each statement before it is sent. Returns the
+    /// number of creation records whose write was confirmed.
     ///
-    /// A plan can safely be applied repeatedly or concurrently. The schema is changed only while
-    /// all responding nodes agree on it, so this fails during a rolling upgrade.
+    /// A plan can safely be applied repeatedly or concurrently, and each step is retried until
+    /// `timeout`. The schema is changed only while all responding nodes agree on it, so this fails
+    /// during a rolling upgrade.
+    ///
+    /// On ScyllaDB, this also makes the first transaction on each table, which can take seconds,
+    /// even if the plan is empty.
     ///
     /// # Errors
     ///
@@ -328,35 +347,51 @@ impl Schema {
             let done = self.execute(step, deadline).await;
             records += done.map_err(|error| self.store.error(error, started))?;
         }
-        if self.server.has_lwt_on_tablets() && !plan.steps.is_empty() {
-            tablets::create_paxos_tables(&self.store.client, deadline).await;
+        if self.server.has_lwt_on_tablets() {
+            let created = tablets::create_paxos_tables(&self.store.client, deadline).await;
+            created.map_err(|error| self.store.error(error, started))?;
         }
         Ok(records)
     }
 
     async fn execute(&self, step: &Step, deadline: Instant) -> Result<u64, StoreError> {
-        let client = &self.store.client;
         match step {
-            Step::Ddl(cql) => {
-                await_agreement(client, Scope::Schema, deadline).await?;
-                client.execute_ddl(cql, deadline).await?;
-                await_agreement(client, Scope::Schema, deadline).await?;
-                Ok(0)
+            Step::Create(_) | Step::AddColumns(_) => {
+                retry(deadline, || self.change_schema(step, deadline)).await?;
+                let agreement = || await_agreement(&self.store.client, Scope::Schema, deadline);
+                retry(deadline, agreement).await.map(|_| 0)
             }
             Step::WriteFormat(_) => {
-                let written = client.write(Action::WriteFormat, None, (), deadline).await?;
-                if written != Swapped::Applied {
-                    // A concurrent `init` wrote the format first.
-                    let format = check::format(client, deadline).await?;
-                    check::require_supported(client, format.as_deref())?;
-                }
-                Ok(0)
+                retry(deadline, || self.write_format(deadline)).await.map(|()| 0)
             }
             Step::WriteCreations(_) => self.write_creations(Action::WriteCreation, deadline).await,
             Step::RestoreCreations(_) => {
                 self.write_creations(Action::RestoreCreation, deadline).await
             }
         }
+    }
+
+    /// Sends a DDL statement once the nodes agree, so that they all know of an earlier attempt.
+    async fn change_schema(&self, step: &Step, deadline: Instant) -> Result<(), StoreError> {
+        let client = &self.store.client;
+        let layout = await_agreement(client, Scope::Schema, deadline).await?;
+        // `ALTER TABLE ... ADD` fails if the columns exist.
+        if matches!(step, Step::AddColumns(_))
+            && SEQUENCE_TABLES[0].validate(&layout, self.tables()) == TableStatus::Valid
+        {
+            return Ok(());
+        }
+        client.execute_ddl(step.text(), deadline).await
+    }
+
+    async fn write_format(&self, deadline: Instant) -> Result<(), StoreError> {
+        let client = &self.store.client;
+        if client.write(Action::WriteFormat, None, (), deadline).await? == Swapped::Applied {
+            return Ok(());
+        }
+        // An earlier attempt or a concurrent `init` wrote the format first.
+        let format = check::format(client, deadline).await?;
+        check::require_supported(client, format.as_deref())
     }
 
     /// Writes a creation record for each row that lacks one and that `action` applies to (S6).
@@ -368,7 +403,8 @@ impl Schema {
         let mut written = 0;
         let mut last = None;
         loop {
-            let rows = super::list::list::<Counter>(client, last.as_ref(), 1000, deadline).await?;
+            let page = || super::list::list::<Counter>(client, last.as_ref(), 1000, deadline);
+            let rows = retry(deadline, page).await?;
             let Some(end) = rows.last().map(|row| row.name.clone()) else {
                 return Ok(written);
             };
@@ -381,8 +417,8 @@ impl Schema {
                     _ => continue,
                 };
                 let (name, values) = (&listed.name, (listed.name.as_str(), created));
-                let outcome = client.write(action, Some(name), values, deadline).await?;
-                written += u64::from(outcome == Swapped::Applied);
+                let write = || client.write(action, Some(name), values, deadline);
+                written += u64::from(retry(deadline, write).await? == Swapped::Applied);
             }
         }
     }

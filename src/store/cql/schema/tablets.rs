@@ -7,10 +7,23 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 
 use super::query::Query;
+use super::retry::retry;
 use crate::server::Server;
+use crate::store::StoreError;
 use crate::store::cql::client::Client;
 use crate::store::cql::identify;
 use crate::store::cql::tables::Tables;
+
+/// Lets compaction remove expired rows. On tablets, the default keeps them until a repair.
+pub(super) const PURGE_WITHOUT_REPAIR: &str = "tombstone_gc = {'mode': 'timeout'}";
+
+/// The tables that take lightweight transactions, each with its partition key.
+const PAXOS_TABLES: [(&str, &str); 4] = [
+    (Tables::COUNTERS, "name"),
+    (Tables::SEQUENCES, "name"),
+    (Tables::META, "key"),
+    (Tables::LEASES, "name"),
+];
 
 /// Returns whether every node supports lightweight transactions on tablets.
 pub(super) async fn supports_lwt(client: &Arc<Client>, deadline: Instant) -> bool {
@@ -23,13 +36,29 @@ pub(super) async fn supports_lwt(client: &Arc<Client>, deadline: Instant) -> boo
     nodes.iter().all(|node| node.as_ref().is_ok_and(Server::has_lwt_on_tablets))
 }
 
-/// Makes the server create its Paxos tables, which would delay each table's first transaction.
-pub(super) async fn create_paxos_tables(client: &Arc<Client>, deadline: Instant) {
-    for table in [Tables::COUNTERS, Tables::SEQUENCES, Tables::LEASES] {
-        let cql = format!("SELECT name FROM {} WHERE name = 'init'", client.tables.cql(table));
-        let query = Query::new(client, deadline).consistency(Consistency::Serial);
-        if let Err(error) = query.rows::<(String,)>(&cql).await {
-            tracing::debug!(%error, table, "the first transaction will create the Paxos table");
+/// Makes the first transaction on each table, which waits for the server to create a Paxos table.
+///
+/// A serial read is a transaction that leaves no row and needs only the `SELECT` privilege.
+pub(super) async fn create_paxos_tables(
+    client: &Arc<Client>,
+    deadline: Instant,
+) -> Result<(), StoreError> {
+    for (table, key) in PAXOS_TABLES {
+        let table = client.tables.cql(table);
+        let cql = format!("SELECT {key} FROM {table} WHERE {key} = 'init'");
+        let read = || async {
+            let query = Query::new(client, deadline).consistency(Consistency::Serial);
+            query.rows::<(String,)>(&cql).await
+        };
+        match retry(deadline, read).await {
+            Ok(_) => {}
+            Err(error) if error.is_transient() => {
+                let (kind, context) = (error.kind(), format!("the first transaction on {table}"));
+                return Err(error.context(kind, &context));
+            }
+            // A role needs no privileges on a table that it does not use, such as `leases`.
+            Err(error) => tracing::debug!(%error, table, "the first transaction was refused"),
         }
     }
+    Ok(())
 }

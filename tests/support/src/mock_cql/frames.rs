@@ -170,6 +170,9 @@ pub(super) fn supported(options: &[(&str, &str)]) -> Vec<u8> {
 /// Encodes an error response.
 pub(super) fn error(error: &DbError, reason: &str) -> Vec<u8> {
     let (code, details) = match error {
+        DbError::ServerError => (0x0000, Vec::new()),
+        DbError::Overloaded => (0x1001, Vec::new()),
+        DbError::ConfigError => (0x2300, Vec::new()),
         DbError::AuthenticationError => (0x0100, Vec::new()),
         DbError::Unauthorized => (0x2100, Vec::new()),
         DbError::Invalid => (0x2200, Vec::new()),
@@ -203,10 +206,17 @@ fn marker_type(table: &str, before: &str) -> Vec<u16> {
     }
 }
 
+/// Returns the columns that an INSERT statement names.
+fn inserted_columns(cql: &str) -> Vec<&str> {
+    let columns = cql.strip_prefix("INSERT ").and_then(|rest| rest.split(['(', ')']).nth(1));
+    columns.map_or_else(Vec::new, |columns| columns.split(", ").collect())
+}
+
 /// Encodes a Prepared result whose ID is the statement text plus the node's suffix.
 pub(super) fn prepared(cql: &str, id_suffix: &str) -> Vec<u8> {
     let select = Select::parse(cql).unwrap_or_default();
     let count = cql.matches('?').count();
+    let inserted = inserted_columns(cql);
     let id = string(&format!("{cql}{id_suffix}"));
     let mut bytes = [&int(4)[..], &id, &int(1), &int(count)].concat();
     // The number of markers in the partition key, and their positions.
@@ -216,8 +226,12 @@ pub(super) fn prepared(cql: &str, id_suffix: &str) -> Vec<u8> {
         bytes.extend(int(0));
     }
     bytes.extend(table_spec(select.table));
-    for before in cql.split('?').take(count) {
-        bytes.extend(column_spec("bound", &marker_type(select.table, before)));
+    for (index, before) in cql.split('?').take(count).enumerate() {
+        let codes = match inserted.get(index) {
+            Some(column) => type_of(select.table, column).into(),
+            None => marker_type(select.table, before),
+        };
+        bytes.extend(column_spec("bound", &codes));
     }
     [bytes, select.metadata()].concat()
 }

@@ -10,6 +10,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lamport_seq::Error;
+use lamport_seq::store::cql::scylla::errors::{DbError, WriteType};
 use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::{CqlOptions, CqlStore};
 use scylla_proxy::get_exclusive_local_address;
@@ -22,8 +23,11 @@ pub use self::frames::{Cell, bigint, collection, tablet_replicas};
 pub use self::node::{MockNode, now_ms};
 
 /// Cassandra settings that produce no warnings.
-pub const SAFE: [(&str, &str); 4] = [
+pub const SAFE: [(&str, &str); 7] = [
     ("commitlog_sync", "batch"),
+    ("commit_failure_policy", "stop"),
+    ("paxos_repair_enabled", "true"),
+    ("write_request_timeout", "2000ms"),
     ("paxos_variant", "v2"),
     ("dynamic_snitch", "false"),
     ("endpoint_snitch", "GossipingPropertyFileSnitch"),
@@ -31,6 +35,23 @@ pub const SAFE: [(&str, &str); 4] = [
 
 /// The relevant features of ScyllaDB 2025.4 and later.
 pub const LWT_ON_TABLETS: &str = "LWT,LWT_WITH_TABLETS,TABLETS";
+
+/// What ScyllaDB 2026.1.11 answered to the first transaction on a table, on a busy cluster.
+pub const FIRST_TRANSACTION_FAILURES: [(DbError, &str); 2] = [
+    (
+        DbError::WriteTimeout {
+            consistency: Consistency::Serial,
+            received: 0,
+            required: 2,
+            write_type: WriteType::Cas,
+        },
+        "Operation timed out for shop.lseq_meta - received only 0 responses from 2 CL=SERIAL.",
+    ),
+    (
+        DbError::ServerError,
+        "group [00000000-0000-0000-0000-000000000000] raft operation [read_barrier] timed out",
+    ),
+];
 
 /// Three nodes in one datacenter, each on its own loopback address.
 #[must_use]

@@ -1,6 +1,8 @@
 //! The tables of one mock node, and its responses.
 
 use std::collections::{BTreeMap, HashMap};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::SystemTime;
 
 use lamport_seq::store::cql::scylla::errors::DbError;
@@ -11,12 +13,28 @@ use super::frames::{self, CLOCK, Cell, DESCRIBE, RequestFrame, ResponseFrame, Se
 
 type Row = BTreeMap<&'static str, Cell>;
 
+/// An error that is returned for statements that contain `text`, `remaining` more times.
+#[derive(Clone)]
+struct Refusal {
+    text: String,
+    error: DbError,
+    reason: &'static str,
+    remaining: Arc<AtomicUsize>,
+}
+
+impl Refusal {
+    fn applies_to(&self, cql: &str) -> bool {
+        let count_down = |remaining: usize| remaining.checked_sub(1);
+        cql.contains(&self.text)
+            && self.remaining.fetch_update(Ordering::SeqCst, Ordering::SeqCst, count_down).is_ok()
+    }
+}
+
 /// The canned responses of one node. Queries return every row of a table, and writes are ignored.
 #[derive(Clone, Default)]
 pub struct MockNode {
     rows: HashMap<String, Vec<Row>>,
-    /// The errors returned for statements that contain a given text.
-    refusals: Vec<(String, DbError, &'static str)>,
+    refusals: Vec<Refusal>,
     /// If set, the node requires authentication and rejects every login with this message.
     login_error: Option<&'static str>,
     /// The response to an OPTIONS request.
@@ -54,7 +72,13 @@ impl MockNode {
 
     /// Rejects every statement that contains `text`.
     pub fn refuse(&mut self, text: &str, error: DbError, reason: &'static str) {
-        self.refusals.push((text.to_owned(), error, reason));
+        self.refuse_first(usize::MAX, text, error, reason);
+    }
+
+    /// Rejects the first `times` statements that contain `text`.
+    pub fn refuse_first(&mut self, times: usize, text: &str, error: DbError, reason: &'static str) {
+        let remaining = Arc::new(AtomicUsize::new(times));
+        self.refusals.push(Refusal { text: text.to_owned(), error, reason, remaining });
     }
 
     /// Rejects every login.
@@ -141,8 +165,8 @@ impl MockNode {
     }
 
     fn execute(&self, cql: &str) -> Result<Vec<u8>, (DbError, &'static str)> {
-        if let Some((_, error, why)) = self.refusals.iter().find(|(text, ..)| cql.contains(text)) {
-            return Err((error.clone(), why));
+        if let Some(refusal) = self.refusals.iter().find(|refusal| refusal.applies_to(cql)) {
+            return Err((refusal.error.clone(), refusal.reason));
         }
         let Some(mut select) = Select::parse(cql) else {
             let applied = Select { table: "", columns: vec!["[applied]"] };
