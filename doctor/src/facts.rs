@@ -146,7 +146,7 @@ pub(crate) struct Creations {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Creation {
     pub(crate) created: Uuid,
-    /// The Unix time of creation, in microseconds.
+    /// The Unix time of creation, in microseconds. 0 if the record was restored without it.
     pub(crate) at_us: i64,
 }
 
@@ -173,6 +173,15 @@ impl Cluster {
         self.nodes
             .iter()
             .filter(move |node| self.keyspace.is_simple || node.datacenter == datacenter)
+    }
+
+    /// Returns the nodes from which `input` could not be read, each with the reason.
+    pub(crate) fn unreadable<'a, T: 'a>(
+        &'a self,
+        input: fn(&Node) -> &ReadResult<T>,
+    ) -> impl Iterator<Item = (&'a str, &'a Unreadable)> {
+        let nodes = self.nodes.iter();
+        nodes.filter_map(move |node| Some((node.name.as_str(), input(node).as_ref().err()?)))
     }
 
     /// Returns the datacenters that can hold a replica.
@@ -218,6 +227,8 @@ pub(crate) struct Keyspace {
     pub(crate) is_simple: bool,
     /// Replication factors by datacenter. `SimpleStrategy` has one entry for the whole cluster.
     pub(crate) replicas: BTreeMap<String, u32>,
+    /// Why `replicas` is incomplete, if it is.
+    pub(crate) unknown_replicas: Option<Unreadable>,
     pub(crate) durable_writes: bool,
     pub(crate) distribution: Distribution,
     /// Whether the replication names racks instead of numbers, as ScyllaDB allows.
@@ -256,8 +267,8 @@ pub(crate) struct Role {
     pub(crate) own: ReadResult<Vec<Permission>>,
     /// The permissions of all roles on `counters`.
     pub(crate) on_counters: ReadResult<Vec<Permission>>,
-    /// The permissions of all roles on `watermarks`, if they can be listed.
-    pub(crate) on_watermarks: Option<Vec<Permission>>,
+    /// The permissions of all roles on `watermarks`.
+    pub(crate) on_watermarks: ReadResult<Vec<Permission>>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]

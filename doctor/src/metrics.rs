@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::SystemTime;
 
-use crate::finding::{Finding, Level};
+use crate::finding::Finding;
 use crate::prometheus::gauge;
 use crate::report::Report;
 
@@ -48,11 +48,7 @@ impl Report {
     }
 
     fn samples(&self) -> BTreeMap<(&'static str, &'static str), usize> {
-        let is_unseen = |id| {
-            let mut found = self.findings.iter().chain(&self.accepted);
-            found.any(|finding| finding.id == id && finding.level == Level::Unseen)
-        };
-        let made = self.checks.iter().filter(|(id, _)| !is_unseen(*id));
+        let made = self.checks.iter().filter(|(id, _)| self.is_complete(id));
         let mut samples: BTreeMap<_, _> =
             made.map(|(id, level)| ((*id, level.as_str()), 0)).collect();
         let mut add =

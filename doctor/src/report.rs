@@ -7,7 +7,7 @@ use lamport_seq::__private::text::visible_name;
 use lamport_seq::store::Listed;
 use serde::Serialize;
 
-use crate::checks::{CHECKS, DATA_AHEAD, NEED_LOCAL_READS, READ_BALANCING, UNTESTED_SERVER};
+use crate::checks::{CHECKS, DATA_AHEAD, PREREQUISITES, UNTESTED_SERVER};
 use crate::facts::{ColumnScan, Counters, Facts, Node};
 use crate::finding::{Finding, Level};
 use crate::format::{count, join_names};
@@ -113,12 +113,23 @@ impl Report {
         self.findings.iter().any(is_incomplete_scan)
     }
 
-    /// Returns the IDs of the checks that passed. A replica comparison does not pass while a node
-    /// may forward reads, even if that finding is accepted.
+    /// Returns the IDs of the checks that passed. A check does not pass while `read-balancing` or
+    /// `paxos-state` reports that its input is incomplete, even if that finding is accepted.
     pub fn passed(&self) -> impl Iterator<Item = &'static str> {
-        let found = |id| self.findings.iter().chain(&self.accepted).any(|found| found.id == id);
-        let is_incomplete = move |id| NEED_LOCAL_READS.contains(&id) && found(READ_BALANCING);
-        self.checks.iter().map(|(id, _)| *id).filter(move |id| !found(*id) && !is_incomplete(*id))
+        let ids = self.checks.iter().map(|(id, _)| *id);
+        ids.filter(|id| self.findings_of(id).next().is_none() && self.is_complete(id))
+    }
+
+    /// Returns whether a check could read all of its input.
+    pub(crate) fn is_complete(&self, id: &str) -> bool {
+        let prerequisites = PREREQUISITES.iter().filter(|(check, _)| *check == id);
+        let mut ids = prerequisites.map(|(_, prerequisite)| *prerequisite).chain([id]);
+        ids.all(|id| self.findings_of(id).all(|finding| finding.level != Level::Unseen))
+    }
+
+    /// Returns the findings of a check, including the accepted ones.
+    fn findings_of(&self, id: &str) -> impl Iterator<Item = &Finding> {
+        self.findings.iter().chain(&self.accepted).filter(move |finding| finding.id == id)
     }
 
     /// Summarizes the report.

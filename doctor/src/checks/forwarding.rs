@@ -9,10 +9,7 @@ use crate::facts::{Facts, Node};
 use crate::finding::{Draft, Fix};
 use crate::format::join_names;
 
-pub(crate) const READ_BALANCING: &str = "read-balancing";
-
-/// The checks that can miss a fault while [`READ_BALANCING`] has a finding.
-pub(crate) const NEED_LOCAL_READS: [&str; 2] = ["two-histories", "replica-behind"];
+pub(super) const READ_BALANCING: &str = "read-balancing";
 
 const ACCEPT: &str = "repair after every restore, and pass `--accept read-balancing`";
 

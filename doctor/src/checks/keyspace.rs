@@ -6,14 +6,20 @@ use std::time::Duration;
 use lamport_seq::__private::server::{Distribution, Product, repair_instruction};
 use lamport_seq::store::cql::CqlStore;
 
-use super::{CheckResult, applicable, cluster_if};
+use super::{CheckResult, SkipReason, applicable, cluster_if};
 use crate::facts::{Cluster, Facts, Keyspace};
 use crate::finding::{Draft, Fix};
 use crate::format::{count, format_duration, join_names};
 
-const DEFAULT_GRACE_SECONDS: u32 = 864_000;
+pub(super) const DEFAULT_GRACE: Duration = Duration::from_secs(864_000);
 /// The shortest lifetime of Paxos state that leaves time for a repair.
 const MIN_GRACE: Duration = Duration::from_secs(86_400);
+
+/// Returns the cluster, if every replication factor of its keyspace is known.
+fn replicated(facts: &Facts) -> Result<&Cluster, SkipReason> {
+    let cluster = applicable(facts.cluster.as_ref())?;
+    cluster.keyspace.unknown_replicas.as_ref().map_or(Ok(cluster), |cause| Err(cause.into()))
+}
 
 fn nodes_per_datacenter(cluster: &Cluster) -> BTreeMap<&str, u32> {
     let mut nodes = BTreeMap::new();
@@ -115,7 +121,7 @@ fn describe_replication(keyspace: &Keyspace) -> String {
 }
 
 pub(super) fn one_replica(facts: &Facts) -> CheckResult {
-    let cluster = applicable(facts.cluster.as_ref())?;
+    let cluster = replicated(facts)?;
     let keyspace = &cluster.keyspace;
     let problem = format!(
         "{}: a disk failure loses the sequences, and allocation stops while the node is down",
@@ -125,7 +131,7 @@ pub(super) fn one_replica(facts: &Facts) -> CheckResult {
 }
 
 pub(super) fn two_replicas(facts: &Facts) -> CheckResult {
-    let cluster = applicable(facts.cluster.as_ref())?;
+    let cluster = replicated(facts)?;
     let keyspace = &cluster.keyspace;
     let problem =
         format!("{}: allocation stops while one node is down", describe_replication(keyspace));
@@ -133,7 +139,7 @@ pub(super) fn two_replicas(facts: &Facts) -> CheckResult {
 }
 
 pub(super) fn too_few_nodes(facts: &Facts) -> CheckResult {
-    let cluster = applicable(facts.cluster.as_ref())?;
+    let cluster = replicated(facts)?;
     let lacking = cluster.keyspace.replicas.iter().filter_map(|(name, replicas)| {
         let (nodes, replicas) = (cluster.nodes_for(name).count(), *replicas as usize);
         (nodes < replicas).then(|| {
@@ -172,7 +178,7 @@ pub(super) fn short_memory(facts: &Facts) -> CheckResult {
          duplicate IDs",
         format_duration(grace)
     );
-    let fix = format!("ALTER TABLE {counters} WITH {option} = {DEFAULT_GRACE_SECONDS};");
+    let fix = format!("ALTER TABLE {counters} WITH {option} = {};", DEFAULT_GRACE.as_secs());
     Ok(Draft::new(problem, Fix::run([fix])).when(grace < MIN_GRACE))
 }
 
@@ -193,7 +199,7 @@ pub(super) fn login_replicas(facts: &Facts) -> CheckResult {
 }
 
 pub(super) fn two_datacenters(facts: &Facts) -> CheckResult {
-    let cluster = applicable(facts.cluster.as_ref())?;
+    let cluster = replicated(facts)?;
     let Keyspace { name, is_simple, distribution, .. } = &cluster.keyspace;
     let names: Vec<_> = cluster.datacenters().into_iter().collect();
     let problem = format!(

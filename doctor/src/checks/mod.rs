@@ -4,6 +4,7 @@ mod forwarding;
 mod key_data;
 mod keyspace;
 mod nodes;
+mod paxos;
 mod privileges;
 mod repairs;
 mod replicas;
@@ -15,11 +16,12 @@ pub(crate) mod spellings;
 #[cfg(test)]
 mod tests;
 
-pub(crate) use self::forwarding::{NEED_LOCAL_READS, READ_BALANCING};
+use self::forwarding::READ_BALANCING;
+use self::paxos::PAXOS_STATE;
 pub(crate) use self::replicas::lagging_replicas;
 pub(crate) use self::rollbacks::DATA_AHEAD;
 pub(crate) use self::servers::UNTESTED_SERVER;
-pub(crate) use self::settings::READ as SETTINGS;
+pub(crate) use self::settings::{READ as SETTINGS, TABLETS_MODE};
 use crate::facts::{Cluster, Facts, Unreadable};
 use crate::finding::{Draft, Finding, Level};
 
@@ -82,7 +84,7 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 46] = [
+pub(crate) const CHECKS: [Check; 47] = [
     danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
     danger("rolled-back", rollbacks::rolled_back),
@@ -120,6 +122,7 @@ pub(crate) const CHECKS: [Check; 46] = [
     advice("vnode-topology", servers::vnode_topology),
     advice("tablet-migration", servers::tablet_migration),
     advice(READ_BALANCING, forwarding::read_balancing),
+    advice(PAXOS_STATE, paxos::paxos_state),
     advice("two-datacenters", keyspace::two_datacenters),
     advice("simple-strategy", keyspace::simple_strategy),
     advice("mixed-versions", nodes::mixed_versions),
@@ -129,6 +132,13 @@ pub(crate) const CHECKS: [Check; 46] = [
     advice("other-writers", privileges::other_writers),
     advice("password-in-clear", privileges::password_in_clear),
     advice("old-spellings", spellings::old_spellings),
+];
+
+/// Pairs of checks. The first can miss a fault while the second has a finding.
+pub(crate) const PREREQUISITES: [(&str, &str); 3] = [
+    ("two-histories", READ_BALANCING),
+    ("replica-behind", READ_BALANCING),
+    ("plain-write", PAXOS_STATE),
 ];
 
 /// The checks that apply to a cluster that has no sequences yet.

@@ -25,7 +25,11 @@ pub(super) fn node_away(facts: &Facts) -> CheckResult {
          store URL if its ports are forwarded",
         verb(&names, "it", "them")
     );
-    Ok(Draft::new(problem, Fix::manual(fix)).nodes(&names).when(!down.is_empty()))
+    let mut found = Draft::new(problem, Fix::manual(fix)).nodes(&names).when(!down.is_empty());
+    // A stalled node keeps its connections.
+    let silent = cluster.unreadable(|node| &node.server).filter(|(name, _)| !names.contains(name));
+    found.extend(Draft::unreadable_nodes(silent));
+    Ok(found)
 }
 
 /// Describes the remaining fault tolerance, assuming that every down node holds a replica.
@@ -74,9 +78,7 @@ pub(super) fn clocks(facts: &Facts) -> CheckResult {
         let clock = Draft::new(problem, Fix::on(name, "chronyc makestep"));
         found.push(clock.nodes(&[name]).advice_if(skew < MAX_SKEW));
     }
-    let errors =
-        nodes.iter().filter_map(|n| Some((n.name.as_str(), n.clock_offset_us.as_ref().err()?)));
-    found.extend(Draft::unreadable_nodes(errors));
+    found.extend(Draft::unreadable_nodes(cluster.unreadable(|node| &node.clock_offset_us)));
     Ok(found)
 }
 
@@ -125,5 +127,7 @@ pub(super) fn mixed_versions(facts: &Facts) -> CheckResult {
         "the nodes run different versions, which prevents schema changes: {}",
         each.join("; ")
     );
-    Ok(Draft::new(problem, Fix::manual("finish the upgrade")).when(versions.len() > 1))
+    let mut found = Draft::new(problem, Fix::manual("finish the upgrade")).when(versions.len() > 1);
+    found.extend(Draft::unreadable_nodes(cluster.unreadable(|node| &node.version)));
+    Ok(found)
 }

@@ -60,19 +60,21 @@ pub(super) fn wide_rights(facts: &Facts) -> CheckResult {
     Ok(Draft::new(problem, Fix::manual(LEAST_PRIVILEGE)).when(!excessive.is_empty()))
 }
 
-/// Reports roles that can reserve IDs but cannot use the `watermarks` table. Checks only the
-/// logged-in role if the permissions of others cannot be listed.
-pub(super) fn missing_watermark_grants(facts: &Facts) -> Option<Draft> {
-    let (Cluster { keyspace, .. }, role) = role(facts).ok()?;
+/// Reports roles that can reserve IDs but cannot use the `watermarks` table.
+pub(super) fn missing_watermark_grants(facts: &Facts) -> Vec<Draft> {
+    let Ok((Cluster { keyspace, .. }, role)) = role(facts) else { return Vec::new() };
     let own = match &role.own {
         Ok(own) => own,
-        Err(unreadable) => return Some(Draft::unreadable(unreadable)),
+        Err(unreadable) => return vec![Draft::unreadable(unreadable)],
     };
-    let mut by_role = BTreeMap::<_, Vec<_>>::new();
-    if let (Ok(on_counters), Some(on_watermarks)) = (&role.on_counters, &role.on_watermarks) {
-        for permission in on_counters.iter().chain(on_watermarks) {
-            by_role.entry(&permission.role).or_default().push(permission);
+    let (mut found, mut by_role) = (Vec::new(), BTreeMap::<_, Vec<_>>::new());
+    match (&role.on_counters, &role.on_watermarks) {
+        (Ok(on_counters), Ok(on_watermarks)) => {
+            for permission in on_counters.iter().chain(on_watermarks) {
+                by_role.entry(&permission.role).or_default().push(permission);
+            }
         }
+        (Err(unreadable), _) | (_, Err(unreadable)) => found.push(Draft::unreadable(unreadable)),
     }
     by_role.insert(&role.name, own.iter().collect());
 
@@ -99,13 +101,17 @@ pub(super) fn missing_watermark_grants(facts: &Facts) -> Option<Draft> {
         join_names(&roles),
         keyspace.watermarks
     );
-    (!roles.is_empty()).then(|| Draft::new(problem, Fix::run(grants)).advice_if(true))
+    found.extend(Draft::new(problem, Fix::run(grants)).advice_if(true).when(!roles.is_empty()));
+    found
 }
 
 /// Reports sequences whose last writer did not use an attempt UUID.
 fn foreign_writers(facts: &Facts) -> Option<Draft> {
-    let rows = facts.rows.as_ref().ok()?.iter();
-    let written = rows.filter(|listed| {
+    let rows = match &facts.rows {
+        Ok(rows) => rows,
+        Err(unreadable) => return Some(Draft::unreadable(unreadable)),
+    };
+    let written = rows.iter().filter(|listed| {
         let row = listed.row.as_ref().ok();
         row.is_some_and(|row| row.created.is_some() && !is_attempt(row.timestamp.node))
     });

@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::__private::server::Server;
 
 use super::{CheckResult, SkipReason, applicable};
-use crate::facts::{Facts, Repair};
+use crate::facts::{Facts, Repair, Unreadable};
 use crate::finding::{Draft, Fix};
 use crate::format::format_duration;
 
@@ -22,7 +22,9 @@ pub(super) fn repair_old(facts: &Facts) -> CheckResult {
     let Some(created_us) = creations.after.values().map(|record| record.at_us).min() else {
         return Ok(Vec::new());
     };
-    let changed = cluster.keyspace.changed_us.filter(|changed| created_us < *changed);
+    let unreported = Unreadable::new("the server did not report when the replication last changed");
+    let changed_us = cluster.keyspace.changed_us.ok_or(&unreported)?;
+    let changed = Some(changed_us).filter(|changed| created_us < *changed);
     let due = Some(facts.now_us - REPAIR_INTERVAL_US).filter(|due| created_us < *due);
     let Some(since) = changed.max(due) else { return Ok(Vec::new()) };
     let done = repairs.iter().filter(|repair| repair.started_us >= since);

@@ -9,6 +9,7 @@ use lamport_seq::SequenceName;
 use lamport_seq::store::{Listed, Row};
 use uuid::Uuid;
 
+use super::paxos::LastWrite;
 use super::rows::argument;
 use super::{CheckResult, SkipReason, applicable};
 use crate::facts::{Cluster, Commits, Facts, ReplicaRow, Replicas, Snapshot, Unreadable};
@@ -16,7 +17,7 @@ use crate::finding::{Draft, Fix};
 use crate::format::{count, format_duration, join_names};
 
 /// Returns the replica data, and findings for the nodes and sequences that were not compared.
-fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>), SkipReason> {
+pub(super) fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>), SkipReason> {
     let cluster = applicable(facts.cluster.as_ref())?;
     let replicas = cluster.replicas.as_ref()?;
     let errors = replicas.unreadable.iter().map(|(node, unreadable)| (node.as_str(), unreadable));
@@ -35,7 +36,7 @@ fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>), SkipReas
 }
 
 /// Escapes sequence names for display.
-fn visible(names: &[&str]) -> Vec<String> {
+pub(super) fn visible(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| visible_name(name).into_owned()).collect()
 }
 
@@ -159,26 +160,6 @@ pub(super) fn two_histories(facts: &Facts) -> CheckResult {
     Ok(found)
 }
 
-/// The number of 100 ns ticks from the UUID epoch (1582) to the Unix epoch.
-const UUID_EPOCH: u64 = 0x01b2_1dd2_1381_4000;
-
-/// Returns whether the row was written after the last Paxos commit on any replica.
-fn is_newer_than_commits(
-    stored: &[&ReplicaRow],
-    commits: Option<&BTreeMap<String, Option<u64>>>,
-) -> bool {
-    // A replica without Paxos state may have lost the latest commit, so nothing can be proved.
-    let Some(commits) =
-        commits.and_then(|nodes| nodes.values().copied().collect::<Option<Vec<_>>>())
-    else {
-        return false;
-    };
-    let decided = commits.iter().max().map(|ticks| ticks.saturating_sub(UUID_EPOCH) / 10);
-    let written = stored.iter().filter_map(|stored| stored.value_written_us).max();
-    let written = written.and_then(|written| u64::try_from(written).ok());
-    decided.is_some_and(|decided| written > Some(decided))
-}
-
 /// S7: a transaction writes `value` and `node` with the same timestamp.
 fn is_half_written(stored: &ReplicaRow) -> bool {
     let is_ours = stored.created.is_some() || stored.node.is_some_and(is_attempt);
@@ -192,12 +173,12 @@ pub(super) fn is_attempt(node: Uuid) -> bool {
 
 pub(super) fn plain_write(facts: &Facts) -> CheckResult {
     let (_, replicas, mut found) = replicas(facts)?;
+    // `paxos-state` reports the rows that cannot be compared with their commits.
     let commits = replicas.commits.as_ref().ok();
     let is_plain = |(sequence, nodes): &(&String, &BTreeMap<String, Option<ReplicaRow>>)| {
-        let stored: Vec<_> = nodes.values().flatten().collect();
         let commits = commits.and_then(|commits| commits.get(*sequence));
-        stored.iter().any(|stored| is_half_written(stored))
-            || is_newer_than_commits(&stored, commits)
+        nodes.values().flatten().any(is_half_written)
+            || LastWrite::of(nodes, commits) == LastWrite::Plain
     };
     let names = replicas.first.iter().filter(is_plain).map(|(name, _)| name.as_str());
     let names: Vec<_> = names.collect();

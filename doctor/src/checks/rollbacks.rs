@@ -28,6 +28,10 @@ pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
     for (cause, names) in &rollbacks.unreadable {
         found.push(Draft::unreadable(cause).sequences(names));
     }
+    // Without the creation records, a sequence that has lost its row may not have been examined.
+    if let Some(Err(cause)) = &facts.creations {
+        found.push(Draft::unreadable(cause));
+    }
     let skipped = facts.skipped();
     if !skipped.is_empty() {
         let reason = format!(

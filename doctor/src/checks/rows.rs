@@ -9,7 +9,7 @@ use lamport_seq::store::{Listed, Row};
 
 use super::nodes::median_offset;
 use super::{CheckResult, SkipReason, applicable};
-use crate::facts::{Creation, Creations, Facts};
+use crate::facts::{Creation, Creations, Facts, Unreadable};
 use crate::finding::{Draft, Fix};
 use crate::format::{format_duration, join_names, verb};
 
@@ -152,6 +152,9 @@ pub(super) fn future_write(facts: &Facts) -> CheckResult {
     let nodes = applicable(facts.cluster.as_ref())?.nodes.iter();
     let ahead: Vec<_> =
         nodes.filter_map(|node| node.clock_offset_us.as_ref().ok().copied()).collect();
+    if ahead.is_empty() {
+        return Err(SkipReason::Unreadable(Unreadable::new("no node reported its time")));
+    }
     let now_us = facts.now_us + median_offset(&ahead);
     let found = active(rows).filter_map(|(Listed { name, .. }, row)| {
         let written = row.written?;
@@ -193,6 +196,9 @@ pub(super) fn exhaustion(facts: &Facts) -> CheckResult {
         let created_us =
             creations.after.get(name.as_str()).map_or(facts.now_us, |record| record.at_us);
         let days = days_left(row, facts.now_us - created_us).unwrap_or(f64::INFINITY);
+        // Without a creation time, the rate could be as high as that of a new sequence.
+        let may_run_out =
+            created_us == 0 && days_left(row, 0).is_some_and(|days| days < ADVICE_DAYS);
         let definition = row.definition();
         let (end, bound) =
             (definition.end(), if definition.increment_by() > 0 { "max" } else { "min" });
@@ -206,6 +212,12 @@ pub(super) fn exhaustion(facts: &Facts) -> CheckResult {
         } else if full >= ADVICE_FULL_PERCENT {
             let full = full.floor();
             format!("the ID range of {shown} is {full}% full, with {remaining} left up to {end}")
+        } else if may_run_out {
+            let reason = format!(
+                "the creation time of {shown} is unknown, so its rate cannot be estimated; \
+                 {remaining} IDs are left"
+            );
+            return Some(Draft::unreadable(&Unreadable::new(reason)).sequences(&[name]));
         } else {
             return None;
         };

@@ -48,6 +48,9 @@ fn scylladb_only(facts: &Facts) -> Result<&Cluster, SkipReason> {
 
 pub(super) fn tablets(facts: &Facts) -> CheckResult {
     let cluster = scylladb_only(facts)?;
+    if !cluster.keyspace.has_tablets() {
+        return Ok(Vec::new());
+    }
     let mut servers = cluster.nodes.iter().flat_map(|node| &node.server);
     let is_unsupported = servers.any(|server| !server.has_lwt_on_tablets());
     let problem = format!(
@@ -57,7 +60,9 @@ pub(super) fn tablets(facts: &Facts) -> CheckResult {
     );
     let how = "create a keyspace with `AND tablets = {'enabled': false}`, as `lseq init` does, or \
         upgrade to 2025.4 or later";
-    Ok(Draft::new(problem, Fix::manual(how)).when(cluster.keyspace.has_tablets() && is_unsupported))
+    let mut found = Draft::new(problem, Fix::manual(how)).when(is_unsupported);
+    found.extend(Draft::unreadable_nodes(cluster.unreadable(|node| &node.server)));
+    Ok(found)
 }
 
 pub(super) fn tablet_migration(facts: &Facts) -> CheckResult {
@@ -76,11 +81,14 @@ pub(super) fn tablet_migration(facts: &Facts) -> CheckResult {
 
 /// Reports scylladb/scylladb#5251.
 pub(super) fn vnode_topology(facts: &Facts) -> CheckResult {
-    let keyspace = &scylladb_only(facts)?.keyspace;
+    let cluster = scylladb_only(facts)?;
+    let keyspace = &cluster.keyspace;
+    let is_assumed = keyspace.is_planned && cluster.nodes.iter().any(|node| node.settings.is_err());
     let problem = format!(
-        "keyspace {} uses vnodes, whose Paxos state ScyllaDB does not move with the data: adding, \
+        "keyspace {} {} vnodes, whose Paxos state ScyllaDB does not move with the data: adding, \
          removing or replacing a node can cause duplicate IDs",
-        keyspace.name
+        keyspace.name,
+        if is_assumed { "may use" } else { "uses" }
     );
     let how = "stop all clients while nodes are added, removed or replaced, or move the sequences \
         to a keyspace with tablets";

@@ -10,12 +10,12 @@ use lamport_seq::__private::server::settings::{
 use lamport_seq::__private::server::{Product, Server};
 
 use super::{CheckResult, SkipReason, applicable, cluster_if};
-use crate::facts::{Cluster, Facts, Node, ReadResult};
+use crate::facts::{Cluster, Facts, Node, ReadResult, Unreadable};
 use crate::finding::{Draft, Fix};
 use crate::format::{format_duration, join_names, verb};
 
 /// The settings to read. A server omits those that it does not have.
-pub(crate) const READ: [&str; 17] = [
+pub(crate) const READ: [&str; 18] = [
     COMMIT_LOG,
     "commitlog_sync_period",
     "commitlog_sync_period_in_ms",
@@ -33,8 +33,11 @@ pub(crate) const READ: [&str; 17] = [
     SNITCH,
     PROXIMITY,
     CACHE_READ_BALANCING,
+    TABLETS_MODE,
 ];
 
+/// Determines whether a new ScyllaDB keyspace uses tablets.
+pub(crate) const TABLETS_MODE: &str = "tablets_mode_for_new_keyspaces";
 const SKIP_REPAIR: &str = "skip_paxos_repair_on_topology_change";
 const SKIP_KEYSPACES: &str = "skip_paxos_repair_on_topology_change_keyspaces";
 
@@ -65,7 +68,7 @@ pub(super) fn by_node<F: Ord>(
 /// Like [`by_node`], for faults that depend only on a node's settings.
 fn by_settings<F: Ord>(
     cluster: &Cluster,
-    detect: impl Fn(&Settings) -> Option<F>,
+    detect: impl Fn(&Settings) -> ReadResult<Option<F>>,
     describe: impl Fn(&F, &[String]) -> Draft,
 ) -> Vec<Draft> {
     by_settings_if(cluster, |_| true, detect, describe)
@@ -75,16 +78,25 @@ fn by_settings<F: Ord>(
 fn by_settings_if<F: Ord>(
     cluster: &Cluster,
     has_feature: fn(&Server) -> bool,
-    detect: impl Fn(&Settings) -> Option<F>,
+    detect: impl Fn(&Settings) -> ReadResult<Option<F>>,
     describe: impl Fn(&F, &[String]) -> Draft,
 ) -> Vec<Draft> {
     let detect =
-        |node: &Node| Ok(if has_feature(node.server()?) { detect(node.settings()?) } else { None });
+        |node: &Node| if has_feature(node.server()?) { detect(node.settings()?) } else { Ok(None) };
     by_node(cluster, detect, describe)
 }
 
 pub(super) fn is(settings: &Settings, name: &str, value: &str) -> bool {
     settings.get(name).is_some_and(|found| found.eq_ignore_ascii_case(value))
+}
+
+fn unreported(name: &str) -> Unreadable {
+    Unreadable::new(format!("the node did not report a valid `{name}`"))
+}
+
+/// Returns a setting that the node's version is known to have.
+fn required<'a>(settings: &'a Settings, name: &str) -> ReadResult<&'a str> {
+    settings.get(name).map(String::as_str).ok_or_else(|| unreported(name))
 }
 
 /// Parses a setting such as `10000ms` or `10s`, or its legacy `_in_ms` form.
@@ -143,8 +155,10 @@ pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
 }
 
 pub(super) fn disk_errors_ignored(facts: &Facts) -> CheckResult {
-    let ignores =
-        |settings: &Settings| is(settings, "commit_failure_policy", "ignore").then_some(());
+    let ignores = |settings: &Settings| {
+        let policy = required(settings, "commit_failure_policy")?;
+        Ok(policy.eq_ignore_ascii_case("ignore").then_some(()))
+    };
     Ok(by_settings(cassandra_only(facts)?, ignores, |(), nodes| {
         let problem = format!(
             "{} {} commit log disk errors: acknowledged writes may be lost, causing duplicate IDs",
@@ -192,8 +206,10 @@ fn paxos_v2(cluster: &Cluster, nodes: &[String]) -> Fix {
 
 pub(super) fn paxos_lax_reads(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
-    let is_lax =
-        |settings: &Settings| has_nonlinearizable_reads(settings).then(|| settings[PAXOS].clone());
+    let is_lax = |settings: &Settings| {
+        let variant = required(settings, PAXOS)?;
+        Ok(has_nonlinearizable_reads(settings).then(|| variant.to_owned()))
+    };
     Ok(by_settings_if(cluster, Server::has_paxos_v2, is_lax, |variant, nodes| {
         let problem = format!(
             "on {}, reads may miss the last write (`paxos_variant: {variant}`), which can cause \
@@ -209,14 +225,15 @@ pub(super) fn paxos_repair_off(facts: &Facts) -> CheckResult {
     let keyspace = &cluster.keyspace.name;
     let is_off = |settings: &Settings| {
         let skips = settings.get(SKIP_KEYSPACES).is_some_and(|list| list_contains(list, keyspace));
+        let enabled = required(settings, "paxos_repair_enabled")?;
         let faults = [
-            (is(settings, "paxos_repair_enabled", "false"), "paxos_repair_enabled: true"),
+            (enabled.eq_ignore_ascii_case("false"), "paxos_repair_enabled: true"),
             (is(settings, SKIP_REPAIR, "true"), "skip_paxos_repair_on_topology_change: false"),
             (skips, ""),
         ];
         let faults = faults.into_iter().filter(|(applies, _)| *applies);
         let lines: Vec<_> = faults.map(|(_, line)| line).collect();
-        (!lines.is_empty()).then_some(lines)
+        Ok((!lines.is_empty()).then_some(lines))
     };
     Ok(by_settings_if(cluster, Server::has_paxos_v2, is_off, |lines, nodes| {
         let problem = format!(
@@ -246,8 +263,10 @@ pub(super) fn consistency_refused(facts: &Facts) -> CheckResult {
             let level = levels.iter().find(|level| list_contains(list, level))?;
             Some(format!("{level} in `{name}`"))
         };
-        refused("write_consistency_levels_disallowed", &["QUORUM", "SERIAL"])
-            .or_else(|| refused("read_consistency_levels_disallowed", &["SERIAL", "QUORUM", "ALL"]))
+        // A version that lacks one of these settings allows every level.
+        let writes = refused("write_consistency_levels_disallowed", &["QUORUM", "SERIAL"]);
+        let reads = refused("read_consistency_levels_disallowed", &["SERIAL", "QUORUM", "ALL"]);
+        Ok(writes.or(reads))
     };
     Ok(by_settings_if(cluster, Server::has_guardrails, refuses, |level, nodes| {
         let problem = format!(
@@ -265,8 +284,9 @@ pub(super) fn slow_server(facts: &Facts) -> CheckResult {
     let cluster = applicable(facts.cluster.as_ref())?;
     let client_timeout = cluster.request_timeout;
     let server_timeout = |settings: &Settings| {
-        duration(settings, "write_request_timeout")
-            .filter(|server_timeout| *server_timeout >= client_timeout)
+        let name = "write_request_timeout";
+        let timeout = duration(settings, name).ok_or_else(|| unreported(name))?;
+        Ok((timeout >= client_timeout).then_some(timeout))
     };
     Ok(by_settings(cluster, server_timeout, |server_timeout, nodes| {
         let problem = format!(

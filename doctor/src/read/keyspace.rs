@@ -12,6 +12,7 @@ use lamport_seq::store::{Store as _, StoreError, StoreErrorKind};
 use uuid::Uuid;
 
 use super::{DeserializeRow, Options, any_node, unreadable};
+use crate::checks::TABLETS_MODE;
 use crate::facts::{Keyspace, Node, ReadResult, Unreadable};
 
 async fn ask<T>(
@@ -53,9 +54,12 @@ pub(super) async fn read(
     let mut keyspace = Keyspace {
         is_simple: is_simple(&replication),
         replicas: replicas(&replication),
+        unknown_replicas: unknown_replicas(&replication),
         durable_writes: durable_writes.unwrap_or(true),
         changed_us,
-        paxos_grace: Ok(gc_grace.map(Duration::from_secs)),
+        paxos_grace: gc_grace
+            .map(|seconds| Some(Duration::from_secs(seconds)))
+            .ok_or_else(|| Unreadable::new("the server did not report `gc_grace_seconds`")),
         ..empty(store)
     };
     if server.product == Product::ScyllaDb {
@@ -75,7 +79,9 @@ pub(super) fn failed(store: &CqlStore, source: StoreError, options: Options) -> 
 /// Returns the error for a missing keyspace or table.
 pub(super) fn missing(store: &CqlStore, what: &str) -> Error {
     let source = StoreError::new(StoreErrorKind::Refused, format!("{what} does not exist"))
-        .with_hint("create it with `lseq init --rf 3`");
+        .with_hint(
+            "check the keyspace in the store URL. If it is new, create it with `lseq init --rf 3`",
+        );
     Error::Refused { location: store.location().into(), source }
 }
 
@@ -85,6 +91,7 @@ fn empty(store: &CqlStore) -> Keyspace {
         is_planned: false,
         is_simple: false,
         replicas: BTreeMap::new(),
+        unknown_replicas: None,
         durable_writes: true,
         distribution: Distribution::Vnodes,
         has_rack_lists: false,
@@ -98,22 +105,28 @@ fn empty(store: &CqlStore) -> Keyspace {
 }
 
 /// Describes a keyspace that has yet to be created.
-pub(super) fn planned(
-    store: &CqlStore,
-    server: &Server,
-    replication: &Replication,
-    nodes: &[Node],
-) -> Keyspace {
+pub(super) fn planned(store: &CqlStore, replication: &Replication, nodes: &[Node]) -> Keyspace {
     let replicas = match replication {
         Replication::PerDatacenter(replicas) => replicas.clone(),
         Replication::Everywhere(n) => {
             nodes.iter().map(|node| (node.datacenter.clone(), *n)).collect()
         }
     };
-    // Tablets are the default on every version that supports transactions on them.
-    let distribution =
-        if server.has_lwt_on_tablets() { Distribution::Tablets } else { Distribution::Vnodes };
+    // Any node may receive the statement. When in doubt, assume vnodes, which carry more risk.
+    let distribution = if nodes.iter().all(creates_tablets) {
+        Distribution::Tablets
+    } else {
+        Distribution::Vnodes
+    };
     Keyspace { is_planned: true, replicas, distribution, ..empty(store) }
+}
+
+/// Returns whether `lseq init` is known to get a keyspace with tablets from this node.
+fn creates_tablets(node: &Node) -> bool {
+    let (Ok(server), Ok(settings)) = (&node.server, &node.settings) else { return false };
+    // A mode may be reported by its number.
+    let is_enabled = |mode: &String| matches!(mode.as_str(), "enabled" | "enforced" | "1" | "2");
+    server.has_lwt_on_tablets() && settings.get(TABLETS_MODE).is_some_and(is_enabled)
 }
 
 fn is_simple(replication: &BTreeMap<String, String>) -> bool {
@@ -126,6 +139,13 @@ fn replicas(replication: &BTreeMap<String, String>) -> BTreeMap<String, u32> {
     options
         .filter_map(|(option, value)| Some((option.clone(), replication_factor(value.trim())?)))
         .collect()
+}
+
+/// Describes the first replication option that [`replicas`] cannot parse.
+fn unknown_replicas(replication: &BTreeMap<String, String>) -> Option<Unreadable> {
+    let mut options = replication.iter().filter(|(option, _)| *option != "class");
+    let (option, value) = options.find(|(_, value)| replication_factor(value.trim()).is_none())?;
+    Some(Unreadable::new(format!("cannot read the replication factor `{value}` of `{option}`")))
 }
 
 /// Reads the keyspace and table options that only ScyllaDB has.

@@ -160,7 +160,7 @@ pub fn before_use<'a>(
         let server = identify(store, options).await?;
         let nodes = nodes::read(store, options).await;
         let keyspace = match planned {
-            Some(replication) => keyspace::planned(store, &server, replication, &nodes),
+            Some(replication) => keyspace::planned(store, replication, &nodes),
             None => keyspace::read(store, &server, options).await?.0,
         };
         let facts = Facts {

@@ -6,7 +6,7 @@ use lamport_seq::store::cql::scylla::statement::Consistency;
 use lamport_seq::store::cql::scylla::value::{CqlValue, Row};
 
 use super::{Options, unreadable};
-use crate::facts::{Permission, Role};
+use crate::facts::{Permission, Role, Unreadable};
 
 const DESCRIBE: &str = "DESCRIBE ON ALL ROLES";
 
@@ -24,18 +24,24 @@ pub(super) async fn read(store: &CqlStore, options: Options) -> Option<Role> {
             _ => None,
         })
     };
-    let is_superuser = roles.map(|rows| rows.iter().filter_map(is_superuser).any(|is| is));
+    let roles = roles.map_err(unreadable(store, "its own roles", DESCRIBE));
+    let is_superuser = roles.and_then(|rows| {
+        let any = rows.iter().filter_map(is_superuser).max();
+        any.ok_or_else(|| Unreadable::new("the server did not report whether this is a superuser"))
+    });
     let own = permissions(store, &format!("LIST ALL PERMISSIONS OF {role}"), options).await;
     let counters = store.table("counters");
     let on = permissions(store, &format!("LIST ALL PERMISSIONS ON {counters}"), options).await;
     let on_watermarks = format!("LIST ALL PERMISSIONS ON {}", store.table("watermarks"));
+    let on_watermarks = permissions(store, &on_watermarks, options).await;
+    let of_others = unreadable(store, "the permissions of other roles", DESCRIBE);
     Some(Role {
         name: login.user.clone(),
         is_encrypted: login.encrypted,
-        is_superuser: is_superuser.map_err(unreadable(store, "its own roles", DESCRIBE)),
+        is_superuser,
         own: own.map_err(unreadable(store, "its own privileges", DESCRIBE)),
-        on_counters: on.map_err(unreadable(store, "the permissions of other roles", DESCRIBE)),
-        on_watermarks: permissions(store, &on_watermarks, options).await.ok(),
+        on_counters: on.map_err(&of_others),
+        on_watermarks: on_watermarks.map_err(&of_others),
     })
 }
 

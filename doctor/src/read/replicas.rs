@@ -64,7 +64,8 @@ pub(super) async fn read(
     let commits = if counters.product.is_cassandra_based() {
         commits(counters.id, all_replicas).await
     } else {
-        Ok(Commits::new())
+        // ScyllaDB's tables are internal, and a read of one has aborted the server.
+        Err(Unreadable::new(format!("the Paxos state of {} is not read", counters.product)))
     };
     unreadable.extend(unscanned);
     Ok(Replicas { first, last, unreadable, skipped, commits })

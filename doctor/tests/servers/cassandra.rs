@@ -4,14 +4,24 @@ use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq_doctor::Level::{Advice, Danger, Outage, Unseen};
 use lamport_seq_doctor::Report;
 use test_support::assert_contains;
-use test_support::mock_cql::{Cluster, SAFE, bigint, now_ms};
+use test_support::mock_cql::{Cell, Cluster, SAFE, bigint, collection, now_ms};
+use uuid::{Builder, Uuid};
 
 use crate::{cluster, examine, finding, ids};
+
+/// Returns a `SERIAL` ballot with the current time.
+fn ballot() -> Cell {
+    let ticks = 0x01b2_1dd2_1381_4000 + now_ms().cast_unsigned() * 10_000 + 2;
+    Builder::from_gregorian_timestamp(ticks, 0, &[0; 6]).as_uuid().as_bytes().to_vec()
+}
 
 fn cassandra(version: &str) -> Cluster {
     cluster().each(|node| {
         node.local("release_version", version);
-        node.clear("system.paxos");
+        let table = Uuid::from_u128(1).into_bytes();
+        node.change("system_schema.tables", "id", &table);
+        let commit = [("cf_id", table.into()), ("most_recent_commit_at", ballot())];
+        node.row("system.paxos", commit.into_iter().chain([("row_key", "orders".into())]));
         node.clear("system_distributed.parent_repair_history");
     })
 }
@@ -33,12 +43,14 @@ async fn paxos_v2_is_not_advised_until_every_node_has_it() {
     let mut cluster = cassandra("4.0.18").each(|node| {
         node.settings(&[
             ("commitlog_sync", "batch"),
+            ("commit_failure_policy", "stop"),
+            ("write_request_timeout_in_ms", "2000"),
             ("dynamic_snitch", "false"),
             ("endpoint_snitch", "GossipingPropertyFileSnitch"),
         ]);
     });
     cluster.nodes[0].local("release_version", "4.1.10");
-    cluster.nodes[0].settings(&[("paxos_variant", "v1")]);
+    cluster.nodes[0].settings(&[("paxos_variant", "v1"), ("paxos_repair_enabled", "true")]);
     let report = examine(cluster).await;
     assert_eq!(ids(&report), ["mixed-versions", "paxos-v1"]);
     assert_eq!(finding(&report, "paxos-v1", Danger).mend, [""; 0]);
@@ -78,6 +90,28 @@ async fn a_node_that_cannot_list_its_sequences_never_passes() {
         assert_contains!(finding.problem, "cannot read the sequences");
         assert_eq!(finding.nodes.len(), 1);
     }
+}
+
+#[tokio::test]
+async fn plain_write_does_not_pass_without_access_to_the_paxos_state() {
+    let cluster = cassandra("5.0.9").each(|node| {
+        node.settings(&SAFE);
+        node.refuse("system.paxos", DbError::Unauthorized, "User app has no SELECT permission");
+    });
+    let report = examine(cluster).await;
+    assert_eq!(ids(&report), ["local-serial", "paxos-state"]);
+    let grant = "GRANT SELECT ON system.paxos TO ROLE;";
+    assert_eq!(finding(&report, "paxos-state", Unseen).mend, [grant]);
+    assert!(report.passed().all(|id| id != "plain-write"));
+}
+
+#[tokio::test]
+async fn unknown_replication_factor_never_passes() {
+    let options = ["class", "NetworkTopologyStrategy", "dc1", "3", "dc2", "[rack1]"];
+    let cluster = cassandra("5.0.9").each(|node| {
+        node.change("system_schema.keyspaces", "replication", &collection(3, &options))
+    });
+    assert_contains!(finding(&examine(cluster).await, "too-few-nodes", Unseen).problem, "`dc2`");
 }
 
 #[tokio::test]

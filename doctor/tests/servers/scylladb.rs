@@ -1,15 +1,26 @@
 //! ScyllaDB, simulated from its documentation and source code.
 
+use std::time::Duration;
+
+use lamport_seq::store::cql::Replication;
 use lamport_seq::store::cql::scylla::errors::DbError;
 use lamport_seq_doctor::Level::{Advice, Danger, Outage, Unseen};
+use lamport_seq_doctor::{Report, before_use};
 use test_support::assert_contains;
 use test_support::mock_cql::{
     Cluster, LWT_ON_TABLETS, MockNode, bigint, collection, host_id, now_ms, tablet_replicas,
 };
 
-use crate::{DAY_MS, cluster, examine, finding, ids};
+use crate::{DAY_MS, cluster, finding, ids};
 
 const REPAIR: &str = "nodetool cluster repair --incremental-mode full shop";
+
+/// Examines a cluster, and accepts the finding that every ScyllaDB cluster has.
+async fn examine(cluster: Cluster) -> Report {
+    let mut report = crate::examine(cluster).await;
+    report.accept(&["paxos-state"]);
+    report
+}
 
 fn vnodes() -> Cluster {
     cluster().each(|node| {
@@ -17,6 +28,7 @@ fn vnodes() -> Cluster {
         node.settings(&[
             ("commitlog_sync", "\"batch\""),
             ("cache_hit_rate_read_balancing", "false"),
+            ("write_request_timeout_in_ms", "2000"),
         ]);
         node.clear("system.repair_history");
     })
@@ -57,6 +69,43 @@ async fn tuned_cluster_is_healthy_even_without_shard_awareness() {
     let report = examine(tablets().each(|node| node.supported.clear())).await;
     assert_eq!(report.findings, []);
     assert_eq!(report.subject, "ScyllaDB 2026.1.11, 3 nodes in dc1, 1 sequence");
+}
+
+/// A plain write of both `value` and `node` leaves a row that looks like any other.
+#[tokio::test]
+async fn plain_write_never_passes_but_does_not_fail_the_run() {
+    for cluster in [tablets(), vnodes()] {
+        let report = crate::examine(cluster).await;
+        assert_contains!(finding(&report, "paxos-state", Unseen).problem, "`plain-write` can miss");
+        assert!(report.passed().all(|id| id != "plain-write"));
+        assert_contains!(report.verdict(), "1 of ", " checks could not run");
+        assert!(!report.has(Outage));
+    }
+}
+
+#[tokio::test]
+async fn warnings_for_a_new_keyspace_follow_the_tablets_mode() {
+    for (mode, id, problem) in [
+        (Some("\"enabled\""), "commitlog-periodic", "on tablets"),
+        (Some("\"enforced\""), "commitlog-periodic", "on tablets"),
+        (Some("\"disabled\""), "vnode-topology", "shop uses vnodes"),
+        (None, "vnode-topology", "shop may use vnodes"),
+    ] {
+        let cluster = Cluster::new().each(|node| {
+            node.scylladb(LWT_ON_TABLETS);
+            node.settings(&[("commitlog_sync", "\"periodic\"")]);
+            match mode {
+                Some(mode) => node.settings(&[("tablets_mode_for_new_keyspaces", mode)]),
+                None => node.refuse("system.config", DbError::Unauthorized, "no permission"),
+            }
+        });
+        let running = cluster.start().await;
+        let store = running.connect().await.unwrap();
+        let (replication, timeout) = (Replication::Everywhere(3), Duration::from_secs(120));
+        let found = before_use(&store, Some(&replication), timeout).await.unwrap();
+        assert_eq!(found.iter().map(|found| found.id).collect::<Vec<_>>(), [id]);
+        assert_contains!(found[0].problem, problem);
+    }
 }
 
 #[tokio::test]

@@ -174,16 +174,6 @@ fn versions_with_paxos_bugs() {
     let mut facts = healthy();
     facts.scylladb("4.2.0");
     facts.assert_finding("faulty-version", Danger, "version 4.2.0", "upgrade to 4.2.1");
-    let mut facts = healthy();
-    for node in &mut facts.cluster().nodes {
-        node.version = Err(denied("the version", "SELECT ON system.versions"));
-    }
-    facts.assert_finding(
-        "faulty-version",
-        Unseen,
-        "permission to read the version",
-        "GRANT SELECT ON system.versions",
-    );
 }
 
 #[test]

@@ -6,6 +6,7 @@ mod reports;
 mod rollbacks;
 mod sequences;
 mod settings;
+mod unreadable;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -71,6 +72,7 @@ fn healthy() -> Facts {
         is_planned: false,
         is_simple: false,
         replicas: BTreeMap::from([("dc1".to_owned(), 3)]),
+        unknown_replicas: None,
         durable_writes: true,
         distribution: Distribution::Vnodes,
         has_rack_lists: false,
@@ -87,7 +89,7 @@ fn healthy() -> Facts {
         is_superuser: Ok(false),
         own: Ok(Vec::new()),
         on_counters: Ok(Vec::new()),
-        on_watermarks: None,
+        on_watermarks: Ok(Vec::new()),
     };
     let replicas = Replicas {
         first: BTreeMap::new(),
@@ -245,7 +247,7 @@ fn a_healthy_cluster_has_no_finding() {
     facts.sequence("descending", Definition::builder().increment_by(-1).build().unwrap(), -100);
     assert_eq!(facts.findings(), []);
     let verdict = Report::of(&facts).verdict().to_string();
-    assert_eq!(verdict, "healthy: all 35 checks ran");
+    assert_eq!(verdict, "healthy: all 36 checks ran");
 }
 
 #[test]

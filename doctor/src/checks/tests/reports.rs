@@ -28,7 +28,8 @@ fn unreadable_input_never_passes() {
     let actual = report.verdict().to_string();
     assert!(
         actual.ends_with(
-            "; accepted: corrupt-row, exhaustion, future-write, missing-row, repair-old, unborn-row"
+            "; accepted: corrupt-row, exhaustion, future-write, missing-row, other-writers, \
+             repair-old, unborn-row"
         ),
         "{actual}"
     );
@@ -44,7 +45,7 @@ fn accepted_finding_is_listed_but_does_not_fail() {
     report.accept(&["commitlog-periodic"]);
     assert!(!report.has(Level::Advice));
     let actual = report.verdict().to_string();
-    assert_eq!(actual, "healthy: all 35 checks ran; accepted: commitlog-periodic");
+    assert_eq!(actual, "healthy: all 36 checks ran; accepted: commitlog-periodic");
     let samples = metrics(&report);
     assert!(samples.contains("{id=\"commitlog-periodic\",level=\"accepted\"} 1\n"), "{samples}");
 }

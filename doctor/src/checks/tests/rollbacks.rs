@@ -29,7 +29,7 @@ fn client_role_needs_to_write_watermarks() {
 fn read_only_role_checks_the_grants_of_client_roles() {
     let mut facts = with_evidence();
     facts.role().on_counters = Ok(vec![permission("App", "MODIFY", "<table shop.counters>")]);
-    facts.role().on_watermarks = Some(Vec::new());
+    facts.role().on_watermarks = Ok(Vec::new());
     let grant = "GRANT SELECT ON shop.watermarks TO \"App\";";
     facts.assert_finding("watermark-unavailable", Level::Advice, "App can reserve IDs", grant);
 }

@@ -3,7 +3,7 @@
 use lamport_seq::{Definition, LamportTimestamp};
 use uuid::Uuid;
 
-use super::{NOW, NOW_TICKS, SECOND, attempt, denied, healthy};
+use super::{DAY, NOW, NOW_TICKS, SECOND, attempt, healthy};
 use crate::facts::{Facts, ReplicaRow, Unreadable};
 use crate::finding::Level::{Advice, Danger, Outage, Unseen};
 
@@ -128,7 +128,24 @@ fn write_after_the_last_commit_is_a_plain_write() {
     // A replaced replica may have held the latest commit.
     let commits = facts.replicas().commits.as_mut().unwrap().get_mut("orders").unwrap();
     commits.insert("10.0.0.1".to_owned(), None);
-    assert_eq!(facts.findings(), []);
+    facts.assert_finding("paxos-state", Unseen, "for the last write of orders", "adoption");
+}
+
+#[test]
+fn missing_paxos_state_is_reported_only_for_an_unexplained_recent_write() {
+    let mut facts = orders();
+    let commits = facts.replicas().commits.as_mut().unwrap().get_mut("orders").unwrap();
+    commits.insert("10.0.0.1".to_owned(), None);
+    assert_eq!(facts.findings(), [], "the other replicas have the commit");
+    facts.replicas().commits.as_mut().unwrap().clear();
+    facts.assert_finding("paxos-state", Unseen, "`plain-write` can miss", "");
+    for node in 1..=3 {
+        facts.on_replica("orders", node, |row| {
+            let (row, written) = (row.as_mut().unwrap(), Some(NOW - 11 * DAY));
+            (row.value_written_us, row.node_written_us) = (written, written);
+        });
+    }
+    assert_eq!(facts.findings(), [], "the Paxos state has expired");
 }
 
 #[test]
@@ -148,14 +165,6 @@ fn local_serial_writer() {
     facts.keyspace().is_simple = false;
     facts.keyspace().replicas.insert("dc2".to_owned(), 3);
     assert_eq!(level(&facts), Danger, "dc2 has its own quorum");
-    let mut facts = orders();
-    facts.replicas().commits = Err(denied("the Paxos state", "SELECT ON system.paxos"));
-    facts.assert_finding(
-        "local-serial",
-        Unseen,
-        "permission to read",
-        "GRANT SELECT ON system.paxos TO shop;",
-    );
 }
 
 #[test]
@@ -279,6 +288,18 @@ fn exhaustion_forecast() {
     let mut facts = healthy();
     facts.sequence("small", within(100_000), 100);
     assert_eq!(facts.findings(), []);
+}
+
+#[test]
+fn restored_creation_record_does_not_hide_a_high_rate() {
+    let restored = |max| {
+        let mut facts = healthy();
+        facts.sequence("orders", Definition::builder().max_value(max).build().unwrap(), 100);
+        let records = facts.creations.as_mut().unwrap().as_mut().unwrap();
+        records.after.get_mut("orders").unwrap().at_us = 0;
+        facts.findings().into_iter().find(|found| found.id == "exhaustion").map(|found| found.level)
+    };
+    assert_eq!((restored(1000), restored(i64::MAX)), (Some(Unseen), None));
 }
 
 #[test]

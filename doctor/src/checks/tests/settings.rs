@@ -55,6 +55,7 @@ fn cassandra_4_0() {
     for node in &mut facts.cluster().nodes {
         let settings = [
             ("commitlog_sync", "batch"),
+            ("commit_failure_policy", "stop"),
             ("dynamic_snitch", "false"),
             ("endpoint_snitch", "GossipingPropertyFileSnitch"),
             ("write_request_timeout_in_ms", "2000"),
@@ -170,7 +171,7 @@ fn unreadable_settings_never_pass() {
         assert_eq!(finding.nodes.len(), 3);
     }
     let actual = report.verdict().to_string();
-    assert_eq!(actual, "nothing found, but 8 of 35 checks could not run");
+    assert_eq!(actual, "nothing found, but 8 of 36 checks could not run");
 }
 
 #[test]
