@@ -39,6 +39,9 @@ async fn main() -> Result<(), BoxError> {
     for table in TABLES {
         session.query_unpaged(table, ()).await?;
     }
+    for table in ["duties", "rosters"] {
+        first_transaction(&session, table).await?;
+    }
 
     println!(
         "one write per row: 3 on duty, 2 leave, {} left",
@@ -62,6 +65,18 @@ async fn main() -> Result<(), BoxError> {
     // Repeat a request, as a client would after a lost response.
     let again = leave(&session, event, "a", a).await?;
     println!("retry: {} outcome", if again == first { "same" } else { "DIFFERENT" });
+    Ok(())
+}
+
+/// Makes a table's first transaction, which can time out while ScyllaDB creates its Paxos table.
+async fn first_transaction(session: &Session, table: &str) -> Result<(), BoxError> {
+    let select = serial(&format!("SELECT event FROM {table} WHERE event = 0"));
+    for _ in 0..20 {
+        if session.query_unpaged(select.clone(), ()).await.is_ok() {
+            return Ok(());
+        }
+    }
+    session.query_unpaged(select, ()).await?;
     Ok(())
 }
 

@@ -7,9 +7,14 @@ on:
     paths:
       - .github/workflows/compatibility.yml
       - Cargo.lock
+      - cli/src/commands/init.rs
+      - cli/tests/**
       - cql/**
       - doctor/**
+      - src/server/**
       - src/store/cql/**
+      - tests/live/**
+      - tests/support/**
       - xtask/**
   workflow_dispatch:
 
@@ -47,6 +52,11 @@ jobs:
     steps:
       - uses: actions/checkout@v6
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      # Some live tests migrate from a SQL server.
+      - uses: mamba-org/setup-micromamba@v2
+      - run: >-
+          sudo apt-get update && sudo apt-get install --yes --no-install-recommends
+          mariadb-client-core mariadb-server-core pgbouncer postgresql-client sqlite3
       # The nodes share the host's limit on asynchronous I/O requests.
       - run: sudo sysctl -w fs.aio-max-nr=1048576
       - run: cargo xtask scylladb ${{ matrix.mode }}

@@ -103,7 +103,7 @@ fn numbers(after: u32, count: u32) -> String {
 /// By default, Cassandra aborts a read at 100,000 tombstones.
 #[tokio::test]
 #[ignore = "live: needs a Cassandra cluster"]
-async fn live_scan_gets_past_tombstones_in_other_columns() {
+async fn live_cassandra_only_scan_gets_past_tombstones_in_other_columns() {
     let keyspace = Keyspace::shared().await;
     let table = format!("{}.tagged", keyspace.name);
     let columns = "p int, id int, tags set<int>, live int, PRIMARY KEY (p, id)";

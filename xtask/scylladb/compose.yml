@@ -5,6 +5,7 @@
 x-node: &node
   # Must match the image in the repository's docker-compose.yml.
   image: ${SCYLLA_IMAGE:-scylladb/scylla:2026.1.11}
+  # Must hold --memory and --reserve-memory. The default reserve, 1.5 GiB, would leave no room.
   mem_limit: 1536m
   healthcheck:
     # A node opens its CQL port only after it has joined the cluster.
@@ -19,8 +20,8 @@ services:
     <<: *node
     container_name: lseq-scylladb-1
     command: >-
-      --smp=1 --memory=750M --overprovisioned=1 --developer-mode=1 --disable-version-check
-      --seeds=10.213.78.11 --endpoint-snitch=GossipingPropertyFileSnitch
+      --smp=1 --memory=750M --reserve-memory=256M --overprovisioned=1 --developer-mode=1
+      --disable-version-check --seeds=10.213.78.11 --endpoint-snitch=GossipingPropertyFileSnitch
       --tablets-mode-for-new-keyspaces=${TABLETS_MODE:-enabled}
       --cache-hit-rate-read-balancing=0
       --rpc-address=0.0.0.0 --broadcast-rpc-address=127.0.0.1
@@ -32,8 +33,8 @@ services:
     <<: *node
     container_name: lseq-scylladb-2
     command: >-
-      --smp=1 --memory=750M --overprovisioned=1 --developer-mode=1 --disable-version-check
-      --seeds=10.213.78.11 --endpoint-snitch=GossipingPropertyFileSnitch
+      --smp=1 --memory=750M --reserve-memory=256M --overprovisioned=1 --developer-mode=1
+      --disable-version-check --seeds=10.213.78.11 --endpoint-snitch=GossipingPropertyFileSnitch
       --tablets-mode-for-new-keyspaces=${TABLETS_MODE:-enabled}
       --cache-hit-rate-read-balancing=0
       --rpc-address=0.0.0.0 --broadcast-rpc-address=127.0.0.2
@@ -46,8 +47,8 @@ services:
     <<: *node
     container_name: lseq-scylladb-3
     command: >-
-      --smp=1 --memory=750M --overprovisioned=1 --developer-mode=1 --disable-version-check
-      --seeds=10.213.78.11 --endpoint-snitch=GossipingPropertyFileSnitch
+      --smp=1 --memory=750M --reserve-memory=256M --overprovisioned=1 --developer-mode=1
+      --disable-version-check --seeds=10.213.78.11 --endpoint-snitch=GossipingPropertyFileSnitch
       --tablets-mode-for-new-keyspaces=${TABLETS_MODE:-enabled}
       --cache-hit-rate-read-balancing=0
       --rpc-address=0.0.0.0 --broadcast-rpc-address=127.0.0.3

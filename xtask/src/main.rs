@@ -54,7 +54,7 @@ enum Command {
     Matrix(compatibility::matrix::Options),
     /// Upgrade a cluster from Cassandra 4.1 to 5.0 under load
     Upgrade(compatibility::upgrade::Options),
-    /// Run live tests on ScyllaDB, with and without tablets; requires Docker
+    /// Run the live tests on ScyllaDB, in Docker or on an existing cluster
     Scylladb(compatibility::scylladb::Options),
     /// Check that clients keep working while two datacenters are partitioned
     Regions(regions::Options),

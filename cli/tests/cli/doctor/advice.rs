@@ -91,6 +91,7 @@ fn check_scylladb(live: &Live, found: &[Value], tablets: bool) {
     assert!(ids(found, &["danger", "outage"]).is_empty(), "{found:#?}");
     let advice = if tablets { "commitlog-periodic" } else { "vnode-topology" };
     assert!(ids(found, &["advice"]).contains(advice), "{found:#?}");
+    assert!(ids(found, &["unseen"]).contains("paxos-state"), "{found:#?}");
     // These checks must have found and read the replicas.
     for id in ["two-histories", "expiring-row"] {
         assert!(with_id(found, id).is_empty(), "{found:#?}");

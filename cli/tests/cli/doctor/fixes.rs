@@ -3,7 +3,7 @@
 use std::process::Command;
 
 use serde_json::Value;
-use test_support::{node_addresses, nodetool};
+use test_support::{node_addresses, nodetool, topology};
 
 use crate::env::TestEnv;
 use crate::live::{Live, plain};
@@ -20,6 +20,20 @@ pub(super) fn findings(env: &TestEnv) -> Vec<Value> {
     let is_bad = ["danger", "outage"].iter().any(|level| verdict[*level] != 0);
     assert_eq!(output.status.code(), Some(i32::from(is_bad)), "{text}");
     lines
+}
+
+/// Returns the findings except those that a healthy ScyllaDB test cluster has too.
+pub(super) fn unexpected_findings(env: &TestEnv) -> Vec<Value> {
+    let is_expected = |finding: &Value| {
+        let id_and_level = (finding["id"].as_str().unwrap(), finding["level"].as_str().unwrap());
+        matches!(
+            id_and_level,
+            ("commitlog-periodic" | "vnode-topology", "advice") | ("paxos-state", "unseen")
+        )
+    };
+    let mut found = findings(env);
+    found.retain(|finding| !(topology().is_scylladb() && is_expected(finding)));
+    found
 }
 
 pub(super) fn with_id(findings: &[Value], id: &str) -> Vec<Value> {

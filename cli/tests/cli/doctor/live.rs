@@ -7,25 +7,28 @@ use lamport_seq::store::cql::scylla::client::session_builder::SessionBuilder;
 use lamport_seq::store::cql::scylla::statement::{SerialConsistency, Statement};
 use lamport_seq::store::cql::scylla::value::{CqlValue, Row};
 use serde_json::Value;
+use test_support::{assert_contains, topology};
 
-use super::fixes::{apply_fixes, findings, texts, with_id};
+use super::fixes::{apply_fixes, findings, texts, unexpected_findings, with_id};
 use crate::live::{Live, contact_points, plain};
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_doctor_finds_a_fresh_cluster_healthy() {
     let live = Live::ready();
-    let shown = live.env.ok(&["doctor"]);
-    assert!(shown.contains("\nhealthy: all "), "{shown}");
-    let verdict = live.env.ok(&["doctor", "--json"]);
-    let verdict: Value = serde_json::from_str(&verdict).expect("one line");
-    assert_eq!((&verdict["verdict"], &verdict["unseen"]), (&"healthy".into(), &0.into()));
+    assert_eq!(unexpected_findings(&live.env), Vec::<Value>::new());
+    live.env.ok(&["alloc", "orders", "--create"]);
+    live.env.ok(&["alloc", "tickets", "--key", "acme", "--create"]);
+    assert_eq!(unexpected_findings(&live.env), Vec::<Value>::new());
+    let summary =
+        if topology().is_scylladb() { " checks could not run" } else { "\nhealthy: all " };
+    assert_contains!(live.env.ok(&["doctor"]), summary);
 }
 
-/// scylladb/scylladb#12776: replication was raised without a repair.
+/// scylladb/scylladb#12776: replication was raised without a repair. Tablets now copy the data.
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_finds_replicas_that_were_never_repaired() {
+fn live_cassandra_only_doctor_finds_replicas_that_were_never_repaired() {
     let live = Live::new();
     live.env.ok(&["init", "--rf", "1", "-q"]);
     for number in 0..8 {
@@ -140,8 +143,12 @@ fn live_doctor_finds_third_party_writes() {
     write(&update("USING TTL 300", "ending"), SerialConsistency::Serial);
     let found = findings(&live.env);
     let local = with_id(&found, "local-serial");
-    assert_eq!(local[0]["sequences"], serde_json::json!(["local"]), "{found:#?}");
-    assert_eq!(local[0]["level"], "advice", "there is one datacenter");
+    if topology().is_scylladb() {
+        assert!(local.is_empty() && !with_id(&found, "paxos-state").is_empty(), "{found:#?}");
+    } else {
+        assert_eq!(local[0]["sequences"], serde_json::json!(["local"]), "{found:#?}");
+        assert_eq!(local[0]["level"], "advice", "there is one datacenter");
+    }
     // The serial reads of one run must not erase the Paxos state that the next run needs.
     assert_eq!(with_id(&findings(&live.env), "local-serial"), local);
     let ending = with_id(&found, "expiring-row");

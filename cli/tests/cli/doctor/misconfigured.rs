@@ -4,7 +4,7 @@ use serde_json::Value;
 use test_support::{replicas, replication, topology};
 
 use super::fixes::{apply_fixes, findings, texts, with_id};
-use crate::live::{Live, plain};
+use crate::live::{Live, future_timestamp, plain};
 
 /// Returns a keyspace with one sequence that has issued some IDs.
 fn with_orders() -> Live {
@@ -54,12 +54,18 @@ fn live_doctor_fixes_a_single_replica() {
     live.assert_fixes("one-replica");
 }
 
+/// ScyllaDB rejects both changes on tablets.
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_fixes_simple_strategy() {
+fn live_cassandra_only_doctor_finds_simple_strategy_and_too_few_nodes() {
     let live = with_orders();
     live.replicate(&format!("{{'class': 'SimpleStrategy', 'replication_factor': {}}}", replicas()));
     live.assert_fixes("simple-strategy");
+    live.replicate(&replication(topology().nodes + 1));
+    assert_eq!(
+        live.finds("too-few-nodes")[0]["how"],
+        format!("add 1 node to datacenter {}", topology().datacenter)
+    );
 }
 
 #[test]
@@ -68,13 +74,9 @@ fn live_doctor_fixes_durability_settings() {
     let live = with_orders();
     live.plain(&["ALTER KEYSPACE {k} WITH durable_writes = false"]);
     live.assert_fixes("durable-writes");
-    live.plain(&["ALTER TABLE {k}.counters WITH gc_grace_seconds = 3600"]);
+    let grace = if topology().is_scylladb() { "paxos_grace_seconds" } else { "gc_grace_seconds" };
+    live.plain(&[&format!("ALTER TABLE {{k}}.counters WITH {grace} = 3600")]);
     live.assert_fixes("short-memory");
-    live.replicate(&replication(topology().nodes + 1));
-    assert_eq!(
-        live.finds("too-few-nodes")[0]["how"],
-        format!("add 1 node to datacenter {}", topology().datacenter)
-    );
 }
 
 #[test]
@@ -88,10 +90,11 @@ fn live_doctor_fixes_rows() {
     live.assert_fixes("expiring-row");
 }
 
-/// Reproduces the state after a replica was rolled back and its IDs were reissued.
+/// Reproduces the state after a replica was rolled back and its IDs were reissued. This needs new
+/// replicas that start empty, which tablets do not have.
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_doctor_finds_divergent_replicas() {
+fn live_cassandra_only_doctor_finds_divergent_replicas() {
     let live = Live::new();
     live.env.ok(&["init", "--rf", "1", "-q"]);
     let written = |using: &str, node: &str| {
@@ -131,7 +134,11 @@ fn live_doctor_finds_rows_that_were_written_by_hand() {
     assert_eq!(with_id(&findings(&live.env), "plain-write"), Vec::<Value>::new());
     // With both columns written together, only the Paxos state reveals the plain write.
     live.plain(&["UPDATE {k}.counters SET value = 7, node = uuid() WHERE name = 'orders'"]);
-    assert_eq!(live.finds("plain-write")[0]["sequences"], serde_json::json!(["orders"]));
+    if topology().is_scylladb() {
+        assert_eq!(live.finds("paxos-state")[0]["level"], "unseen");
+    } else {
+        assert_eq!(live.finds("plain-write")[0]["sequences"], serde_json::json!(["orders"]));
+    }
     live.finds("other-writers");
     live.plain(&["UPDATE {k}.counters SET value = null WHERE name = 'orders'"]);
     live.finds("corrupt-row");
@@ -148,9 +155,8 @@ fn live_doctor_finds_rows_that_were_written_by_hand() {
     live.finds("exhaustion");
     live.env.ok(&["alter", "small", "--max", "1000000"]);
     assert_eq!(with_id(&findings(&live.env), "exhaustion"), Vec::<Value>::new());
-    live.plain(&[
-        "UPDATE {k}.counters USING TIMESTAMP 4102444800000000 SET value = 90 WHERE name = 'small'",
-    ]);
+    let using = format!("USING TIMESTAMP {}", future_timestamp());
+    live.plain(&[&format!("UPDATE {{k}}.counters {using} SET value = 90 WHERE name = 'small'")]);
     live.finds("future-write");
 }
 

@@ -87,7 +87,11 @@ fn secured_files_doctor_suggests_the_missing_grants() {
     assert_eq!(with_id(&found, "superuser"), Vec::<Value>::new());
 
     administer(&[format!("REVOKE MODIFY ON {KEYSPACE}.watermarks FROM lseq_client")]);
-    let missing_grants = || with_id(&findings(&client), "watermark-unavailable");
+    let missing_grants = || {
+        let mut found = with_id(&findings(&client), "watermark-unavailable");
+        found.retain(|finding| finding["level"] == "advice");
+        found
+    };
     wait_until("the missing grant is reported", || !missing_grants().is_empty());
     administer(&texts(&missing_grants()[0]["mend"]));
     wait_until("the grant takes effect", || missing_grants().is_empty());

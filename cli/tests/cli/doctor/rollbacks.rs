@@ -3,9 +3,10 @@
 use std::process::Command;
 
 use insta::assert_snapshot;
+use serde_json::Value;
 use test_support::{assert_contains, replication};
 
-use super::fixes::{apply_fixes, findings, texts, with_id};
+use super::fixes::{apply_fixes, findings, texts, unexpected_findings, with_id};
 use crate::env::TestEnv;
 use crate::live::{Live, plain};
 
@@ -145,7 +146,8 @@ fn live_doctor_finds_a_rollback_even_without_the_watermark_table() {
     apply_fixes(&live, &missing);
     fresh_host.ok(&["recover", "orders", "--execute"]);
     // Adding a table counts as a schema change that calls for a repair.
-    assert_eq!(live.env.run(&["doctor", "-q", "--accept=repair-old"]), "");
+    let found = unexpected_findings(&live.env);
+    assert!(found.iter().all(|finding| finding["id"] == "repair-old"), "{found:#?}");
 }
 
 #[test]
@@ -172,7 +174,7 @@ fn live_doctor_scans_columns_in_another_keyspace() {
     assert!(passed.contains(".orders.id for Up: 2 rows, IDs from 1 to 100\n"), "{passed}");
 
     plain(&[insert(101)]).unwrap();
-    assert_healthy(&env);
+    assert_eq!(unexpected_findings(&env), Vec::<Value>::new());
     let failed = env.run(&["doctor", "--scan"]);
     for expected in ["id contains ID 101;", "ID\" contains ID -101;", "--- exit 1"] {
         assert!(failed.contains(expected), "{failed}");

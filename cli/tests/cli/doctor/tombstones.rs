@@ -30,7 +30,7 @@ fn write_tombstones(live: &Live, day: u64) {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_expired_records_block_no_command() {
+fn live_cassandra_only_expired_records_block_no_command() {
     let live = Live::ready();
     let (env, keyspace) = (&live.env, format!("\"{}\"", live.keyspace()));
     env.ok(&["alloc", "orders", "--create", "--range", "--count", "20000"]);

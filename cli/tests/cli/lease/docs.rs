@@ -5,7 +5,7 @@ use std::process::{Command, Stdio};
 use lamport_seq::store::cql::scylla::value::{CqlValue, Row};
 
 use super::ready;
-use crate::env::{TestEnv, finish};
+use crate::env::{TestEnv, finish, wait_until};
 use crate::live::{Live, plain, query};
 
 const PAGE: &str = include_str!("../../../../docs/leases.md");
@@ -86,6 +86,9 @@ fn live_cassandra_fence_rejects_stale_tokens() {
         format!("INSERT INTO {table} (id, total) VALUES (1, 10)"),
     ])
     .unwrap();
+    // On ScyllaDB, the first transaction on a table can time out while its Paxos table is created.
+    let no_op = [format!("DELETE FROM {table} WHERE id = 0 IF EXISTS")];
+    wait_until("the table accepts transactions", || plain(&no_op).is_ok());
     let with_stale_token = |statement: &str| statement.replace("34", "33");
     assert!(!is_applied(&first.replace("id = 1", "id = 2")), "must not create a row");
     assert!(is_applied(&with_stale_token(&first)));

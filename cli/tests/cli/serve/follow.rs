@@ -7,7 +7,7 @@ use tokio::runtime::Runtime;
 
 use super::{Client, Served};
 use crate::env::{TestEnv, wait_until};
-use crate::live::{Live, plain};
+use crate::live::{Live, future_timestamp, plain};
 
 pub(super) const DISCARDED: &str = "discarded buffered IDs";
 const RESUMED: &str = "the sequence has resumed";
@@ -235,8 +235,8 @@ fn live_s20_server_follows_once_the_table_exists_despite_clock_skew() {
 
     live.env.ok(&["init", "-q"]);
     server.wait_for_log("notices can be read again", 1);
-    // The last writer's clock was in the year 2096.
-    let skewed = "USING TIMESTAMP 4000000000000000 SET id = uuid()";
+    // The last writer's clock was ahead.
+    let skewed = format!("USING TIMESTAMP {} SET id = uuid()", future_timestamp());
     plain(&[format!("UPDATE {table} {skewed} WHERE kind = 'latest' AND name = ''")]).unwrap();
     assert_follows_advance_drop_and_recreate(&live.env, &server);
 }
