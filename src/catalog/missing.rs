@@ -52,20 +52,6 @@ impl Catalog {
         Ok(missing)
     }
 
-    /// Returns the sequences that have lost both their row and their creation record, so that only
-    /// a watermark shows that they existed.
-    #[doc(hidden)]
-    pub async fn list_lost(&self) -> Result<Vec<SequenceName>, Error> {
-        let (watermarked, _) = self.store.list_watermarks(self.timeout).await?;
-        let mut lost = Vec::new();
-        for name in watermarked.difference(&self.created_names().await?) {
-            if let Err(Error::Stopped(_)) = self.inspect(name).await {
-                lost.push(name.clone());
-            }
-        }
-        Ok(lost)
-    }
-
     pub(super) async fn created_names(&self) -> Result<BTreeSet<SequenceName>, Error> {
         let mut names = BTreeSet::new();
         let mut after = None;

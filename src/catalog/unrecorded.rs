@@ -1,5 +1,7 @@
 //! Sequences that have lost their creation record (S6).
 
+use std::collections::BTreeSet;
+
 use super::Catalog;
 use super::missing::PAGE_SIZE;
 use crate::error::Error;
@@ -17,14 +19,8 @@ impl Catalog {
         if rows.len() < PAGE_SIZE as usize && !rows.iter().any(Listed::is_key) {
             return Ok(Vec::new());
         }
-        let (watermarked, failures) = self.store.list_watermarks(self.timeout).await?;
-        // A permanent failure, such as a missing table, is reported by `lseq doctor`.
-        if let Some(failure) = failures.into_iter().find(|failure| failure.error.is_transient()) {
-            let location = self.store.location_arc().clone();
-            return Err(Error::from_read_error(location, self.timeout, failure.error));
-        }
         let mut omitted = Vec::new();
-        for name in &watermarked - &self.created_names().await? {
+        for name in self.unrecorded_names().await? {
             match self.run(&name, |operation| async move { operation.read_unchecked().await }).await
             {
                 Ok((Some(_), None)) => omitted.push(name),
@@ -40,6 +36,22 @@ impl Catalog {
             after = Some(last.name);
         }
         Ok(omitted)
+    }
+
+    /// Returns the sequences that have lost both their row and their creation record, so that only
+    /// a watermark shows that they existed.
+    #[doc(hidden)]
+    pub async fn list_lost(&self) -> Result<Vec<SequenceName>, Error> {
+        let mut lost = Vec::new();
+        for name in self.unrecorded_names().await? {
+            match self.inspect(&name).await {
+                Err(Error::Stopped(_)) => lost.push(name),
+                Ok(_)
+                | Err(Error::NotFound { .. } | Error::NotAdopted { .. } | Error::IsKey { .. }) => {}
+                Err(error) => return Err(error),
+            }
+        }
+        Ok(lost)
     }
 
     /// Rewrites lost creation records from the identities in their rows, and returns their number.
@@ -62,6 +74,13 @@ impl Catalog {
                 count += u64::from(restore.await?);
             }
         }
+    }
+
+    /// Returns the names that have a watermark but no creation record.
+    async fn unrecorded_names(&self) -> Result<BTreeSet<SequenceName>, Error> {
+        let (watermarked, failures) = self.store.list_watermarks(self.timeout).await?;
+        self.store.check_watermark_failures(failures, self.timeout).await?;
+        Ok(&watermarked - &self.created_names().await?)
     }
 
     async fn list_with_keys(&self, after: Option<&SequenceName>) -> Result<Vec<Listed>, Error> {

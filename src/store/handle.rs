@@ -165,6 +165,16 @@ impl StoreHandle {
         checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
     }
 
+    /// Fails unless each of `failures` comes from an optional location that does not exist.
+    pub(crate) async fn check_watermark_failures(
+        &self,
+        failures: Vec<WatermarkFailure>,
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        let checked = self.0.locations.check_failures(failures, deadline(timeout)?).await;
+        checked.map_err(|error| Error::from_read_error(self.0.location.clone(), timeout, error))
+    }
+
     /// Reads a sequence's durable watermarks. Locations that fail are listed in the report, as are
     /// configured ones that do not exist.
     ///
@@ -192,6 +202,7 @@ impl StoreHandle {
 
     /// Raises a sequence's durable watermarks to `row`, which the store must have confirmed. After
     /// an error, some locations may have been raised; calling again is safe.
+    #[doc(hidden)]
     pub async fn raise_watermarks(
         &self,
         name: &SequenceName,

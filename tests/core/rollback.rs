@@ -1,6 +1,6 @@
 //! Durable watermarks (S17 to S19): rollbacks are detected, and healthy stores raise no alarm.
 
-use std::sync::atomic::{AtomicU32, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
@@ -13,7 +13,9 @@ use lamport_seq::{
     Advance, Catalog, Definition, Error, LamportTimestamp, SequenceName, StopCause, StoreHandle,
 };
 use test_support::faulty::{Fault, FaultyStore, orders, stored, tens};
-use test_support::{Intercepted, Interceptor, SharedBuffer, assert_distinct, take};
+use test_support::{
+    Intercepted, Interceptor, SharedBuffer, assert_contains, assert_distinct, take,
+};
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
@@ -26,6 +28,7 @@ struct Disk {
     read_error: Mutex<Option<StoreErrorKind>>,
     write_error: Mutex<Option<StoreErrorKind>>,
     requests: AtomicU32,
+    is_missing: AtomicBool,
 }
 
 impl Disk {
@@ -82,6 +85,10 @@ impl WatermarkStore for Disk {
         deadline: Instant,
     ) -> StoreFuture<'a, Vec<SequenceName>> {
         self.request(&self.read_error, self.memory.list_watermarks(scope, deadline))
+    }
+
+    fn exists(&self, _: Instant) -> StoreFuture<'_, bool> {
+        Box::pin(async { Ok(!self.is_missing.load(Ordering::Relaxed)) })
     }
 
     fn upkeep(&self) -> Upkeep {
@@ -445,6 +452,27 @@ async fn s18_optional_locations_warn_once_and_resume_when_fixed() {
     assert_eq!(host.value("test").await, 40);
     let report = store.read_watermarks(&orders(), SECOND).await.unwrap();
     assert_eq!((report.found.len(), report.failures.len()), (1, 1));
+}
+
+#[tokio::test(start_paused = true)]
+async fn s17_listings_skip_an_optional_location_only_if_it_does_not_exist() {
+    let (cluster, host) = (Cluster::default(), Arc::<Disk>::default());
+    let options = WatermarkOptions::default().optional_host(host.clone());
+    let catalog = Catalog::new(&cluster.handle().with_watermarks(options));
+    let tickets = catalog.create_per_key("tickets", Definition::default()).await.unwrap().name;
+    for location in [&host, &cluster.table] {
+        for kind in [StoreErrorKind::Corrupt, StoreErrorKind::Unknown, StoreErrorKind::Refused] {
+            *location.read_error.lock().unwrap() = Some(kind);
+            for error in
+                [catalog.compare_keys(&tickets).await.err(), catalog.list_lost().await.err()]
+            {
+                assert_contains!(format!("{error:?}"), "cannot read the", "watermark in /disk");
+            }
+        }
+        location.is_missing.store(true, Ordering::Relaxed);
+        catalog.compare_keys(&tickets).await.unwrap();
+        assert_eq!(catalog.list_lost().await.unwrap(), []);
+    }
 }
 
 #[tokio::test(start_paused = true)]

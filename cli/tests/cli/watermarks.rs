@@ -108,3 +108,18 @@ fn live_s17_s19_default_options_detect_a_rollback() {
         assert_eq!(output.matches("a rollback may go undetected").count(), 2, "{output}");
     }
 }
+
+#[test]
+#[ignore = "live: needs a Cassandra cluster"]
+fn live_s17_listings_skip_only_locations_that_do_not_exist() {
+    let live = Live::ready();
+    live.env.ok(&["create", "tickets", "--per-key"]);
+    live.env.ok(&["alloc", "tickets", "--key", "acme"]);
+    plain(&[format!("DROP TABLE \"{}\".watermarks", live.keyspace())]).unwrap();
+    let (new_host, unreadable) = (live.new_env(), live.new_env());
+    unreadable.write("state", "");
+    for command in [&["keys", "tickets"][..], &["list"]] {
+        new_host.ok(command);
+        unreadable.fails(1, "cannot read the host watermark in [FOLDER]/state/", command);
+    }
+}

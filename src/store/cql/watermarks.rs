@@ -54,7 +54,7 @@ impl CqlStore {
     ) -> Result<StoreIdentity, StoreError> {
         let client = &self.client;
         let known = if client.is_identified.load(Ordering::Relaxed) {
-            self.read_counters_id(deadline).await?
+            self.read_table_id(Tables::COUNTERS, deadline).await?
         } else {
             *lock(&client.counters_id)
         };
@@ -69,9 +69,13 @@ impl CqlStore {
         Ok(StoreIdentity::new(scope, instance))
     }
 
-    /// Reads the current ID of the `counters` table, which may have been recreated.
-    async fn read_counters_id(&self, deadline: Instant) -> Result<Option<Uuid>, StoreError> {
-        let (keyspace, table) = (&self.client.tables.keyspace, Tables::COUNTERS);
+    /// Reads the current ID of a table, which may have been dropped or recreated.
+    async fn read_table_id(
+        &self,
+        table: &str,
+        deadline: Instant,
+    ) -> Result<Option<Uuid>, StoreError> {
+        let keyspace = &self.client.tables.keyspace;
         let cql = format!(
             "SELECT id FROM system_schema.tables \
              WHERE keyspace_name = '{keyspace}' AND table_name = '{}'",
@@ -210,6 +214,12 @@ impl WatermarkStore for CqlStore {
             rows.dedup_by(|(name, _), (previous, _)| name == previous);
             rows.iter().map(|(name, text)| Ok((stored_name(name)?, text.parse()?))).collect()
         })
+    }
+
+    fn exists(&self, deadline: Instant) -> StoreFuture<'_, bool> {
+        Box::pin(
+            async move { Ok(self.read_table_id(Tables::WATERMARKS, deadline).await?.is_some()) },
+        )
     }
 
     fn upkeep(&self) -> Upkeep {

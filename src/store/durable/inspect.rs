@@ -72,6 +72,27 @@ impl Locations {
         Ok(())
     }
 
+    /// Returns the first of `failures` that may hide a watermark. Only an optional location that
+    /// does not exist is known to have none.
+    pub(crate) async fn check_failures(
+        &self,
+        failures: Vec<WatermarkFailure>,
+        deadline: Instant,
+    ) -> Result<(), StoreError> {
+        for WatermarkFailure { origin, error } in failures {
+            let location = self.all.iter().find(|location| location.origin == origin);
+            if let Some(optional) =
+                location.filter(|_| !origin.is_required && !error.is_transient())
+                && matches!(optional.store.exists(deadline).await, Ok(false))
+            {
+                continue;
+            }
+            let kind = error.kind();
+            return Err(error.context(kind, &format!("cannot read {origin}")));
+        }
+        Ok(())
+    }
+
     /// Returns where the keys of `parent` are kept for each of `instances`.
     #[cfg(feature = "sqlite")]
     pub(crate) async fn key_sources(

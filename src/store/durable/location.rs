@@ -1,6 +1,7 @@
 //! One watermark location, and how its failures affect reservations.
 
 use std::fmt;
+use std::path::Path;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
@@ -110,11 +111,17 @@ impl Location {
         if !self.origin.is_required || self.store.exists(deadline).await? {
             return Ok(());
         }
-        let path = shell_word(&self.origin.location);
-        Err(StoreError::new(StoreErrorKind::Gone, "it does not exist").with_hint(format!(
-            "check the path and its volume; if this host has never reserved an ID, run \
-             `mkdir -p {path}`"
-        )))
+        let location = &*self.origin.location;
+        let hint = if Path::new(location).is_absolute() {
+            format!(
+                "check the path and its volume; if this host has never reserved an ID, run \
+                 `mkdir -p {}`",
+                shell_word(location)
+            )
+        } else {
+            "check the store's URL; if it is new, run the `init` command on that store".to_owned()
+        };
+        Err(StoreError::new(StoreErrorKind::Gone, "it does not exist").with_hint(hint))
     }
 
     /// Runs `request`. A permanent failure of an optional location counts as an empty response.

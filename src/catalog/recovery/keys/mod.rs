@@ -10,9 +10,10 @@ mod watermarks;
 pub use self::advance::KeyAdvance;
 use self::advance::Mode;
 pub use self::values::KeyValues;
-use super::{Action, Concern, KeyReport, Plan, RecoveryOptions, Source, Unreadable};
+use super::{Action, Concern, KeyReport, Plan, RecoveryOptions, Source};
 use crate::catalog::Catalog;
 use crate::error::{Error, invalid};
+use crate::store::WatermarkFailure;
 use crate::values::{InvalidName, SequenceName};
 
 /// A proposed recovery of a per-key sequence and its keys.
@@ -35,6 +36,7 @@ impl Catalog {
     ///
     /// [`Error::InvalidOption`] unless `values` has the [definition](super::Evidence::definition)
     /// that [`plan_recovery`](Self::plan_recovery) finds. Otherwise see [`KeyValues::check`].
+    #[doc(hidden)]
     pub async fn plan_key_recovery<N>(
         &self,
         name: N,
@@ -76,36 +78,28 @@ impl Catalog {
     ///
     /// # Errors
     ///
-    /// [`Error::NotPerKey`], or [`Error::Refused`] if a location cannot be read. The store's own
-    /// table and the default directory count only if they exist.
+    /// [`Error::NotPerKey`]. If no key is found to be behind, also [`Error::Refused`] or
+    /// [`Error::Unavailable`] if a location cannot be read, unless it is optional and does not exist.
     #[doc(hidden)]
     pub async fn compare_keys(&self, name: &SequenceName) -> Result<KeyReport, Error> {
         let mut evidence = self.evidence(name).await?;
         let Some(definition) = evidence.definition.filter(|_| evidence.is_per_key) else {
             return Err(Error::NotPerKey { sequence: name.clone() });
         };
-        // Keys have no records, and clients skip an optional location that is refused.
-        evidence.unreadable.retain(|Unreadable { source, error }| {
-            matches!(source, Source::Watermark(at) if at.is_required || error.is_transient())
-        });
-        let skipped = evidence.watermarks.failures.iter().map(|failure| failure.origin.clone());
-        let skipped: Vec<_> = skipped.filter(|at| !at.is_required).map(Source::Watermark).collect();
         let mut values = KeyValues::new(definition)?;
-        if evidence.unreadable.is_empty() {
-            self.read_key_watermarks(&mut evidence, &mut values).await?;
-            evidence.unreadable.retain(|unreadable| !skipped.contains(&unreadable.source));
-        }
-        if let Some(Unreadable { source, error }) = evidence.unreadable.pop() {
-            let kind = error.kind();
-            let error = error.context(kind, &format!("cannot read {source}"));
-            return Err(Error::from_read_error(
-                self.store.location_arc().clone(),
-                self.timeout,
-                error,
-            ));
-        }
+        self.read_key_watermarks(&mut evidence, &mut values).await?;
         let keys = self.keys_unchecked(name, values.definition).await?;
-        values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await
+        let report =
+            values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await?;
+        if report.outdated() == 0 {
+            // Keys have no reservation records, so only the watermarks matter.
+            let failures = evidence.unreadable.into_iter().filter_map(|unreadable| {
+                let Source::Watermark(origin) = unreadable.source else { return None };
+                Some(WatermarkFailure { origin, error: unreadable.error })
+            });
+            self.store.check_watermark_failures(failures.collect(), self.timeout).await?;
+        }
+        Ok(report)
     }
 }
 
