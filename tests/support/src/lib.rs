@@ -63,13 +63,19 @@ pub fn certificate(name: &str) -> PathBuf {
 
 /// Returns the path of a compiled example.
 ///
-/// # Panics
-///
-/// Panics if the example is missing. `cargo test` builds examples unless a target is selected.
+/// `cargo test` builds the examples only if no target is selected, so this builds a missing one.
 pub fn example(name: &str) -> PathBuf {
     let test = std::env::current_exe().unwrap();
-    let example = test.parent().unwrap().with_file_name("examples").join(name);
-    assert!(example.exists(), "example `{name}` is missing; run `cargo build --examples`");
+    let output = test.parent().unwrap().parent().unwrap();
+    let example = output.join("examples").join(name);
+    if !example.exists() {
+        let directory = output.file_name().unwrap().to_str().unwrap();
+        let profile = if directory == "debug" { "test" } else { directory };
+        let mut cargo = Command::new(env!("CARGO"));
+        cargo.args(["build", "--quiet", "--package", "lamport-seq", "--example", name]);
+        cargo.args(["--profile", profile, "--target-dir"]).arg(output.parent().unwrap());
+        assert!(cargo.status().unwrap().success(), "cannot build the example `{name}`");
+    }
     example
 }
 
