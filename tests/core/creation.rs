@@ -102,7 +102,8 @@ async fn concurrent_creators_all_open_the_same_sequence() {
         let clients: Vec<_> = (0..4)
             .map(|_| {
                 let store = StoreHandle::new(memory.clone());
-                tokio::spawn(async move { tens(&store).await?.next_id().await })
+                let opening = tens(&store).timeout(Duration::from_mins(2));
+                tokio::spawn(async move { opening.await?.next_id().await })
             })
             .collect();
         let mut ids = BTreeSet::new();

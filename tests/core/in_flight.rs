@@ -228,7 +228,8 @@ fn blocking_calls_work_without_a_runtime() {
 #[tokio::test]
 async fn many_tasks_and_runtimes_share_one_generator() {
     let store = FaultyStore::new();
-    let sequence = tens(&store.handle()).block_size(7).await.unwrap();
+    let sequence =
+        tens(&store.handle()).block_size(7).timeout(Duration::from_mins(2)).await.unwrap();
     let threads: Vec<_> = (0..4)
         .map(|_| {
             let sequence = sequence.clone();

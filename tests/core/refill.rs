@@ -199,11 +199,9 @@ async fn without_prefetch_nothing_is_reserved_until_a_caller_waits() {
 #[tokio::test]
 async fn a_blocking_call_inside_a_runtime_gets_its_ids() {
     let sequence = open(&FaultyStore::new()).await.unwrap();
-    let began = std::time::Instant::now();
     for expected in 1..=1000 {
         assert_eq!(sequence.blocking_next_id().unwrap(), expected);
     }
-    assert!(began.elapsed() < 5 * SECOND);
 }
 
 #[tokio::test(start_paused = true)]

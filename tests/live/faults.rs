@@ -46,7 +46,7 @@ fn response_faults() -> Vec<(&'static str, ResponseReaction)> {
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_s1_s3_applied_write_with_a_lost_response_is_used_once() {
     let keyspace = Keyspace::shared().await;
-    let mut proxied = ProxiedClient::connect(&keyspace, SHORT_TIMEOUT).await;
+    let mut proxied = ProxiedClient::connect(&keyspace, REQUEST_TIMEOUT).await;
     let direct = keyspace.connect().await;
     for (index, (fault, reaction)) in response_faults().into_iter().enumerate() {
         let name = format!("lost {index}");
@@ -121,7 +121,7 @@ async fn live_s3_delayed_write_is_never_claimed() {
 #[ignore = "live: needs a Cassandra cluster"]
 async fn live_s2_s8_an_attempt_that_was_refused_is_not_sent_again() {
     let keyspace = Keyspace::shared().await;
-    let mut proxied = ProxiedClient::connect(&keyspace, SHORT_TIMEOUT).await;
+    let mut proxied = ProxiedClient::connect(&keyspace, REQUEST_TIMEOUT).await;
     let sequence = blocks_of_ten(&proxied.store, "refused").tag(TAG).await.unwrap();
     let unavailable =
         DbError::Unavailable { consistency: Consistency::Serial, required: 2, alive: 1 };

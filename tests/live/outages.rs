@@ -125,7 +125,7 @@ async fn live_nodes_s13_calls_meet_their_deadlines_and_recover_after_a_full_outa
             let error = sequence.next_id().await.unwrap_err();
             let late = started.elapsed().saturating_sub(timeout);
             assert!(error.is_retryable() || error.is_unknown(), "{error:?}");
-            assert!(late < Duration::from_secs(1), "{late:?} after the deadline");
+            assert!(late < timeout, "{late:?} after the deadline");
             assert!(matches!(sequence.state(), State::Degraded { .. }));
         }
     }

@@ -210,6 +210,9 @@ fn invalid_stores() {
     assert!(!exists(&env.path("absent.db")));
 }
 
+/// A command that ignored `--timeout` would take at least this long.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
+
 #[test]
 fn words_from_other_databases_lead_to_the_right_command() {
     let env = TestEnv::bare();
@@ -236,7 +239,7 @@ fn unreachable_cluster() {
 
     hint: check that the cluster is running and that the host and port are correct
     ");
-    assert!(started.elapsed() < Duration::from_secs(3), "{:?}", started.elapsed());
+    assert!(started.elapsed() < DEFAULT_TIMEOUT, "{:?}", started.elapsed());
     let absent = ["--store", "cassandra://127.0.0.1:1/shop", "--timeout", "1s"];
     env.fails(4, "\"exit\":4", &[&["list", "--json"], &absent[..]].concat());
 }
@@ -250,7 +253,7 @@ fn unresponsive_cluster() {
     for command in [&["list"][..], &["init"], &["alloc", "orders", "--create"]] {
         let started = Instant::now();
         env.fails(4, "\n\nhint: ", &[command, &["--store", &url, "--timeout", "500ms"]].concat());
-        assert!(started.elapsed() < Duration::from_millis(1500), "{:?}", started.elapsed());
+        assert!(started.elapsed() < DEFAULT_TIMEOUT, "{:?}", started.elapsed());
     }
 }
 

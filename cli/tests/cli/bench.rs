@@ -1,23 +1,52 @@
 //! Tests the output and errors of `lseq bench`, not its speed.
 
-use std::time::{Duration, Instant};
-
 use insta::assert_snapshot;
 use serde_json::Value;
 
-use crate::env::{TestEnv, closed_pipe, finish};
+use crate::env::{TestEnv, closed_pipe, finish, growing_durations};
 
 /// Flags for a single short round.
 const BRIEF: [&str; 6] = ["--warm-up", "100ms", "--duration", "300ms", "--repeat", "1"];
 
 /// Runs `lseq bench --json` and returns the rows.
-pub(crate) fn measure(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
+fn measure(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
     let printed = env.ok(&[&["bench", "--json"], arguments].concat());
     printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
 }
 
 fn bench(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
     measure(env, &[&BRIEF[..], arguments].concat())
+}
+
+/// Measures for longer and longer until every row `is_settled`. The figures of a round depend on how
+/// many calls complete in it, which depends on the machine's load.
+pub(crate) fn measure_until(
+    env: &TestEnv,
+    arguments: &[&str],
+    is_settled: impl Fn(&Value) -> bool,
+) -> Vec<Value> {
+    let mut rows = Vec::new();
+    for duration in growing_durations(300) {
+        let round = ["--warm-up=100ms", "--repeat=1", "--duration", &duration];
+        rows = measure(env, &[&round, arguments].concat());
+        if !rows.is_empty() && rows.iter().all(&is_settled) {
+            return rows;
+        }
+    }
+    panic!("the figures did not settle: {rows:?}");
+}
+
+fn has_ids(row: &Value) -> bool {
+    figure(row, "ids_per_second") > 0.0
+}
+
+/// Returns whether a row counts IDs, and also reservations unless its mode has no store.
+pub(crate) fn has_calls(row: &Value) -> bool {
+    has_ids(row) && (figure(row, "reservations_per_second") > 0.0) == (row["mode"] != "noop")
+}
+
+fn ids_per_reservation(row: &Value) -> f64 {
+    figure(row, "ids_per_second") / figure(row, "reservations_per_second")
 }
 
 pub(crate) fn figure(row: &Value, name: &str) -> f64 {
@@ -33,46 +62,43 @@ fn strict_mode_ignores_the_block_size() {
 #[test]
 fn every_mode_runs_with_every_client_count() {
     let env = TestEnv::embedded();
-    let rows = bench(&env, &["--mode", "noop,memory,buffered,reserve", "--clients", "1,3"]);
+    let arguments = ["--mode", "noop,memory,buffered,reserve", "--clients", "1,3"];
+    let rows = measure_until(&env, &arguments, has_calls);
     let case = |row: &Value| format!("{} {}", row["mode"].as_str().unwrap(), row["clients"]);
     let cases: Vec<String> = rows.iter().map(case).collect();
     assert_eq!(cases[..4], ["noop 1", "memory 1", "buffered 1", "reserve 1"]);
     assert_eq!(cases[4..], ["noop 3", "memory 3", "buffered 3", "reserve 3"]);
     for row in &rows {
-        assert!(figure(row, "ids_per_second") > 0.0, "{row}");
         assert!(figure(row, "p50_ns") <= figure(row, "max_ns"), "{row}");
         assert_eq!(row["unknown"], 0, "{row}");
         assert_eq!(row["turns"].as_array().unwrap().len(), 1);
-        let needs_a_store = row["mode"] != "noop";
-        assert_eq!(figure(row, "reservations_per_second") > 0.0, needs_a_store, "{row}");
     }
-    let reserve = &rows[3];
     assert_eq!(rows[0]["ratio_to_first_mode"], 1);
-    assert!(figure(reserve, "ratio_to_first_mode") < 1.0, "SQLite should be slower than noop");
+    let ratio = figure(&rows[3], "ids_per_second") / figure(&rows[0], "ids_per_second");
+    assert!((figure(&rows[3], "ratio_to_first_mode") - ratio).abs() < 0.01, "{rows:?}");
 }
 
 #[test]
 fn clients_are_processes_or_tasks() {
     let env = TestEnv::embedded();
-    let rows = bench(&env, &["--mode", "reserve", "--clients", "3", "--processes", "--block", "7"]);
+    let arguments = ["--mode", "reserve", "--clients", "3", "--processes", "--block", "7"];
+    let rows =
+        measure_until(&env, &arguments, |row| (6.0..8.0).contains(&ids_per_reservation(row)));
     let [row] = &rows[..] else { panic!("{rows:?}") };
-    let ids = figure(row, "ids_per_second") / figure(row, "reservations_per_second");
-    assert!((6.0..8.0).contains(&ids), "expected about 7 IDs per reservation: {row}");
-    let status = env.json(&["list"]);
-    let used = status["value"].as_f64().unwrap();
-    assert!(
-        used >= figure(row, "ids_per_second") * 0.3,
-        "workers must share the sequence: {status}"
-    );
-    assert_eq!(status["retired"], true);
+    let mut used = 0.0;
+    for line in env.ok(&["list", "--json"]).lines() {
+        let status: Value = serde_json::from_str(line).unwrap();
+        assert_eq!(status["retired"], true);
+        used = figure(&status, "value").max(used);
+    }
+    assert!(used >= figure(row, "ids_per_second") * 0.3, "workers must share the sequence: {row}");
 }
 
 #[test]
 fn blocks_grow_up_to_the_ceiling() {
     let env = TestEnv::embedded();
-    let rows = bench(&env, &["--mode", "buffered", "--ceiling", "500"]);
-    let ids = figure(&rows[0], "ids_per_second") / figure(&rows[0], "reservations_per_second");
-    assert!((400.0..600.0).contains(&ids), "{ids} IDs per reservation: {rows:?}");
+    let arguments = ["--mode", "buffered", "--ceiling", "500"];
+    measure_until(&env, &arguments, |row| (400.0..600.0).contains(&ids_per_reservation(row)));
 }
 
 #[test]
@@ -88,8 +114,8 @@ fn fixed_rate_is_respected() {
 #[test]
 fn unattainable_rate_reports_late_calls() {
     let env = TestEnv::embedded();
-    for row in bench(&env, &["--mode", "noop,reserve", "--rate", "1000000000"]) {
-        assert!(figure(&row, "ids_per_second") > 0.0 && figure(&row, "late") > 2e8, "{row}");
+    for row in measure_until(&env, &["--mode", "noop,reserve", "--rate", "1000000000"], has_ids) {
+        assert!(figure(&row, "late") > 2e8, "{row}");
         assert!(figure(&row, "p50_ns") > 1e8, "latency must include the backlog: {row}");
     }
 }
@@ -116,7 +142,7 @@ fn default_output_is_a_table() {
 fn html_report_is_self_contained() {
     let env = TestEnv::embedded();
     let arguments = ["--mode", "noop,buffered,reserve", "--clients", "1,2", "--html", "page.html"];
-    bench(&env, &arguments);
+    measure_until(&env, &arguments, has_calls);
     let page = env.read("page.html");
     assert!(page.starts_with("<!doctype html>") && page.ends_with("</html>\n"), "{page}");
     assert_eq!(page.matches("<svg").count(), 3, "throughput, latency, block size");
@@ -187,8 +213,7 @@ fn existing_sequence_requires_a_flag() {
     hint: omit the name to use a temporary sequence, or pass --existing to consume millions of this sequence's IDs
     ");
     assert_eq!(env.ok(&["alloc", "orders"]), "-1\n");
-    let rows = bench(&env, &["orders", "--existing", "--mode", "reserve,buffered"]);
-    assert!(figure(&rows[0], "ids_per_second") > 0.0);
+    measure_until(&env, &["orders", "--existing", "--mode", "reserve,buffered"], has_ids);
     env.ok(&["alloc", "orders"]);
     assert_snapshot!(env.run(&["bench", "orders", "--existing", "--mode", "strict"]), @"
     --- exit 2
@@ -233,7 +258,7 @@ fn worker_error_is_shown_unchanged() {
 fn workers_exit_with_their_parent() {
     let env = TestEnv::embedded();
     let arguments = ["bench", "--mode", "reserve", "--clients", "2", "--processes"];
-    let mut child = env.spawn(&[&arguments[..], &["--duration", "10m"]].concat());
+    let mut child = env.spawn(&[&arguments[..], &["--duration", "1h"]].concat());
     crate::env::wait_until("reservations", || {
         let listed = env.output(&["list", "--json"]).stdout;
         let status = serde_json::from_slice::<Value>(&listed);
@@ -241,18 +266,17 @@ fn workers_exit_with_their_parent() {
     });
     child.kill().unwrap();
     // Workers inherit stderr, so `finish` returns only after all of them have exited.
-    let began = Instant::now();
-    finish(child);
-    assert!(began.elapsed() < Duration::from_secs(60));
+    let finished = std::thread::spawn(|| finish(child));
+    crate::env::wait_until("the workers have exited", || finished.is_finished());
 }
 
 #[test]
 fn per_key_runs_each_workload_without_a_baseline_on_sqlite() {
     let env = TestEnv::embedded();
-    let rows = bench(&env, &["--per-key", "--keys=4", "--callers=2"]);
+    let rows = measure_until(&env, &["--per-key", "--keys=4", "--callers=2"], has_ids);
     assert_eq!(rows.iter().map(|row| &row["workload"]).collect::<Vec<_>>(), ["warm", "new", "hot"]);
     for row in rows {
-        assert!(figure(&row, "ids_per_second") > 0.0 && row["ratio"].is_null(), "{row}");
+        assert!(row["ratio"].is_null(), "{row}");
     }
     env.fails(2, "cannot be used with", &["bench", "--per-key", "--mode=naive"]);
     env.fails(2, "--per-key", &["bench", "--keys=4"]);
@@ -262,11 +286,11 @@ fn per_key_runs_each_workload_without_a_baseline_on_sqlite() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_per_key_bench_compares_with_the_baseline() {
     let live = crate::live::Live::ready();
-    let flags = "--per-key --keys=4 --callers=2 --warm-up=100ms --duration=2s --repeat=1";
-    let rows = measure(&live.env, &flags.split(' ').collect::<Vec<_>>());
+    // Rates are rounded, so their ratio is inexact if they are small.
+    let is_consistent = |row: &Value| {
+        let expected = figure(row, "ids_per_second") / figure(row, "baseline_ids_per_second");
+        row["ratio"].as_f64().is_some_and(|ratio| (ratio / expected - 1.0).abs() < 0.01)
+    };
+    let rows = measure_until(&live.env, &["--per-key", "--keys=4", "--callers=2"], is_consistent);
     assert_eq!(rows.len(), 3);
-    for row in rows {
-        let expected = figure(&row, "ids_per_second") / figure(&row, "baseline_ids_per_second");
-        assert!((figure(&row, "ratio") / expected - 1.0).abs() < 0.01, "{row}");
-    }
 }

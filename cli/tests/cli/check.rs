@@ -251,7 +251,7 @@ fn every_id_that_was_printed_is_in_the_history_of_its_process() {
         };
         let mut running: Vec<_> = (0..3).map(alloc).collect();
         wait_until("every process has recorded several blocks", || {
-            (0..3).zip(&before).all(|(client, before)| size(client) > before + 5000)
+            (0..3).zip(&before).all(|(client, before)| size(client) > before + 20_000)
         });
         for child in &mut running {
             child.kill().unwrap();

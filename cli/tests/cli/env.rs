@@ -245,6 +245,13 @@ pub(crate) fn wait_until(what: &str, mut condition: impl FnMut() -> bool) {
     panic!("timed out waiting until: {what}");
 }
 
+/// Returns durations for the command line that double from `millis`, up to a minute. A test uses
+/// them when some work has to fit into a period whose end the test must also wait for.
+pub(crate) fn growing_durations(millis: u64) -> impl Iterator<Item = String> {
+    let doubled = std::iter::successors(Some(millis), |millis| Some(millis * 2));
+    doubled.take_while(|millis| *millis <= 60_000).map(|millis| format!("{millis}ms"))
+}
+
 /// Sends a signal to a process, or to a process group if `id` is negative.
 pub(crate) fn signal(id: i32, number: Signal) {
     let pid = Pid::from_raw(id.abs()).unwrap();

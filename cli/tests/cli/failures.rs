@@ -2,13 +2,17 @@
 
 use insta::assert_snapshot;
 
-use crate::env::{TestEnv, ids};
+use crate::env::{TestEnv, growing_durations, ids};
 
 #[test]
 fn busy_store_exits_4_and_changes_nothing() {
     let env = TestEnv::with_sequence(&["orders"]);
     let other = env.execute("BEGIN IMMEDIATE");
-    assert_snapshot!(env.run(&["alloc", "orders", "--timeout", "300ms"]), @"
+    // The timeout must leave enough time to open the file and find the lock.
+    let output = growing_durations(300)
+        .map(|timeout| env.run(&["alloc", "orders", "--timeout", &timeout]))
+        .find(|output| output.contains("is locked by another process"));
+    assert_snapshot!(output.unwrap(), @"
     --- exit 4
     error: sqlite:[FOLDER]/ids.db was not available for [TIME]
     caused by: [FOLDER]/ids.db is locked by another process

@@ -14,7 +14,7 @@ pub(crate) use test_support::contact_points;
 use test_support::{Fault, replicas, replication, should_drop_keyspaces, topology};
 
 #[cfg(feature = "bench")]
-use crate::bench::{figure, measure};
+use crate::bench::{has_calls, measure_until};
 use crate::env::{LSEQ, TestEnv, assert_distinct, finish, ids, lock_schema, wait_until};
 
 /// The block size of each of eight concurrent processes.
@@ -474,13 +474,8 @@ fn secured_password_never_appears_in_output() {
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_bench_compares_naive_and_reserve_modes() {
     let live = Live::ready();
-    let how = ["--clients", "4", "--processes", "--duration", "4s", "--repeat", "1"];
-    let rows = measure(&live.env, &[&["--mode", "naive,reserve"], &how[..]].concat());
-    assert_eq!(rows.len(), 2);
-    for (row, mode) in rows.iter().zip(["naive", "reserve"]) {
-        assert_eq!(row["mode"], mode);
-        // `lseq bench` itself checks both modes for duplicates.
-        assert!(figure(row, "ids_per_second") > 0.0, "{row}");
-        assert!(figure(row, "reservations_per_second") > 0.0, "{row}");
-    }
+    // `lseq bench` itself checks both modes for duplicates.
+    let arguments = ["--mode", "naive,reserve", "--clients", "4", "--processes"];
+    let rows = measure_until(&live.env, &arguments, has_calls);
+    assert_eq!(rows.iter().map(|row| &row["mode"]).collect::<Vec<_>>(), ["naive", "reserve"]);
 }

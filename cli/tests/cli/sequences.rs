@@ -84,7 +84,7 @@ fn corrupt_and_missing_rows_are_reported() {
 
     hint: run `lseq recover c` to review the evidence and the fix, and follow docs/recovery.md. Do not restart clients before the recovery
     ");
-    assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "1s"]), env.run(&["status", "c"]));
+    assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "4s"]), env.run(&["status", "c"]));
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900", "--dry-run"]), @"
     c: no row -> 500, next ID 501, recreated: start 1 increment 1 min 1 max 900
     --- exit 0

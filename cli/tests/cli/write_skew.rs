@@ -48,7 +48,7 @@ fn sources_snapshot_isolation_allows_write_skew() {
 
 #[test]
 #[ignore = "sources: needs PostgreSQL"]
-fn sources_locking_the_parent_row_prevents_write_skew() {
+fn sources_a_lock_on_the_parent_row_prevents_write_skew() {
     let database = three_on_duty();
     thread::scope(|scope| {
         for person in ['a', 'b', 'c'] {

@@ -21,6 +21,7 @@ pub(super) struct Database {
     connection: Connection,
     location: DatabasePath,
     files: OpenFiles,
+    checkpoint_timeout: Duration,
 }
 
 impl Database {
@@ -55,7 +56,8 @@ impl Database {
                     format!("{} was replaced while it was being opened", location.path.display());
                 return Err(StoreError::new(StoreErrorKind::Gone, message).into());
             }
-            Ok(Self { connection, location: location.clone(), files })
+            let location = location.clone();
+            Ok(Self { connection, location, files, checkpoint_timeout: CHECKPOINT_TIMEOUT })
         });
         opened.map_err(|failure| failure.into_store_error(&location.path))
     }
@@ -87,7 +89,7 @@ impl Database {
     /// A reader of an older snapshot blocks the checkpoint. After the timeout, the commit remains
     /// only in the WAL until the next write.
     fn checkpoint_with_retry(&self) {
-        let until = Instant::now() + CHECKPOINT_TIMEOUT;
+        let until = Instant::now() + self.checkpoint_timeout;
         while !self.checkpoint().unwrap_or(true) && Instant::now() < until {
             thread::sleep(CHECKPOINT_RETRY_DELAY);
         }
@@ -215,6 +217,7 @@ mod tests {
     use super::*;
     use crate::store::Row;
     use std::process::Command;
+    use std::sync::atomic::{AtomicBool, Ordering};
     use std::sync::mpsc::{TryRecvError, channel};
     use uuid::Uuid;
 
@@ -226,7 +229,7 @@ mod tests {
     }
 
     fn busy_timeout() -> BusyTimeout {
-        BusyTimeout::until(tokio::time::Instant::now() + Duration::from_secs(10))
+        BusyTimeout::until(tokio::time::Instant::now() + Duration::from_mins(2))
     }
 
     #[test]
@@ -257,6 +260,8 @@ mod tests {
     #[test]
     fn s16_commits_reach_the_main_file_despite_concurrent_readers() {
         let (directory, mut database) = open();
+        // On a busy machine, the reader can be suspended in the middle of a transaction.
+        database.checkpoint_timeout = Duration::from_mins(2);
         let file = directory.path().join("ids.db");
         let name = "orders".parse().unwrap();
         let mut row = Row::unused(crate::values::Definition::default(), Uuid::nil());
@@ -286,6 +291,7 @@ mod tests {
     /// The other checkpoint may have started before the commit and so omit it.
     #[test]
     fn s16_concurrent_checkpoint_does_not_count_as_complete() {
+        static IS_WAITING: AtomicBool = AtomicBool::new(false);
         let (directory, mut database) = open();
         let connect = || Connection::open(directory.path().join("ids.db")).unwrap();
         let reader = connect();
@@ -294,18 +300,19 @@ mod tests {
         database
             .write(busy_timeout(), |db| tables::write(db, &"orders".parse().unwrap(), &row))
             .unwrap();
-        let client = connect();
+        let mut client = connect();
         let copies = thread::spawn(move || {
-            // Blocks until the reader finishes.
-            client.busy_timeout(Duration::from_mins(1)).unwrap();
+            // SQLite calls this while it holds the checkpoint lock and waits for the reader.
+            let wait = |_| {
+                IS_WAITING.store(true, Ordering::SeqCst);
+                thread::sleep(CHECKPOINT_RETRY_DELAY);
+                true
+            };
+            client.busy_handler(Some(wait)).unwrap();
             client.query_row("PRAGMA wal_checkpoint(FULL)", [], |row| row.get::<_, i64>(0)).unwrap()
         });
-        let logged = |database: &Database| {
-            let sql = "PRAGMA wal_checkpoint(PASSIVE)";
-            database.connection.query_row(sql, [], |row| row.get::<_, i64>("log")).unwrap()
-        };
-        let until = Instant::now() + Duration::from_mins(1);
-        while logged(&database) >= 0 && Instant::now() < until {
+        while !IS_WAITING.load(Ordering::SeqCst) {
+            assert!(!copies.is_finished(), "the checkpoint did not wait for the reader");
             thread::sleep(CHECKPOINT_RETRY_DELAY);
         }
         assert!(!database.checkpoint().unwrap());

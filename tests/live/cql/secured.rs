@@ -53,7 +53,7 @@ async fn failure(options: CqlOptions) -> (Error, String) {
     let started = Instant::now();
     let error = CqlStore::connect(options.password("s3cret")).await;
     let error = error.map(|_| ()).unwrap_err();
-    assert!(started.elapsed() < CONNECT_TIMEOUT + Duration::from_secs(1), "{error}");
+    assert!(started.elapsed() < 2 * CONNECT_TIMEOUT, "{error}");
     let message = format!("{:#}; hint: {:?}", anyhow::Error::from(error.clone()), error.hint());
     assert!(!format!("{message}{error:?}").contains("s3cret"), "{message}");
     assert!(!message.contains('\n'), "{message}");

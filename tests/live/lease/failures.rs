@@ -1,10 +1,11 @@
 //! Crashed lease holders, and a truncated, restored or missing lease table.
 
+use std::future::pending;
 use std::time::{Duration, Instant};
 
 use lamport_seq::store::cql::scylla::value::Row;
-use lamport_seq::{Catalog, Error, Fence, Lease, StoreHandle};
-use test_support::replicas;
+use lamport_seq::{Catalog, Error, Fence, Lease, LeaseLoss, StoreHandle};
+use test_support::{assert_matches, replicas};
 
 use super::hold;
 use crate::support::{Keyspace, blocks_of_ten};
@@ -12,17 +13,14 @@ use crate::support::{Keyspace, blocks_of_ten};
 const TTL: Duration = Duration::from_secs(6);
 
 async fn take_over(store: &StoreHandle, fence: &Fence<u32>, old: Lease) -> Lease {
-    let started = Instant::now();
-    old.lost().await;
-    let took = started.elapsed();
-    assert!(
-        took < TTL / 3 + Duration::from_secs(2),
-        "the loss must be detected at the next renewal, but took {took:?}"
-    );
-    let new = Lease::acquire(store, old.name().clone()).ttl(TTL).await.unwrap();
-    assert!(new.fencing_token() > old.fencing_token());
+    let (name, old_token) = (old.name().clone(), old.fencing_token());
+    // The next renewal detects the loss. Otherwise, the cause would be expiry.
+    let lost = old.run(pending::<()>()).await;
+    assert_matches!(lost, Err(Error::LeaseLost { cause: LeaseLoss::Taken, .. }));
+    let new = Lease::acquire(store, name).ttl(TTL).await.unwrap();
+    assert!(new.fencing_token() > old_token);
     *fence.enter(new.fencing_token()).unwrap() += 1;
-    fence.enter(old.fencing_token()).unwrap_err();
+    fence.enter(old_token).unwrap_err();
     new
 }
 
@@ -111,6 +109,7 @@ async fn live_crashed_holder_is_replaced_after_110_percent_of_the_ttl() {
     let took = started.elapsed();
     println!("token {} followed {old} after {took:?}", new.fencing_token());
     assert!(new.fencing_token() > old);
-    assert!(took > ttl && took < ttl.mul_f64(1.1) + Duration::from_secs(1), "{took:?}");
+    // The upper bound is tested in virtual time.
+    assert!(took >= ttl + ttl / 10, "{took:?}");
     new.release().await.unwrap();
 }

@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 
 use test_support::{example, replicas};
 
-use crate::support::{Keyspace, contact_points};
+use crate::support::{Keyspace, TIMEOUT, contact_points};
 
 /// Exceeds the number of worker numbers in the pool.
 const PROCESSES: usize = 24;
@@ -25,7 +25,7 @@ async fn live_killed_workers_never_cause_duplicate_ids() {
     let keyspace = Keyspace::create(replicas()).await;
     let store = format!("cassandra://{}/{}", contact_points().join(","), keyspace.name);
     let (seconds, processes) = (setting("SECONDS", 20), setting("PROCESSES", PROCESSES as u64));
-    let (printed, ids) = mpsc::channel();
+    let (printed, received) = mpsc::channel();
     let mut started = 0;
     let mut start = || {
         started += 1;
@@ -34,20 +34,23 @@ async fn live_killed_workers_never_cause_duplicate_ids() {
     let mut workers: Vec<Child> = (0..processes).map(|_| start()).collect();
     let end = Instant::now() + Duration::from_secs(seconds);
     let mut turn = 0;
-    while Instant::now() < end {
+    let mut ids: Vec<Printed> = Vec::new();
+    // A slow machine needs more time to reassign a worker number.
+    while Instant::now() < end || (check_ids(&ids).0 <= 16 && end.elapsed() < TIMEOUT) {
         thread::sleep(Duration::from_millis(300));
         // Kill each process in turn, whether it holds a number or is waiting for one.
         turn = (turn + 7) % workers.len();
         workers[turn].kill().unwrap();
         workers[turn].wait().unwrap();
         workers[turn] = start();
+        ids.extend(received.try_iter());
     }
     for worker in &mut workers {
         worker.kill().unwrap();
         worker.wait().unwrap();
     }
     drop(printed);
-    let ids: Vec<Printed> = ids.iter().collect();
+    ids.extend(received);
     let (holders, violations) = check_ids(&ids);
     println!("{} ids, {started} processes, {holders} of them had a number", ids.len());
     assert_eq!(violations, Vec::<String>::new());

@@ -40,7 +40,7 @@ fn upgrading(mut cluster: Cluster) -> Cluster {
 #[tokio::test]
 async fn a_client_starts_in_the_middle_of_a_rolling_upgrade() {
     let running = upgrading(Cluster::with_tables()).start().await;
-    running.connect().await.unwrap().check(within(2000)).await.unwrap();
+    running.connect().await.unwrap().check(within(60_000)).await.unwrap();
     let (statements, _) = plan(&running).await;
     assert!(statements.is_empty(), "nothing is missing: {statements:?}");
 }

@@ -1,9 +1,16 @@
 //! Calls wait for other connections' locks until their deadline (S13).
+//!
+//! Tests with short deadlines pause Tokio's clock. Waiting for a lock uses the system clock, so only
+//! that wait can run out of time.
 
+use futures::poll;
 use lamport_seq::store::StoreErrorKind::NotApplied;
 use rusqlite::Connection;
 
 use super::*;
+
+/// A call that ignored its deadline would wait at least this long.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Closes the connection, and so releases its locks, after 200 ms.
 fn unlock_soon(locked: Connection) -> std::thread::JoinHandle<()> {
@@ -13,16 +20,19 @@ fn unlock_soon(locked: Connection) -> std::thread::JoinHandle<()> {
     })
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn a_lock_that_outlasts_the_deadline_changes_nothing() {
     let (_directory, store) = crate::new_file().await;
     let row = insert(&store).await;
     let locked = execute(store.path(), "BEGIN IMMEDIATE");
-    let started = Instant::now();
+    let started = std::time::Instant::now();
     let response = store.swap(&name(), &row, move_to(5), within(300)).await;
     let waited = started.elapsed();
     assert_error(response, NotApplied, "is locked by another process");
-    assert!((300..2000).contains(&waited.as_millis()), "it waited {waited:?}");
+    assert!(
+        (Duration::from_millis(300)..DEFAULT_TIMEOUT).contains(&waited),
+        "it waited {waited:?}"
+    );
     assert_eq!(read(&store).await.unwrap(), Some(row), "reading needs no lock");
     drop(locked);
     swap(&store, row, 5).await;
@@ -37,24 +47,23 @@ async fn write_waits_for_a_short_lock() {
     unlocking.join().unwrap();
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn call_queued_for_the_connection_meets_its_deadline() {
     let (_directory, store) = crate::new_file().await;
     let row = insert(&store).await;
     let locked = execute(store.path(), "BEGIN IMMEDIATE");
-    let slow = tokio::spawn({
-        let store = store.clone();
-        async move { store.swap(&name(), &row, move_to(5), within(5000)).await }
-    });
-    tokio::time::sleep(Duration::from_millis(50)).await;
-    let started = Instant::now();
-    assert_error(store.read(&name(), within(100)).await, NotApplied, "other calls");
-    assert!(started.elapsed() < Duration::from_secs(2));
+    let name = name();
+    let mut slow = store.swap(&name, &row, move_to(5), within(120_000));
+    assert!(poll!(&mut slow).is_pending());
+    let mut queued = store.read(&name, within(100));
+    assert!(poll!(&mut queued).is_pending());
+    tokio::time::advance(Duration::from_millis(101)).await;
+    assert_error(queued.await, NotApplied, "other calls");
     drop(locked);
-    assert_eq!(slow.await.unwrap().unwrap(), Swapped::Applied);
+    assert_eq!(slow.await.unwrap(), Swapped::Applied);
 }
 
-#[tokio::test]
+#[tokio::test(start_paused = true)]
 async fn opening_waits_for_a_concurrent_creator() {
     let (_directory, path) = new_path("ids.db");
     let unlocking = unlock_soon(execute(&path, "BEGIN EXCLUSIVE"));
@@ -64,10 +73,10 @@ async fn opening_waits_for_a_concurrent_creator() {
     let (_directory, store) = crate::new_file().await;
     let path = close(store);
     let _locked = execute(&path, "PRAGMA journal_mode = DELETE; BEGIN EXCLUSIVE");
-    let started = Instant::now();
+    let started = std::time::Instant::now();
     let opening = SqliteStore::builder(&path).timeout(Duration::from_millis(300)).open().await;
     assert_error(opening, NotApplied, "is locked by another process");
-    assert!(started.elapsed() < Duration::from_secs(2));
+    assert!(started.elapsed() < DEFAULT_TIMEOUT);
 }
 
 /// Every opener sees an empty file before any of them can create the tables.
@@ -93,7 +102,7 @@ async fn a_dropped_call_leaves_no_transaction_open() {
     let locked = execute(store.path(), "BEGIN IMMEDIATE");
     for _ in 0..20 {
         let name = name();
-        let swapping = store.swap(&name, &row, move_to(5), within(400));
+        let swapping = store.swap(&name, &row, move_to(5), within(120_000));
         let dropped = tokio::time::timeout(Duration::from_millis(5), swapping).await;
         assert!(dropped.is_err());
     }

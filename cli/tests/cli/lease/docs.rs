@@ -1,11 +1,12 @@
 //! Runs the examples in docs/leases.md. The Rust examples are doctests of the library.
 
-use std::process::{Command, Stdio};
+use std::process::{Child, Command, Stdio};
 
 use lamport_seq::store::cql::scylla::value::{CqlValue, Row};
+use rustix::process::Signal;
 
-use super::ready;
-use crate::env::{TestEnv, finish, wait_until};
+use super::{is_running, number, ready};
+use crate::env::{TestEnv, finish, signal, wait_until};
 use crate::live::{Live, plain, query};
 
 const PAGE: &str = include_str!("../../../../docs/leases.md");
@@ -22,9 +23,9 @@ fn crontab(env: &TestEnv) -> Command {
     let [path, store, job] = lines[..] else { panic!("{lines:?}") };
     assert!(path.starts_with("PATH=") && store.starts_with("LSEQ_STORE="), "{lines:?}");
     let command = job.strip_prefix("* * * * * ").unwrap();
-    let command = command.replace("/usr/local/bin/report", "./report").replace("30s", "2s");
+    let command = command.replace("/usr/local/bin/report", "./report").replace("30s", "1h");
     let mut shell = Command::new("/bin/sh");
-    shell.args(["-c", &command]);
+    shell.args(["-c", &format!("exec {command}")]);
     let mut shell = env.isolate(shell);
     let dir = std::path::Path::new(crate::env::LSEQ).parent().unwrap();
     shell.env("PATH", format!("{}:/usr/bin:/bin", dir.display()));
@@ -35,11 +36,21 @@ fn crontab(env: &TestEnv) -> Command {
 #[test]
 fn crontab_runs_the_job_on_exactly_one_host() {
     let env = ready();
-    env.write("report", "#!/bin/sh\necho \"$@\" >> reports\n");
+    env.write("report", "#!/bin/sh\necho \"$@\" >> reports\necho $$ > job\n");
     let made = Command::new("chmod").args(["+x", "report"]).current_dir(env.path("")).status();
     assert!(made.unwrap().success());
     for night in 1..=2 {
-        let hosts: Vec<_> = (0..4).map(|_| crontab(&env).spawn().unwrap()).collect();
+        env.write("job", "");
+        let mut hosts: Vec<_> = (0..4).map(|_| crontab(&env).spawn().unwrap()).collect();
+        wait_until("the job has exited", || number(&env, "job").is_some_and(|id| !is_running(id)));
+        // The winner holds the lease for `--at-least`, which a signal cuts short.
+        let mut running = Vec::new();
+        wait_until("the other hosts have exited", || {
+            let id = |host: &mut Child| host.try_wait().unwrap().is_none().then(|| host.id());
+            running = hosts.iter_mut().filter_map(id).collect();
+            running.len() <= 1
+        });
+        signal(running[0].try_into().unwrap(), Signal::TERM);
         let outputs: Vec<_> = hosts.into_iter().map(finish).collect();
         let mut codes: Vec<_> =
             outputs.iter().map(|output| output.status.code().unwrap()).collect();

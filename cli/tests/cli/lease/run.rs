@@ -6,8 +6,8 @@ use std::process::Stdio;
 use insta::assert_snapshot;
 use rustix::process::Signal;
 
-use super::{Host, LONG_TTL, ready};
-use crate::env::TestEnv;
+use super::{Host, LONG_TTL, is_running, ready};
+use crate::env::{TestEnv, wait_until};
 
 fn run<'a>(options: &[&'a str], command: &[&'a str]) -> Vec<&'a str> {
     [&["lease", "run", "job"], options, &["--"], command].concat()
@@ -102,7 +102,7 @@ fn at_least_prevents_a_second_run() {
     let env = ready();
     let once = ["--no-wait", "--at-least", "1h"];
     let first = Host::start(&env, "a", &once, "echo $$ > $0");
-    first.wait_for_command(&env);
+    wait_until("the command has exited", || first.pid(&env).is_some_and(|id| !is_running(id)));
     let second = run(&once, &["touch", "ran"]);
     assert_eq!(env.run(&[&["-q"], &second[..]].concat()), "--- exit 75\n");
     assert!(!env.path("ran").exists());

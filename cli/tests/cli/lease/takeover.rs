@@ -33,7 +33,7 @@ fn stopped_lseq_loses_its_job_before_takeover() {
 pub(super) fn check_stopped_lseq(env: &TestEnv, options: &[&str]) {
     let first = Host::started(env, "a", options, WORK);
     let command = first.command(env);
-    let second = Host::start(env, "b", options, WORK);
+    let second = Host::start(env, "b", &LONG_TTL, WORK);
     first.signal(Signal::STOP);
     second.wait_for_command(env);
     assert!(!is_running(command));
@@ -51,7 +51,7 @@ fn paused_host_kills_its_job_on_resume() {
     let command = first.command(&env);
     let all = first.processes(&env);
     signal_all(&all, Signal::STOP);
-    let second = Host::start(&env, "b", &SHORT_TTL, WORK);
+    let second = Host::start(&env, "b", &LONG_TTL, WORK);
     second.wait_for_command(&env);
     assert!(is_running(command));
     signal_all(&all, Signal::CONT);

@@ -146,7 +146,7 @@ fn background_processes_are_killed_before_release() {
 fn job_is_killed_before_takeover() {
     let env = ready();
     let first = Host::started(&env, "a", &SHORT_TTL, WORK);
-    let second = Host::start(&env, "b", &SHORT_TTL, WORK);
+    let second = Host::start(&env, "b", &LONG_TTL, WORK);
     // Lock the store until the first job has been terminated.
     let other = env.execute("BEGIN IMMEDIATE");
     let (code, errors) = first.wait();

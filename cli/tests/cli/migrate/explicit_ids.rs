@@ -292,9 +292,9 @@ fn sources_a_rolling_deployment_loses_no_row() {
                     ids
                 })
             });
-            let cutover = ["migrate", "cutover", "plan.toml", "--measure", "200ms", "--execute"];
+            let cutover = ["migrate", "cutover", "plan.toml", "--measure", "3s", "--execute"];
             env.fails(1, "more IDs within", &cutover);
-            env.ok(&[&cutover[..], &["--in-use", "--only", "orders"]].concat());
+            env.ok(&[&CUTOVER[..], &["--in-use", "--only", "orders"]].concat());
             let mut session = database.session();
             let new = (0..5).map(|_| insert_with_target_id(&mut session, env)).collect();
             is_deployed.store(true, Ordering::Relaxed);

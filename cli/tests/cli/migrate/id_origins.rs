@@ -329,7 +329,7 @@ fn sources_a_sequence_is_fenced_in_all_its_tables_or_in_none() {
     let mut session = database.session();
     assert_eq!(session.ids(fences), [0]);
     long.run("COMMIT").unwrap();
-    env.ok(&fence);
+    env.ok(&FENCE);
     assert_eq!(session.ids(fences), [2]);
     env.ok(&VERIFY);
     env.ok(&ROLLBACK);

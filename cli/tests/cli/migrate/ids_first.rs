@@ -72,7 +72,7 @@ fn sources_cutover_detects_traffic_below_a_manual_high_id() {
     );
     let env = &database.env;
     env.plan_and_seed("100000");
-    let cutover = ["migrate", "cutover", PLAN, "--measure", "1s", "--execute"];
+    let cutover = ["migrate", "cutover", PLAN, "--measure", "3s", "--execute"];
     let (mut running, mut session) = (env.spawn(&cutover), database.session());
     while running.try_wait().unwrap().is_none() {
         session.run("INSERT INTO orders (x) VALUES (1)").unwrap();

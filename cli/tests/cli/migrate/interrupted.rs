@@ -2,7 +2,10 @@
 //!
 //! The server tests lock the third of five tables, so that the step is killed at a known point.
 
+use std::os::unix::process::ExitStatusExt as _;
 use std::process::Command;
+
+use rustix::process::Signal;
 
 use super::server::Database;
 use super::{CUTOVER, FENCE, VERIFY, objects, shop};
@@ -187,22 +190,13 @@ fn killed_discover_never_leaves_a_partial_plan() {
     let env = shop(&tables.collect::<String>());
     env.ok(&discover("whole.toml"));
     let (complete, plan) = (env.read("whole.toml"), env.path("plan.toml"));
-    wait_until("discover is killed while writing", || {
-        let files = || std::fs::read_dir(env.path(".")).unwrap().count();
-        let before = files();
-        let mut killed = env.spawn(&discover("plan.toml"));
-        while files() == before && killed.try_wait().unwrap().is_none() {
-            std::thread::yield_now();
-        }
-        killed.kill().unwrap();
-        killed.wait().unwrap();
-        if exists(&plan) {
-            assert_eq!(env.read("plan.toml"), complete);
-            std::fs::remove_file(&plan).unwrap();
-            return false;
-        }
-        files() > before
-    });
+    // SIGXFSZ kills the process when a file exceeds the size limit.
+    let mut command = Command::new("sh");
+    command.args(["-c", "ulimit -c 0; ulimit -f 8; exec \"$0\" \"$@\"", crate::env::LSEQ]);
+    command.args(discover("plan.toml"));
+    let killed = env.isolate(command).output().unwrap();
+    assert_eq!(killed.status.signal(), Some(Signal::XFSZ.as_raw()), "{killed:?}");
+    assert!(!exists(&plan));
     env.ok(&discover("plan.toml"));
     assert_eq!(env.read("plan.toml"), complete);
 }

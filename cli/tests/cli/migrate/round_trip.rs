@@ -88,7 +88,7 @@ fn migrate_under_load(database: &Database, table: &str, integer: &str) -> (Vec<i
         env.ok(&["migrate", "fence", PLAN, "--measure", "200ms", "--execute"]);
         env.ok(&VERIFY);
         let new = run_applications(env, table, 2);
-        env.fails(1, "more IDs within", &CUTOVER);
+        env.fails(1, "more IDs within", &["migrate", "cutover", PLAN, "--measure=3s", "--execute"]);
         drop(running);
         (writer.join().unwrap(), new)
     })

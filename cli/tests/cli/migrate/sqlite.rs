@@ -241,7 +241,7 @@ fn watch_fails_when_headroom_is_exhausted() {
 #[test]
 fn cutover_closes_nothing_if_any_check_fails() {
     let env = seeded("100000");
-    let cutover = ["migrate", "cutover", "plan.toml", "--measure", "500ms", "--execute"];
+    let cutover = ["migrate", "cutover", "plan.toml", "--measure", "3s", "--execute"];
     change(&env, "CREATE TABLE late (id INTEGER PRIMARY KEY AUTOINCREMENT)");
     let mut running = env.spawn(&cutover);
     while running.try_wait().unwrap().is_none() {

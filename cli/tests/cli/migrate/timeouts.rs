@@ -26,6 +26,7 @@ fn assert_fence_times_out(database: &Database, id: &str) {
     blocker.run("BEGIN").unwrap();
     blocker.run("INSERT INTO orders (what) VALUES (1)").unwrap();
     let fence = ["migrate", "fence", PLAN, "--measure", "1ms", "--execute", "--lock-timeout", "1s"];
+    let started = Instant::now();
     let mut running = env.spawn(&fence);
     let (mut session, mut longest) = (database.session(), Duration::ZERO);
     while running.try_wait().unwrap().is_none() {
@@ -37,10 +38,10 @@ fn assert_fence_times_out(database: &Database, id: &str) {
     let stderr = String::from_utf8(output.stderr).unwrap();
     assert_eq!(output.status.code(), Some(1), "{stderr}");
     assert!(stderr.contains("fencing incomplete: 1"), "{stderr}");
-    assert!(longest > Duration::from_millis(500), "inserts were never blocked: {longest:?}");
-    assert!(longest < Duration::from_secs(3), "inserts were blocked too long: {longest:?}");
+    assert!(started.elapsed() >= Duration::from_secs(1), "the fence did not wait for its lock");
+    assert!(longest < Duration::from_secs(5), "the default lock timeout was used: {longest:?}");
     blocker.run("COMMIT").unwrap();
-    env.ok(&fence);
+    env.ok(&FENCE);
 }
 
 #[test]

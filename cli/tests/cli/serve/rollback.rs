@@ -182,17 +182,21 @@ fn stock_row_set_back_is_refused_after_a_restart_and_on_a_fresh_host() {
 
 #[test]
 #[ignore = "stock: needs a Cassandra cluster with default settings"]
-fn stock_server_follows_advance_and_drop() {
-    const DOCUMENTED_DELAY: Duration = Duration::from_secs(5);
+fn stock_a_running_server_follows_an_advance_and_a_drop() {
     let live = keyspace();
     let server = Served::start(&live.env, &[]);
     assert_eq!(incr(&server), Ok(1));
     live.new_env().ok(&["advance", "orders", "--above", "900000"]);
-    thread::sleep(DOCUMENTED_DELAY);
-    assert!(incr(&server).unwrap() > 900_000);
+    // Too few requests to empty a block, so the server must have followed the change.
+    let poll = || {
+        (0..30).map(|_| {
+            thread::sleep(Duration::from_secs(1));
+            incr(&server)
+        })
+    };
+    assert!(poll().any(|id| id.unwrap() > 900_000));
     live.new_env().ok(&["drop", "orders", "--yes"]);
-    thread::sleep(DOCUMENTED_DELAY);
-    assert!(incr(&server).unwrap_err().contains("dropped"));
+    assert!(poll().find_map(Result::err).unwrap().contains("dropped"));
 }
 
 /// Restores every table of a single-node keyspace from the snapshot with the keyspace's name.

@@ -16,7 +16,7 @@ async fn store_outage_is_reported_without_failing_readiness() {
     let options = Options { wait: std::time::Duration::from_millis(200), ..Options::default() };
     let running = TestServer::with_store(store.handle(), options).await;
     let post = "POST /v1/sequences/orders/ids";
-    assert_eq!(fetch(running.http, post, "").await.status, 200);
+    while fetch(running.http, post, "").await.status != 200 {}
     store.set_unavailable(true);
     let refused = loop {
         let response = fetch(running.http, post, "").await;

@@ -1,13 +1,14 @@
 //! Tests with a real driver, sqlx.
 
 use std::collections::HashSet;
+use std::sync::mpsc;
 use std::time::Duration;
 
 use lamport_seq::{Catalog, Definition};
 use lamport_seq_serve::Options;
 use sqlx::postgres::{PgConnectOptions, PgDatabaseError, PgPool, PgPoolOptions};
 use tokio::task::JoinSet;
-use tokio::time::{sleep, timeout};
+use tokio::time::advance;
 
 use crate::TestServer;
 
@@ -20,6 +21,16 @@ pub(crate) async fn pool(running: &TestServer, password: &str) -> Result<PgPool,
     PgPoolOptions::new().max_connections(8).connect_with(options).await
 }
 
+/// Stops Tokio's clock until the result is dropped. Without optimization, password hashing can take
+/// longer than the server allows for a login.
+fn stop_the_clock() -> mpsc::Sender<()> {
+    tokio::time::pause();
+    let (guard, dropped) = mpsc::channel();
+    // A paused clock does not advance by itself while a blocking task runs.
+    tokio::task::spawn_blocking(move || dropped.recv());
+    guard
+}
+
 fn code(error: &sqlx::Error) -> String {
     let code = error.as_database_error().and_then(sqlx::error::DatabaseError::code);
     code.map_or_else(|| error.to_string(), String::from)
@@ -29,6 +40,7 @@ fn code(error: &sqlx::Error) -> String {
 async fn connection_pool_receives_no_duplicates() {
     let options = Options { password: Some("it's a secret".to_owned()), ..Options::default() };
     let running = TestServer::start(options).await;
+    let clock = stop_the_clock();
     let pool = pool(&running, "it's a secret").await.unwrap();
     let mut callers = JoinSet::new();
     for _ in 0..16 {
@@ -49,6 +61,7 @@ async fn connection_pool_receives_no_duplicates() {
     assert_eq!(ids, (1..=16 * 50 * 4).collect());
     let refused = sqlx::query("SELECT nextval('ordres')").execute(&pool).await.unwrap_err();
     assert_eq!(code(&refused), "42P01");
+    drop(clock);
     pool.close().await;
     running.stop().await;
 }
@@ -76,14 +89,17 @@ async fn unquoted_mixed_case_name_gets_a_quoting_hint() {
 async fn a_wrong_password_gets_no_id() {
     let options = Options { password: Some("lab".to_owned()), ..Options::default() };
     let running = TestServer::start(options).await;
+    let clock = stop_the_clock();
     for wrong in ["", "Lab", "lab "] {
         assert_eq!(code(&pool(&running, wrong).await.unwrap_err()), "28P01", "{wrong}");
     }
+    drop(clock);
     running.stop().await;
 }
 
 #[tokio::test]
 async fn password_is_accepted_as_written_and_normalized() {
+    let _clock = stop_the_clock();
     for forms in [["pass²word", "pass2word"], ["abcµ2", "abc\u{3bc}2"], ["a\u{a0}b", "a b"]] {
         let password = Some(forms[0].to_owned());
         let running = TestServer::start(Options { password, ..Options::default() }).await;
@@ -100,14 +116,15 @@ async fn password_file_is_reloaded_without_closing_sessions() {
     let running =
         TestServer::with_config(Options::default(), |config| config.password_file(file.path()))
             .await;
+    let _clock = stop_the_clock();
     let mut session = pool(&running, "old").await.unwrap().acquire().await.unwrap();
     std::fs::write(&file, "new\n").unwrap();
-    let reloaded = async {
-        while pool(&running, "new").await.is_err() {
-            sleep(Duration::from_millis(200)).await;
-        }
-    };
-    timeout(Duration::from_secs(60), reloaded).await.unwrap();
+    let mut polls = 0;
+    while pool(&running, "new").await.is_err() {
+        assert!(polls < 120, "the file was not reloaded");
+        advance(Duration::from_secs(1)).await;
+        polls += 1;
+    }
     assert_eq!(code(&pool(&running, "old").await.unwrap_err()), "28P01");
     sqlx::query("SELECT nextval('orders')").execute(&mut *session).await.unwrap();
 }

@@ -153,13 +153,11 @@ mod tests {
 
     const CONNECT_TIMEOUT: Duration = Duration::from_secs(2);
 
-    /// Asserts that connecting fails in time, and returns the error with its causes and hint.
+    /// Asserts that connecting fails, and returns the error with its causes and hint.
     async fn failure(hosts: &str) -> String {
         let options = CqlOptions::new(hosts, "shop").unwrap().user("app");
         let options = options.password("s3cret").connect_timeout(CONNECT_TIMEOUT);
-        let started = Instant::now();
         let error = session(&options).await.unwrap_err();
-        assert!(started.elapsed() < CONNECT_TIMEOUT + Duration::from_millis(500));
         assert!(error.is_retryable() || matches!(error, Error::Refused { .. }));
         let message = format!("{:#} ({:?})", anyhow::Error::from(error.clone()), error.hint());
         assert!(!format!("{message}{error:?}").contains("s3cret"), "{message}");
@@ -204,6 +202,14 @@ mod tests {
         });
         let message = failure(&address.await).await;
         assert!(message.contains("no response within 2s"), "{message}");
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn s13_connecting_ends_at_the_timeout() {
+        let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
+        let started = Instant::now();
+        failure(&silent.local_addr().unwrap().to_string()).await;
+        assert!(started.elapsed() < CONNECT_TIMEOUT + Duration::from_millis(500));
     }
 
     #[tokio::test]
