@@ -1,13 +1,25 @@
 //! Unique integer IDs for Apache Cassandra, with no coordinator and no reliance on clocks.
 //!
 //! A table holds one Lamport timestamp per named sequence. A client reserves a block of IDs by
-//! advancing the timestamp with a lightweight transaction, then issues them from memory. IDs stay
-//! unique across any number of processes, despite network faults, client crashes and the failure of
-//! a minority of replicas. When ownership of a block is uncertain, the block is *burned*: it leaves
-//! a gap rather than risk a duplicate.
+//! advancing the timestamp with a lightweight transaction, then issues them from memory. When
+//! ownership of a block is uncertain, the block is *burned*: it leaves a gap rather than risk a
+//! duplicate.
 //!
-//! Labels such as S3 and L4 refer to the safety rules in `docs/design.md`. The statements sent to
-//! the database are specified in `docs/protocol.md`.
+//! # Guarantee
+//!
+//! **As long as no replica loses a write that it has acknowledged, no ID is issued twice.** This
+//! holds for any number of processes, and under any failure of the network, of clients or of a
+//! minority of replicas.
+//!
+//! Cassandra's default settings do not meet this condition. With them, a crash of one server process
+//! or a topology change can *roll back* a sequence. Set `commitlog_sync: batch` and
+//! `paxos_variant: v2` on every node, and check the cluster with `lseq doctor`. With any settings, a
+//! restore or a lost disk can also cause a rollback.
+//!
+//! Clients detect a rollback with durable watermarks, and then refuse to issue IDs. By default, the
+//! only watermarks are in the same keyspace as the sequences, so the same failure can erase them.
+//! Use [`store::WatermarkOptions`] to add a directory on the host or an independent store.
+//! `docs/rollback-protection.md` describes what each location detects.
 //!
 //! # Overview
 //!
@@ -23,6 +35,9 @@
 //! - [`Error`] reports what failed and whether the store may have changed. A [`Stop`] needs an
 //!   operator.
 //! - [`store::Store`] is the trait to implement for another storage backend.
+//!
+//! Labels such as S3 and L4 refer to the safety rules in `docs/design.md`. The statements sent to
+//! the database are specified in `docs/protocol.md`.
 //!
 //! # Examples
 //!
@@ -71,9 +86,13 @@ mod values;
 
 pub use self::catalog::{
     Advance, Advanced, Catalog, CorruptSequence, Explained, IdStatus, KeyCatalog, KeyScan,
-    RecordAuthor, SequenceInfo, recovery,
+    RecordAuthor, SequenceInfo,
 };
+// The implementation of `lseq recover`.
+#[doc(hidden)]
+pub use self::catalog::recovery;
 // The original names of these types.
+#[doc(hidden)]
 pub use self::catalog::{IdStatus as Fate, RecordAuthor as Witness};
 pub use self::error::{Error, LeaseLoss, Stop, StopCause};
 pub use self::lease::{

@@ -28,8 +28,8 @@ pub struct SequenceInfo {
     /// an unused key.
     pub per_key: bool,
     /// The evidence that the sequence was rolled back, if there is any. IDs beyond `timestamp` may
-    /// then have been issued, and clients refuse the sequence until it is
-    /// [recovered](crate::Catalog::recover).
+    /// then have been issued, and clients refuse the sequence until `lseq recover` has moved it
+    /// past the evidence.
     pub rollback: Option<StopCause>,
 }
 

@@ -103,7 +103,8 @@ impl Catalog {
 
     /// Creates a sequence.
     ///
-    /// This takes two conditional writes, and reads that need every replica (S6).
+    /// This takes two conditional writes, and reads that need every replica (S6). It also reads and
+    /// raises the durable watermarks.
     ///
     /// # Errors
     ///

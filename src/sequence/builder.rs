@@ -332,8 +332,8 @@ impl IntoFuture for SequenceBuilder {
 
     /// Opens the sequence, creating it if requested. No IDs are reserved yet.
     ///
-    /// Opening takes two serial reads. Creating adds two conditional writes and two reads that need
-    /// every replica (S6).
+    /// Opening takes two serial reads, and reads the durable watermarks. Creating adds two
+    /// conditional writes and two reads that need every replica (S6), and raises the watermarks.
     ///
     /// # Errors
     ///

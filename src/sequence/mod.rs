@@ -76,9 +76,12 @@ impl Sequence {
     /// Returns the next ID, waiting for a reservation if none is buffered.
     ///
     /// A reservation costs one conditional write and one serial read, plus one of each per
-    /// conflict. Concurrent callers share a reservation, and prefetching keeps a steady load from
-    /// waiting. On a strict sequence, every call waits for a reservation that is sent after the
-    /// call starts.
+    /// conflict. It also reads the [durable watermarks](crate::store::WatermarkOptions) before the
+    /// write and raises them after it. In Cassandra's `watermarks` table, that takes at least two
+    /// reads and one write, which reservations within 100 ms of each other share.
+    ///
+    /// Concurrent callers share a reservation, and prefetching keeps a steady load from waiting. On
+    /// a strict sequence, every call waits for a reservation that is sent after the call starts.
     ///
     /// # Errors
     ///
@@ -199,8 +202,8 @@ impl Sequence {
     /// Reserves exactly `count` contiguous IDs directly from the store.
     ///
     /// The range is durable and exclusive. To keep this generator's IDs monotonic, its buffered IDs
-    /// are burned, so use a separate generator for bulk ranges. Each call costs one conditional
-    /// write and one serial read, plus one of each per conflict.
+    /// are burned, so use a separate generator for bulk ranges. Each call makes one reservation,
+    /// whose cost is described under [`next_id`](Self::next_id).
     ///
     /// # Errors
     ///
@@ -370,6 +373,7 @@ impl Sequence {
     }
 
     /// The original name of [`check_jump`](Self::check_jump).
+    #[doc(hidden)]
     pub fn consent(&self, count: u64) -> Result<(), Error> {
         self.check_jump(count)
     }

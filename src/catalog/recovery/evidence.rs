@@ -106,6 +106,7 @@ impl Catalog {
     ///
     /// Fails if the row is corrupt or cannot be read. Failures of other sources are listed in
     /// [`Evidence::unreadable`].
+    #[doc(hidden)]
     pub async fn evidence<N>(&self, name: N) -> Result<Evidence, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,

@@ -30,6 +30,7 @@ impl Catalog {
     /// # Errors
     ///
     /// [`Error::Unavailable`] or [`Error::Refused`] if the store cannot be read.
+    #[doc(hidden)]
     pub async fn inventory(&self) -> Result<Inventory, Error> {
         let (names, failures) = self.store.list_watermarks(self.timeout).await?;
         let unreadable = failures.into_iter().map(Unreadable::from).collect();

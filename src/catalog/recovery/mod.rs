@@ -51,6 +51,7 @@ impl Catalog {
     /// # Errors
     ///
     /// [`Error::Refused`] if the store cannot keep notices, or [`Error::Unavailable`].
+    #[doc(hidden)]
     pub async fn request_evidence<N>(&self, name: N) -> Result<(), Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -70,6 +71,7 @@ impl Catalog {
     ///
     /// [`Error::NotAdopted`] if the row has no creation record. Otherwise see
     /// [`evidence`](Self::evidence).
+    #[doc(hidden)]
     pub async fn plan_recovery<N>(&self, name: N, options: &RecoveryOptions) -> Result<Plan, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,
@@ -95,6 +97,7 @@ impl Catalog {
     ///
     /// [`Error::RecoveryBlocked`] if the plan has a blocker. After any other error, or if the
     /// future is dropped, the recovery may be partial: plan and recover again.
+    #[doc(hidden)]
     pub async fn recover(&self, plan: &Plan) -> Result<(), Error> {
         let name = &plan.evidence.name;
         let Some(Target { value, definition, .. }) = plan.approved_target()? else { return Ok(()) };

@@ -33,8 +33,8 @@ const CONCURRENCY: usize = 32;
 ///
 /// - After an [advance](crate::Catalog::advance), it burns its buffered IDs and continues.
 /// - After a [drop](crate::Catalog::drop) or a detected rollback, it stops.
-/// - After a [recovery](crate::Catalog::recover), a stopped sequence [can be
-///   reopened](crate::Sequence::can_reopen) on the same handle.
+/// - After `lseq recover`, a stopped sequence [can be reopened](crate::Sequence::can_reopen) on the
+///   same handle.
 ///
 /// An idle follower sends at most three reads per round, regardless of the number of sequences.
 /// Store failures are logged and retried; buffered IDs are still issued in the meantime. Use one

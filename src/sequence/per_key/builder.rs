@@ -93,7 +93,7 @@ impl IntoFuture for PerKeySequenceBuilder {
     type Output = Result<PerKeySequence, Error>;
     type IntoFuture = Pin<Box<dyn Future<Output = Self::Output> + Send>>;
 
-    /// Opens the sequence with two serial reads.
+    /// Opens the sequence with two serial reads, and reads its durable watermarks.
     ///
     /// # Errors
     ///

@@ -15,6 +15,7 @@ mod notices;
 mod records;
 mod routing;
 mod rows;
+#[doc(hidden)]
 pub mod scan;
 mod schema;
 mod statements;

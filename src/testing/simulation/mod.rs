@@ -30,12 +30,14 @@ mod buffer;
 mod client;
 mod connection;
 mod context;
+#[doc(hidden)]
 pub mod keys;
 pub mod leases;
 mod location;
 mod notices;
 mod operator;
 mod rng;
+#[doc(hidden)]
 pub mod rollbacks;
 mod store;
 mod watermarks;

@@ -10,9 +10,10 @@ use crate::history::check::step::{Checker, Issued, Step};
 
 #[derive(Debug, Default)]
 pub(super) struct Explained {
-    /// For each pending reservation, the first IDs that become invalid if it fails.
+    /// The first IDs issued from each pending reservation. If the reservation fails, they are
+    /// reported as a violation.
     dependent: HashMap<u32, Issued>,
-    /// For each pending reservation, the IDs that another reservation could also explain.
+    /// The IDs that may come from either a pending reservation or another one.
     ambiguous: BTreeMap<u32, Vec<Issued>>,
 }
 
