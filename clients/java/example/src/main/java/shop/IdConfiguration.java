@@ -9,9 +9,9 @@ import org.springframework.context.annotation.Configuration;
 @Configuration
 class IdConfiguration {
     @Bean
-    IdClient ids(@Value("${lseq.urls}") String[] urls,
-            @Value("${lseq.password:#{null}}") String password,
-            @Value("${lseq.timeout:2s}") Duration timeout) {
+    IdClient ids(@Value("${ids.urls}") String[] urls,
+            @Value("${ids.password:#{null}}") String password,
+            @Value("${ids.timeout:2s}") Duration timeout) {
         return IdClient.builder(urls).password(password).timeout(timeout).build();
     }
 }

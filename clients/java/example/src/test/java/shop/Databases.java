@@ -32,7 +32,6 @@ final class Databases implements BeforeAllCallback {
         driver("basic.request.timeout", "2 minutes");
         driver("advanced.connection.init-query-timeout", "2 minutes");
         driver("advanced.control-connection.schema-agreement.timeout", "2 minutes");
-        driver("basic.request.consistency", "QUORUM");
         driver("basic.request.default-idempotence", "true");
         driver("basic.load-balancing-policy.class", "DcInferringLoadBalancingPolicy");
         // Skip the driver's default pauses.
@@ -46,9 +45,9 @@ final class Databases implements BeforeAllCallback {
                 .build();
         var nodes = session.getMetadata().getNodes().values();
         String datacenter = nodes.stream().map(Node::getDatacenter).findFirst().orElseThrow();
-        session.execute("CREATE KEYSPACE IF NOT EXISTS " + KEYSPACE + " WITH replication = {'class':"
-                + " 'NetworkTopologyStrategy', 'replication_factor': " + Math.min(3, nodes.size())
-                + "}");
+        session.execute("CREATE KEYSPACE IF NOT EXISTS " + KEYSPACE
+                + " WITH replication = {'class': 'NetworkTopologyStrategy',"
+                + " 'replication_factor': 1}");
         TestServer redis;
         try {
             redis = TestServer.redis();

@@ -37,7 +37,7 @@ class FailoverIT {
     private static final int THREADS = 16;
 
     /** Small responses make the buffer depend on the servers during every outage. */
-    private static final String[] OPTIONS = {"--ids-per-call", "100"};
+    private static final String[] OPTIONS = {"--only", "orders", "--ids-per-call", "100"};
 
     private static final List<TestServer> servers = new ArrayList<>();
     private static TestStore store;
@@ -53,7 +53,7 @@ class FailoverIT {
 
     @DynamicPropertySource
     static void configure(DynamicPropertyRegistry properties) {
-        properties.add("lseq.urls", () -> servers.get(0).url() + "," + servers.get(1).url());
+        properties.add("ids.urls", () -> servers.get(0).url() + "," + servers.get(1).url());
     }
 
     @AfterAll

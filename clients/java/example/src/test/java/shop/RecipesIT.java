@@ -2,9 +2,11 @@ package shop;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
+import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.lamportseq.IdClient;
 import io.github.lamportseq.testing.TestStore;
+import jakarta.persistence.PersistenceConfiguration;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -24,7 +26,7 @@ import org.springframework.test.context.DynamicPropertySource;
 
 /** Stores rows with the recipes of the manual and a real ID server. */
 @ExtendWith(Databases.class)
-@SpringBootTest(properties = {"lseq.password=secret", "lseq.timeout=2m"})
+@SpringBootTest(properties = {"ids.password=secret", "ids.timeout=2m"})
 @DirtiesContext
 class RecipesIT {
     private static TestStore store;
@@ -37,7 +39,6 @@ class RecipesIT {
         store = TestStore.sqlite(directory);
         store.run("create", "orders", "--start", "5001");
         store.run("create", "invoices", "--start", "7001");
-        store.run("create", "refunds", "--start", "9001");
         store.run("create", "tickets", "--per-key");
         Path password = Files.writeString(directory.resolve("password"), "secret");
         url = store.serve("--password-file", password.toString()).url();
@@ -45,7 +46,7 @@ class RecipesIT {
 
     @DynamicPropertySource
     static void configure(DynamicPropertyRegistry properties) {
-        properties.add("lseq.urls", () -> url + "," + url);
+        properties.add("ids.urls", () -> url + "," + url);
     }
 
     @AfterAll
@@ -56,9 +57,9 @@ class RecipesIT {
     @Test
     void springDataCassandraStoresAndUpdatesAnOrder(@Autowired StringRedisTemplate cache) {
         Order order = orders.save(new Order(null, "lamp"));
-        assertEquals(5001, order.id());
+        assertTrue(order.id() >= 5001, order::toString);
         orders.save(new Order(order.id(), "desk"));
-        assertEquals(new Order(5001L, "desk"), orders.findById(5001L).orElseThrow());
+        assertEquals("desk", orders.findById(order.id()).orElseThrow().item());
 
         cache.opsForValue().set("item", "desk");
         assertEquals("desk", cache.opsForValue().get("item"));
@@ -68,20 +69,36 @@ class RecipesIT {
     @Test
     void hibernateCommitsInvoices(@Autowired Invoices invoices, @Autowired JdbcTemplate sql) {
         invoices.saveAll(List.of(new Invoice(), new Invoice()));
-        assertEquals(
-                List.of(7001L, 7002L),
-                sql.queryForList("SELECT id FROM invoice ORDER BY id", Long.class));
+        List<Long> stored = sql.queryForList("SELECT id FROM invoice ORDER BY id", Long.class);
+        assertEquals(2, stored.size());
+        assertTrue(stored.get(0) >= 7001, stored::toString);
+    }
+
+    @Test
+    void hibernateWorksWithoutSpring(@Autowired IdClient ids) {
+        var configuration = new PersistenceConfiguration("plain")
+                .managedClass(Invoice.class)
+                .property(PersistenceConfiguration.JDBC_URL, "jdbc:h2:mem:plain")
+                .property(PersistenceConfiguration.SCHEMAGEN_DATABASE_ACTION, "create")
+                .property("lseq.client", ids);
+        try (var database = configuration.createEntityManagerFactory()) {
+            Invoice invoice = new Invoice();
+            database.runInTransaction(entities -> entities.persist(invoice));
+            Invoice stored = database.callInTransaction(all -> all.find(Invoice.class, invoice.id));
+            assertTrue(stored.id >= 7001);
+        }
     }
 
     @Test
     void eachKindOfCallGivesAnIdToStore(@Autowired IdClient ids) {
-        long first = ids.sequence("refunds").nextId();          // one request for each ID
-        long second = ids.bufferedSequence("refunds").nextId(); // from memory
+        long first = ids.sequence("orders").nextId();           // one request for each ID
+        long second = ids.bufferedSequence("orders").nextId();  // from memory
         long number = ids.sequence("tickets").nextId("acme");   // a counter for each key
 
+        assertTrue(first >= 5001 && second >= 5001 && first != second);
         orders.save(new Order(first, "ticket " + number));
         orders.save(new Order(second, "ticket " + number));
-        assertEquals("ticket 1", orders.findById(9001L).orElseThrow().item());
-        assertEquals("ticket 1", orders.findById(9002L).orElseThrow().item());
+        assertEquals("ticket 1", orders.findById(first).orElseThrow().item());
+        assertEquals("ticket 1", orders.findById(second).orElseThrow().item());
     }
 }

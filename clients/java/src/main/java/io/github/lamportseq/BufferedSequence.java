@@ -5,6 +5,7 @@ import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Queue;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.Lock;
 import java.util.concurrent.locks.ReentrantLock;
@@ -43,10 +44,13 @@ final class BufferedSequence implements Sequence {
     private final long maxAgeNanos;
     private final double windowNanos;
 
+    /** Whether the last refill failed, so that an outage is logged once. */
+    private final AtomicBoolean failing = new AtomicBoolean();
+
     private final Lock lock = new ReentrantLock();
     private final Condition changed = lock.newCondition();
 
-    // Only `current` is read without the lock.
+    // The lock guards the fields below. Only `current` is also read without it.
     private volatile Block current;
     private final Queue<Block> reserve = new ArrayDeque<>();
     private long reservedIds;
@@ -56,7 +60,6 @@ final class BufferedSequence implements Sequence {
     private double demand;
     private long demandTime;
     private boolean refilling;
-    private boolean failing;
 
     BufferedSequence(
             String name,
@@ -131,60 +134,67 @@ final class BufferedSequence implements Sequence {
         demandTime = now;
     }
 
+    /** Returns how many IDs to request now, which may be 0. */
+    private long wanted() {
+        long count = Math.min(maxCount, Math.max(MIN_COUNT, (long) demand));
+        return reservedIds > demand / 2 ? 0 : count;
+    }
+
     private void startRefill() {
-        if (!refilling && maxCount > 0 && reservedIds <= demand / 2) {
-            long count = Math.min(maxCount, Math.max(MIN_COUNT, (long) demand));
+        long count = wanted();
+        if (!refilling && count > 0) {
             scheduler.execute(() -> refill(count));
             refilling = true;
         }
     }
 
-    private void refill(long count) {
-        long requested = scheduler.nanoTime();
+    private void refill(long firstCount) {
+        long count = firstCount;
         try {
-            Allocation allocation = allocate(count, Deadline.after(timeout));
-            locked(() -> {
-                store(allocation, maxAgeNanos - (scheduler.nanoTime() - requested));
-                refilling = false;
-                failing = false;
-                startRefill();
-                changed.signalAll();
-            });
+            while (count > 0) {
+                long expiry = scheduler.nanoTime() + maxAgeNanos;
+                count = store(allocate(count, Deadline.after(timeout)), expiry);
+                failing.set(false);
+            }
         } catch (IdException failure) {
-            if (endFailedRefill()) {
+            if (!failing.getAndSet(true)) {
                 LOG.log(Level.WARNING, "cannot refill `" + name + "`: " + failure.getMessage());
             }
-        } catch (RuntimeException | Error unexpected) {
-            endFailedRefill();
-            throw unexpected;
+        } finally {
+            if (count > 0) {
+                // Waiting callers now make their own requests.
+                locked(() -> {
+                    refilling = false;
+                    changed.signalAll();
+                });
+            }
         }
     }
 
-    /** Lets waiting callers make their own requests, and returns whether the failure is new. */
-    private boolean endFailedRefill() {
+    /** Adds IDs to the reserve, and returns how many to request next. */
+    private long store(Allocation allocation, long expiry) {
+        List<Block> blocks = allocation.ranges().stream().map(Block::new).toList();
+        long lifetime = expiry - scheduler.nanoTime();
+        // A timer enforces the age, because reading the clock costs more than issuing an ID.
+        scheduler.schedule(() -> blocks.forEach(Block::burn), lifetime);
         lock.lock();
         try {
-            boolean first = !failing;
-            failing = true;
-            refilling = false;
+            if (allocation.strict() || lifetime <= 0) {
+                maxCount = 0;
+            } else if (maxCount > 0) {
+                maxCount = allocation.maxCount();
+                for (Block block : blocks) {
+                    reserve.add(block);
+                    reservedIds += block.size();
+                }
+            }
+            long count = wanted();
+            refilling = count > 0;
             changed.signalAll();
-            return first;
+            return count;
         } finally {
             lock.unlock();
         }
-    }
-
-    private void store(Allocation allocation, long lifetimeNanos) {
-        if (allocation.strict() || maxCount == 0 || lifetimeNanos <= 0) {
-            maxCount = 0;
-            return;
-        }
-        maxCount = allocation.maxCount();
-        List<Block> blocks = allocation.ranges().stream().map(Block::new).toList();
-        // A timer enforces the age, because reading the clock costs more than issuing an ID.
-        scheduler.schedule(() -> blocks.forEach(Block::burn), lifetimeNanos);
-        reserve.addAll(blocks);
-        reservedIds += blocks.stream().mapToLong(Block::size).sum();
     }
 
     private Allocation allocate(long count, Deadline deadline) {

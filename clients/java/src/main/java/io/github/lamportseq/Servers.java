@@ -72,7 +72,10 @@ final class Servers {
                     preferred = (server + 1) % urls.size();
                 }
                 if ((attempt + 1) % urls.size() == 0) {
-                    TimeUnit.NANOSECONDS.sleep(Math.min(PAUSE_NANOS, deadline.nanosLeft()));
+                    if (deadline.nanosLeft() < 2 * PAUSE_NANOS) {
+                        break;
+                    }
+                    TimeUnit.NANOSECONDS.sleep(PAUSE_NANOS);
                 }
             }
         } catch (InterruptedException interrupted) {
