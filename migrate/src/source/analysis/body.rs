@@ -71,10 +71,10 @@ enum Section {
 /// Everything a routine does that can affect IDs. Names are not yet resolved.
 #[derive(Debug, Default)]
 pub(super) struct Effects {
-    engine: Engine,
+    pub(super) engine: Engine,
     section: Section,
     /// The number of blocks that have begun so far.
-    blocks: usize,
+    pub(super) blocks: usize,
     pub(super) writes: Vec<Write>,
     /// Assignments to variables, including `NEW` and its fields.
     pub(super) assignments: Vec<(Name, Value)>,
@@ -214,12 +214,7 @@ impl Effects {
             ("return", _) => self.returns_other_row |= !is_same_row(rest),
             // Inside a trigger, MySQL's DO discards errors from the functions it calls.
             ("do", Engine::MySql) => self.catches_errors = true,
-            ("declare", Engine::MySql) => {
-                let count = rest.chunks(2).take_while(|pair| keyword(pair, 1) == ",").count();
-                for name in rest.iter().step_by(2).take(count + 1) {
-                    self.declare(name, split_before(rest, &["default"]).1.get(1..))?;
-                }
-            }
+            ("declare", Engine::MySql) => self.mysql_declaration(rest)?,
             ("execute", _) => rest = nodes,
             ("create" | "drop", _) => match temporary::parse(nodes)? {
                 Ddl::Create { name, definition } => {
@@ -237,58 +232,6 @@ impl Effects {
             _ => return None,
         }
         self.expression(rest, false);
-        Some(())
-    }
-
-    /// Records a PL/pgSQL declaration.
-    fn declaration(&mut self, nodes: &[Node]) -> Option<()> {
-        let [name, kind, rest @ ..] = nodes else { return None };
-        if is_row(name.path()) || matches!(name.keyword(), "insert" | "update" | "merge") {
-            return None;
-        }
-        let (modifiers, initializer) = split_before(rest, &[":=", "=", "default"]);
-        if kind.keyword() == "alias" {
-            // Assignments to an alias change the original, so neither has a known value.
-            let original = rest.get(1)?.path();
-            if original.chunks(1).any(is_row) {
-                return None;
-            }
-            self.assign(original, Value::Computed);
-        }
-        if !skip_any(modifiers, &["%", "rowtype", "type"]).is_empty() && initializer.is_empty() {
-            self.assign(name.path(), Value::Computed);
-        }
-        self.variables.push((name.path().first()?.clone(), kind.path().to_vec()));
-        self.declare(name, initializer.get(1..))?;
-        self.expression(rest, false);
-        Some(())
-    }
-
-    fn declare(&mut self, name: &Node, initializer: Option<&[Node]>) -> Option<()> {
-        // PL/pgSQL declares variables before `BEGIN`, and MySQL after it.
-        if self.blocks == usize::from(self.engine == Engine::MySql) {
-            self.locals.insert(name.path().first()?.clone());
-        }
-        if let Some(initializer) = initializer {
-            self.assign(name.path(), Value::parse(initializer, self.engine));
-        }
-        Some(())
-    }
-
-    fn assign(&mut self, target: &[String], value: Value) {
-        let values = value.into_alternatives().into_iter();
-        self.assignments.extend(values.map(|value| (target.to_vec(), value)));
-    }
-
-    /// Records `SELECT nextval(...) INTO target`, in which PL/pgSQL also allows `INTO` first.
-    fn select_next_value(&mut self, nodes: &[Node]) -> Option<()> {
-        let list = nodes.get(1..).filter(|_| keyword(nodes, 0) == "select")?;
-        let (before, into) = split_before(list, &["into"]);
-        let (target, after) = skip_any(into.get(1..)?, &["strict"]).split_first()?;
-        let (([], list) | (list, [])) = (before, after) else { return None };
-        let value @ Value::NextVal(_) = Value::parse(list, self.engine) else { return None };
-        self.assign(target.path(), value);
-        self.expression(list, false);
         Some(())
     }
 
@@ -315,27 +258,6 @@ impl Effects {
         Some(())
     }
 
-    fn assignment(&mut self, nodes: &[Node]) -> Option<()> {
-        let (target, rest) = nodes.split_first()?;
-        let subscripts = rest.iter().take_while(|node| matches!(node, Node::Brackets(_))).count();
-        if target.path().is_empty() || !matches!(keyword(rest, subscripts), ":=" | "=") {
-            return None;
-        }
-        self.assign(target.path(), Value::parse(skip(rest, 1), self.engine));
-        self.expression(rest, false);
-        Some(())
-    }
-
-    /// Records assignments to the comma-separated variables at the start of `nodes`.
-    fn assign_targets(&mut self, nodes: &[Node]) {
-        for pair in nodes.chunks(2) {
-            self.assign(pair[0].path(), Value::Computed);
-            if keyword(pair, 1) != "," {
-                break;
-            }
-        }
-    }
-
     /// Records a statement that may modify rows, including its common table expressions.
     fn query(&mut self, nodes: &[Node]) -> Option<()> {
         let verbs = ["select", "values", "delete", "insert", "replace", "update", "merge"];
@@ -354,7 +276,7 @@ impl Effects {
     /// Records calls, `INTO` targets and subqueries, and rejects any other embedded statement.
     ///
     /// `has_actions` allows the upsert and `MERGE` clauses that [`dml::parse`] has recorded.
-    fn expression(&mut self, nodes: &[Node], has_actions: bool) {
+    pub(super) fn expression(&mut self, nodes: &[Node], has_actions: bool) {
         for (index, node) in nodes.iter().enumerate() {
             let (before, rest) = (&nodes[..index], skip(nodes, index + 1));
             let previous = before.last().map_or("", Node::keyword);

@@ -58,13 +58,15 @@ fn inserted_tables<'g>(schema: &Schema, graph: &'g Graph<'_>, index: usize) -> V
 
 /// Returns whether `LAST_INSERT_ID()` may be used after a fence has rejected a procedure's row.
 fn leaks_ids(schema: &Schema, graph: &Graph<'_>, index: usize) -> bool {
-    let Routine { text, dialect, .. } = &schema.routines[index];
+    let Routine { text, dialect, unsupported, .. } = &schema.routines[index];
+    // MariaDB's `ORACLE` mode has its own syntax for handlers.
+    let nodes = tokenize(text, *dialect).ok().filter(|_| unsupported.is_none());
     let is_caller_that_reads = |other: usize| {
         other != index
             && graph.effects(other).identifiers.iter().any(|name| reads_last_id(name))
             && graph.reachable([other], Follow::Strings).contains(&index)
     };
-    match tokenize(text, *dialect).map_or(Recovery::Continues, |nodes| recovery(&nodes)) {
+    match nodes.map_or(Recovery::Continues, |nodes| recovery(&nodes)) {
         Recovery::Fails => false,
         Recovery::RollsBack => (0..schema.routines.len()).any(is_caller_that_reads),
         Recovery::Continues => true,

@@ -21,6 +21,7 @@ mod temporary;
 #[cfg(test)]
 mod tests;
 mod value;
+mod variables;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter::repeat;
@@ -60,13 +61,13 @@ impl Writer {
             Origin::Archived(from) | Origin::Copied(from) => {
                 supply.columns.iter().any(|column| lowercase(column) == *from)
             }
-            Origin::Unknown | Origin::Computed => false,
+            Origin::Unknown | Origin::Constant | Origin::Computed => false,
         }
     }
 
     /// Returns whether the writer evidently generates IDs, as opposed to possibly copying them.
     pub(crate) fn generates_ids(&self) -> bool {
-        matches!(self.origin, Origin::Sequence(_) | Origin::Computed)
+        matches!(self.origin, Origin::Sequence(_) | Origin::Constant | Origin::Computed)
     }
 }
 
@@ -233,9 +234,9 @@ fn passed_sequences(
     passed
 }
 
-/// Analyzes `text` as a `BEFORE` trigger on `shop.orders (x, id)`.
+/// Returns a schema in which `text` is a `BEFORE` trigger on `shop.orders (x, id)`.
 #[cfg(any(test, fuzzing))]
-fn analyze_sample(text: &str, dialect: Dialect) -> Analysis {
+fn sample_schema(text: &str, dialect: Dialect) -> Schema {
     let path = |name: &str| ["shop", name].map(str::to_owned);
     let mut schema = Schema::default();
     for table in ["orders", "log"] {
@@ -263,12 +264,13 @@ fn analyze_sample(text: &str, dialect: Dialect) -> Analysis {
         triggers,
         ..Routine::default()
     });
-    Analysis::new(&schema)
+    schema
 }
 
 #[cfg(fuzzing)]
 pub(crate) fn count_findings(text: &str) -> usize {
     let engines = [Engine::Postgres, Engine::MySql, Engine::Sqlite];
-    let analyses = engines.map(|engine| analyze_sample(text, Dialect::new(engine, "")));
+    let analyses =
+        engines.map(|engine| Analysis::new(&sample_schema(text, Dialect::new(engine, ""))));
     analyses.iter().map(|analysis| analysis.writers.len() + analysis.opaque.len()).sum()
 }

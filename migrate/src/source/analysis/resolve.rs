@@ -22,7 +22,10 @@ pub(crate) enum Origin {
     Copied(ColumnPath),
     /// A variable or query, which may hold an existing ID or a new one.
     Unknown,
+    /// The next value of a sequence, unchanged.
     Sequence(CounterPath),
+    /// A literal, which owes nothing to the sequences that the routine uses.
+    Constant,
     Computed,
 }
 
@@ -192,7 +195,7 @@ impl<'a> Resolver<'a> {
             let origin = match merge(values.iter().map(|value| self.origin(value))) {
                 _ if self.effects.returns_other_row => Origin::Computed,
                 Origin::Default => continue,
-                origin @ Origin::Sequence(_) => origin,
+                origin @ (Origin::Sequence(_) | Origin::Constant) => origin,
                 _ => Origin::Computed,
             };
             self.row_writes.extend(stored_in(table, column, &origin));
@@ -304,6 +307,7 @@ impl<'a> Resolver<'a> {
             }
             Value::Field { row, column } => self.field(row, column).unwrap_or(Origin::Unknown),
             Value::Unknown | Value::Star(_) => Origin::Unknown,
+            Value::Constant => Origin::Constant,
             Value::Computed | Value::Row(_) => Origin::Computed,
         }
     }

@@ -14,6 +14,10 @@ enum Verdict {
     Opaque,
 }
 
+fn analyze_sample(text: &str, dialect: Dialect) -> Analysis {
+    Analysis::new(&sample_schema(text, dialect))
+}
+
 /// Returns what a `BEFORE` trigger on `orders (x, id)` means for `orders.id`.
 fn verdict(engine: Engine, text: &str) -> Verdict {
     let analysis = analyze_sample(text, Dialect::new(engine, ""));
@@ -182,7 +186,8 @@ fn statements_that_leave_the_id_to_the_counter_are_safe() {
             "SELECT INTO NEW.id nextval(pg_get_serial_sequence('shop.orders', 'id'))",
             "EXECUTE 'UPDATE orders SET x = $1 RETURNING id' INTO n USING 1",
             "DECLARE k ALIAS FOR parameter; BEGIN k := 7; END",
-            "CREATE TEMP TABLE t (id int); CREATE INDEX ON t (id); UPDATE t SET id = 7; DROP TABLE t",
+            "CREATE TEMP TABLE t (id int); UPDATE t SET id = 7; DROP TABLE t",
+            "CREATE TEMP TABLE t (id int); CREATE INDEX ON t (id)",
         ],
     );
     assert_all(
@@ -291,15 +296,48 @@ fn a_writer_lists_every_sequence_that_its_value_may_come_from() {
         (Postgres, "setval('other', 7)", &["other"]),
         (Postgres, "nextval(pg_get_serial_sequence('orders', 'id')) * 2", &["orders_id_seq"]),
         (Postgres, "nextval(name)", &["orders_id_seq", "other"]),
-        (Postgres, "7", &[]),
+        (Postgres, "7); SELECT nextval('other'", &[]),
         (MySql, "nextval(other) * 2", &["other"]),
         (MySql, "2 * (NEXT VALUE FOR other)", &["other"]),
     ] {
         let text = format!("INSERT INTO log (id) VALUES ({value})");
         let analysis = analyze_sample(&text, Dialect::new(engine, ""));
         let [writer] = analysis.writers(&column) else { panic!("{analysis:?}") };
-        assert_eq!(writer.origin, Origin::Computed, "{value}");
+        assert!(writer.generates_ids(), "{value}");
         assert!(writer.sequences.iter().map(|[_, name]| name).eq(expected), "{writer:?}");
+    }
+}
+
+/// Analyzes a trigger on `orders` together with a function named `f`.
+fn analyze_call(trigger: &str, function: &str) -> Analysis {
+    let mut schema = sample_schema(trigger, Dialect::default());
+    let path = ["shop", "f"].map(str::to_owned);
+    schema.routines.push(Routine { path, text: function.to_owned(), ..Routine::default() });
+    Analysis::new(&schema)
+}
+
+#[test]
+fn a_parameter_may_hold_a_value_of_the_callers_sequences() {
+    let column = ["shop", "log", "id"].map(str::to_owned);
+    for (trigger, expected) in
+        [("n := nextval('other'); PERFORM f(n)", 1), ("n := nextval('other'); PERFORM f(7)", 0)]
+    {
+        let analysis = analyze_call(trigger, "INSERT INTO log (id) VALUES (parameter)");
+        assert_eq!(analysis.writers(&column)[0].sequences.len(), expected, "{trigger}");
+    }
+}
+
+#[test]
+fn opaque_code_names_its_trigger_only_if_it_may_insert() {
+    for (trigger, function, expected) in [
+        ("PERFORM f('INSERT INTO log DEFAULT VALUES')", "EXECUTE q", (Some("t"), false)),
+        ("PERFORM f()", "EXECUTE 'insert into ' || q", (Some("t"), true)),
+        ("PERFORM f()", "EXECUTE 'UPDATE ' || q", (None, true)),
+        ("RETURN NEW", "EXECUTE 'INSERT INTO ' || q", (None, true)),
+    ] {
+        let analysis = analyze_call(trigger, function);
+        let [opaque] = &analysis.opaque[..] else { panic!("{analysis:?}") };
+        assert_eq!((opaque.trigger.as_deref(), opaque.may_write), expected, "{function}");
     }
 }
 

@@ -26,6 +26,8 @@ pub(super) enum Value {
     Variable(String),
     /// A parameter or a query result, which may be an existing ID or a new one.
     Unknown,
+    /// A number or a string.
+    Constant,
     /// Any other expression.
     Computed,
 }
@@ -58,6 +60,8 @@ impl Value {
             }
             [name] if name.path().len() == 1 => Self::Variable(name.path()[0].clone()),
             [Node::Name(_)] => Self::Unknown,
+            [Node::String(_)] => Self::Constant,
+            [Node::Symbol(number)] if number.parse::<u64>().is_ok() => Self::Constant,
             [function, Node::Parens(arguments)] => Self::call(function, arguments, engine),
             _ if uncast.len() < nodes.len() => Self::one_of([parse(uncast)]),
             [_, _, _, _] => {

@@ -113,7 +113,11 @@ impl MySql {
 
 /// Returns a SQL condition that selects one table. The plain comparison avoids opening every table,
 /// and the binary one makes the match case-sensitive.
-fn is_table([schema, table, _]: &ColumnPath, schema_column: &str, table_column: &str) -> String {
+pub(super) fn is_table(
+    [schema, table, _]: &ColumnPath,
+    schema_column: &str,
+    table_column: &str,
+) -> String {
     let (schema, table) = (literal(schema), literal(table));
     format!(
         "{schema_column} = {schema} AND {table_column} = {table} AND BINARY {table_column} = \

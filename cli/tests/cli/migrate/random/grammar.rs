@@ -143,7 +143,8 @@ const POSTGRES_RULES: Rules = &[
             "EXECUTE 'SELECT 1; ' ||~$e${portable_write}$e$",
             "DECLARE n int; BEGIN FOR n IN EXECUTE $e${portable_write} RETURNING 1$e$ LOOP END \
              LOOP; END",
-            "CREATE TEMP TABLE t ON COMMIT DROP AS WITH w AS ({portable_write} RETURNING 1) TABLE w",
+            "CREATE TEMP TABLE t ON COMMIT DROP AS WITH w AS ({portable_write} RETURNING 1)
+             TABLE w",
             "CREATE TEMP TABLE t (n int) ON COMMIT DROP; INSERT INTO t VALUES ({value});
              {insert} {orders} (id) SELECT n FROM t",
             "EXECUTE format('INSERT INTO %I (id) VALUES (20)', 'ord' || 'ers')",
