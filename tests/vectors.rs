@@ -1,4 +1,4 @@
-//! Runs the test vectors published in `docs/protocol.md`.
+//! Runs the test vectors published in `cql/protocol.md`.
 
 #![expect(clippy::unwrap_used, reason = "test helpers fail by panicking")]
 
@@ -10,7 +10,7 @@ use lamport_seq::{Definition, LamportTimestamp, Sequence, SequenceName, StoreHan
 use tokio::time::Instant;
 use uuid::Uuid;
 
-const PAGE: &str = include_str!("../docs/protocol.md");
+const PAGE: &str = include_str!("../cql/protocol.md");
 
 fn rows() -> impl Iterator<Item = Vec<&'static str>> {
     let table = PAGE.split("| start, increment, min, max |").nth(1).unwrap();

@@ -1,4 +1,4 @@
-//! Reproduces a miscompilation of safe code by rustc 1.95.0. See docs/verification.md.
+//! Reproduces a miscompilation of safe code by rustc 1.95.0. See verification/README.md.
 
 use std::hint::black_box;
 

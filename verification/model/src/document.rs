@@ -1,4 +1,4 @@
-//! Generates `docs/counterexamples.md`.
+//! Generates `verification/counterexamples.md`.
 
 use crate::checker::explore::Counterexample;
 use crate::checker::suite::{Case, Outcome, Scenario, Section};

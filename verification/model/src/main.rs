@@ -32,7 +32,7 @@ struct Args {
     /// Run a single case
     #[arg(long, group = "mode", value_name = "NAME")]
     rule: Option<String>,
-    /// Print docs/counterexamples.md
+    /// Print verification/counterexamples.md
     #[arg(long, exclusive = true)]
     document: bool,
 }

@@ -10,8 +10,6 @@ use lamport_seq_model::sequence::setup::Setup;
 use lamport_seq_model::{document, keys, rollback, sequence};
 
 /// Relative to the package root, where Cargo runs tests.
-const DOCS: &str = "../../docs";
-
 fn assert_passes((report, passed): (String, bool)) {
     assert!(passed, "{report}");
 }
@@ -99,11 +97,11 @@ fn the_command_finds_counterexamples_and_rejects_invalid_arguments() {
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]
 fn the_documented_counterexamples_are_current() {
-    let actual = std::fs::read_to_string(format!("{DOCS}/counterexamples.md")).unwrap();
+    let actual = std::fs::read_to_string("../counterexamples.md").unwrap();
     let expected = document::render().expect("every expected counterexample should be found");
     let difference = actual.lines().zip(expected.lines()).find(|(a, b)| a != b);
     let hint = "regenerate it with `cargo run --release -p lamport-seq-model -- --document`";
-    assert!(actual == expected, "docs/counterexamples.md differs at {difference:?}; {hint}");
+    assert!(actual == expected, "counterexamples.md differs at {difference:?}; {hint}");
 }
 
 /// Returns the names of all cases, and the names of the cases that use the unmodified rules.
@@ -150,11 +148,11 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
 
 #[test]
 fn the_design_links_to_every_case() {
-    let design = std::fs::read_to_string(format!("{DOCS}/design.md")).unwrap();
+    let design = std::fs::read_to_string("../../docs/design.md").unwrap();
     for name in
         [names(&sequence::SUITE).0, names(&rollback::SUITE).0, names(&keys::SUITE).0].concat()
     {
-        let target = format!("\n[{name}]: counterexamples.md#{name}\n");
+        let target = format!("\n[{name}]: ../verification/counterexamples.md#{name}\n");
         let mentioned = design.matches(&format!("[{name}]")).count() > 1;
         assert!(mentioned && design.contains(&target), "docs/design.md does not mention {name}");
     }

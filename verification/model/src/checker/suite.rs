@@ -29,7 +29,7 @@ pub trait Scenario: Copy + Debug + Display + 'static {
 /// A variant of the rules and its expected outcome.
 #[derive(Clone, Copy, Debug)]
 pub struct Case<S: Scenario> {
-    /// The argument to `--rule`, and the heading in `docs/counterexamples.md`.
+    /// The argument to `--rule`, and the heading in `verification/counterexamples.md`.
     pub name: &'static str,
     /// The affected rules, such as `S4`.
     pub rule: &'static str,
