@@ -37,7 +37,7 @@
 //! - [`store::Store`] is the trait to implement for another storage backend.
 //!
 //! Labels such as S3 and L4 refer to the safety rules in `docs/design.md`. The statements sent to
-//! the database are specified in `docs/protocol.md`.
+//! the database are specified in `cql/protocol.md`.
 //!
 //! # Examples
 //!
@@ -133,10 +133,6 @@ pub mod __private {
 #[cfg(doctest)]
 #[doc = include_str!("../README.md")]
 struct Readme;
-
-#[cfg(doctest)]
-#[doc = include_str!("../docs/leases.md")]
-struct LeasesPage;
 
 #[cfg(doctest)]
 #[doc = include_str!("../docs/per-key.md")]

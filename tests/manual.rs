@@ -19,7 +19,9 @@ fn anchor(heading: &str) -> String {
 #[test]
 fn relative_links_resolve() {
     let mut broken = Vec::new();
-    for page in [".", "cql", "docs", "src/store/durable", "verification"].into_iter().flat_map(pages) {
+    for page in
+        [".", "cql", "docs", "src/store/durable", "verification"].into_iter().flat_map(pages)
+    {
         let text = fs::read_to_string(&page).unwrap();
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
         for link in links.filter(|link| !link.contains("://")) {

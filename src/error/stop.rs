@@ -209,7 +209,7 @@ impl Stop {
             StopCause::Corrupt(_) => {
                 "stop its clients, find out what wrote the row, and fix it manually with a \
                  conditional update that sets `value` beyond every ID ever issued; `lseq` \
-                 never modifies a corrupt row (see docs/protocol.md for the columns)"
+                 never modifies a corrupt row (see cql/protocol.md for the columns)"
                     .to_owned()
             }
             StopCause::PlainWrite(_) => format!(

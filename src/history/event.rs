@@ -1,4 +1,4 @@
-//! History events, stored as one JSON object per line. See `docs/checking-histories.md`.
+//! History events, stored as one JSON object per line. See `verification/histories.md`.
 //!
 //! Only operations that a checker needs are recorded. Reads, failed opens and calls that issue no
 //! ID are omitted. All times are in nanoseconds on the process's monotonic clock.

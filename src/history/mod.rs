@@ -2,7 +2,7 @@
 //!
 //! A [`Recorder`] logs every event that affects which IDs are issued. [`check()`] verifies
 //! uniqueness and each other [`Property`], and reports the lines involved in any violation.
-//! `docs/checking-histories.md` describes the format and the checker's limits.
+//! `verification/histories.md` describes the format and the checker's limits.
 //!
 //! # Examples
 //!

@@ -76,7 +76,7 @@ fn corrupt_and_missing_rows_are_reported() {
     --- exit 1
     error: sequence `b` in sqlite:[FOLDER]/ids.db has stopped: its row is corrupt: the row of sequence `b` is invalid: some columns of its definition are null, and some are not; buffered IDs are burned
 
-    hint: stop its clients, find out what wrote the row, and fix it manually with a conditional update that sets `value` beyond every ID ever issued; `lseq` never modifies a corrupt row (see docs/protocol.md for the columns)
+    hint: stop its clients, find out what wrote the row, and fix it manually with a conditional update that sets `value` beyond every ID ever issued; `lseq` never modifies a corrupt row (see cql/protocol.md for the columns)
     ");
     assert_snapshot!(env.run(&["status", "c"]), @"
     --- exit 1

@@ -119,7 +119,7 @@ fn foreign_writers(facts: &Facts) -> Option<Draft> {
     let shown: Vec<_> =
         names.iter().map(|name| lamport_seq::__private::text::visible_name(name)).collect();
     let problem = format!(
-        "{} {} last written by a program that does not follow docs/protocol.md (`node` is not a \
+        "{} {} last written by a program that does not follow cql/protocol.md (`node` is not a \
          UUIDv8)",
         join_names(&shown),
         verb(&names, "was", "were")

@@ -101,7 +101,7 @@ pub(super) fn corrupt_row(facts: &Facts) -> CheckResult {
         );
         let otherwise = "stop its clients, find out what wrote the row, and fix the columns with \
             a conditional update that sets `value` past every ID ever issued (see \
-            docs/protocol.md)";
+            cql/protocol.md)";
         Draft::new(problem, after_repair(facts, otherwise)).sequences(&[name])
     });
     Ok(found.collect())

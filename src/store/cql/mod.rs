@@ -1,6 +1,6 @@
 //! Sequences in Apache Cassandra or ScyllaDB: one row per sequence, lightweight transactions only.
 //!
-//! See docs/protocol.md for the tables, statements and consistency levels. Each statement sets its
+//! See cql/protocol.md for the tables, statements and consistency levels. Each statement sets its
 //! own consistency, timeout, retry policy and routing, so an application's existing session works
 //! unchanged: see [`CqlStore::from_session`].
 

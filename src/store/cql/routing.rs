@@ -1,7 +1,7 @@
 //! Coordinator selection (S13).
 //!
 //! All clients prefer the same replica for a sequence, because competing coordinators are the
-//! largest cost of a reservation (see docs/design.md). The driver routes this way only for
+//! largest cost of a reservation (see cql/protocol.md). The driver routes this way only for
 //! statements marked as lightweight transactions, and Cassandra marks none.
 
 use std::collections::HashMap;

@@ -10,7 +10,7 @@ use crate::values::Definition;
 
 /// A confirmed state of a sequence's row. A row that is later found behind it was rolled back.
 ///
-/// [`Display`](fmt::Display) and [`FromStr`] use the stored form in `docs/formats.md`.
+/// [`Display`](fmt::Display) and [`FromStr`] use the form in `src/store/durable/README.md`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct DurableWatermark {

@@ -3,7 +3,7 @@
 //! The [`sequence`], [`rollback`], [`keys`] and [`lease`] models are explored exhaustively.
 //! The [`checker`] verifies their invariants under the rules of `docs/design.md`, then breaks each
 //! rule in turn and finds the shortest counterexample. The [`document`] module renders the
-//! counterexamples as `verification/counterexamples.md`, which also states the limits of the models.
+//! counterexamples as `verification/counterexamples.md`, which also states the models' limits.
 //!
 //! The models share a structure, although the rollback and per-key models need no reduction:
 //!

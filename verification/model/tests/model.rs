@@ -9,7 +9,6 @@ use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
 use lamport_seq_model::{document, keys, rollback, sequence};
 
-/// Relative to the package root, where Cargo runs tests.
 fn assert_passes((report, passed): (String, bool)) {
     assert!(passed, "{report}");
 }

@@ -248,7 +248,7 @@ fn damage_to_new_sequences_is_reported() {
     outage  missing-row: a was created, but the row is missing: allocation fails
             review `lseq recover a`, then follow docs/recovery.md
     outage  corrupt-row: the row of b is corrupt: its value is -5, but its IDs start at 1; allocation fails
-            stop its clients, find out what wrote the row, and fix the columns with a conditional update that sets `value` past every ID ever issued (see docs/protocol.md)
+            stop its clients, find out what wrote the row, and fix the columns with a conditional update that sets `value` past every ID ever issued (see cql/protocol.md)
     unseen  rolled-back: cannot compare a corrupt row with its evidence
     2 outages; 1 of 7 checks could not run
     --- exit 1

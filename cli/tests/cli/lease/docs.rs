@@ -1,4 +1,4 @@
-//! Runs the examples in docs/leases.md. The Rust examples are doctests of the library.
+//! Runs the examples in docs/leases.md.
 
 use std::process::{Child, Command, Stdio};
 

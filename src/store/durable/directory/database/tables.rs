@@ -1,4 +1,4 @@
-//! The tables of the database, as specified in `docs/formats.md`.
+//! The tables of the database, as specified in `src/store/durable/README.md`.
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
