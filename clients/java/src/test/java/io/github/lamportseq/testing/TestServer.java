@@ -2,8 +2,7 @@ package io.github.lamportseq.testing;
 
 import java.io.BufferedReader;
 import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
+import java.net.Socket;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
@@ -11,14 +10,16 @@ import java.util.regex.Pattern;
 public record TestServer(Process process, int port) implements AutoCloseable {
     /** Starts a Redis server that stores nothing on disk. */
     public static TestServer redis() throws IOException {
-        // Redis cannot choose a free port itself.
-        int port;
-        try (ServerSocket free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            port = free.getLocalPort();
+        // Redis cannot choose a free port. This socket never listens, so Redis can bind its port,
+        // but the system gives the port to nobody else in the meantime.
+        try (Socket reserved = new Socket()) {
+            reserved.setReuseAddress(true);
+            reserved.bind(null);
+            String port = Integer.toString(reserved.getLocalPort());
+            ProcessBuilder redis = new ProcessBuilder(
+                    "redis-server", "--bind", "127.0.0.1", "--port", port, "--save", "");
+            return start(redis, "(?s)port=(\\d+).*Ready to accept connections");
         }
-        ProcessBuilder redis = new ProcessBuilder(
-                "redis-server", "--bind", "127.0.0.1", "--port", "" + port, "--save", "");
-        return start(redis, "(?s)port=(\\d+).*Ready to accept connections");
     }
 
     /** Starts a process, and waits for output that matches {@code ready} and captures the port. */
