@@ -56,7 +56,7 @@ pub use self::supply::{ColumnPath, CounterPath, Fence, Supply};
 /// Items for `lseq`. They are not covered by the compatibility policy.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::rules::{Decisions, assumptions, other_generators, tables};
+    pub use crate::rules::{Decisions, assumptions, is_enforced, other_generators, tables};
     pub use crate::steps::{discover_with, extend_with};
 }
 

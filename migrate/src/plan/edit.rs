@@ -5,7 +5,7 @@ use std::time::Duration;
 use lamport_seq::__private::text::{self, atomic_write};
 use toml_edit::{Array, DocumentMut, Item, Table};
 
-use super::{MAX_PLAN_BYTES, Plan, Planned, SeedRecord, Seeded, file};
+use super::{MAX_PLAN_BYTES, Plan, Planned, Review, SeedRecord, Seeded, file};
 use crate::error::Error;
 
 /// Earlier releases locate `[seeded]` by this exact comment.
@@ -20,7 +20,7 @@ impl Plan {
     pub(crate) fn add(
         &mut self,
         added: &Self,
-        remarks: &[Vec<String>],
+        review: &Review,
         timeout: Duration,
     ) -> Result<(), Error> {
         let new = |all: &[String], known: &[String]| -> Vec<String> {
@@ -34,14 +34,16 @@ impl Plan {
             return Ok(());
         }
         let sequences = [&self.sequences[..], &added.sequences].concat();
-        let entries = format!("\n{}", file::sequences(&added.sequences, remarks));
+        let entries = format!("\n{}", file::sequences(&added.sequences, &review.remarks));
         let edit = |document: &mut DocumentMut| {
             for (key, names) in lists.iter().filter(|(_, names)| !names.is_empty()) {
                 let list = table(document, "scope")?.entry(key);
                 let list = list.or_insert_with(|| toml_edit::value(Array::new()));
                 list.as_array_mut().ok_or("not an array")?.extend(names);
             }
-            append(table(document, "sequences")?, &entries)
+            append(table(document, "sequences")?, &entries)?;
+            *document = review.without_answered(&document.to_string()).parse()?;
+            Ok(())
         };
         self.rewrite(edit, &sequences, self.seeded.as_ref(), timeout).map_err(|problem| {
             Error::refused(format!("cannot add to {}: {problem}", self.file.display()))

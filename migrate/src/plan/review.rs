@@ -38,6 +38,21 @@ impl Review {
         ]
     }
 
+    /// Removes the comments of an earlier review about keys that have been decided since.
+    pub(super) fn without_answered(&self, plan: &str) -> String {
+        if !plan.contains("# UNDECIDED: ") {
+            return plan.to_owned();
+        }
+        let is_outdated = |line: &str| match line.strip_prefix("# UNDECIDED: ") {
+            Some(key) => !self.undecided.iter().any(|open| open == key.trim_end()),
+            None => {
+                line.starts_with("# Sequences: ")
+                    || (line.starts_with("# MISSING: ") && line.contains("no known counter"))
+            }
+        };
+        plan.split_inclusive('\n').filter(|line| !is_outdated(line)).collect()
+    }
+
     /// Returns the comments about unresolved problems and keys that have no entry.
     pub(super) fn left_out(&self) -> Vec<String> {
         let mut lines: Vec<_> =

@@ -80,10 +80,29 @@ impl Decisions {
         }
         // A key keeps the first answer that applies to it, so the counters go first.
         general.sort_by_key(|(_, answer)| !matches!(answer, Answer::Counter(_)));
+        let settles_rest = general.iter().any(|(_, answer)| !matches!(answer, Answer::Counter(_)));
         for (_, answer) in general {
             apply_to_rest(answer, plan, survey)?;
         }
-        Ok(())
+        if settles_rest { Ok(()) } else { self.check_other_tables(plan, survey) }
+    }
+
+    /// Fails if a named counter may also feed keys that the scope excludes, because its fence would
+    /// stop their tables without notice.
+    fn check_other_tables(&self, plan: &Plan, survey: &Survey) -> Result<(), Error> {
+        let is_excluded = |found: &&Found| {
+            is_undecided(plan, found)
+                && !plan.scope.covers(&found.supply)
+                && !plan.scope.ignores(&found.supply)
+        };
+        let keys = some_of(survey.found.iter().filter(is_excluded).map(|found| &found.supply));
+        let shared = self.counters.iter().find(|(_, counter)| !counter.contains("{table}"));
+        let Some((_, counter)) = shared.filter(|_| !keys.is_empty()) else { return Ok(()) };
+        let message = format!("{counter} may also feed these keys outside the scope: {keys}");
+        Err(Error::refused(message).with_hint(
+            "nothing was written: name those that use it in --counter, and add --ignore '*' for \
+             the rest",
+        ))
     }
 }
 
@@ -109,8 +128,9 @@ fn apply_to_named(
         counters.filter(|own| is_named(key, *own)).map(|own| dotted(own)).collect();
     if columns.is_empty() && counters.is_empty() {
         return Err(invalid(format!(
-            "`{key}` matches no key that needs this decision: it is misspelled, has a counter of \
-             its own, or is already decided"
+            "`{key}` matches no key that needs this decision: it is misspelled or already decided. \
+             If it is part of a composite key, add it to the `columns` of its counter's entry. If \
+             the application bypasses its default, drop the default"
         )));
     }
     plan.scope.ignored.extend(counters);
@@ -151,12 +171,15 @@ fn decide(
 
 /// Moves a key into the supply of a sequence or auto-increment column, if `counter` names one.
 fn join(column: &ColumnPath, counter: &str, survey: &mut Survey) -> Result<bool, Error> {
-    let is_counter = |found: &Found| match &found.supply.counter {
-        Some(path) => is_named(counter, path),
-        None => {
-            let first = found.supply.columns.first();
-            !found.lacks_counter() && first.is_some_and(|path| is_named(counter, path))
-        }
+    // ORMs and databases disagree about the case of the names that they derive from tables.
+    let is_named = |path: &[String]| {
+        let lowercase: Vec<_> = path.iter().map(|part| part.to_lowercase()).collect();
+        is_named(&counter.to_lowercase(), &lowercase)
+    };
+    let is_counter = |found: &Found| match (&found.supply.counter, found.supply.columns.first()) {
+        (Some(path), _) => is_named(path),
+        (None, Some(path)) => !found.lacks_counter() && (is_named(path) || is_named(&path[..2])),
+        (None, None) => false,
     };
     match survey.found.iter().filter(|found| is_counter(found)).count() {
         0 => return Ok(false),
@@ -200,7 +223,11 @@ fn no_such_counter(answer: Answer<'_>, column: &ColumnPath) -> Error {
         Answer::Counter(pattern) => counter_name(pattern, column),
         Answer::Independent | Answer::Ignored => String::new(),
     };
-    invalid(format!("the source has no counter `{name}` for {}", dotted(column)))
+    invalid(format!(
+        "the source has no counter `{name}` for {}; if that is a table that holds the next ID, the \
+         key is --independent",
+        dotted(column)
+    ))
 }
 
 fn invalid(message: String) -> Error {

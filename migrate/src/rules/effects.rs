@@ -15,6 +15,13 @@ pub fn tables(planned: &Planned) -> Vec<String> {
     tables
 }
 
+/// Returns whether the source enforces anything for the entry, as opposed to the operator's word.
+pub fn is_enforced(planned: &Planned, source: &mut Source) -> bool {
+    let Planned { supply, fence, .. } = planned;
+    source.has_counters()
+        && (*fence == Fence::Table || supply.counter.is_some() || source.generates_ids(supply))
+}
+
 /// Returns a trigger that would fail if the entry were closed.
 pub(crate) fn filling_trigger<'s>(planned: &Planned, survey: &'s Survey) -> Option<&'s str> {
     let (analysis, supply) = (&survey.analysis, &planned.supply);

@@ -6,7 +6,7 @@ use super::decisions::{is_undecided, question};
 use super::some_of;
 use crate::error::Problem;
 use crate::plan::{Plan, Planned, acceptance};
-use crate::source::{Feed, Found, Opaque, Reading, Survey};
+use crate::source::{Found, Opaque, Survey};
 use crate::supply::{ColumnPath, CounterPath, Fence, dotted};
 
 /// Up to this many opaque routines are reported one by one. More are grouped by reason.
@@ -47,12 +47,22 @@ pub fn assumptions(plan: &Plan) -> Vec<String> {
         ("these keys and counters need no sequence", plan.scope.ignored.clone()),
     ];
     let lists = lists.into_iter().filter(|(_, names)| !names.is_empty());
-    entries.chain(lists.map(|(claim, names)| format!("{claim}: {}", names.join(", ")))).collect()
+    let lists = lists.map(|(claim, names)| format!("{claim}: {}", names.join(", ")));
+    let explicit = plan.sequences.iter().any(is_exposed).then(|| {
+        "clients insert only generated IDs and target IDs into tables with a counter fence"
+            .to_owned()
+    });
+    entries.chain(lists).chain(explicit).collect()
 }
 
 /// Returns whether stored code could write target IDs to an entry without the operator knowing.
 fn needs_review(planned: &Planned) -> bool {
     planned.fence == Fence::Counter && planned.accepted.is_none()
+}
+
+/// Returns whether an entry needs a review and has columns that it applies to.
+fn is_exposed(planned: &Planned) -> bool {
+    needs_review(planned) && !planned.supply.columns.is_empty()
 }
 
 fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem> {
@@ -94,6 +104,7 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
             Problem::new(&planned.name, problem)
         }
         ([planned], _) => {
+            let fence = if needs_review(planned) { fence } else { "" };
             let new = supply.columns.iter().filter(|own| !planned.supply.columns.contains(own));
             let problem = format!(
                 "uses IDs but is not in the plan: add it to the `columns` of `{}`{fence}",
@@ -147,65 +158,77 @@ fn second_sequence(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<Pr
     Some(Problem::new(&planned.name, problem))
 }
 
+/// Returns the counters of other entries, or of none, that may feed a column of an accepted entry.
+/// Each comes with the column, and whether the catalog proves the link.
+fn foreign_counters<'a>(
+    planned: &'a Planned,
+    plan: &Plan,
+    survey: &'a Survey,
+) -> Vec<(&'a CounterPath, &'a ColumnPath, bool)> {
+    let mut counters = Vec::new();
+    if planned.fence == Fence::Table || planned.accepted.is_none() {
+        return counters;
+    }
+    for column in &planned.supply.columns {
+        counters.extend(survey.proven_counters(column).into_iter().map(|own| (own, column, true)));
+        let is_unexplained = planned.supply.counter.is_none()
+            && !plan.independent.contains(&dotted(column))
+            && survey
+                .of(planned)
+                .any(|key| key.lacks_counter() && key.supply.columns[0] == *column);
+        if is_unexplained {
+            let candidates = survey.possible_counters(column).into_iter().chain(&survey.standalone);
+            counters.extend(candidates.map(|own| (own, column, false)));
+        }
+    }
+    counters.retain(|(counter, ..)| planned.supply.counter.as_ref() != Some(counter));
+    counters
+}
+
+/// Returns the entries whose only bound may be the fence of `planned`, a counter without columns.
+pub(crate) fn dependents<'p>(
+    planned: &Planned,
+    plan: &'p Plan,
+    survey: &Survey,
+) -> Vec<&'p Planned> {
+    let Some(counter) =
+        planned.supply.counter.as_ref().filter(|_| planned.supply.columns.is_empty())
+    else {
+        return Vec::new();
+    };
+    let depends = |other: &&Planned| {
+        foreign_counters(other, plan, survey).iter().any(|(foreign, ..)| *foreign == counter)
+    };
+    plan.sequences.iter().filter(depends).collect()
+}
+
 /// Reports a counter that can carry a column of an accepted entry past its boundary.
 fn unbounded_counter(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<Problem> {
     let (direction, boundary) = (planned.direction(), planned.last_of_source());
-    let can_reach = |counter: &&CounterPath| {
-        !plan.sequences.iter().any(|owner| {
+    let is_bounded = |counter: &CounterPath| {
+        plan.sequences.iter().any(|owner| {
             owner.supply.counter.as_ref() == Some(counter)
                 && owner.direction() == direction
                 && !direction.is_beyond(owner.last_of_source(), boundary)
         })
     };
-    let problem = |column: &ColumnPath| {
-        let key = dotted(column);
-        if let Some(counter) = survey.proven_counters(column).into_iter().find(can_reach) {
-            return Some(format!(
-                "{} feeds {key} and can pass the boundary, {boundary}, which `accepted` does not \
-                 prevent: set `fence = \"table\"` in the plan entry, or stop using that counter \
-                 for the key",
-                dotted(counter)
-            ));
-        }
-        let is_unexplained =
-            |found: &Found| found.lacks_counter() && found.supply.columns.contains(column);
-        let is_explained = planned.supply.counter.is_some() || plan.independent.contains(&key);
-        if is_explained || !survey.found.iter().any(is_unexplained) {
-            return None;
-        }
-        let candidates = survey.possible_counters(column).into_iter().chain(&survey.standalone);
-        let counter = dotted(candidates.into_iter().find(can_reach)?);
-        Some(format!(
+    let mut counters = foreign_counters(planned, plan, survey).into_iter();
+    let (counter, column, is_proven) = counters.find(|(counter, ..)| !is_bounded(counter))?;
+    let (counter, key) = (dotted(counter), dotted(column));
+    let problem = if is_proven {
+        format!(
+            "{counter} feeds {key} and can pass the boundary, {boundary}, which `accepted` does \
+             not prevent: set `fence = \"table\"` in the plan entry, or stop using that counter \
+             for the key"
+        )
+    } else {
+        format!(
             "{counter} may feed {key} and can pass the boundary, {boundary}. If it does, they \
              must share an entry: run `lseq migrate rollback`, then discover a new plan with \
              `--counter`. If no counter feeds the key, add \"{key}\" to `independent` under [scope]"
-        ))
-    };
-    let is_exposed = planned.fence == Fence::Counter && planned.accepted.is_some();
-    let problem = planned.supply.columns.iter().filter(|_| is_exposed).find_map(problem)?;
-    Some(Problem::new(&planned.name, problem))
-}
-
-/// Reports IDs that are ahead of the counter that is supposed to issue them. Bounding such a
-/// counter does not bound the IDs. `reading` must not include target IDs.
-pub(crate) fn rows_ahead_of_counter(
-    planned: &Planned,
-    survey: &Survey,
-    reading: Reading,
-) -> Option<String> {
-    let counter = planned.supply.counter.as_ref().filter(|_| planned.fence == Fence::Counter)?;
-    let (direction, position) = (planned.direction(), reading.counter?);
-    let furthest = direction.furthest(planned.furthest, reading.furthest(direction));
-    let is_unproven = survey.of(planned).any(|found| found.feed != Feed::Counter);
-    (is_unproven && direction.is_beyond(furthest, position)).then(|| {
-        format!(
-            "its IDs have reached {furthest}, but {} is only at {position}. If they are computed \
-             from the counter, as with hi/lo, bounding it does not bound them: set `fence = \
-             \"table\"` in the plan entry. If those rows were inserted by hand, advance the \
-             counter to {furthest}",
-            dotted(counter)
         )
-    })
+    };
+    Some(Problem::new(&planned.name, problem))
 }
 
 /// Returns a column of the entry that code writes without using its counter, and that code.
@@ -237,8 +260,6 @@ fn bypasses(plan: &Plan, survey: &Survey) -> Vec<Problem> {
 
 /// Returns the opaque routines that the operator has yet to review, those that write first.
 pub(crate) fn open_routines<'s>(plan: &Plan, survey: &'s Survey) -> Vec<&'s Opaque> {
-    let is_exposed =
-        |planned: &Planned| needs_review(planned) && !planned.supply.columns.is_empty();
     if !plan.sequences.iter().any(is_exposed) {
         return Vec::new();
     }

@@ -3,7 +3,7 @@
 //! 1. **Every planned counter is bounded.** A table fence adds to that bound, and `accepted` waives
 //!    a finding but never removes a fence. See [`limits`].
 //! 2. **The origin of a key's IDs is never guessed.** It is proven by the catalog ([`link`]) or
-//!    decided by the operator ([`decisions`]).
+//!    decided by the operator ([`decisions`]), and the stored IDs must agree ([`ahead`]).
 //! 3. **Keys are linked to counters before the scope is applied**, so that the scope cannot hide a
 //!    counter. See [`link`].
 //! 4. **A table fence needs no code review.** Stored code is a finding only for an entry that
@@ -11,19 +11,21 @@
 //! 5. **No step breaks the application silently.** A table that the database fills stays open, and
 //!    stored code never blocks a rollback. See [`effects`].
 
+mod ahead;
 mod decisions;
 mod effects;
 mod findings;
 pub(crate) mod limits;
 mod link;
 
+pub(crate) use self::ahead::{check_ids_follow_counter, ids_ahead_of_counter};
 pub use self::decisions::Decisions;
 pub(crate) use self::decisions::is_undecided;
 pub(crate) use self::effects::{dynamic_trigger, filling_trigger, manual_generator};
-pub use self::effects::{other_generators, tables};
+pub use self::effects::{is_enforced, other_generators, tables};
 pub use self::findings::assumptions;
 pub(crate) use self::findings::{
-    description, findings, open_routines, range_problem, rows_ahead_of_counter, unplanned,
+    dependents, description, findings, open_routines, range_problem, unplanned,
 };
 
 /// The number of names that a message lists in full.

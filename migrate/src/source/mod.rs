@@ -33,7 +33,7 @@ use self::postgres::Postgres;
 use self::sqlite::Sqlite;
 pub(crate) use self::survey::{Feed, Found, Reading, Survey};
 use crate::error::Error;
-use crate::supply::{Fence, Supply};
+use crate::supply::{ColumnPath, Fence, Supply};
 
 /// A connection to the database being migrated.
 ///
@@ -70,6 +70,17 @@ trait Catalog {
 
     /// Reads the counter and the furthest stored ID of a supply.
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error>;
+
+    /// Returns whether a column has at least `count` rows between two IDs, inclusive. Only
+    /// PostgreSQL implements this, because explicit IDs advance an auto-increment counter.
+    fn has_rows(
+        &mut self,
+        _column: &ColumnPath,
+        _ids: [i64; 2],
+        _count: i64,
+    ) -> impl Future<Output = Result<bool, Error>> {
+        ready(Ok(false))
+    }
 
     /// Returns whether a table of the supply generates IDs itself, as with `AUTO_INCREMENT`.
     fn generates_ids(&self, _supply: &Supply) -> bool {
@@ -151,6 +162,17 @@ impl Source {
         supply: &'a Supply,
     ) -> BoxFuture<'a, Result<Reading, Error>> {
         Box::pin(async { dispatch!(self, database => database.read(supply).await) })
+    }
+
+    pub(crate) fn has_rows<'a>(
+        &'a mut self,
+        column: &'a ColumnPath,
+        ids: [i64; 2],
+        count: i64,
+    ) -> BoxFuture<'a, Result<bool, Error>> {
+        Box::pin(
+            async move { dispatch!(self, database => database.has_rows(column, ids, count).await) },
+        )
     }
 
     pub(crate) fn generates_ids(&mut self, supply: &Supply) -> bool {

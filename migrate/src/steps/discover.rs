@@ -155,7 +155,7 @@ pub async fn extend_with(
     let taken = plan.sequences.iter().map(|own| own.name.clone()).collect();
     let mut added = propose_all(source, survey, new, taken, options, decisions).await?;
     added.review.missing.extend(known);
-    plan.add(&added.plan, added.remarks(), source.options().timeout)?;
+    plan.add(&added.plan, &added.review, source.options().timeout)?;
     Ok(added)
 }
 

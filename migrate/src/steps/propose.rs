@@ -91,7 +91,8 @@ fn remarks(found: &Found, measured: &Measured, end: i64, left: u64) -> Vec<Strin
         let what = if counter.is_some() { "its counter" } else { "the table's counter" };
         remarks.push(format!(
             "rows are inserted with explicit IDs, which a counter fence does not stop: {stored} \
-             exists, but {what} is at {counted}"
+             exists, but {what} is at {counted}. If the application chooses IDs, set `fence = \
+             \"table\"`"
         ));
     }
     remarks

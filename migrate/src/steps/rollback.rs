@@ -10,7 +10,7 @@ use super::{Change, Report};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
 use crate::rules::limits::is_fenced;
-use crate::rules::manual_generator;
+use crate::rules::{dependents, ids_ahead_of_counter, manual_generator};
 use crate::sequences::{Sequences, StoredSequence, is_unused};
 use crate::source::{Limit, Source, Survey};
 
@@ -49,11 +49,21 @@ pub async fn rollback(
     change: Change,
     only: &[SequenceName],
 ) -> Result<Report<Returned>, Error> {
-    let chosen = plan.chosen(only)?;
+    let mut chosen = plan.chosen(only)?;
     let survey = plan.survey(source).await?;
     let sequences = Sequences::checked(store, &source.options).await?;
     let mut report = Report::new();
+    chosen.sort_by_cached_key(|planned| !dependents(planned, plan, &survey).is_empty());
     for planned in chosen {
+        let waiting = dependents(planned, plan, &survey);
+        if let Some(other) = first_active(plan, &waiting, &report.done, &sequences).await {
+            let problem = format!(
+                "its counter may feed `{other}`, which has no other fence: roll that back first, \
+                 or list its key in `independent` under [scope] if no counter feeds it"
+            );
+            report.problems.push(Problem::new(&planned.name, problem));
+            continue;
+        }
         match roll_back_entry(plan, planned, source, &survey, &sequences, change).await {
             Ok(returned) => report.done.extend(returned),
             Err(problem) => report.problems.push(problem),
@@ -61,6 +71,25 @@ pub async fn rollback(
     }
     report.problems.extend(sequences.orphaned(plan).await);
     Ok(report)
+}
+
+/// Returns the first of `entries` that has not been rolled back, in this run or an earlier one.
+async fn first_active<'p>(
+    plan: &Plan,
+    entries: &[&'p Planned],
+    done: &[Returned],
+    sequences: &Sequences,
+) -> Option<&'p SequenceName> {
+    for &planned in entries {
+        let is_inactive = done.iter().any(|returned| returned.sequence == planned.name)
+            || seeded_sequence(plan, planned, sequences)
+                .await
+                .is_ok_and(|stored| stored.is_none_or(|stored| stored.info.retired));
+        if !is_inactive {
+            return Some(&planned.name);
+        }
+    }
+    None
 }
 
 async fn roll_back_entry(
@@ -84,7 +113,9 @@ async fn roll_back_entry(
     let reading = source.read(&planned.supply).await;
     let reading = reading.map_err(|error| Problem::new(name, read_failure(planned, error)))?;
     let manual = if source.has_counters() {
-        manual_generator(planned, survey, reading)
+        let ahead =
+            ids_ahead_of_counter(source, planned, survey, reading).await.map_err(refused)?;
+        manual_generator(planned, survey, reading).or(ahead)
     } else {
         Some("it is a CSV source".to_owned())
     };

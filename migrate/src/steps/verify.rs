@@ -8,8 +8,8 @@ use super::Report;
 use super::checks::{check_entries, coverage_problems};
 use crate::error::Error;
 use crate::plan::{Plan, Planned};
-use crate::rules::limits::{is_closed, pending_statements};
-use crate::rules::rows_ahead_of_counter;
+use crate::rules::check_ids_follow_counter;
+use crate::rules::limits::pending_statements;
 use crate::sequences::Sequences;
 use crate::source::{Limit, Source};
 use crate::supply::Fence;
@@ -54,12 +54,12 @@ pub async fn verify(
         let verified = async {
             let (value, measured) = checked?;
             fence?;
-            if let Some(problem) = rows_ahead_of_counter(planned, &survey, measured.reading)
-                && !is_closed(source, planned).await
-            {
-                return Err(problem);
-            }
-            Ok(Verified { sequence: planned.name.clone(), value, furthest: measured.furthest })
+            check_ids_follow_counter(source, planned, &survey, measured.reading).await?;
+            Ok::<_, String>(Verified {
+                sequence: planned.name.clone(),
+                value,
+                furthest: measured.furthest,
+            })
         };
         let verified = verified.await;
         report.add(&planned.name, verified);

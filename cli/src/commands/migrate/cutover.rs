@@ -6,7 +6,9 @@ use lamport_seq::SequenceName;
 use lamport_seq_migrate::{Closed, Cutover, Plan, cutover};
 use serde_json::json;
 
-use super::{Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, script};
+use super::{
+    Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, UNENFORCED, script,
+};
 use crate::duration;
 use crate::exit::Exit;
 use crate::failure::Failure;
@@ -65,7 +67,7 @@ impl Args {
         outcome.problems(&report.problems);
         for Closed { sequence, statements, furthest, filled_by } in &report.done {
             let Affected { tables, statements: what, rejects_target_ids } =
-                Affected::by(&plan, sequence);
+                Affected::by(&plan, sequence, &mut source);
             let object = json!({
                 "sequence": sequence.as_str(),
                 "statements": statements,
@@ -80,9 +82,9 @@ impl Args {
                     let is = if self.in_use { "is" } else { "is idle" };
                     let is_open = !rejects_target_ids && !tables.is_empty();
                     let unless = if is_open { " without a target ID" } else { "" };
-                    format!(
-                        "{sequence}: the source {is} at {furthest}{state}; {what} now fail{unless}"
-                    )
+                    let effect = what
+                        .map_or(UNENFORCED.to_owned(), |what| format!("{what} now fail{unless}"));
+                    format!("{sequence}: the source {is} at {furthest}{state}; {effect}")
                 }
                 Some(trigger) => {
                     format!("{sequence}: not closed, because trigger {trigger} may insert into it")

@@ -5,7 +5,9 @@ use std::time::Duration;
 use lamport_seq_migrate::{Fenced, fence};
 use serde_json::json;
 
-use super::{Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, script};
+use super::{
+    Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, UNENFORCED, script,
+};
 use crate::duration;
 use crate::exit::Exit;
 
@@ -41,7 +43,7 @@ impl Args {
         outcome.problems(&report.problems);
         for Fenced { sequence, statements, left, measured } in &report.done {
             let Affected { tables, statements: what, rejects_target_ids } =
-                Affected::by(&plan, sequence);
+                Affected::by(&plan, sequence, &mut source);
             let object = json!({
                 "sequence": sequence.as_str(),
                 "statements": statements,
@@ -50,16 +52,13 @@ impl Args {
                 "days_left": measured.days(*left),
                 "dry_run": !execute,
             });
-            let state = match (statements.is_empty(), source.has_counters()) {
-                (true, false) => "fenced manually according to the plan, ",
-                (true, true) => "already fenced, ",
-                (false, _) => "",
-            };
-            let lasts = measured.lasts(*left);
+            let state =
+                if statements.is_empty() && what.is_some() { "already fenced, " } else { "" };
             let also = if rejects_target_ids { " or with a target ID" } else { "" };
-            let summary = format!(
-                "{sequence}: {state}{left} IDs left, {lasts}; {what} fail at the boundary{also}"
-            );
+            let effect = what
+                .map_or(UNENFORCED.to_owned(), |what| format!("{what} fail at the boundary{also}"));
+            let lasts = measured.lasts(*left);
+            let summary = format!("{sequence}: {state}{left} IDs left, {lasts}; {effect}");
             outcome.answer(script(&summary, &mut source, statements), &object);
         }
         outcome.note_dry_run();

@@ -105,29 +105,38 @@ fn script(summary: &str, source: &mut Source, statements: &[String]) -> String {
     format!("-- {summary}{}{script}", if script.is_empty() { "" } else { "\n" })
 }
 
-/// What the fence of one plan entry can make fail in the application.
+/// What the fence of one plan entry makes fail in the application.
 #[derive(Default)]
 struct Affected {
     tables: Vec<String>,
-    /// The failing statements, such as "inserts into shop.orders".
-    statements: String,
+    /// The failing statements, such as "inserts into shop.orders". `None` if only the operator's
+    /// word limits the entry.
+    statements: Option<String>,
     /// Whether inserts fail even if they supply a target ID.
     rejects_target_ids: bool,
 }
 
 impl Affected {
-    fn by(plan: &Plan, sequence: &SequenceName) -> Self {
+    fn by(plan: &Plan, sequence: &SequenceName, source: &mut Source) -> Self {
         let Some(planned) = plan.sequences.iter().find(|planned| planned.name == *sequence) else {
             return Self::default();
         };
         let tables = __private::tables(planned);
-        let statements = match &tables[..] {
-            [] => format!("calls of {}", planned.supply),
-            tables => format!("inserts into {}", tables.join(", ")),
+        let inserts = format!("inserts into {}", tables.join(", "));
+        let statements = match (&planned.supply.counter, &planned.supply.columns[..]) {
+            (None, _) => inserts,
+            (Some(_), []) => format!("calls of {}", planned.supply),
+            (Some([_, counter]), [[_, table, _]]) if counter.starts_with(table) => inserts,
+            // Other code may use a counter that is not named after its table.
+            (Some([_, counter]), _) => format!("calls of {counter} and {inserts}"),
         };
+        let statements = __private::is_enforced(planned, source).then_some(statements);
         Self { tables, statements, rejects_target_ids: planned.fence == Fence::Table }
     }
 }
+
+/// Describes an entry for which the source enforces nothing.
+const UNENFORCED: &str = "the source enforces nothing, because the entry is `accepted`";
 
 /// The default duration of a rate measurement.
 const MEASURE: &str = "10s";

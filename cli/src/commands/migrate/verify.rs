@@ -62,7 +62,7 @@ impl Args {
             }
         }
         for assumption in assumptions(&plan) {
-            context.printer.note(&format!("not checked, but stated in the plan: {assumption}"));
+            context.printer.note(&format!("assumed, not checked: {assumption}"));
         }
         outcome.exit("verification failed", "see docs/migration.md for how to resolve each problem")
     }

@@ -247,7 +247,7 @@ fn rollback_drops_nothing_until_the_source_can_resume() {
     };
     accepted("it ends at 17");
     let fenced = env.ok(&FENCE);
-    assert!(fenced.contains("fenced manually according to the plan"), "{fenced}");
+    assert!(fenced.contains("the source enforces nothing"), "{fenced}");
     env.ok(&VERIFY);
     // Accepting the fence does not confirm the rollback.
     let blocked = env.run(&ROLLBACK);

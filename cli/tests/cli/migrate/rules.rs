@@ -110,6 +110,7 @@ fn keys_without_a_counter_are_one_decision() {
         assert_eq!(env.plan(), unchanged);
     }
     env.ok(&[&ADD[..], &["--ignore", "*", "--independent", "t1,main.t2.id"]].concat());
+    assert!(!env.plan().contains("UNDECIDED") && !env.plan().contains("MISSING"), "{}", env.plan());
     env.seed_and_fence();
     assert_contains!(env.run(&VERIFY), "feeds these keys: main.t1.id, main.t2.id\n");
     let mut session = Session::sqlite(&env.path("shop.db"));
@@ -263,6 +264,8 @@ fn sources_accepted_key_that_a_counter_can_overtake_fails() {
     env.ok(&SEED);
     env.ok(&FENCE);
     env.fails(1, "public.hibernate_sequence may feed public.click.id and can pass", &VERIFY);
+    let only_counter = [&ROLLBACK[..], &["--only", "ids"]].concat();
+    env.fails(1, "its counter may feed `click`, which has no other fence", &only_counter);
     let independent =
         "[scope]\nindependent = ['public.click.id', 'public.customer.id']\n[sequences]";
     env.edit_plan("[sequences]", independent);
@@ -270,6 +273,7 @@ fn sources_accepted_key_that_a_counter_can_overtake_fails() {
     // The operator's word does not count against the catalog.
     database.run(&fill_from("hibernate_sequence", "click"));
     env.fails(1, "public.hibernate_sequence feeds public.click.id and can pass", &VERIFY);
+    env.ok(&ROLLBACK);
 }
 
 /// Earlier releases left the counter of a table fence unbounded until cutover.
@@ -286,4 +290,43 @@ fn sources_fence_bounds_the_counter_of_an_earlier_table_fence() {
     env.fence_and_verify();
     assert_contains!(env.ok(&VERIFY), "the source at 112\n");
     session.run("SELECT nextval('orders_id_seq')").unwrap_err();
+}
+
+/// A serial column's default proves nothing if the application computes the IDs itself.
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_many_ids_ahead_of_a_default_need_a_table_fence() {
+    let database = Database::postgres_with(
+        "CREATE TABLE a (id bigserial PRIMARY KEY);
+         INSERT INTO a SELECT hi * 50 + lo FROM nextval('a_id_seq') hi, generate_series(0, 49) lo",
+    );
+    let env = &database.env;
+    env.plan_and_seed("100");
+    env.ok(&FENCE);
+    let evidence = "its IDs have reached 99, but public.a_id_seq is only at 1";
+    env.fails(1, evidence, &VERIFY);
+    env.edit_plan("columns =", "fence = 'table', columns =");
+    env.fence_and_verify();
+    env.ok(&CUTOVER);
+    // A closed counter issues nothing, so the table can now accept target IDs.
+    env.edit_plan("fence = 'table'", "accepted = 'closed'");
+    env.ok(&VERIFY);
+    env.ok(&FENCE);
+    database.run(&format!("INSERT INTO a VALUES ({})", alloc(env, "a")));
+    env.ok(&VERIFY);
+    env.fails(1, "because its IDs have reached 99", &ROLLBACK);
+}
+
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_scope_does_not_hide_other_users_of_a_named_counter() {
+    let database = Database::postgres_with(HIBERNATE);
+    let env = &database.env;
+    let scoped = |keys| [&DISCOVER[..], &["--table", "customer", "--counter", keys]].concat();
+    env.fails(1, "outside the scope: public.click.id", &scoped("*=hibernate_sequence"));
+    env.ok(&scoped("customer,click=Hibernate_Sequence"));
+    env.seed_and_fence();
+    let effect =
+        "calls of hibernate_sequence and inserts into public.click, public.customer now fail";
+    assert_contains!(env.ok(&CUTOVER), effect);
 }

@@ -131,6 +131,24 @@ impl Catalog for Postgres {
         Ok(Reading { counter: Some(counter), stored: get(&row, "stored")? })
     }
 
+    async fn has_rows(
+        &mut self,
+        [schema, table, column]: &ColumnPath,
+        [first, last]: [i64; 2],
+        count: i64,
+    ) -> Result<bool, Error> {
+        let path = path([schema, table]);
+        let sql = format!("SELECT {} AS is_text", is_text(&path, column));
+        let is_text: bool = get(&self.row(&sql).await?, "is_text")?;
+        let id = if is_text { number_in_text(&quoted(column)) } else { quoted(column) };
+        let (low, high) = (first.min(last), first.max(last));
+        let sql = format!(
+            "SELECT count(*) = {count} AS has_rows FROM (SELECT FROM {path} WHERE {id} BETWEEN \
+             {low} AND {high} LIMIT {count}) AS found"
+        );
+        get(&self.row(&sql).await?, "has_rows")
+    }
+
     fn generates_ids(&self, _: &Supply) -> bool {
         false
     }
@@ -175,14 +193,21 @@ impl Catalog for Postgres {
 /// Returns a comma followed by the SQL for a column's `max` or `min`. Text is compared numerically;
 /// integer columns can use an index.
 fn stored(aggregate: &str, [schema, table, column]: &ColumnPath) -> String {
-    let (path, name, identifier) = (path([schema, table]), literal(column), quoted(column));
-    let number = number_in_text(&identifier);
+    let (path, identifier) = (path([schema, table]), quoted(column));
+    let (is_text, number) = (is_text(&path, column), number_in_text(&identifier));
     format!(
-        ", CASE WHEN EXISTS (SELECT FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid \
-         WHERE a.attrelid = {}::regclass AND a.attname = {name} AND t.typcategory = 'S') THEN \
-         (SELECT {aggregate}({number}) FROM {path}) ELSE (SELECT {aggregate}({identifier}) FROM \
-         {path})::bigint END",
-        literal(&path)
+        ", CASE WHEN {is_text} THEN (SELECT {aggregate}({number}) FROM {path}) ELSE (SELECT \
+         {aggregate}({identifier}) FROM {path})::bigint END"
+    )
+}
+
+/// Returns the SQL condition that a column of the table at `path` has a text type.
+fn is_text(path: &str, column: &str) -> String {
+    format!(
+        "EXISTS (SELECT FROM pg_attribute a JOIN pg_type t ON t.oid = a.atttypid WHERE a.attrelid \
+         = {}::regclass AND a.attname = {} AND t.typcategory = 'S')",
+        literal(path),
+        literal(column)
     )
 }
 

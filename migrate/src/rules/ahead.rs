@@ -1,0 +1,59 @@
+//! Detects IDs that are ahead of their counter, and so cannot be its values.
+
+use crate::error::Error;
+use crate::plan::Planned;
+use crate::source::{Feed, Limit, Reading, Source, Survey};
+use crate::supply::{Fence, Supply, dotted};
+
+/// This many rows ahead of a column's default show that clients choose its IDs. Fewer are usually
+/// manual inserts.
+const SYSTEMATIC_ROWS: i64 = 10;
+
+/// Describes the evidence that an entry's IDs are not the values of its counter, if there is any.
+pub(crate) async fn ids_ahead_of_counter(
+    source: &mut Source,
+    planned: &Planned,
+    survey: &Survey,
+    reading: Reading,
+) -> Result<Option<String>, Error> {
+    let (Some(counter), Some(position)) = (&planned.supply.counter, reading.counter) else {
+        return Ok(None);
+    };
+    let (direction, boundary) = (planned.direction(), planned.last_of_source());
+    let stored = reading.stored.filter(|id| !direction.is_beyond(*id, boundary));
+    let furthest = stored.map_or(planned.furthest, |id| direction.furthest(id, planned.furthest));
+    if !direction.is_beyond(furthest, position) {
+        return Ok(None);
+    }
+    let mut is_ahead = survey.of(planned).any(|found| found.feed != Feed::Counter);
+    let ids = [direction.after(position, 1), furthest];
+    for column in &planned.supply.columns {
+        is_ahead = is_ahead || source.has_rows(column, ids, SYSTEMATIC_ROWS).await?;
+    }
+    let counter = dotted(counter);
+    Ok(is_ahead
+        .then(|| format!("its IDs have reached {furthest}, but {counter} is only at {position}")))
+}
+
+/// Fails if the entry relies on the bound of a counter that its IDs are ahead of.
+pub(crate) async fn check_ids_follow_counter(
+    source: &mut Source,
+    planned: &Planned,
+    survey: &Survey,
+    reading: Reading,
+) -> Result<(), String> {
+    if planned.fence == Fence::Table {
+        return Ok(());
+    }
+    let ahead = ids_ahead_of_counter(source, planned, survey, reading).await;
+    let Some(evidence) = ahead.map_err(|error| error.in_one_line())? else { return Ok(()) };
+    let counter = Supply { counter: planned.supply.counter.clone(), columns: Vec::new() };
+    if source.holds(&counter, Fence::Counter, Limit::Close(planned.last_of_source())).await {
+        return Ok(());
+    }
+    Err(format!(
+        "{evidence}. If they come from another generator, or are computed as with hi/lo, bounding \
+         the counter does not bound them: set `fence = \"table\"` in the plan entry. If those rows \
+         were imported or inserted by hand, advance the counter past them"
+    ))
+}
