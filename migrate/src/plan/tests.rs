@@ -34,6 +34,8 @@ fn special_characters_round_trip() {
         missing: vec![name.to_owned()],
         derived: vec![name.to_owned()],
         lasts: name.to_owned(),
+        undecided: vec!["shop.leases.address".to_owned()],
+        routines: vec!["line\nbreak".to_owned()],
     };
     let text = render(&plan, &review);
     let again = Plan::parse(&text).unwrap();

@@ -178,7 +178,7 @@ fn join(column: &ColumnPath, counter: &str, survey: &mut Survey) -> Result<bool,
     };
     let is_counter = |found: &Found| match (&found.supply.counter, found.supply.columns.first()) {
         (Some(path), _) => is_named(path),
-        (None, Some(path)) => !found.lacks_counter() && (is_named(path) || is_named(&path[..2])),
+        (None, Some(path)) => found.is_auto_increment() && (is_named(path) || is_named(&path[..2])),
         (None, None) => false,
     };
     match survey.found.iter().filter(|found| is_counter(found)).count() {

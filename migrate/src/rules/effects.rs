@@ -62,14 +62,12 @@ pub(crate) fn manual_generator(
     if survey.of(planned).any(|found| found.feed == Feed::Expression) {
         return Some("an expression computes its IDs".to_owned());
     }
-    let is_auto_increment =
-        |found: &Found| found.supply.counter.is_none() && !found.lacks_counter();
     let is_counted = match survey.of(planned).next() {
         None => reading.counter.is_some(),
         // Without AUTOINCREMENT, SQLite continues after the largest row. Only a counter fence lets
         // the target's rows be copied back first.
         Some(_) => {
-            survey.of(planned).any(is_auto_increment)
+            survey.of(planned).any(Found::is_auto_increment)
                 && (reading.counter.is_some() || planned.fence == Fence::Counter)
         }
     };

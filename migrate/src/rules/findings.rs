@@ -169,9 +169,11 @@ fn foreign_counters<'a>(
     if planned.fence == Fence::Table || planned.accepted.is_none() {
         return counters;
     }
+    let has_counter =
+        planned.supply.counter.is_some() || survey.of(planned).any(Found::is_auto_increment);
     for column in &planned.supply.columns {
         counters.extend(survey.proven_counters(column).into_iter().map(|own| (own, column, true)));
-        let is_unexplained = planned.supply.counter.is_none()
+        let is_unexplained = !has_counter
             && !plan.independent.contains(&dotted(column))
             && survey
                 .of(planned)

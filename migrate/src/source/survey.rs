@@ -137,6 +137,11 @@ impl Found {
         Direction::of(self.increment_by)
     }
 
+    /// Returns whether the table of the first column has a counter of its own.
+    pub(crate) fn is_auto_increment(&self) -> bool {
+        self.supply.counter.is_none() && self.feed == Feed::Counter
+    }
+
     /// Returns whether this is a key that no known counter feeds.
     pub(crate) fn lacks_counter(&self) -> bool {
         self.supply.counter.is_none() && self.feed != Feed::Counter
