@@ -14,7 +14,7 @@ use crate::failure::Failure;
 
 /// Check that the plan is complete and that source and target cannot issue the same ID
 ///
-/// Changes nothing, and lists what rests only on statements in the plan. Run it again after every schema change in the source.
+/// Changes nothing. On success, lists what it had to assume. Run it again after every schema change in the source.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Prints each problem and exits with 1 if there are any.
@@ -61,7 +61,7 @@ impl Args {
                 outcome.answer(format!("{sequence}: at {value}, its table at {furthest}"), &object);
             }
         }
-        for assumption in assumptions(&plan) {
+        for assumption in assumptions(&plan).iter().filter(|_| report.problems.is_empty()) {
             context.printer.note(&format!("assumed, not checked: {assumption}"));
         }
         outcome.exit("verification failed", "see docs/migration.md for how to resolve each problem")
