@@ -80,6 +80,14 @@ impl Args {
             );
             return Err(Failure::refused(message).hint(rollback::hint(&name)).into());
         }
+        if let Some(problem) = compared.errors.first() {
+            let message = format!(
+                "the list may be incomplete: {} of the keys of `{name}` cannot be compared with \
+                 their watermarks, including: {problem}",
+                compared.failed
+            );
+            return Err(Failure::refused(message).hint(rollback::hint(&name)).into());
+        }
         Ok(())
     }
 

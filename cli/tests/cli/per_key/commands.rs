@@ -84,6 +84,15 @@ fn alter_and_drop_apply_to_every_key() {
 }
 
 #[test]
+fn keys_fails_if_an_ordinary_sequence_has_replaced_a_key() {
+    let env = tickets();
+    env.execute("DELETE FROM counters WHERE name = 'tickets:globex'");
+    ok(&env, "create other");
+    env.rename("other", "tickets:globex");
+    fails(&env, 1, "1 of the keys of `tickets` cannot be compared", "keys tickets");
+}
+
+#[test]
 fn recreate_warns_about_flags_that_it_ignores() {
     let env = TestEnv::with_sequence(&["orders", "--max=99"]);
     ok(&env, "drop orders --yes");
