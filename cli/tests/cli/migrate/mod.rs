@@ -1,6 +1,7 @@
 //! End-to-end tests of `lseq migrate`.
 
 mod analysis;
+mod applications;
 mod cluster;
 mod derived_keys;
 mod discover;

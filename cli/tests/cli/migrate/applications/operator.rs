@@ -1,0 +1,203 @@
+//! An operator who knows the truth about the application, and tells it in any way that is offered.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use fastrand::Rng;
+use lamport_seq_migrate::{Fence, Planned};
+
+use super::application::{Application, Dialect, Insert, Space, Table};
+use super::generator::OTHER_SCHEMA;
+use super::terminal::Terminal;
+
+const TABLE_FENCE: &str = ", fence = \"table\"";
+
+/// The answer to "where do this key's IDs come from?".
+#[derive(PartialEq, Eq, PartialOrd, Ord)]
+enum Origin {
+    Counter(String),
+    Independent,
+    Natural,
+}
+
+pub(super) struct Operator<'a> {
+    pub(super) application: &'a Application,
+    pub(super) terminal: Terminal<'a>,
+    pub(super) rng: Rng,
+}
+
+impl Operator<'_> {
+    /// Writes a plan and answers its decisions. `verify` will tell whether any are left.
+    pub(super) fn plan(&mut self, headroom: i64) -> Result<(), String> {
+        let mut discover = format!("migrate discover --headroom {headroom}");
+        if self.rng.u8(..3) == 0 && self.terminal.offers("discover", "--fence") {
+            discover += " --fence table";
+        }
+        let scope = self.choose_scope();
+        let mut reply = self.terminal.run(&format!("{discover} {scope} -o plan.toml"));
+        let plan = self.terminal.plan();
+        if plan.is_empty() {
+            return Err(reply.stderr);
+        }
+        let undecided: Vec<&str> =
+            plan.lines().filter_map(|line| line.strip_prefix("# UNDECIDED: ")).collect();
+        if !undecided.is_empty() {
+            let amends = self.rng.bool();
+            let answers = self.answer(&undecided, amends);
+            reply = if amends {
+                self.terminal.run(&format!("{discover} {answers} --add-to plan.toml"))
+            } else {
+                self.terminal.delete_plan();
+                self.terminal.run(&format!("{discover} {answers} {scope} -o plan.toml"))
+            };
+        }
+        self.review_code(&reply.stderr)
+    }
+
+    fn choose_scope(&mut self) -> String {
+        let tables = &self.application.tables;
+        match self.rng.u8(..6) {
+            0 | 1 => {
+                let first = self.rng.usize(..tables.len());
+                let chosen = tables.iter().enumerate();
+                let chosen = chosen.filter(|(index, _)| *index == first || self.rng.u8(..3) == 0);
+                let options: Vec<_> =
+                    chosen.map(|(_, table)| format!("--table {}", table.path())).collect();
+                options.join(" ")
+            }
+            2 if self.application.dialect == Dialect::Postgres => {
+                let is_used = tables.iter().any(|table| table.schema.is_some());
+                format!("--schema {}", if is_used { OTHER_SCHEMA } else { "public" })
+            }
+            _ => String::new(),
+        }
+    }
+
+    /// Returns the options of `discover` that decide `keys`, each a `schema.table.column`. If the
+    /// plan is to be kept, natural keys may instead be ignored by editing it.
+    fn answer(&mut self, keys: &[&str], keeps_plan: bool) -> String {
+        let mut groups: BTreeMap<Origin, Vec<String>> = BTreeMap::new();
+        for key in keys {
+            let [schema, name, column] = key.split('.').collect::<Vec<_>>()[..] else {
+                panic!("not a key: {key}")
+            };
+            let table = self.application.tables.iter().find(|table| table.name == name);
+            let origin = self.origin(table.unwrap_or_else(|| panic!("{key} holds no IDs")));
+            if origin == Origin::Natural && keeps_plan && self.rng.bool() {
+                self.terminal
+                    .edit_line("ignored", |line| line.replacen('[', &format!("[\"{key}\", "), 1));
+                continue;
+            }
+            let spelling = match self.rng.u8(..4) {
+                0 => name.to_owned(),
+                1 => format!("{name}.{column}"),
+                2 => format!("{schema}.{name}"),
+                _ => (*key).to_owned(),
+            };
+            groups.entry(origin).or_default().push(spelling);
+        }
+        // At most one group is left unnamed, as "all the others".
+        let others = self.rng.usize(..=groups.len());
+        let options = groups.iter().enumerate().map(|(index, (origin, keys))| {
+            let keys = if index == others { "*".to_owned() } else { keys.join(",") };
+            match origin {
+                Origin::Counter(counter) => format!("--counter {keys}={counter}"),
+                Origin::Independent => format!("--independent {keys}"),
+                Origin::Natural => format!("--ignore {keys}"),
+            }
+        });
+        options.collect::<Vec<_>>().join(" ")
+    }
+
+    fn origin(&mut self, table: &Table) -> Origin {
+        match &self.application.spaces[table.space] {
+            Space::Natural => Origin::Natural,
+            // These IDs come from a counter but are not its values, so both answers hold.
+            Space::Sequence { allocation, .. } if allocation.is_computed() && self.rng.bool() => {
+                Origin::Independent
+            }
+            Space::Sequence { name, .. } if *name == format!("{}_seq", table.name) => {
+                Origin::Counter("{table}_seq".to_owned())
+            }
+            Space::Sequence { name, .. } => Origin::Counter(name.clone()),
+            Space::Tickets { table } => Origin::Counter(format!("{table}.id")),
+            Space::Independent { .. } => Origin::Independent,
+            Space::AutoIncrement | Space::Rowid => Origin::Counter(format!("{}.id", table.name)),
+        }
+    }
+
+    /// Answers the findings about stored code, none of which writes an ID that is not its counter's.
+    fn review_code(&mut self, errors: &str) -> Result<(), String> {
+        for entry in self.terminal.entries()? {
+            let mut tables = self.application.tables.iter().filter(|table| table.is_in(&entry));
+            let is_reported = |name: &String| errors.contains(name.as_str());
+            if tables.any(|table| table.undelete.as_ref().is_some_and(is_reported)) {
+                if self.stores_counter_values(&entry) && self.rng.bool() {
+                    self.accept(&entry, "it only restores IDs");
+                } else if entry.fence != Fence::Table {
+                    self.extend(&entry, TABLE_FENCE);
+                }
+            }
+        }
+        let plan = self.terminal.plan();
+        let offered = plan.lines().filter_map(|line| line.strip_prefix("# "));
+        let offered = offered.chain(errors.lines().filter_map(|line| line.rsplit(": ").next()));
+        let routines: BTreeSet<&str> = offered
+            .filter(|line| line.starts_with('"') && line.contains("\" = { digest = "))
+            .filter_map(|line| line.split(", reason").next())
+            .collect();
+        if !routines.is_empty() {
+            self.terminal.append_to_plan("\n[accepted]\n");
+        }
+        for routine in routines {
+            self.terminal.append_to_plan(&format!("{routine}, reason = \"reviewed\" }}\n"));
+        }
+        Ok(())
+    }
+
+    /// Lets some tables accept target IDs, where that is safe. Returns whether the plan changed.
+    pub(super) fn lift_table_fences(&mut self) -> Result<bool, String> {
+        let mut has_changed = false;
+        for entry in self.terminal.entries()? {
+            if entry.fence == Fence::Table && self.stores_counter_values(&entry) && self.rng.bool()
+            {
+                self.accept(&entry, "the counter is the only origin");
+                has_changed = true;
+            }
+        }
+        Ok(has_changed)
+    }
+
+    /// Returns whether every column of an entry stores the values of the entry's counter.
+    fn stores_counter_values(&self, entry: &Planned) -> bool {
+        let mut tables = self.application.tables.iter().filter(|table| table.is_in(entry));
+        tables.all(|table| {
+            let space = &self.application.spaces[table.space];
+            space.is_counted() || matches!(space, Space::Rowid)
+        })
+    }
+
+    fn accept(&mut self, entry: &Planned, reason: &str) {
+        self.terminal.edit_line(entry.name.as_str(), |line| line.replace(TABLE_FENCE, ""));
+        self.extend(entry, &format!(", accepted = \"{reason}\""));
+    }
+
+    fn extend(&mut self, entry: &Planned, field: &str) {
+        self.terminal.edit_line(entry.name.as_str(), |line| {
+            format!("{}{field} }}", line.strip_suffix(" }").unwrap())
+        });
+    }
+
+    /// Returns options for `cutover` that choose every entry but those of audit logs, or none.
+    pub(super) fn choose_entries(&mut self, entries: &[Planned]) -> String {
+        let logs = self.application.tables.iter().filter(|table| table.insert == Insert::Never);
+        let is_log =
+            |entry: &&Planned| logs.clone().any(|log| self.application.feeds(entry, log.space));
+        let (logs, others): (Vec<_>, Vec<_>) = entries.iter().partition(is_log);
+        let (option, chosen) = match self.rng.u8(..3) {
+            0 => ("--only", others),
+            1 if self.terminal.offers("cutover", "--except") => ("--except", logs),
+            _ => return String::new(),
+        };
+        chosen.iter().map(|entry| format!("{option} {}", entry.name)).collect::<Vec<_>>().join(" ")
+    }
+}
