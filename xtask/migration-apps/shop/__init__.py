@@ -1,0 +1,1 @@
+"""Three releases of a Django application."""
