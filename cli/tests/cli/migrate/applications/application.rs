@@ -2,7 +2,7 @@
 
 use std::ops::RangeInclusive;
 
-use lamport_seq_migrate::Planned;
+use super::terminal::Entry;
 
 /// How many IDs a client takes from one value of a pooled or hi/lo sequence.
 pub(super) const BLOCK: i64 = 4;
@@ -48,9 +48,9 @@ impl Application {
     }
 
     /// Returns whether a plan entry supplies IDs to `space`, through a column or its counter.
-    pub(super) fn feeds(&self, entry: &Planned, space: usize) -> bool {
+    pub(super) fn feeds(&self, entry: &Entry, space: usize) -> bool {
         let counter = self.spaces[space].counter().and_then(|name| name.rsplit('.').next());
-        entry.supply.counter.iter().any(|[_, name]| Some(name.as_str()) == counter)
+        counter.is_some() && entry.counter.as_deref() == counter
             || self.tables.iter().any(|table| table.space == space && table.is_in(entry))
     }
 }
@@ -158,8 +158,8 @@ impl Table {
         self.schema.map_or_else(|| self.name.clone(), |schema| format!("{schema}.{}", self.name))
     }
 
-    pub(super) fn is_in(&self, entry: &Planned) -> bool {
-        entry.supply.columns.iter().any(|[_, table, _]| *table == self.name)
+    pub(super) fn is_in(&self, entry: &Entry) -> bool {
+        entry.tables.contains(&self.name)
     }
 }
 

@@ -63,7 +63,7 @@ fn sources_large_schema_needs_no_review_with_table_fences_and_one_screen_without
     ] {
         terminal.run(step).ok().unwrap_or_else(|errors| panic!("{step}: {errors}"));
     }
-    assert_eq!(terminal.entries().unwrap().len(), TABLES);
+    assert_eq!(terminal.entries().len(), TABLES);
 
     // The unreviewed routines cannot store a target ID.
     let mut session = database.session();

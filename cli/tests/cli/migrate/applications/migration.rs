@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
-use lamport_seq_migrate::{Fence, Planned};
 
 use super::application::{Application, Dialect, Insert, Table};
 use super::operator::Operator;
-use super::terminal::{Reply, Terminal};
+use super::terminal::{Entry, Reply, Terminal};
 use super::workload::{Rejection, Workload, Write};
 use crate::env::{TestEnv, ids};
 use crate::migrate::server::Session;
@@ -73,7 +72,7 @@ struct Migration<'a> {
     rng: Rng,
     headroom: i64,
     /// The plan entries that have not been rolled back.
-    entries: Vec<Planned>,
+    entries: Vec<Entry>,
     fenced: Announcement,
     closed: Announcement,
     /// The IDs that the target has issued, by ID space and plan entry.
@@ -92,14 +91,14 @@ impl Migration<'_> {
         self.workload.set_headroom(self.headroom);
         let lifts_first = self.rng.bool();
         if lifts_first {
-            self.operator.lift_table_fences()?;
+            self.operator.lift_table_fences();
         }
         self.lseq("migrate seed plan.toml --execute").ok()?;
         self.fenced = announcement(&self.lseq(FENCE).ok()?);
-        if !lifts_first && self.operator.lift_table_fences()? {
+        if !lifts_first && self.operator.lift_table_fences() {
             self.lseq(FENCE).ok()?;
         }
-        self.entries = self.operator.terminal.entries()?;
+        self.entries = self.operator.terminal.entries();
         self.deploy_and_verify(FENCE)
     }
 
@@ -145,7 +144,7 @@ impl Migration<'_> {
     fn roll_back(&mut self) {
         for object in self.lseq(ROLLBACK).objects() {
             let name = object["sequence"].as_str().unwrap();
-            self.entries.retain(|entry| entry.name.as_str() != name);
+            self.entries.retain(|entry| entry.name != name);
         }
         // Only a generator that `rollback` cannot advance may keep its entry from returning.
         for (index, space) in self.application.spaces.iter().enumerate() {
@@ -179,12 +178,12 @@ impl Migration<'_> {
         (0..self.application.spaces.len()).for_each(|space| self.find_duplicates(space));
     }
 
-    fn allocate(&mut self, entry: &Planned, count: i64) -> Vec<i64> {
+    fn allocate(&mut self, entry: &Entry, count: i64) -> Vec<i64> {
         let reply = self.lseq(&format!("alloc {} --count {count}", entry.name)).ok().unwrap();
         let issued = ids(reply.stdout.as_bytes());
         let spaces = 0..self.application.spaces.len();
         for space in spaces.filter(|space| self.application.feeds(entry, *space)) {
-            self.target_ids.entry((space, entry.name.to_string())).or_default().extend(&issued);
+            self.target_ids.entry((space, entry.name.clone())).or_default().extend(&issued);
         }
         issued
     }
@@ -193,7 +192,7 @@ impl Migration<'_> {
         let mut issued = self.workload.source_ids(space).clone();
         // The target would reach the source's IDs sooner or later.
         for entry in self.entries.clone() {
-            let target = self.target_ids.get(&(space, entry.name.to_string()));
+            let target = self.target_ids.get(&(space, entry.name.clone()));
             if let (Some(source), Some(target)) = (issued.last(), target.and_then(BTreeSet::last))
                 && source > target
             {
@@ -227,7 +226,7 @@ impl Migration<'_> {
         let table = &self.application.tables[index];
         let is_in = |announcement: &Announcement| {
             self.entries.iter().any(|entry| {
-                let Some(names) = announcement.get(entry.name.as_str()) else { return false };
+                let Some(names) = announcement.get(&entry.name) else { return false };
                 // For a table that `lseq` cannot connect to a counter, naming the counter must do.
                 let is_unknown = table.has_hidden_origin && !table.is_in(entry);
                 names.contains(&table.name)
@@ -242,9 +241,8 @@ impl Migration<'_> {
     /// Returns whether the guide says that a table rejects explicit target IDs at this point.
     fn may_reject_target_ids(&self, table: &Table) -> bool {
         self.entries.iter().filter(|entry| table.is_in(entry)).any(|entry| {
-            let is_closed = self.closed.contains_key(entry.name.as_str());
-            entry.fence == Fence::Table
-                || self.application.dialect != Dialect::Postgres && !is_closed
+            let is_closed = self.closed.contains_key(&entry.name);
+            entry.has_table_fence || self.application.dialect != Dialect::Postgres && !is_closed
         })
     }
 }

@@ -3,11 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use fastrand::Rng;
-use lamport_seq_migrate::{Fence, Planned};
 
 use super::application::{Application, Dialect, Insert, Space, Table};
 use super::generator::OTHER_SCHEMA;
-use super::terminal::Terminal;
+use super::terminal::{Entry, Terminal};
 
 const TABLE_FENCE: &str = ", fence = \"table\"";
 
@@ -50,7 +49,8 @@ impl Operator<'_> {
                 self.terminal.run(&format!("{discover} {answers} {scope} -o plan.toml"))
             };
         }
-        self.review_code(&reply.stderr)
+        self.review_code(&reply.stderr);
+        Ok(())
     }
 
     fn choose_scope(&mut self) -> String {
@@ -126,14 +126,14 @@ impl Operator<'_> {
     }
 
     /// Answers the findings about stored code, none of which writes an ID that is not its counter's.
-    fn review_code(&mut self, errors: &str) -> Result<(), String> {
-        for entry in self.terminal.entries()? {
+    fn review_code(&mut self, errors: &str) {
+        for entry in self.terminal.entries() {
             let mut tables = self.application.tables.iter().filter(|table| table.is_in(&entry));
             let is_reported = |name: &String| errors.contains(name.as_str());
             if tables.any(|table| table.undelete.as_ref().is_some_and(is_reported)) {
                 if self.stores_counter_values(&entry) && self.rng.bool() {
                     self.accept(&entry, "it only restores IDs");
-                } else if entry.fence != Fence::Table {
+                } else if !entry.has_table_fence {
                     self.extend(&entry, TABLE_FENCE);
                 }
             }
@@ -151,24 +151,22 @@ impl Operator<'_> {
         for routine in routines {
             self.terminal.append_to_plan(&format!("{routine}, reason = \"reviewed\" }}\n"));
         }
-        Ok(())
     }
 
     /// Lets some tables accept target IDs, where that is safe. Returns whether the plan changed.
-    pub(super) fn lift_table_fences(&mut self) -> Result<bool, String> {
+    pub(super) fn lift_table_fences(&mut self) -> bool {
         let mut has_changed = false;
-        for entry in self.terminal.entries()? {
-            if entry.fence == Fence::Table && self.stores_counter_values(&entry) && self.rng.bool()
-            {
+        for entry in self.terminal.entries() {
+            if entry.has_table_fence && self.stores_counter_values(&entry) && self.rng.bool() {
                 self.accept(&entry, "the counter is the only origin");
                 has_changed = true;
             }
         }
-        Ok(has_changed)
+        has_changed
     }
 
     /// Returns whether every column of an entry stores the values of the entry's counter.
-    fn stores_counter_values(&self, entry: &Planned) -> bool {
+    fn stores_counter_values(&self, entry: &Entry) -> bool {
         let mut tables = self.application.tables.iter().filter(|table| table.is_in(entry));
         tables.all(|table| {
             let space = &self.application.spaces[table.space];
@@ -176,22 +174,22 @@ impl Operator<'_> {
         })
     }
 
-    fn accept(&mut self, entry: &Planned, reason: &str) {
-        self.terminal.edit_line(entry.name.as_str(), |line| line.replace(TABLE_FENCE, ""));
+    fn accept(&mut self, entry: &Entry, reason: &str) {
+        self.terminal.edit_line(&entry.name, |line| line.replace(TABLE_FENCE, ""));
         self.extend(entry, &format!(", accepted = \"{reason}\""));
     }
 
-    fn extend(&mut self, entry: &Planned, field: &str) {
-        self.terminal.edit_line(entry.name.as_str(), |line| {
+    fn extend(&mut self, entry: &Entry, field: &str) {
+        self.terminal.edit_line(&entry.name, |line| {
             format!("{}{field} }}", line.strip_suffix(" }").unwrap())
         });
     }
 
     /// Returns options for `cutover` that choose every entry but those of audit logs, or none.
-    pub(super) fn choose_entries(&mut self, entries: &[Planned]) -> String {
+    pub(super) fn choose_entries(&mut self, entries: &[Entry]) -> String {
         let logs = self.application.tables.iter().filter(|table| table.insert == Insert::Never);
         let is_log =
-            |entry: &&Planned| logs.clone().any(|log| self.application.feeds(entry, log.space));
+            |entry: &&Entry| logs.clone().any(|log| self.application.feeds(entry, log.space));
         let (logs, others): (Vec<_>, Vec<_>) = entries.iter().partition(is_log);
         let (option, chosen) = match self.rng.u8(..3) {
             0 => ("--only", others),

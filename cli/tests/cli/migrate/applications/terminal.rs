@@ -2,12 +2,32 @@
 
 use std::fmt::Write as _;
 use std::process::Command;
-use std::time::Duration;
 
-use lamport_seq_migrate::{Plan, Planned};
 use serde_json::Value;
 
 use crate::env::{LSEQ, TestEnv};
+
+/// A plan entry, with names that are not qualified by a schema.
+#[derive(Clone)]
+pub(super) struct Entry {
+    pub(super) name: String,
+    pub(super) counter: Option<String>,
+    pub(super) tables: Vec<String>,
+    pub(super) has_table_fence: bool,
+}
+
+impl Entry {
+    fn new(name: &str, entry: &toml::Value) -> Self {
+        let object = |path: &toml::Value| path[1].as_str().unwrap().to_owned();
+        let columns = entry.get("columns").and_then(toml::Value::as_array);
+        Self {
+            name: name.to_owned(),
+            counter: entry.get("counter").map(object),
+            tables: columns.into_iter().flatten().map(object).collect(),
+            has_table_fence: entry.get("fence").and_then(toml::Value::as_str) == Some("table"),
+        }
+    }
+}
 
 /// What a command printed.
 pub(super) struct Reply {
@@ -75,9 +95,10 @@ impl<'a> Terminal<'a> {
         std::fs::read_to_string(self.env.path("plan.toml")).unwrap_or_default()
     }
 
-    pub(super) fn entries(&self) -> Result<Vec<Planned>, String> {
-        let plan = Plan::read(&self.env.path("plan.toml"), Duration::from_secs(60));
-        plan.map(|plan| plan.sequences).map_err(|error| error.in_one_line())
+    pub(super) fn entries(&self) -> Vec<Entry> {
+        let plan: toml::Table = self.plan().parse().unwrap();
+        let entries = plan.get("sequences").and_then(toml::Value::as_table);
+        entries.into_iter().flatten().map(|(name, entry)| Entry::new(name, entry)).collect()
     }
 
     pub(super) fn delete_plan(&self) {
