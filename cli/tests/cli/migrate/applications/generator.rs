@@ -217,7 +217,12 @@ impl Generator<'_> {
         let name =
             if self.application.spaces.iter().any(is_taken) { format!("ids{space}") } else { name };
         let (start, increment) = (self.pick(&[BLOCK, 500]), allocation.increment());
-        let cache = if self.dialect == MariaDb { self.pick(&["NOCACHE", "CACHE 3"]) } else { "" };
+        let cache = match self.dialect {
+            // Fencing discards the cache, which would use up the small headroom of computed IDs.
+            MariaDb if self.rng.bool() && !allocation.is_computed() => "CACHE 3",
+            MariaDb => "NOCACHE",
+            _ => "",
+        };
         self.define(format!(
             "CREATE SEQUENCE {name} START WITH {start} INCREMENT BY {increment} {cache}"
         ));

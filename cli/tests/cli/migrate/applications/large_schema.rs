@@ -55,18 +55,21 @@ fn sources_large_schema_needs_no_review_with_table_fences_and_one_screen_without
     assert_eq!(plan.matches("\" = { digest = ").count(), ROUTINES, "the plan lists every routine");
 
     terminal.delete_plan();
+    terminal.run("migrate discover --headroom 5 --fence table -o plan.toml").ok().unwrap();
+    assert_eq!(terminal.entries().len(), TABLES);
+
+    // The other steps take much longer for each table. A scope excludes no routine from analysis.
+    terminal.delete_plan();
     for step in [
-        "migrate discover --headroom 5 --fence table -o plan.toml",
+        "migrate discover --headroom 5 --fence table --table t0 --table t2 -o plan.toml",
         "migrate seed plan.toml --execute",
         "migrate fence plan.toml --measure 1ms --execute --lock-timeout 2m",
         "migrate verify plan.toml",
     ] {
         terminal.run(step).ok().unwrap_or_else(|errors| panic!("{step}: {errors}"));
     }
-    assert_eq!(terminal.entries().len(), TABLES);
 
     // The unreviewed routines cannot store a target ID.
-    let mut session = database.session();
-    session.run("ALTER TABLE t1 RENAME TO old; CREATE TABLE t1 AS SELECT 6 AS id").unwrap();
-    test_support::assert_contains!(session.run("CALL archive1('t0')").unwrap_err(), "lseq_fence");
+    let error = database.session().run("INSERT INTO t1 VALUES (6); CALL archive1('t0')");
+    test_support::assert_contains!(error.unwrap_err(), "lseq_fence");
 }

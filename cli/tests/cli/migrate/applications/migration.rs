@@ -142,7 +142,11 @@ impl Migration<'_> {
     }
 
     fn roll_back(&mut self) {
-        for object in self.lseq(ROLLBACK).objects() {
+        let mut replies = vec![self.lseq(ROLLBACK)];
+        if self.operator.confirm_rollback(&replies[0].stderr) {
+            replies.push(self.lseq(ROLLBACK));
+        }
+        for object in replies.iter().flat_map(Reply::objects) {
             let name = object["sequence"].as_str().unwrap();
             self.entries.retain(|entry| entry.name != name);
         }

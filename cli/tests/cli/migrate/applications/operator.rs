@@ -32,24 +32,25 @@ impl Operator<'_> {
             discover += " --fence table";
         }
         let scope = self.choose_scope();
-        let mut reply = self.terminal.run(&format!("{discover} {scope} -o plan.toml"));
+        let mut errors = self.terminal.run(&format!("{discover} {scope} -o plan.toml")).stderr;
         let plan = self.terminal.plan();
-        if plan.is_empty() {
-            return Err(reply.stderr);
-        }
         let undecided: Vec<&str> =
             plan.lines().filter_map(|line| line.strip_prefix("# UNDECIDED: ")).collect();
         if !undecided.is_empty() {
-            let amends = self.rng.bool();
-            let answers = self.answer(&undecided, amends);
-            reply = if amends {
-                self.terminal.run(&format!("{discover} {answers} --add-to plan.toml"))
+            let keeps_plan = self.rng.bool();
+            let again = format!("{discover} {}", self.answer(&undecided, keeps_plan));
+            if keeps_plan {
+                errors += &self.terminal.run(&format!("{again} --add-to plan.toml")).stderr;
             } else {
                 self.terminal.delete_plan();
-                self.terminal.run(&format!("{discover} {answers} {scope} -o plan.toml"))
-            };
+                errors = self.terminal.run(&format!("{again} {scope} -o plan.toml")).stderr;
+            }
         }
-        self.review_code(&reply.stderr);
+        if self.terminal.plan().is_empty() {
+            return Err(errors);
+        }
+        self.add_missing_columns(&errors);
+        self.review_code(&errors);
         Ok(())
     }
 
@@ -125,6 +126,20 @@ impl Operator<'_> {
         }
     }
 
+    /// Follows each piece of advice to add columns to an existing entry.
+    fn add_missing_columns(&mut self, errors: &str) {
+        for error in errors.lines().filter_map(|line| line.strip_prefix("error: ")) {
+            let Some((keys, advice)) = error.split_once(": ") else { continue };
+            let Some((_, rest)) = advice.split_once(" to the `columns` of `") else { continue };
+            let (entry, _) = rest.split_once('`').unwrap();
+            let columns = keys.replace('.', "\", \"").replace("id, ", "id\"], [\"");
+            self.terminal.edit_line(entry, |line| {
+                let line = line.replace(TABLE_FENCE, "");
+                line.replace("]]", &format!("], [\"{columns}\"]]{TABLE_FENCE}"))
+            });
+        }
+    }
+
     /// Answers the findings about stored code, none of which writes an ID that is not its counter's.
     fn review_code(&mut self, errors: &str) {
         for entry in self.terminal.entries() {
@@ -185,6 +200,23 @@ impl Operator<'_> {
         });
     }
 
+    /// Confirms, where `rollback` asks, that advancing an entry's counter advances its IDs. Returns
+    /// whether the plan changed.
+    pub(super) fn confirm_rollback(&mut self, errors: &str) -> bool {
+        let mut has_changed = false;
+        for entry in self.terminal.entries().iter().filter(|entry| entry.counter.is_some()) {
+            let question = format!("{}: cannot advance the source past ", entry.name);
+            let Some((_, rest)) = errors.split_once(&question) else { continue };
+            let reason = format!("the counter takes it past {}", rest.split_once(' ').unwrap().0);
+            self.terminal.edit_line(&entry.name, |line| {
+                let rest = line.split_once(", accepted = ").map_or(line, |(rest, _)| rest);
+                format!("{}, accepted = \"{reason}\" }}", rest.trim_end_matches(" }"))
+            });
+            has_changed = true;
+        }
+        has_changed
+    }
+
     /// Returns options for `cutover` that choose every entry but those of audit logs, or none.
     pub(super) fn choose_entries(&mut self, entries: &[Entry]) -> String {
         let logs = self.application.tables.iter().filter(|table| table.insert == Insert::Never);
@@ -192,6 +224,7 @@ impl Operator<'_> {
             |entry: &&Entry| logs.clone().any(|log| self.application.feeds(entry, log.space));
         let (logs, others): (Vec<_>, Vec<_>) = entries.iter().partition(is_log);
         let (option, chosen) = match self.rng.u8(..3) {
+            _ if others.is_empty() => return String::new(),
             0 => ("--only", others),
             1 if self.terminal.offers("cutover", "--except") => ("--except", logs),
             _ => return String::new(),
