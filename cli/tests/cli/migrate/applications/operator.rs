@@ -18,6 +18,17 @@ enum Origin {
     Natural,
 }
 
+impl Origin {
+    /// Returns the option of `discover` that gives this answer for `keys`.
+    fn option(&self, keys: &str) -> String {
+        match self {
+            Self::Counter(counter) => format!("--counter {keys}={counter}"),
+            Self::Independent => format!("--independent {keys}"),
+            Self::Natural => format!("--ignore {keys}"),
+        }
+    }
+}
+
 pub(super) struct Operator<'a> {
     pub(super) application: &'a Application,
     pub(super) terminal: Terminal<'a>,
@@ -38,12 +49,20 @@ impl Operator<'_> {
             plan.lines().filter_map(|line| line.strip_prefix("# UNDECIDED: ")).collect();
         if !undecided.is_empty() {
             let keeps_plan = self.rng.bool();
-            let again = format!("{discover} {}", self.answer(&undecided, keeps_plan));
-            if keeps_plan {
-                errors += &self.terminal.run(&format!("{again} --add-to plan.toml")).stderr;
+            let again = if keeps_plan {
+                format!("{discover} --add-to plan.toml")
             } else {
                 self.terminal.delete_plan();
-                errors = self.terminal.run(&format!("{again} {scope} -o plan.toml")).stderr;
+                errors.clear();
+                format!("{discover} {scope} -o plan.toml")
+            };
+            let answers = self.answer(&undecided, keeps_plan);
+            errors += &self.terminal.run(&format!("{again} {answers}")).stderr;
+            if let Some((_, others)) =
+                errors.split_once("may also feed these keys outside the scope: ")
+            {
+                let answers = self.answer_beyond_scope(&undecided, others.lines().next().unwrap());
+                errors += &self.terminal.run(&format!("{again} {answers}")).stderr;
             }
         }
         if self.terminal.plan().is_empty() {
@@ -100,13 +119,25 @@ impl Operator<'_> {
         let others = self.rng.usize(..=groups.len());
         let options = groups.iter().enumerate().map(|(index, (origin, keys))| {
             let keys = if index == others { "*".to_owned() } else { keys.join(",") };
-            match origin {
-                Origin::Counter(counter) => format!("--counter {keys}={counter}"),
-                Origin::Independent => format!("--independent {keys}"),
-                Origin::Natural => format!("--ignore {keys}"),
-            }
+            origin.option(&keys)
         });
         options.collect::<Vec<_>>().join(" ")
+    }
+
+    /// Like [`Self::answer`], but also names those of the listed `others` that share a key's counter.
+    fn answer_beyond_scope(&mut self, keys: &[&str], others: &str) -> String {
+        let tables = &self.application.tables;
+        let is_in = |list: &str, table: &Table| list.contains(&format!(".{}.id", table.name));
+        let keys = keys.join(", ");
+        let shares_counter =
+            |table: &Table| tables.iter().any(|key| is_in(&keys, key) && key.space == table.space);
+        let mut options = "--ignore *".to_owned();
+        for table in tables {
+            if is_in(&keys, table) || is_in(others, table) && shares_counter(table) {
+                options = format!("{options} {}", self.origin(table).option(&table.name));
+            }
+        }
+        options
     }
 
     fn origin(&mut self, table: &Table) -> Origin {
@@ -204,7 +235,10 @@ impl Operator<'_> {
     /// whether the plan changed.
     pub(super) fn confirm_rollback(&mut self, errors: &str) -> bool {
         let mut has_changed = false;
-        for entry in self.terminal.entries().iter().filter(|entry| entry.counter.is_some()) {
+        for entry in self.terminal.entries() {
+            if entry.counter.is_none() && !self.stores_counter_values(&entry) {
+                continue;
+            }
             let question = format!("{}: cannot advance the source past ", entry.name);
             let Some((_, rest)) = errors.split_once(&question) else { continue };
             let reason = format!("the counter takes it past {}", rest.split_once(' ').unwrap().0);
