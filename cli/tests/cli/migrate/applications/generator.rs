@@ -250,7 +250,8 @@ impl Generator<'_> {
             }
             (2, Postgres) => {
                 self.define(format!(
-                    "CREATE FUNCTION next_{name}() RETURNS bigint LANGUAGE sql AS $$ SELECT {next} $$"
+                    "CREATE FUNCTION next_{name}() RETURNS bigint LANGUAGE sql AS
+                     $$ SELECT {next} $$"
                 ));
                 self.table(space, &format!("bigint DEFAULT next_{name}()"), shape);
             }

@@ -124,7 +124,7 @@ impl Operator<'_> {
         options.collect::<Vec<_>>().join(" ")
     }
 
-    /// Like [`Self::answer`], but also names those of the listed `others` that share a key's counter.
+    /// Like [`Self::answer`], but also names the `others` that share a counter with `keys`.
     fn answer_beyond_scope(&mut self, keys: &[&str], others: &str) -> String {
         let tables = &self.application.tables;
         let is_in = |list: &str, table: &Table| list.contains(&format!(".{}.id", table.name));
@@ -171,7 +171,7 @@ impl Operator<'_> {
         }
     }
 
-    /// Answers the findings about stored code, none of which writes an ID that is not its counter's.
+    /// Answers the findings about stored code, which never bypasses a counter.
     fn review_code(&mut self, errors: &str) {
         for entry in self.terminal.entries() {
             let mut tables = self.application.tables.iter().filter(|table| table.is_in(&entry));
