@@ -183,6 +183,7 @@ fn statements_that_leave_the_id_to_the_counter_are_safe() {
             "INSERT INTO orders VALUES (7, DEFAULT); INSERT INTO orders DEFAULT VALUES",
             "INSERT INTO orders VALUES (NEW.*)",
             "NEW.id := coalesce(nullif(NEW.id, 0), nextval('orders_id_seq')::int)",
+            "SELECT nextval('orders_id_seq')::int INTO NEW.id",
             "SELECT INTO NEW.id nextval(pg_get_serial_sequence('shop.orders', 'id'))",
             "EXECUTE 'UPDATE orders SET x = $1 RETURNING id' INTO n USING 1",
             "DECLARE k ALIAS FOR parameter; BEGIN k := 7; END",

@@ -59,7 +59,10 @@ impl Effects {
         let (before, into) = split_before(list, &["into"]);
         let (target, after) = skip_any(into.get(1..)?, &["strict"]).split_first()?;
         let (([], list) | (list, [])) = (before, after) else { return None };
-        let value @ Value::NextVal(_) = Value::parse(list, self.engine) else { return None };
+        let value = Value::parse(list, self.engine);
+        if !matches!(value.clone().into_alternatives()[..], [Value::NextVal(_)]) {
+            return None;
+        }
         self.assign(target.path(), value);
         self.expression(list, false);
         Some(())
