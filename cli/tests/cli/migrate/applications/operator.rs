@@ -236,7 +236,11 @@ impl Operator<'_> {
     pub(super) fn confirm_rollback(&mut self, errors: &str) -> bool {
         let mut has_changed = false;
         for entry in self.terminal.entries() {
-            if entry.counter.is_none() && !self.stores_counter_values(&entry) {
+            let mut spaces = self.application.spaces.iter().enumerate();
+            let has_counter = entry.counter.is_some()
+                || spaces
+                    .any(|(at, space)| space.is_counted() && self.application.feeds(&entry, at));
+            if !has_counter {
                 continue;
             }
             let question = format!("{}: cannot advance the source past ", entry.name);
