@@ -109,7 +109,7 @@ async fn plain_write_does_not_pass_without_access_to_the_paxos_state() {
 async fn unknown_replication_factor_never_passes() {
     let options = ["class", "NetworkTopologyStrategy", "dc1", "3", "dc2", "[rack1]"];
     let cluster = cassandra("5.0.9").each(|node| {
-        node.change("system_schema.keyspaces", "replication", &collection(3, &options))
+        node.change("system_schema.keyspaces", "replication", &collection(3, &options));
     });
     assert_contains!(finding(&examine(cluster).await, "too-few-nodes", Unseen).problem, "`dc2`");
 }

@@ -84,7 +84,7 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
     }
     let ScopeTable { schemas, tables, ignored, independent } = scope;
     let scope = Scope { schemas, tables, ignored };
-    Ok(Plan { seeded, accepted, independent, ..Plan::new(source, scope, sequences) })
+    Ok(Plan { seeded, independent, accepted, ..Plan::new(source, scope, sequences) })
 }
 
 fn planned(name: String, entry: Entry) -> Result<Planned, String> {

@@ -188,8 +188,8 @@ async fn propose_all(
     let over = if options.head_room.is_some() { Duration::ZERO } else { options.measure };
     let supplies = found.iter().map(|found| (&found.supply, found.direction()));
     let measured = measure(source, supplies, over).await?;
-    let named: Vec<_> = found.iter().map(|found| named_part(source, &survey, found)).collect();
-    let names = names(named.iter(), taken);
+    let parts: Vec<_> = found.iter().map(|found| named_part(source, &survey, found)).collect();
+    let names = names(parts.iter(), taken);
     let others = other_counters(&found, &measured, &survey);
     let mut measurements = Vec::new();
     for (((found, others), measured), name) in

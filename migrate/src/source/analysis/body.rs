@@ -287,7 +287,7 @@ impl Effects {
                 ("for" | "key", "update") if split_before(rest, &["set"]).1.is_empty() => {}
                 (_, "insert") if is_call && self.engine == Engine::MySql => {}
                 (_, "execute") => {
-                    self.execute(rest).unwrap_or_else(|| self.reject(&nodes[index..]))
+                    self.execute(rest).unwrap_or_else(|| self.reject(&nodes[index..]));
                 }
                 (_, "next") if !is_call => {
                     self.sequences.extend(SequenceRef::next_value_for(&nodes[index..]).map(Some));

@@ -109,11 +109,11 @@ pub(super) fn describe(
             let Routine { label, text, settings, .. } = &schema.routines[*other];
             format!("{label}\0{settings}\0{text}")
         });
-        let callers = possible.iter().filter(|(_, called)| called.contains(index));
-        let mut callers = callers.map(|(caller, _)| &schema.routines[*caller]);
-        let trigger = callers.clone().find_map(Routine::trigger_name);
+        let running = possible.iter().filter(|(_, reached)| reached.contains(index));
+        let mut running = running.map(|(other, _)| &schema.routines[*other]);
+        let trigger = running.clone().find_map(Routine::trigger_name);
         let trigger =
-            trigger.filter(|_| callers.any(|caller| mentions(caller, &["insert", "merge"])));
+            trigger.filter(|_| running.any(|routine| mentions(routine, &["insert", "merge"])));
         let routine = &schema.routines[*index];
         Some(Opaque {
             detail,

@@ -358,7 +358,7 @@ fn only_handlers_that_can_return_a_rejected_id_expose_a_table() {
             procedure("p", format!("BEGIN {declarations}; {INSERT}; END")),
             procedure("caller", format!("BEGIN CALL p(); {caller}; END")),
         ];
-        Vec::from_iter(Analysis::new(&schema).error_handlers.into_keys())
+        Analysis::new(&schema).error_handlers.into_keys().collect::<Vec<_>>()
     };
     for (handler, leaks) in [
         ("CONTINUE HANDLER FOR SQLEXCEPTION SET failed = 1", true),

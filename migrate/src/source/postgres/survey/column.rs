@@ -9,6 +9,7 @@ use crate::source::survey::Generator;
 use crate::source::{self, Found, quoted};
 use crate::supply::{ColumnPath, CounterPath, Fence, dotted};
 
+#[expect(clippy::struct_excessive_bools, reason = "independent facts from the catalog")]
 pub(super) struct Column {
     pub(super) path: ColumnPath,
     /// The range of IDs that fit, or `None` if the column does not hold integers.
