@@ -113,9 +113,14 @@ fn is_running(id: i32) -> bool {
 /// Returns whether a process handles SIGTERM. `lseq lease run` installs its handler just before
 /// acquiring the lease.
 fn catches_signals(id: u32) -> bool {
+    catches(id, Signal::TERM)
+}
+
+/// Returns whether a process has a handler for `signal`.
+fn catches(id: u32, signal: Signal) -> bool {
     let status = std::fs::read_to_string(format!("/proc/{id}/status")).unwrap();
     let caught = status.lines().find_map(|line| line.strip_prefix("SigCgt:")).unwrap();
-    u64::from_str_radix(caught.trim(), 16).unwrap() & (1 << 14) != 0
+    u64::from_str_radix(caught.trim(), 16).unwrap() & (1 << (signal.as_raw() - 1)) != 0
 }
 
 /// Returns the PIDs of the children of `id`.

@@ -5,8 +5,8 @@ use std::net::TcpListener;
 use rustix::process::Signal;
 
 use super::{
-    Host, LONG_TTL, SHORT_TTL, WORK, assert_no_overlap, catches_signals, children, is_running,
-    number, ready,
+    Host, LONG_TTL, SHORT_TTL, WORK, assert_no_overlap, catches, catches_signals, children,
+    is_running, number, ready,
 };
 use crate::env::{TestEnv, signal, wait_until};
 
@@ -115,6 +115,7 @@ fn guard_survives_catchable_signals() {
         Signal::USR1,
         Signal::USR2,
     ] {
+        wait_until("the guard has a handler", || catches(guard.unsigned_abs(), number));
         signal(guard, number);
     }
     host.signal(Signal::KILL);
