@@ -39,6 +39,13 @@ pub(crate) fn is_undecided(plan: &Plan, found: &Found) -> bool {
         && !plan.independent.contains(&found.supply.to_string())
 }
 
+/// Returns the undecided keys inside the plan's scope, or those outside it.
+fn undecided<'s>(plan: &Plan, survey: &'s Survey, inside: bool) -> Vec<&'s Found> {
+    let found = survey.found.iter().zip(survey.selected(&plan.scope));
+    let keys = found.filter(|(found, selected)| *selected == inside && is_undecided(plan, found));
+    keys.map(|(found, _)| found).collect()
+}
+
 /// Asks once about all undecided keys.
 pub(super) fn question(plan: &Plan, survey: &Survey) -> Option<Problem> {
     let keys: Vec<_> = survey.found.iter().filter(|found| is_undecided(plan, found)).collect();
@@ -90,12 +97,9 @@ impl Decisions {
     /// Fails if a named counter may also feed keys that the scope excludes, because its fence would
     /// stop their tables without notice.
     fn check_other_tables(&self, plan: &Plan, survey: &Survey) -> Result<(), Error> {
-        let is_excluded = |found: &&Found| {
-            is_undecided(plan, found)
-                && !plan.scope.covers(&found.supply)
-                && !plan.scope.ignores(&found.supply)
-        };
-        let keys = some_of(survey.found.iter().filter(is_excluded).map(|found| &found.supply));
+        let excluded = undecided(plan, survey, false).into_iter();
+        let excluded = excluded.filter(|found| !plan.scope.ignores(&found.supply));
+        let keys = some_of(excluded.map(|found| &found.supply));
         let shared = self.counters.iter().find(|(_, counter)| !counter.contains("{table}"));
         let Some((_, counter)) = shared.filter(|_| !keys.is_empty()) else { return Ok(()) };
         let message = format!("{counter} may also feed these keys outside the scope: {keys}");
@@ -144,8 +148,7 @@ fn apply_to_named(
 
 /// Applies an answer for `*`. A key is left to later answers if its counter does not exist.
 fn apply_to_rest(answer: Answer<'_>, plan: &mut Plan, survey: &mut Survey) -> Result<(), Error> {
-    let is_open = |found: &&Found| is_undecided(plan, found) && plan.scope.covers(&found.supply);
-    let rest = survey.found.iter().filter(is_open);
+    let rest = undecided(plan, survey, true).into_iter();
     let rest: Vec<_> = rest.flat_map(|found| found.supply.columns.clone()).collect();
     let mut is_used = false;
     for column in &rest {

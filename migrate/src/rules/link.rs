@@ -66,19 +66,33 @@ impl Survey {
         counters
     }
 
-    /// Removes the supplies outside `scope`, except for counters that feed a column inside it.
-    pub(crate) fn keep(&mut self, scope: &Scope) {
-        self.unresolved.retain(|(supply, _)| scope.covers(supply));
-        self.derived.retain(|supply| scope.covers(supply));
+    /// Returns for each supply whether `scope` selects it, directly or through a counter: the
+    /// counters that feed its columns count, and so do the keys that may draw on those.
+    pub(super) fn selected(&self, scope: &Scope) -> Vec<bool> {
         let supplies = self.found.iter().map(|found| &found.supply);
         let supplies = supplies.chain(self.unresolved.iter().map(|(supply, _)| supply));
         let columns = supplies.filter(|supply| scope.covers(supply)).flat_map(|own| &own.columns);
-        let feeding: BTreeSet<_> =
-            columns.flat_map(|column| self.proven_counters(column)).cloned().collect();
-        self.found.retain(|Found { supply, .. }| {
-            let is_feeding = supply.counter.as_ref().is_some_and(|own| feeding.contains(own));
-            scope.covers(supply) || (is_feeding && !scope.ignores(supply))
-        });
+        let feeding: BTreeSet<_> = columns.flat_map(|own| self.proven_counters(own)).collect();
+        let is_linked = |found: &Found| match (&found.supply.counter, found.supply.columns.first())
+        {
+            (Some(counter), _) => feeding.contains(counter),
+            (None, Some(key)) if found.lacks_counter() => {
+                !self.possible_counters(key).is_disjoint(&feeding)
+            }
+            (None, _) => false,
+        };
+        let is_selected = |found: &Found| {
+            scope.covers(&found.supply) || (is_linked(found) && !scope.ignores(&found.supply))
+        };
+        self.found.iter().map(is_selected).collect()
+    }
+
+    /// Removes the supplies that `scope` does not select.
+    pub(crate) fn keep(&mut self, scope: &Scope) {
+        let mut selected = self.selected(scope).into_iter();
+        self.found.retain(|_| selected.next() == Some(true));
+        self.unresolved.retain(|(supply, _)| scope.covers(supply));
+        self.derived.retain(|supply| scope.covers(supply));
         // Hidden tables do not matter to a plan that names its own, but hidden code still does.
         if !scope.tables.is_empty() && !self.hidden.is_empty() {
             let hidden = std::mem::take(&mut self.hidden);

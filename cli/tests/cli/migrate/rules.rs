@@ -330,3 +330,23 @@ fn sources_scope_does_not_hide_other_users_of_a_named_counter() {
         "calls of hibernate_sequence and inserts into public.click, public.customer now fail";
     assert_contains!(env.ok(&CUTOVER), effect);
 }
+
+#[test]
+#[ignore = "sources: needs PostgreSQL"]
+fn sources_every_column_that_code_fills_from_a_counter_counts() {
+    let database = Database::postgres_with(&format!(
+        "CREATE SEQUENCE ids; CREATE TABLE a (id bigint PRIMARY KEY DEFAULT nextval('ids'));
+         CREATE TABLE b (id bigint); {}
+         CREATE PROCEDURE restore(old bigint) LANGUAGE sql AS 'INSERT INTO b VALUES (old)';
+         CREATE FUNCTION next_id() RETURNS bigint RETURN nextval('ids');
+         CREATE TABLE c (id bigint DEFAULT next_id())",
+        fill_from("ids", "b")
+    ));
+    let env = &database.env;
+    let options = ["--table", "a", "--fence", "table"];
+    let discover = [&["migrate", "discover", "--headroom", "100"], &options[..]].concat();
+    env.fails(1, "public.c.id: this key has no known counter", &discover);
+    env.plan_with("100", &[&options[..], &["--counter", "*=ids"]].concat());
+    env.seed_and_fence();
+    assert_contains!(env.ok(&CUTOVER), "inserts into public.a, public.b, public.c now fail");
+}

@@ -38,13 +38,12 @@ impl Analysis {
     }
 
     /// Returns the lowercase path of each column that code may fill from a sequence, and whether
-    /// it stores nothing else there.
+    /// it certainly does.
     pub(crate) fn fed_columns(&self) -> impl Iterator<Item = (&ColumnPath, bool)> {
         self.writers.iter().filter_map(|(column, writers)| {
             let is_fed = |writer: &Writer| writer.generates_ids() && !writer.sequences.is_empty();
-            let is_plain =
-                |writer: &Writer| matches!(writer.origin, Origin::Default | Origin::Sequence(_));
-            writers.iter().any(is_fed).then(|| (column, writers.iter().all(is_plain)))
+            let is_certain = writers.iter().any(|writer| writer.sequence().is_some());
+            writers.iter().any(is_fed).then_some((column, is_certain))
         })
     }
 

@@ -67,7 +67,7 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
         let is_whole_key = column.is_key && key_parts[&*column.table] == 1;
         let has_counter = column.is_auto_increment || column.default.contains("nextval(");
         let path = supply.columns[0].each_ref().map(|name| name.to_lowercase());
-        let is_fed = fed.get(&path).is_some_and(|is_plain| *is_plain || column.is_key);
+        let is_fed = fed.get(&path).is_some_and(|is_certain| *is_certain || column.is_key);
         if !has_counter && !is_whole_key && !is_fed {
             continue;
         }

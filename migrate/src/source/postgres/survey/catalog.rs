@@ -20,8 +20,8 @@ ORDER BY path";
 /// - `direct`: identity columns, and defaults of columns or domains that call a sequence, including
 ///   those that name it as text and so record no dependency.
 /// - `owned`: columns that own a sequence, which does not prove that they use it.
-/// - `coded`: columns that stored code fills from a sequence, if they hold nothing else or are in a
-///   unique index. `{coded}` stands for the rows that the analysis supplies.
+/// - `coded`: columns that stored code fills from a sequence, or may fill if they are in a unique
+///   index. `{coded}` stands for the rows that the analysis supplies.
 /// - `others`: columns with no known sequence: keys (ignoring partitioning columns), view columns
 ///   whose default is a call, defaults that reach `nextval` indirectly, and defaults that override
 ///   a parent table's sequence.
@@ -74,10 +74,10 @@ WITH RECURSIVE domains AS (
     SELECT a.attrelid AS tab, a.attnum AS att
     FROM pg_attribute a JOIN pg_class c ON c.oid = a.attrelid
     JOIN pg_namespace n ON n.oid = c.relnamespace
-    JOIN (VALUES (NULL, NULL, NULL, false){coded}) AS w (nspname, relname, attname, is_plain)
+    JOIN (VALUES (NULL, NULL, NULL, false){coded}) AS w (nspname, relname, attname, is_certain)
         ON (w.nspname, w.relname, w.attname) = (lower(n.nspname::text COLLATE \"default\"),
             lower(c.relname::text COLLATE \"default\"), lower(a.attname::text COLLATE \"default\"))
-    WHERE w.is_plain OR EXISTS (SELECT FROM pg_index i
+    WHERE w.is_certain OR EXISTS (SELECT FROM pg_index i
         WHERE i.indrelid = a.attrelid AND i.indisunique AND a.attnum = ANY (i.indkey::int2[]))
 ), keys AS (
     SELECT i.indrelid AS tab, min(k.att) AS att

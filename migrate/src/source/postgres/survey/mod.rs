@@ -31,8 +31,8 @@ pub(super) async fn survey(source: &mut Postgres) -> Result<Survey, Error> {
     let mut schema = routines::load(source, &ancestors).await?;
     schema.sequences = sequences.iter().map(|sequence| sequence.path.clone()).collect();
     let mut survey = Survey { analysis: Analysis::new(&schema), ..Survey::default() };
-    let coded = survey.analysis.fed_columns().map(|(column, is_plain)| {
-        format!(", ({}, {is_plain})", column.each_ref().map(|name| literal(name)).join(", "))
+    let coded = survey.analysis.fed_columns().map(|(column, is_certain)| {
+        format!(", ({}, {is_certain})", column.each_ref().map(|name| literal(name)).join(", "))
     });
     let rows =
         source.rows(&COLUMNS.replace("{coded}", &coded.collect::<Vec<_>>().concat())).await?;
