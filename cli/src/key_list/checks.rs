@@ -97,7 +97,7 @@ pub(super) fn check_cell(cell: &str, has_dates: bool) -> impl Iterator<Item = Do
         (
             is_misdecoded(cell),
             Check::Encoding,
-            "looks like text that was read in the wrong encoding",
+            "looks like text that was read or saved in the wrong encoding",
             "export the data again as UTF-8",
         ),
         (
@@ -202,10 +202,14 @@ fn is_date_serial(cell: &str) -> bool {
     cell.parse::<u32>().is_ok_and(|day| (30_000..60_000).contains(&day))
 }
 
-/// Matches the replacement character, and UTF-8 that was read as Latin-1, such as `mÃ¼ller`.
+/// Matches the replacement character, the question mark that a spreadsheet saves for a character
+/// outside its code page, and UTF-8 that was read as Latin-1, such as `mÃ¼ller`.
 fn is_misdecoded(cell: &str) -> bool {
     let is_pair = |(a, b)| matches!((a, b), ('Â' | 'Ã', '\u{80}'..='\u{bf}'));
-    cell.contains('\u{fffd}') || cell.chars().zip(cell.chars().skip(1)).any(is_pair)
+    let is_query = cell.contains('=');
+    cell.contains('\u{fffd}')
+        || (cell.contains('?') && !is_query)
+        || cell.chars().zip(cell.chars().skip(1)).any(is_pair)
 }
 
 fn is_missing_or_total(cell: &str) -> bool {

@@ -191,16 +191,22 @@ fn ambiguous(row: &Row<'_>, question: &str, keys: &[usize], value: Option<usize>
         let others = candidates().map(|(index, _)| index).filter(|index| *index != value);
         let others: Vec<_> = others.filter(|index| !is_other_value(*index)).collect();
         let keys = if keys.is_empty() { &others } else { keys };
-        (!keys.is_empty() && !keys.contains(&value))
-            .then(|| format!("`{}`", options(row, keys, value, has_header)))
+        let form: Vec<_> = keys.iter().map(|&index| excerpt(row.cell(index))).collect();
+        (!keys.is_empty() && !keys.contains(&value)).then(|| {
+            let options = options(row, keys, value, has_header);
+            format!("`{options}` if your clients' keys have the form {}", form.join(":"))
+        })
     };
     let examples: Vec<_> = values.iter().rev().copied().filter_map(example).take(3).collect();
     let advice = if examples.is_empty() {
         "name the columns with --key-column and --value-column".to_owned()
     } else {
-        format!("name the columns, as in {}", examples.join(" or "))
+        format!("name the columns: {}", examples.join(", or "))
     };
-    let hint = format!("{advice}; several key columns are joined with colons");
+    let hint = format!(
+        "{advice}. Several key columns are joined with colons. Name only those that your clients \
+         send, because any other key starts again"
+    );
     Problem::new(row.line, format!("cannot tell {question} among {}", list(row)), hint)
 }
 

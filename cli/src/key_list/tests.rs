@@ -143,6 +143,7 @@ fn advice_for_a_refused_list_gives_the_right_counter() {
         ("key,value\n1.2E+11,41\n1.2E+11,7", 3, "--allow numbers", "1.2E+11"),
         ("day,max\n46418,41", 2, "--allow dates", "46418"),
         ("1/31/2027,41", 1, "--allow dates", "1/31/2027"),
+        ("?ód?,41", 1, "--allow encoding", "?ód?"),
         ("mÃ¼ller,41", 1, "--allow encoding", "mÃ¼ller"),
         ("Grand Total,41", 1, "--allow placeholders", "Grand Total"),
     ] {
