@@ -36,6 +36,16 @@ public interface Sequence {
     }
 
     /**
+     * Issues the next number of a one-character key, which would otherwise be widened to an integer.
+     *
+     * @param key the key, which is the same as the string of that character
+     * @return a number that no other call returns for this key
+     */
+    default long nextId(char key) {
+        return nextId(String.valueOf(key));
+    }
+
+    /**
      * Issues the next number of a UUID key.
      *
      * @param key the key, which is spelled in lowercase with hyphens

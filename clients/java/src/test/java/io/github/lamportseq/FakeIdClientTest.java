@@ -15,6 +15,8 @@ class FakeIdClientTest {
         assertEquals(1, ids.sequence("tickets").nextId("acme"));
         assertEquals(1, ids.sequence("tickets").nextId(42));
         assertEquals(2, ids.sequence("tickets").nextId("42"));
+        assertEquals(1, ids.sequence("tickets").nextId("A"));
+        assertEquals(2, ids.sequence("tickets").nextId('A'));
     }
 
     @Test
