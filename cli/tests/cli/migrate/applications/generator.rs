@@ -400,6 +400,11 @@ impl Generator<'_> {
         };
         let (event, when) =
             self.pick(&[(Event::Insert, "AFTER INSERT"), (Event::Update, "AFTER UPDATE")]);
+        // MariaDB does not let a trigger use a sequence that its statement is using.
+        let is_in_use = self.dialect == MariaDb
+            && self.application.tables[log].space == shared
+            && self.application.tables[table].insert != Insert::Explicit;
+        let (event, when) = if is_in_use { (Event::Update, "AFTER UPDATE") } else { (event, when) };
         self.trigger(table, when, &body);
         self.application.tables[log].insert = Insert::Never;
         self.application.tables[table].audit = Some(Audit { event, log });
