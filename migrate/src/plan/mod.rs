@@ -247,7 +247,7 @@ impl Plan {
     /// Checks the source's identity and scans the part of its schema that is in scope.
     pub(crate) async fn survey(&self, source: &mut Source) -> Result<Survey, Error> {
         let mut survey = self.survey_all(source).await?;
-        survey.keep(&self.scope);
+        survey.keep(self);
         Ok(survey)
     }
 

@@ -41,7 +41,7 @@ pub(crate) fn is_undecided(plan: &Plan, found: &Found) -> bool {
 
 /// Returns the undecided keys inside the plan's scope, or those outside it.
 fn undecided<'s>(plan: &Plan, survey: &'s Survey, inside: bool) -> Vec<&'s Found> {
-    let found = survey.found.iter().zip(survey.selected(&plan.scope));
+    let found = survey.found.iter().zip(survey.selected(plan));
     let keys = found.filter(|(found, selected)| *selected == inside && is_undecided(plan, found));
     keys.map(|(found, _)| found).collect()
 }
@@ -148,7 +148,11 @@ fn apply_to_named(
 
 /// Applies an answer for `*`. A key is left to later answers if its counter does not exist.
 fn apply_to_rest(answer: Answer<'_>, plan: &mut Plan, survey: &mut Survey) -> Result<(), Error> {
-    let rest = undecided(plan, survey, true).into_iter();
+    // A key outside the scope is selected only because code links it to a counter. The operator must
+    // name it to deny that.
+    let applies =
+        |key: &&Found| matches!(answer, Answer::Counter(_)) || plan.scope.covers(&key.supply);
+    let rest = undecided(plan, survey, true).into_iter().filter(applies);
     let rest: Vec<_> = rest.flat_map(|found| found.supply.columns.clone()).collect();
     let mut is_used = false;
     for column in &rest {

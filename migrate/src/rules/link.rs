@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use crate::plan::Scope;
+use crate::plan::Plan;
 use crate::source::{Feed, Found, Opaque, Survey};
-use crate::supply::{ColumnPath, CounterPath, Fence, dotted};
+use crate::supply::{ColumnPath, CounterPath, Fence, Supply, dotted};
 
 impl Survey {
     /// Applies the analysis of stored code to the supplies that the catalog lists.
@@ -66,13 +66,18 @@ impl Survey {
         counters
     }
 
-    /// Returns for each supply whether `scope` selects it, directly or through a counter: the
+    /// Returns for each supply whether the plan selects it, directly or through a counter: the
     /// counters that feed its columns count, and so do the keys that may draw on those.
-    pub(super) fn selected(&self, scope: &Scope) -> Vec<bool> {
+    pub(super) fn selected(&self, plan: &Plan) -> Vec<bool> {
+        let scope = &plan.scope;
+        let is_covered = |supply: &Supply| scope.covers(supply) || plan.entry_of(supply).is_some();
         let supplies = self.found.iter().map(|found| &found.supply);
         let supplies = supplies.chain(self.unresolved.iter().map(|(supply, _)| supply));
-        let columns = supplies.filter(|supply| scope.covers(supply)).flat_map(|own| &own.columns);
-        let feeding: BTreeSet<_> = columns.flat_map(|own| self.proven_counters(own)).collect();
+        let mut feeding = BTreeSet::new();
+        for Supply { counter, columns } in supplies.filter(|supply| is_covered(supply)) {
+            feeding.extend(counter);
+            feeding.extend(columns.iter().flat_map(|column| self.proven_counters(column)));
+        }
         let is_linked = |found: &Found| match (&found.supply.counter, found.supply.columns.first())
         {
             (Some(counter), _) => feeding.contains(counter),
@@ -82,14 +87,15 @@ impl Survey {
             (None, _) => false,
         };
         let is_selected = |found: &Found| {
-            scope.covers(&found.supply) || (is_linked(found) && !scope.ignores(&found.supply))
+            is_covered(&found.supply) || (is_linked(found) && !scope.ignores(&found.supply))
         };
         self.found.iter().map(is_selected).collect()
     }
 
-    /// Removes the supplies that `scope` does not select.
-    pub(crate) fn keep(&mut self, scope: &Scope) {
-        let mut selected = self.selected(scope).into_iter();
+    /// Removes the supplies that the plan does not select.
+    pub(crate) fn keep(&mut self, plan: &Plan) {
+        let scope = &plan.scope;
+        let mut selected = self.selected(plan).into_iter();
         self.found.retain(|_| selected.next() == Some(true));
         self.unresolved.retain(|(supply, _)| scope.covers(supply));
         self.derived.retain(|supply| scope.covers(supply));

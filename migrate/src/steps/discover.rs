@@ -87,7 +87,7 @@ pub async fn discover_with(
     let mut plan = Plan::new(source.identity().await?, options.scope.clone(), Vec::new());
     let mut survey = source.survey().await?;
     decisions.apply(&mut plan, &mut survey)?;
-    survey.keep(&plan.scope);
+    survey.keep(&plan);
     let discovery = propose_all(source, survey, plan, BTreeSet::new(), options, decisions).await?;
     if discovery.plan.sequences.is_empty() && discovery.missing().is_empty() {
         let message = "no ID columns or counters were found in the source";
@@ -131,8 +131,8 @@ pub async fn extend_with(
     new.accepted.clone_from(&plan.accepted);
     new.independent.clone_from(&plan.independent);
     decisions.apply(&mut new, &mut survey)?;
+    survey.keep(&new);
     new.sequences.clear();
-    survey.keep(&new.scope);
     survey.found.retain(|found| plan.entry_of(&found.supply).is_none());
     survey.unresolved.retain(|(supply, _)| plan.entry_of(supply).is_none());
     // A renamed table would look new and get a second sequence that duplicates the first.

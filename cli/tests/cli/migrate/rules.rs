@@ -346,6 +346,7 @@ fn sources_every_column_that_code_fills_from_a_counter_counts() {
     let options = ["--table", "a", "--fence", "table"];
     let discover = [&["migrate", "discover", "--headroom", "100"], &options[..]].concat();
     env.fails(1, "public.c.id: this key has no known counter", &discover);
+    env.fails(1, "public.c.id: this key", &[&discover[..], &["--ignore", "*"]].concat());
     env.plan_with("100", &[&options[..], &["--counter", "*=ids"]].concat());
     env.seed_and_fence();
     assert_contains!(env.ok(&CUTOVER), "inserts into public.a, public.b, public.c now fail");
