@@ -22,6 +22,11 @@ impl Supply {
         Self { counter: None, columns: vec![column] }
     }
 
+    /// Returns the counter alone.
+    pub(crate) fn without_columns(&self) -> Self {
+        Self { counter: self.counter.clone(), columns: Vec::new() }
+    }
+
     /// Returns the columns alone.
     pub(crate) fn without_counter(&self) -> Self {
         Self { counter: None, columns: self.columns.clone() }

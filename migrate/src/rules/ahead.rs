@@ -3,7 +3,7 @@
 use crate::error::Error;
 use crate::plan::Planned;
 use crate::source::{Feed, Limit, Reading, Source, Survey};
-use crate::supply::{Fence, Supply, dotted};
+use crate::supply::{Fence, dotted};
 
 /// This many rows ahead of a column's default show that clients choose its IDs. Fewer are usually
 /// manual inserts.
@@ -47,7 +47,7 @@ pub(crate) async fn check_ids_follow_counter(
     }
     let ahead = ids_ahead_of_counter(source, planned, survey, reading).await;
     let Some(evidence) = ahead.map_err(|error| error.in_one_line())? else { return Ok(()) };
-    let counter = Supply { counter: planned.supply.counter.clone(), columns: Vec::new() };
+    let counter = planned.supply.without_columns();
     if source.holds(&counter, Fence::Counter, Limit::Close(planned.last_of_source())).await {
         return Ok(());
     }

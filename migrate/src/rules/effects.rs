@@ -15,13 +15,6 @@ pub fn tables(planned: &Planned) -> Vec<String> {
     tables
 }
 
-/// Returns whether the source enforces anything for the entry, as opposed to the operator's word.
-pub fn is_enforced(planned: &Planned, source: &mut Source) -> bool {
-    let Planned { supply, fence, .. } = planned;
-    source.has_counters()
-        && (*fence == Fence::Table || supply.counter.is_some() || source.generates_ids(supply))
-}
-
 /// Returns a trigger that would fail if the entry were closed.
 pub(crate) fn filling_trigger<'s>(planned: &Planned, survey: &'s Survey) -> Option<&'s str> {
     let (analysis, supply) = (&survey.analysis, &planned.supply);
@@ -35,8 +28,10 @@ pub(crate) fn filling_trigger<'s>(planned: &Planned, survey: &'s Survey) -> Opti
 /// Returns a trigger that may insert into any table, because it builds its SQL at run time.
 pub(crate) fn dynamic_trigger<'s>(source: &Source, survey: &'s Survey) -> Option<&'s str> {
     // Only PostgreSQL allows dynamic SQL in triggers.
-    let opaque = survey.analysis.opaque.iter().filter(|_| source.is_postgres());
-    opaque.into_iter().find_map(|opaque| opaque.trigger.as_deref())
+    if !source.is_postgres() {
+        return None;
+    }
+    survey.analysis.opaque.iter().find_map(|opaque| opaque.trigger.as_deref())
 }
 
 /// Says why advancing the entry's counter does not move the source past the target's IDs.

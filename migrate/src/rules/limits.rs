@@ -3,7 +3,7 @@
 use crate::error::Error;
 use crate::plan::Planned;
 use crate::source::{Limit, NO_BOUNDARY, Source};
-use crate::supply::{Fence, Supply};
+use crate::supply::Fence;
 
 /// Returns the statements that enforce `limit`, or none if it is already enforced.
 ///
@@ -28,7 +28,7 @@ pub(crate) async fn pending_statements(
     }
     // These tables generate no IDs, so they need no triggers and may hold target IDs already.
     // Closing them replaces any table fence that the entry had before.
-    let counter = Supply { counter: supply.counter.clone(), columns: Vec::new() };
+    let counter = supply.without_columns();
     let mut statements = source.statements(&counter, *fence, limit).await?;
     if matches!(limit, Limit::Close(_)) {
         let tables = supply.without_counter();
@@ -42,7 +42,7 @@ async fn check_enforceable(source: &mut Source, planned: &Planned) -> Result<(),
     let Planned { supply, fence, .. } = planned;
     source.check_fence(supply, *fence).await?;
     // Otherwise, removing `fence = "table"` from the entry would silently drop its only fence.
-    if *fence == Fence::Counter && supply.counter.is_none() && !source.generates_ids(supply) {
+    if !has_something_to_fence(planned, source) {
         return Err(Error::refused(
             "the plan entry has no counter to fence: set `fence = \"table\"`",
         ));
@@ -50,12 +50,20 @@ async fn check_enforceable(source: &mut Source, planned: &Planned) -> Result<(),
     Ok(())
 }
 
+/// Returns whether the entry has a table fence, a sequence or a table that generates IDs.
+fn has_something_to_fence(Planned { supply, fence, .. }: &Planned, source: &mut Source) -> bool {
+    *fence == Fence::Table || supply.counter.is_some() || source.generates_ids(supply)
+}
+
+/// Returns whether the source enforces anything for the entry, as opposed to the operator's word.
+pub fn is_enforced(planned: &Planned, source: &mut Source) -> bool {
+    source.has_counters() && has_something_to_fence(planned, source)
+}
+
 /// Returns whether `cutover` has closed the source of this plan entry.
 pub(crate) async fn is_closed(source: &mut Source, planned: &Planned) -> bool {
     let has_nothing_to_close = !source.has_counters()
-        || (source.is_postgres()
-            && planned.fence == Fence::Counter
-            && planned.supply.counter.is_none());
+        || (source.is_postgres() && !has_something_to_fence(planned, source));
     let close = Limit::Close(planned.last_of_source());
     !has_nothing_to_close
         && pending_statements(source, planned, close).await.is_ok_and(|left| left.is_empty())

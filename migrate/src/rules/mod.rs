@@ -22,11 +22,12 @@ pub(crate) use self::ahead::{check_ids_follow_counter, ids_ahead_of_counter};
 pub use self::decisions::Decisions;
 pub(crate) use self::decisions::is_undecided;
 pub(crate) use self::effects::{dynamic_trigger, filling_trigger, manual_generator};
-pub use self::effects::{is_enforced, other_generators, tables};
+pub use self::effects::{other_generators, tables};
 pub use self::findings::assumptions;
 pub(crate) use self::findings::{
     dependents, description, findings, open_routines, range_problem, unplanned,
 };
+pub use self::limits::is_enforced;
 
 /// The number of names that a message lists in full.
 const LISTED: usize = 5;
