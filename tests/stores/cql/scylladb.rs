@@ -19,7 +19,7 @@ use uuid::Uuid;
 use super::{TIMEOUT, plan, within};
 
 /// The timeout of an operation that must succeed, however busy the machine is.
-const PATIENCE: Duration = Duration::from_secs(120);
+const INIT_TIMEOUT: Duration = Duration::from_secs(120);
 
 fn tablets(node: &mut MockNode) {
     node.scylladb(LWT_ON_TABLETS);
@@ -106,11 +106,11 @@ async fn learning_the_tablet_map_keeps_the_coordinator() {
 }
 
 async fn init(store: &CqlStore) -> Result<u64, Error> {
-    init_with(store, false, PATIENCE).await
+    init_with(store, false, INIT_TIMEOUT).await
 }
 
 async fn init_with(store: &CqlStore, adopt: bool, timeout: Duration) -> Result<u64, Error> {
-    let schema = Schema::inspect(store, PATIENCE).await?;
+    let schema = Schema::inspect(store, INIT_TIMEOUT).await?;
     schema.apply(&schema.plan(Some(&"3".parse()?), adopt)?, timeout, |_| ()).await
 }
 
@@ -140,7 +140,7 @@ async fn adoption_retries_its_reads_and_writes() {
         let row = [("name", "orders".into()), ("value", bigint(41))];
         let cluster = Cluster::with_tables().each(|node| node.row("shop.counters", row.clone()));
         let running = cluster.each(tablets).each(time_out(step)).start().await;
-        let adopted = init_with(&running.connect().await.unwrap(), true, PATIENCE).await;
+        let adopted = init_with(&running.connect().await.unwrap(), true, INIT_TIMEOUT).await;
         assert_eq!(adopted.unwrap(), 1, "{step}");
     }
 }
@@ -227,7 +227,7 @@ async fn s3_timeout_after_the_decision_is_unknown() {
     });
     let running = cluster.start().await;
     let store = running.connect().await.unwrap();
-    let deadline = Instant::now() + PATIENCE;
+    let deadline = Instant::now() + INIT_TIMEOUT;
     let written = store.write_birth(&"orders".parse().unwrap(), Uuid::nil(), None, deadline).await;
     assert_eq!(written.unwrap_err().kind(), StoreErrorKind::Unknown);
     assert_eq!(running.requests("INSERT").len(), 1);
