@@ -42,7 +42,7 @@ spec:
             # Prometheus needs no password. Any pod can then read sequence names and rates.
             - --public-metrics
           env:
-            # The role and the keyspace are those of cql/grants.cql.
+            # cql/grants.cql creates this role.
             - {name: LSEQ_STORE, value: "cassandra://lseq_client@cassandra/lseq"}
             - {name: LSEQ_WATERMARK_DIR, value: /var/lib/lseq/watermarks}
             - {name: LSEQ_PASSWORD_FILE, value: /run/secrets/lseq/store-password}

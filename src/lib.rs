@@ -119,6 +119,8 @@ pub use self::values::{
 /// Internals shared with the other crates of this workspace. Not covered by semantic versioning.
 #[doc(hidden)]
 pub mod __private {
+    pub use crate::error::Suggestion;
+    pub use crate::error::exhausted::widening_hint;
     pub use crate::error::missing::KnownNames;
     pub use crate::runtime::clock::{monotonic, since_boot};
     pub use crate::runtime::{BoxFuture, lock};
@@ -126,7 +128,7 @@ pub mod __private {
     pub use crate::server;
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]
-    pub use crate::store::cql::Login;
+    pub use crate::store::cql::{Login, missing_keyspace_hint};
     pub use crate::text;
 }
 

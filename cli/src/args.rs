@@ -107,6 +107,7 @@ impl Global {
             verbose: self.verbose,
             file: OnceCell::new(),
             connection: OnceCell::new(),
+            source: OnceCell::new(),
         }
     }
 }

@@ -13,7 +13,7 @@ use tokio::runtime::{Builder, Runtime};
 
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::missing::Connection;
+use crate::lookup::Connection;
 use crate::settings::{self, Settings};
 
 /// The range of connect timeouts that the driver accepts.

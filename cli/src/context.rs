@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::client::{Client, Runner};
 use crate::config::Config;
 use crate::failure::Failure;
-use crate::missing::Connection;
+use crate::lookup::Connection;
 use crate::printer::Printer;
 use crate::settings::{self, Settings};
 use crate::watermarks::WatermarkFlags;
@@ -28,6 +28,8 @@ pub(crate) struct Context {
     pub(crate) file: OnceCell<Config>,
     /// The first connection to the configured store.
     pub(crate) connection: OnceCell<Connection>,
+    /// The `--source` option of a migration step, which suggested steps repeat.
+    pub(crate) source: OnceCell<String>,
 }
 
 impl Context {

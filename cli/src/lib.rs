@@ -19,7 +19,7 @@ mod key_list;
 mod key_report;
 mod listing;
 mod logging;
-mod missing;
+mod lookup;
 mod printer;
 mod progress;
 mod report;
@@ -89,6 +89,6 @@ fn run(cli: Cli) -> Exit {
     let has_key = cli.command.has_key();
     match commands::run(cli.command, &context, help::command) {
         Ok(exit) => exit,
-        Err(error) => report::report(&missing::explain(error, &context, has_key), &context),
+        Err(error) => report::report(&lookup::explain(error, &context, has_key), &context),
     }
 }

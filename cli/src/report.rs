@@ -1,5 +1,6 @@
 //! Maps errors to messages, hints and exit codes.
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::{one_line, shell_word};
 use lamport_seq::Error;
 #[cfg(feature = "migrate")]
@@ -8,6 +9,7 @@ use lamport_seq_migrate::ErrorKind;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::lookup;
 use crate::printer::OutputError;
 use crate::watermarks::WatermarkFlags;
 
@@ -29,6 +31,7 @@ pub(crate) fn report_as(
     }
     let Diagnostic { exit, message, causes, hint } = Diagnostic::of(error);
     let exit = map_exit(exit);
+    let hint = lookup::widening(error, context).or(hint);
     let hint = hint.map(|hint| on_the_same_store(&hint, context));
     let hints: Vec<String> = hint.into_iter().collect();
     context.printer.error(&message, &causes, &hints, exit.code());
@@ -66,8 +69,8 @@ impl From<Diagnostic> for Failure {
     }
 }
 
-/// Adds this invocation's `--store`, `--config` and watermark flags to the commands suggested in
-/// `hint`, so that they target the same store when pasted.
+/// Adds this invocation's `--store`, `--config`, `--source` and watermark flags to the commands
+/// suggested in `hint`, so that they target the same databases when pasted.
 pub(crate) fn on_the_same_store(hint: &str, context: &Context) -> String {
     let store = context.store.as_ref().map(|url| format!("--store {} ", shell_word(url)));
     let config = context.config.as_ref().map(|file| {
@@ -77,6 +80,13 @@ pub(crate) fn on_the_same_store(hint: &str, context: &Context) -> String {
     let watermarks = context.watermarks.iter().flat_map(WatermarkFlags::arguments);
     let watermarks = watermarks.map(|flag| format!("{} ", shell_word(&flag)));
     let options: String = [store, config].into_iter().flatten().chain(watermarks).collect();
+    let mut hint = hint.to_owned();
+    if let Some(source) = context.source.get() {
+        for step in ["discover", "seed", "fence", "rollback"] {
+            let step = format!("`lseq migrate {step}");
+            hint = hint.replace(&step, &format!("{step} --source {}", shell_word(source)));
+        }
+    }
     hint.replace("`lseq ", &format!("`lseq {options}"))
 }
 
@@ -167,9 +177,8 @@ fn hint_of(error: &anyhow::Error) -> Option<String> {
             Some("this cannot be undone; pass `--yes` to confirm".to_owned())
         }
         Error::AlreadyExists { sequence, .. } => Some(format!(
-            "`lseq status {}` shows its definition; pass `--if-not-exists` to accept an identical \
-             sequence",
-            sequence.shell_argument()
+            "{} shows its definition; pass `--if-not-exists` to accept an identical sequence",
+            Suggestion::Status(sequence.as_str())
         )),
         _ => error.hint().or_else(fallback),
     }

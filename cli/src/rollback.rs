@@ -1,6 +1,7 @@
 //! Reports a rollback that a command has found in the state of a sequence or key.
 
-use lamport_seq::{Error, SequenceInfo, SequenceName};
+use lamport_seq::__private::Suggestion;
+use lamport_seq::{Error, SequenceInfo};
 use serde_json::{Value, json};
 
 use crate::client::Client;
@@ -17,13 +18,13 @@ pub(crate) fn object(info: &SequenceInfo) -> Value {
 pub(crate) fn check(info: &SequenceInfo) -> Result<(), Failure> {
     let Some(cause) = &info.rollback else { return Ok(()) };
     let message = format!("sequence `{}` was rolled back: {cause}", info.name);
-    Err(Failure::refused(message).hint(hint(&info.name)))
+    Err(Failure::refused(message).hint(hint()))
 }
 
-pub(crate) fn hint(name: &SequenceName) -> String {
-    let name = name.shell_argument();
+pub(crate) fn hint() -> String {
     format!(
-        "run `lseq recover {name}` to review the evidence and the fix, and follow docs/recovery.md"
+        "run {} to review the evidence and the fix, and follow docs/recovery.md",
+        Suggestion::Recover
     )
 }
 

@@ -5,6 +5,7 @@ use std::io;
 
 use clap::CommandFactory as _;
 use clap::error::{ContextKind, ContextValue, ErrorKind};
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::one_line;
 
 use crate::args::Cli;
@@ -33,7 +34,7 @@ pub(crate) fn report(error: &clap::Error) -> Exit {
             let (message, mut hints) = split(&text);
             let path = subcommand(arguments());
             if let Some(hint) = alternative(error, &path) {
-                hints = vec![hint.to_owned()];
+                hints = vec![hint];
             }
             if hints.is_empty() {
                 hints.push(format!("`lseq{path} --help` shows details"));
@@ -46,23 +47,27 @@ pub(crate) fn report(error: &clap::Error) -> Exit {
 }
 
 /// Returns a hint for an unknown word whose intent is clear. clap only suggests similar spellings.
-fn alternative(error: &clap::Error, path: &str) -> Option<&'static str> {
-    const ADVANCE: &str = "a sequence can only move forward; `lseq advance NAME --above ID` makes \
-        it continue after ID";
+fn alternative(error: &clap::Error, path: &str) -> Option<String> {
+    let advance = format!(
+        "a sequence can only move forward; {} makes it continue after ID",
+        Suggestion::Advance("NAME")
+    );
     if let Some(ContextValue::String(name)) = error.get(ContextKind::InvalidSubcommand) {
         return match name.as_str() {
-            "next" | "nextval" | "incr" => Some("`lseq alloc NAME` allocates the next ID"),
-            "setval" => Some(ADVANCE),
+            "next" | "nextval" | "incr" => {
+                Some(format!("{} allocates the next ID", Suggestion::Alloc("NAME")))
+            }
+            "setval" => Some(advance),
             name => is_compiled_out(name)
-                .then_some("`cargo install --locked --path cli` installs every subcommand"),
+                .then(|| "`cargo install --locked --path cli` installs every subcommand".into()),
         };
     }
     let ContextValue::String(option) = error.get(ContextKind::InvalidArg)? else { return None };
     match (path, option.as_str()) {
-        (" alter", "--start" | "--restart") => Some(ADVANCE),
-        (" alter", "--increment" | "--strict" | "--per-key") => {
-            Some("only the bounds of a sequence can change; `lseq alter --help` shows details")
-        }
+        (" alter", "--start" | "--restart") => Some(advance),
+        (" alter", "--increment" | "--strict" | "--per-key") => Some(
+            "only the bounds of a sequence can change; `lseq alter --help` shows details".into(),
+        ),
         _ => None,
     }
 }

@@ -3,10 +3,10 @@
 //! Creating a sequence under a misspelled name starts a second series of IDs. A hint therefore
 //! offers `lseq create` only if no similar name is known.
 
+use super::Suggestion::{Create, CreatePerKey, List};
 use crate::text::is_deceptive;
 use crate::values::{Key, SequenceName};
 
-const CHECK: &str = "check the name and the store with `lseq list`";
 /// The largest number of typing errors in a similar name.
 const MAX_EDITS: usize = 2;
 
@@ -53,9 +53,13 @@ impl KnownNames {
         match self.similar(missing) {
             Some(similar) if !is_deceptive(missing.as_str()) => suggestion(missing, similar),
             _ if self.is_complete || is_deceptive(missing.as_str()) => hint(missing, has_key),
-            _ => CHECK.to_owned(),
+            _ => check(),
         }
     }
+}
+
+fn check() -> String {
+    format!("check the name and the store with {List}")
 }
 
 fn suggestion(missing: &SequenceName, similar: &SequenceName) -> String {
@@ -66,36 +70,39 @@ fn suggestion(missing: &SequenceName, similar: &SequenceName) -> String {
             "did you mean `{similar}`? If the client adds the prefix `{prefix}`, remove it from \
              the client's settings"
         ),
-        _ => format!("did you mean `{similar}`? `lseq list` shows all sequences"),
+        _ => format!("did you mean `{similar}`? {List} shows all sequences"),
     }
 }
 
 /// Returns the hint for a name that resembles no other, or that was not compared with any.
 pub(super) fn hint(missing: &SequenceName, has_key: bool) -> String {
     if is_deceptive(missing.as_str()) {
-        return "the name has a leading or trailing space or an invisible character; remove it, or \
-            compare the name with `lseq list`"
-            .to_owned();
+        return format!(
+            "the name has a leading or trailing space or an invisible character; remove it, or \
+             compare the name with {List}"
+        );
     }
     let parent = super::parent_of(missing);
-    let name = parent.shell_argument();
+    let check = check();
     let is_combined = parent != *missing;
     if !has_key && !is_combined {
         return format!(
-            "{CHECK}. If the sequence is new, `lseq create {name}` creates it, starting at 1; add \
-             `--start` to skip IDs that your data already has, or `--per-key` if it needs keys"
+            "{check}. If the sequence is new, {} creates it, starting at 1; add `--start` to skip \
+             IDs that your data already has, or `--per-key` if it needs keys",
+            Create(parent.as_str())
         );
     }
     if has_key && is_combined || parent.as_str().len() > Key::MAX_PARENT_BYTES {
         let limit = Key::MAX_PARENT_BYTES;
         return format!(
-            "{CHECK}; a per-key sequence's name has no colon and at most {limit} bytes"
+            "{check}; a per-key sequence's name has no colon and at most {limit} bytes"
         );
     }
     let condition = if is_combined { " and the text after the colon is a key" } else { "" };
     format!(
-        "{CHECK}. If the sequence is new{condition}, `lseq create --per-key {name}` creates it; \
-         import any existing counters before you use it"
+        "{check}. If the sequence is new{condition}, {} creates it; import any existing counters \
+         before you use it",
+        CreatePerKey(parent.as_str())
     )
 }
 

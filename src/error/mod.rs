@@ -1,9 +1,11 @@
 //! Error types, and hints on how to recover from them.
 
+pub(crate) mod exhausted;
 mod lease;
 pub(crate) mod missing;
 mod stop;
 mod store;
+mod suggestion;
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -12,6 +14,7 @@ pub use self::lease::LeaseLoss;
 use self::stop::repair;
 pub use self::stop::{Stop, StopCause};
 pub use self::store::{StoreError, StoreErrorKind};
+pub use self::suggestion::Suggestion;
 use crate::text;
 use crate::values::{Definition, InvalidDefinition, InvalidKey, InvalidName, Key, SequenceName};
 
@@ -338,43 +341,36 @@ impl Error {
                 "remove the character, and check where the name came from".to_owned()
             }
             Self::NotAdopted { location, .. } => {
-                let adopt = "run `lseq init --adopt` to write the missing creation records; add \
-                     --dry-run to review the change first";
+                let adopt = format!(
+                    "run {} to write the missing creation records; add --dry-run to review the \
+                     change first",
+                    Suggestion::Adopt
+                );
                 match repair(location) {
                     Some(repair) => {
                         format!("if replicas were added, run {repair}. Otherwise {adopt}")
                     }
-                    None => adopt.to_owned(),
+                    None => adopt,
                 }
             }
-            Self::AlreadyExists { sequence, .. } => {
-                let name = sequence.shell_argument();
-                format!(
-                    "`lseq status {name}` shows its definition; use `create_if_missing` \
-                     to accept an identical sequence"
-                )
-            }
-            Self::DefinitionMismatch { sequence, .. } => format!(
-                "a definition is immutable, but `lseq alter --max N {}` widens its bounds, \
-                 provided no other system issues those IDs; otherwise use the stored definition",
-                sequence.shell_argument()
+            Self::AlreadyExists { sequence, .. } => format!(
+                "{} shows its definition; use `create_if_missing` to accept an identical sequence",
+                Suggestion::Status(sequence.as_str())
+            ),
+            Self::DefinitionMismatch { sequence, found, .. } => format!(
+                "a definition is immutable, but {} widens its bounds, provided no other system \
+                 issues those IDs; otherwise use the stored definition",
+                Suggestion::Widen {
+                    name: sequence.as_str(),
+                    is_ascending: found.increment_by() > 0
+                }
             ),
             Self::Behind { sequence, not_below, .. } => format!(
-                "if the store has lost writes, run `lseq recover --above={not_below} {}` to review \
-                 the evidence and the fix, and follow docs/recovery.md",
-                sequence.shell_argument()
+                "if the store has lost writes, run {} to review the evidence and the fix, and \
+                 follow docs/recovery.md",
+                Suggestion::RecoverAbove { name: sequence.as_str(), above: Some(*not_below) }
             ),
-            Self::Exhausted { end: i64::MAX | i64::MIN, .. } => {
-                "the sequence ends at the bigint limit; create another with non-overlapping \
-                 bounds: `lseq create --min N --max N NAME`"
-                    .to_owned()
-            }
-            Self::Exhausted { sequence, .. } => format!(
-                "`lseq alter --max N {}` (`--min` if descending) widens the bounds; first \
-                 check that the ID column can hold the new range and that no other system \
-                 issues IDs in it",
-                sequence.shell_argument()
-            ),
+            Self::Exhausted { sequence, end, .. } => exhausted::hint(sequence, *end),
             Self::JumpTooFar { .. } => {
                 "this cannot be undone; set `max_jump` to allow it".to_owned()
             }
@@ -403,7 +399,7 @@ impl Error {
                 source.hint()?.to_owned()
             }
             Self::Held { lease, .. } => {
-                format!("`lseq lease status {}` shows it", lease.shell_argument())
+                format!("{} shows it", Suggestion::LeaseStatus(lease.as_str()))
             }
             Self::LeaseUnknown { .. } => "try again; the lease expires after its TTL".to_owned(),
             Self::Unavailable { source: Some(source), .. } => source.hint()?.to_owned(),

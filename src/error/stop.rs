@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use uuid::Uuid;
 
-use super::parent_of;
+use super::{Suggestion, parent_of};
 use crate::server::repair_instruction;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
@@ -189,12 +189,13 @@ impl Stop {
 
     fn remedy(&self) -> String {
         let sequence = if self.is_per_key { &parent_of(&self.sequence) } else { &self.sequence };
-        let name = sequence.shell_argument();
+        let recover = Suggestion::Recover;
         match &self.cause {
             StopCause::Retired => format!(
                 "leave it dropped if it moved to another store or `lseq migrate rollback` \
                  dropped it, because another database issues its IDs until you migrate again. \
-                 Otherwise run `lseq recover --revive {name}` to review how to bring it back"
+                 Otherwise run {} to review how to bring it back",
+                Suggestion::Revive(sequence.as_str())
             ),
             StopCause::Gone(_) => {
                 // The store's advice explains how to prevent a recurrence.
@@ -213,12 +214,12 @@ impl Stop {
                     .to_owned()
             }
             StopCause::PlainWrite(_) => format!(
-                "{STOP_ALL}, find out what wrote the row, and run `lseq recover {name}` to review \
-                 the evidence; see docs/operations.md"
+                "{STOP_ALL}, find out what wrote the row, and run {recover} to review the \
+                 evidence; see docs/operations.md"
             ),
             // A restart would erase what this client remembers, which may be the only evidence.
             _ => format!(
-                "run `lseq recover {name}` to review the evidence and the fix, and follow \
+                "run {recover} to review the evidence and the fix, and follow \
                  docs/recovery.md. Do not restart clients before the recovery"
             ),
         }
@@ -231,32 +232,14 @@ impl Stop {
         };
         let last = if definition.increment_by() > 0 { "largest" } else { "smallest" };
         format!(
-            ". Without any evidence, find the {last} ID in your data, then run \
-             `lseq advance --above N --recreate {}{}` with N beyond it",
-            flags(&definition),
-            self.sequence.shell_argument()
+            ". Without any evidence, find the {last} ID in your data, then run {} with N beyond it",
+            Suggestion::Recreate {
+                name: self.sequence.as_str(),
+                above: None,
+                definition: &definition
+            }
         )
     }
-}
-
-/// Returns the `lseq create` flags that reproduce `definition`, each followed by a space.
-fn flags(definition: &Definition) -> String {
-    let (min, max) = (definition.min_value(), definition.max_value());
-    let defaults =
-        if definition.increment_by() > 0 { (1, i64::MAX, min) } else { (i64::MIN, -1, max) };
-    let numbers = [
-        ("increment", definition.increment_by(), 1),
-        ("min", min, defaults.0),
-        ("max", max, defaults.1),
-        ("start", definition.start_value(), defaults.2),
-    ];
-    let non_default = numbers.into_iter().filter(|(_, number, default)| number != default);
-    let mut flags: Vec<_> =
-        non_default.map(|(flag, number, _)| format!("--{flag} {number} ")).collect();
-    if definition.is_strict() {
-        flags.push("--strict ".to_owned());
-    }
-    flags.concat()
 }
 
 #[cfg(test)]
@@ -294,19 +277,8 @@ mod tests {
             StopCause::AwaitingRecovery,
         ] {
             let hint = hint("cassandra://db1/shop", cause);
-            assert!(hint.contains("Then run `lseq recover orders`"), "{hint}");
+            assert!(hint.contains("Then run `lseq recover`"), "{hint}");
             assert_eq!(hint.matches("restart").count(), hint.matches("not restart").count());
         }
-    }
-
-    #[test]
-    fn flags_reproduce_the_definition() {
-        let flags_of = |builder: crate::values::DefinitionBuilder| flags(&builder.build().unwrap());
-        let new = Definition::builder;
-        assert_eq!(flags_of(new()), "");
-        assert_eq!(flags_of(new().increment_by(-1)), "--increment -1 ");
-        assert_eq!(flags_of(new().int().start_value(7)), "--max 2147483647 --start 7 ");
-        let descending = new().increment_by(-5).min_value(1).max_value(1000).strict(true);
-        assert_eq!(flags_of(descending), "--increment -5 --min 1 --max 1000 --strict ");
     }
 }

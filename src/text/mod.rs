@@ -17,5 +17,5 @@ pub use self::encoding::{NotText, saved, saved_like};
 pub use self::file::{path, read};
 pub use self::value::{NotAValue, password, value};
 pub use self::visible::{
-    is_deceptive, is_hidden, line_at, one_line, shell_word, visible, visible_name,
+    is_deceptive, is_hidden, line_at, one_line, shell_argument, shell_word, visible, visible_name,
 };

@@ -91,6 +91,12 @@ pub fn shell_word(word: &str) -> String {
     format!("'{}'", word.replace('\'', r"'\''"))
 }
 
+/// Quotes the last argument of a command, after `--` if it looks like an option.
+pub fn shell_argument(argument: &str) -> String {
+    let word = shell_word(argument);
+    if argument.starts_with('-') { format!("-- {word}") } else { word }
+}
+
 /// Quotes `word` as `$'...'`, using fixed-width escapes.
 fn ansi_quoted(word: &str) -> String {
     let mut quoted = "$'".to_owned();

@@ -105,8 +105,7 @@ impl SequenceName {
     /// # Ok::<(), lamport_seq::InvalidName>(())
     /// ```
     pub fn shell_argument(&self) -> String {
-        let word = text::shell_word(&self.0);
-        if self.0.starts_with('-') { format!("-- {word}") } else { word }
+        text::shell_argument(&self.0)
     }
 }
 

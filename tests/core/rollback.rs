@@ -168,7 +168,7 @@ fn assert_rolled_back<T: std::fmt::Debug>(result: Result<T, Error>, kind: &str, 
         panic!("{error:?}")
     };
     assert_eq!((seen.value, evidence), (value, &format!("the {kind} watermark in /disk")));
-    assert!(error.hint().unwrap().contains("`lseq recover orders`"));
+    assert!(error.hint().unwrap().contains("`lseq recover`"));
 }
 
 #[tokio::test(start_paused = true)]

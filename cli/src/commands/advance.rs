@@ -1,5 +1,6 @@
 //! `lseq advance`
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{Advance, Advanced, Catalog};
 use serde_json::json;
 
@@ -106,7 +107,7 @@ impl Args {
         let Target { name, key } = target;
         if self.recreate && (key.is_some() || client.wait(catalog.is_per_key(name))?) {
             let message = format!("--recreate cannot restore the per-key sequence `{name}`");
-            let hint = format!("nothing was changed; run `lseq recover {}`", name.shell_argument());
+            let hint = format!("nothing was changed; run {}", Suggestion::Recover);
             return Err(Failure::refused(message).hint(hint).into());
         }
         let Some(key) = key else { return Ok(client.wait(catalog.advance(name, advance))?) };

@@ -4,6 +4,7 @@ use std::fmt::Write as _;
 use std::io;
 use std::path::PathBuf;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::visible;
 use lamport_seq::history::{self, HistoryError, Options, Report, Source, check};
 use serde_json::json;
@@ -51,7 +52,7 @@ impl Args {
         let report = checked.map_err(|error| to_failure(&error))?;
         if report.summary.events == 0 {
             let message = "nothing to check: the files contain no events";
-            return Err(Failure::usage(message).hint(RECORDING_HINT).into());
+            return Err(Failure::usage(message).hint(recording_hint()).into());
         }
         for empty in sources.iter().filter(|source| is_empty(source)) {
             printer.note(&format!("{} is empty", empty.name()));
@@ -74,8 +75,9 @@ fn is_empty(source: &Source) -> bool {
     std::fs::metadata(source.name()).is_ok_and(|file| file.len() == 0)
 }
 
-const RECORDING_HINT: &str =
-    "record a history with `lseq alloc NAME --history FILE` or an application's recorder";
+fn recording_hint() -> String {
+    format!("record a history with {} or an application's recorder", Suggestion::RecordHistory)
+}
 
 /// Converts a read error to a usage failure, whose exit code differs from both verdicts.
 fn to_failure(error: &HistoryError) -> anyhow::Error {
@@ -87,12 +89,12 @@ fn to_failure(error: &HistoryError) -> anyhow::Error {
                     "pass the files in it, for example `DIRECTORY/*.jsonl`"
                 }
                 io::ErrorKind::NotSeekable => "save the stream to a file and check that file",
-                _ => RECORDING_HINT,
+                _ => &recording_hint(),
             };
             Failure::usage(message).source(source.to_string()).hint(hint)
         }
         HistoryError::Twice { .. } => Failure::usage(message).hint("pass each file only once"),
-        HistoryError::Malformed { line: 1, .. } => Failure::usage(message).hint(RECORDING_HINT),
+        HistoryError::Malformed { line: 1, .. } => Failure::usage(message).hint(recording_hint()),
         _ => Failure::usage(message).hint(
             "only the last line of a run may be truncated; check whether the file was edited or \
              written by two processes",

@@ -1,5 +1,6 @@
 //! `lseq drop`
 
+use lamport_seq::__private::Suggestion;
 use serde_json::Value;
 
 use super::status;
@@ -45,7 +46,7 @@ impl Args {
             if let Some(cause) = &info.rollback {
                 context.printer.important_warning(&format!(
                     "the sequence was rolled back, so later IDs have been issued: {cause}; {}",
-                    on_the_same_store(&rollback::hint(&name), context)
+                    on_the_same_store(&rollback::hint(), context)
                 ));
             }
             let note = "running servers refuse the sequence within 5 s; stop other clients, \
@@ -54,18 +55,17 @@ impl Args {
             return Ok(Exit::Done);
         }
         let info = client.wait(catalog.inspect(&name))?;
-        let (value, quoted) = (info.timestamp.value, name.shell_argument());
+        let value = info.timestamp.value;
         if info.retired && (info.per_key || info.rollback.is_some()) {
             let message = format!("sequence `{name}` was already dropped");
-            let hint = format!("nothing was changed; see `lseq recover --revive {quoted}`");
+            let hint = format!("nothing was changed; see {}", Suggestion::Revive(name.as_str()));
             return Err(Failure::refused(message).hint(hint).into());
         }
         if info.retired {
             let message = format!("sequence `{name}` was already dropped at {value}");
-            let hint = format!(
-                "nothing was changed; `lseq advance --above {value} --recreate {quoted}` \
-                 recreates it"
-            );
+            let (name, definition) = (name.as_str(), &info.definition);
+            let recreate = Suggestion::Recreate { name, above: Some(value), definition };
+            let hint = format!("nothing was changed; {recreate} recreates it");
             return Err(Failure::refused(message).hint(hint).into());
         }
         let message = if info.per_key {
@@ -78,7 +78,7 @@ impl Args {
                  beyond {value}"
             )
         };
-        let hint = format!("to confirm, run `lseq drop --yes {quoted}`");
+        let hint = format!("to confirm, run {}", Suggestion::Drop(name.as_str()));
         Err(Failure::refused(message).hint(hint).into())
     }
 }

@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::Error;
 use lamport_seq::store::cql::{CqlStore, Replication, Schema, SchemaPlan};
 use lamport_seq_doctor::before_use;
@@ -18,9 +19,6 @@ use crate::settings::Settings;
 /// Schema changes need agreement from all nodes, and a busy Cassandra node that misses one pulls it
 /// only after a minute.
 const TIMEOUT: Duration = Duration::from_secs(120);
-
-const REPLICATION_HINT: &str =
-    "`lseq init --rf 3` keeps three replicas per datacenter, which tolerates one node failure";
 
 const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
     "to add sequences, see `lseq create --help`, or `lseq migrate --help` for existing IDs"
@@ -103,11 +101,17 @@ impl Args {
         let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
         let replication = self.rf.as_ref().or(self.replication.as_ref());
         let plan = schema.plan(replication, self.adopt).map_err(|error| match error {
-            Error::InvalidOption(message) => Failure::usage(message).hint(REPLICATION_HINT).into(),
+            Error::InvalidOption(message) => {
+                let hint = format!(
+                    "{} fits this cluster; tolerating a node failure takes three replicas",
+                    Suggestion::CreateKeyspace(schema.datacenters())
+                );
+                Failure::usage(message).hint(hint).into()
+            }
             error => anyhow::Error::from(error),
         })?;
         for warning in warnings(&runner, &store, replication, &plan)? {
-            context.printer.warning(&warning);
+            context.printer.warning(&on_the_same_store(&warning, context));
         }
         self.apply(context, &runner, &schema, &plan)
     }
@@ -149,7 +153,8 @@ impl Args {
         } else if self.dry_run {
             printer.note("nothing was changed: this was a dry run");
         } else {
-            printer.note(&on_the_same_store("next, check the cluster with `lseq doctor`", context));
+            let next = format!("next, check the cluster with {}", Suggestion::Doctor);
+            printer.note(&on_the_same_store(&next, context));
             if makes_keyspace(plan) {
                 printer.note(FIRST_SEQUENCE_NOTE);
             }

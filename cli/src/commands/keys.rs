@@ -78,7 +78,7 @@ impl Args {
                  `{key}`, which had reached {evidence}",
                 compared.outdated()
             );
-            return Err(Failure::refused(message).hint(rollback::hint(&name)).into());
+            return Err(Failure::refused(message).hint(rollback::hint()).into());
         }
         if let Some(problem) = compared.errors.first() {
             let message = format!(
@@ -86,7 +86,7 @@ impl Args {
                  their watermarks, including: {problem}",
                 compared.failed
             );
-            return Err(Failure::refused(message).hint(rollback::hint(&name)).into());
+            return Err(Failure::refused(message).hint(rollback::hint()).into());
         }
         Ok(())
     }

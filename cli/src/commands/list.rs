@@ -1,5 +1,6 @@
 //! `lseq list`
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 use serde_json::Value;
 
@@ -39,7 +40,10 @@ impl Args {
             if count == 1 { "1 sequence is".to_owned() } else { format!("{count} sequences are") }
         };
         if corrupt > 0 {
-            let hint = "run `lseq status NAME` for recovery steps, and see docs/operations.md";
+            let hint = format!(
+                "run {} for recovery steps, and see docs/operations.md",
+                Suggestion::Status("NAME")
+            );
             return Err(Failure::refused(format!("{} corrupt", subject(corrupt)))
                 .hint(hint)
                 .into());
@@ -49,9 +53,7 @@ impl Args {
         let lost = if is_complete { count_lost(&client)? } else { 0 };
         if rolled_back + lost > 0 {
             let message = format!("{} rolled back or lost", subject(rolled_back + lost));
-            let hint = "run `lseq recover` to review the evidence and the fix, and follow \
-                docs/recovery.md";
-            return Err(Failure::refused(message).hint(hint).into());
+            return Err(Failure::refused(message).hint(rollback::hint()).into());
         }
         rollback::check_locations(&client)?;
         Ok(Exit::Done)

@@ -26,6 +26,7 @@ mod serve;
 mod status;
 
 use clap::Subcommand;
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 
 use crate::client::Client;
@@ -168,9 +169,8 @@ fn check_output(answer: Result<(), OutputError>, changed: bool) -> anyhow::Resul
         Err(error) if changed && !error.is_broken_pipe() => {
             let message = "the operation succeeded, but standard output cannot be written";
             let failure = Failure::new(Exit::Unknown, message).source(error);
-            Err(failure
-                .hint("run `lseq list` or `lseq status NAME` to see the current state")
-                .into())
+            let (list, status) = (Suggestion::List, Suggestion::Status("NAME"));
+            Err(failure.hint(format!("run {list} or {status} to see the current state")).into())
         }
         answer => Ok(answer?),
     }

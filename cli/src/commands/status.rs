@@ -1,6 +1,7 @@
 //! `lseq status`
 
 use lamport_seq::__private::text::visible_name;
+use lamport_seq::__private::widening_hint;
 use lamport_seq::{Error, SequenceInfo};
 use serde_json::{Value, json};
 
@@ -66,9 +67,8 @@ impl Args {
         if self.fail_above.is_some_and(|limit| info.used_percent() > limit)
             || self.fail_full_above.is_some_and(|limit| info.full_percent() > limit)
         {
-            let end = info.definition.end();
-            let hint = Error::Exhausted { sequence: name, end, left, wanted: left }.hint();
-            return Err(Failure::refused(message).hint(hint.unwrap_or_default()).into());
+            let hint = widening_hint(&name, &info.definition, target.key.is_some());
+            return Err(Failure::refused(message).hint(hint).into());
         }
         if info.full_percent() >= WARN_PERCENT {
             context.printer.warning(&message);

@@ -150,7 +150,7 @@ fn live_init_is_idempotent() {
     error: cassandra://[HOSTS]/[KEYSPACE] rejected the request
     caused by: there is no keyspace "[KEYSPACE]"
 
-    hint: check the keyspace in the store URL. If it is new, create it with `lseq init --rf 3`, which uses three replicas per datacenter
+    hint: check the keyspace in the store URL. If it is new, create it with `lseq init --rf 3`
     "#);
     let refused = live.run(&["init"]);
     assert!(refused.starts_with("--- exit 2\nerror: keyspace [KEYSPACE] needs"), "{refused}");

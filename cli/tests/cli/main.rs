@@ -13,6 +13,8 @@ mod explain;
 mod failures;
 mod fixtures;
 mod help;
+#[cfg(all(target_os = "linux", feature = "migrate", feature = "serve"))]
+mod hints;
 mod init;
 mod input_normalization;
 #[cfg(target_os = "linux")]

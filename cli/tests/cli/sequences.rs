@@ -82,7 +82,7 @@ fn corrupt_and_missing_rows_are_reported() {
     --- exit 1
     error: sequence `c` in sqlite:[FOLDER]/ids.db has stopped: its row is missing (was it deleted, truncated, expired or not restored?); buffered IDs are burned
 
-    hint: run `lseq recover c` to review the evidence and the fix, and follow docs/recovery.md. Do not restart clients before the recovery
+    hint: run `lseq recover` to review the evidence and the fix, and follow docs/recovery.md. Do not restart clients before the recovery
     ");
     assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "4s"]), env.run(&["status", "c"]));
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900", "--dry-run"]), @"

@@ -19,7 +19,7 @@ fn roll_back(env: &TestEnv) {
 fn s17_host_watermark_detects_a_restored_file() {
     let env = TestEnv::embedded().with("LSEQ_WATERMARK_DIR", "marks");
     roll_back(&env);
-    env.fails(1, "`lseq recover orders`", &["status", "orders"]);
+    env.fails(1, "`lseq recover`", &["status", "orders"]);
     env.ok(&["status", "orders", "--watermark-dir", "off"]);
     env.ok(&["status", "orders", "--watermark-scope", "staging"]);
     env.fails(1, "the host watermark in [FOLDER]/marks records 2@", ALLOC);
@@ -37,7 +37,7 @@ fn s17_status_reports_a_lost_sequence() {
     env.ok(ALLOC);
     fs::remove_file(env.path("ids.db")).unwrap();
     env.ok(&["init"]);
-    env.fails(1, "`lseq recover orders`", &["status", "orders"]);
+    env.fails(1, "`lseq recover`", &["status", "orders"]);
 }
 
 #[test]

@@ -1,5 +1,6 @@
 //! Checks the keys of a per-key sequence against their watermarks and application data.
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::SequenceName;
 use lamport_seq::recovery::{KeyChange, KeyReport};
 
@@ -33,7 +34,7 @@ pub(super) fn rolled_back(KeyRollback { name, is_stopped, keys }: &KeyRollback) 
     };
     let effect =
         if *is_stopped { "clients refuse it until it is recovered" } else { "IDs can be reissued" };
-    Draft::new(format!("{cause}; {effect}"), recover(&name.shell_argument())).sequences(&[name])
+    Draft::new(format!("{cause}; {effect}"), recover(Suggestion::Recover)).sequences(&[name])
 }
 
 /// Reports the keys that are missing or behind the data.

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::server::{Distribution, Product, repair_instruction};
 use lamport_seq::store::cql::CqlStore;
 
@@ -95,10 +96,17 @@ fn use_three_replicas(cluster: &Cluster) -> Fix {
     let keyspace = &cluster.keyspace;
     let replicas = replicas_per_datacenter(cluster, 3);
     if replicas.values().sum::<u32>() < 3 {
-        return Fix::manual("grow the cluster to 3 nodes, then run `lseq doctor` again");
+        return Fix::manual(format!(
+            "grow the cluster to 3 nodes, then run {} again",
+            Suggestion::Doctor
+        ));
     }
     if keyspace.is_planned {
-        return Fix::run(["lseq init --rf 3".to_owned()]);
+        let nodes = replicas.into_iter().map(|(name, count)| (name.to_owned(), count)).collect();
+        return Fix::run([Suggestion::CreateKeyspace(&nodes).line()]).and(&format!(
+            "once the keyspace exists, {} shows how to add replicas",
+            Suggestion::Doctor
+        ));
     }
     change_replication(keyspace, replicas)
 }

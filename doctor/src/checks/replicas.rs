@@ -3,14 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::server::{Product, Server};
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::SequenceName;
+use lamport_seq::Key;
 use lamport_seq::store::{Listed, Row};
 use uuid::Uuid;
 
 use super::paxos::LastWrite;
-use super::rows::argument;
 use super::{CheckResult, SkipReason, applicable};
 use crate::facts::{Cluster, Commits, Facts, ReplicaRow, Replicas, Snapshot, Unreadable};
 use crate::finding::{Draft, Fix};
@@ -29,7 +29,7 @@ pub(super) fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>
             count(names.len(), "sequence"),
             join_names(&names)
         );
-        let grant = Some("lseq doctor --all".to_owned());
+        let grant = Some(Suggestion::DoctorAll.line());
         found.push(Draft::unreadable(&Unreadable { reason, grant }).sequences(&replicas.skipped));
     }
     Ok((cluster, replicas, found))
@@ -38,12 +38,6 @@ pub(super) fn replicas(facts: &Facts) -> Result<(&Cluster, &Replicas, Vec<Draft>
 /// Escapes sequence names for display.
 pub(super) fn visible(names: &[&str]) -> Vec<String> {
     names.iter().map(|name| visible_name(name).into_owned()).collect()
-}
-
-/// Returns a shell-quoted `lseq VERB NAME` command for each sequence.
-pub(super) fn commands(verb: &str, names: &[&str]) -> Fix {
-    let names = names.iter().filter_map(|name| SequenceName::new(*name).ok());
-    Fix::run(names.map(|name| format!("lseq {verb} {}", name.shell_argument())))
 }
 
 /// Returns, by sequence, the replicas that in `last` still trail the high-water mark in `first`.
@@ -128,14 +122,13 @@ fn recover_above(replicas: &Replicas, names: &[&str]) -> String {
         let mut rows = replicas.first.get(*name).into_iter().flat_map(BTreeMap::values).flatten();
         rows.any(|row| row.created.is_some_and(Row::is_key_identity))
     };
+    let name = if let [name] = names { name } else { "NAME" };
+    let above = Suggestion::RecoverAbove { name, above: None };
+    let keys = Suggestion::RecoverKeys(Key::split(name).map_or(name, |(parent, _)| parent));
     let command = match names {
-        _ if names.iter().all(is_key) => {
-            "`lseq recover --keys FILE NAME` and lines of `KEY,N`".to_owned()
-        }
-        _ if names.iter().any(is_key) => {
-            "`lseq recover --above N NAME` (for a key, `--keys FILE`)".to_owned()
-        }
-        _ => format!("`lseq recover --above N {}`", argument(names)),
+        _ if names.iter().all(is_key) => format!("{keys} and lines of `KEY,N`"),
+        _ if names.iter().any(is_key) => format!("{above} (for a key, `--keys FILE`)"),
+        _ => above.to_string(),
     };
     format!(
         "follow docs/recovery.md with {command}, where N is beyond the row and every ID ever issued"
@@ -253,7 +246,7 @@ pub(super) fn expiring_row(facts: &Facts) -> CheckResult {
         found.push(Draft::new(problem, fix).sequences(&names));
     };
     if let Some(expiring) = expiring(&replicas.last, |stored| stored.timestamp_ttl) {
-        let fix = commands("alloc", &expiring.0);
+        let fix = Fix::run(expiring.0.iter().map(|name| Suggestion::Alloc(name).line()));
         report(expiring, "the value", fix);
     }
     if let Some(expiring) = expiring(&replicas.last, |stored| stored.definition_ttl) {

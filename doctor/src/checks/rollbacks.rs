@@ -1,6 +1,7 @@
 //! Checks rows against other evidence of issued IDs: watermarks, records and application data.
 
-use lamport_seq::__private::text::{shell_word, visible_name};
+use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::text::visible_name;
 
 use super::privileges::missing_watermark_grants;
 use super::rows::missing_rows;
@@ -12,8 +13,8 @@ use crate::format::{count, join_names};
 pub(crate) const DATA_AHEAD: &str = "data-ahead";
 
 /// Suggests a dry run, because other hosts may have to publish their evidence first.
-pub(super) fn recover(arguments: &str) -> Fix {
-    Fix::run([format!("lseq recover {arguments}")])
+pub(super) fn recover(command: Suggestion<'_>) -> Fix {
+    Fix::run([command.line()])
         .and("review this dry run, then follow the procedure in docs/recovery.md")
 }
 
@@ -38,7 +39,7 @@ pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
             "evidence was not read for {} outside this run's random batch",
             count(skipped.len(), "sequence")
         );
-        let grant = Some("lseq doctor --all".to_owned());
+        let grant = Some(Suggestion::DoctorAll.line());
         found.push(Draft::unreadable(&Unreadable { reason, grant }).sequences(skipped));
     }
     Ok(found)
@@ -55,7 +56,7 @@ fn describe(Rollback { name, value, sources }: &Rollback) -> Draft {
         position(*value),
         join_names(&sources.collect::<Vec<_>>())
     );
-    Draft::new(problem, recover(&name.shell_argument())).sequences(&[name])
+    Draft::new(problem, recover(Suggestion::Recover)).sequences(&[name])
 }
 
 fn position(value: Option<i64>) -> String {
@@ -124,7 +125,5 @@ fn compare(scan: &ColumnScan) -> Option<Draft> {
 }
 
 pub(super) fn recover_from_column(ColumnScan { sequence, column, .. }: &ColumnScan) -> Fix {
-    // Joined with `=`, because a sequence name may start with a hyphen.
-    let column = shell_word(&format!("{}={column}", sequence.as_str()));
-    recover(&format!("--column={column} {}", sequence.shell_argument()))
+    recover(Suggestion::RecoverColumn { name: sequence.as_str(), column: &column.to_string() })
 }

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::visible_name;
-use lamport_seq::SequenceName;
 use lamport_seq::store::{Listed, Row};
 
 use super::nodes::median_offset;
@@ -46,19 +46,9 @@ fn rows_and_records(facts: &Facts) -> Result<(&[Listed], &Creations), SkipReason
     Ok((facts.rows.as_ref()?, creations.as_ref()?))
 }
 
-/// Returns a single name quoted for the shell, or the placeholder `NAME` for several.
-pub(super) fn argument(names: &[impl AsRef<str>]) -> String {
-    let one = match names {
-        [name] => SequenceName::new(name.as_ref()).ok(),
-        _ => None,
-    };
-    one.map_or_else(|| "NAME".to_owned(), |name| name.shell_argument())
-}
-
 /// Returns the fix for rows that are missing or have the wrong identity.
-fn recover_row(facts: &Facts, names: &[impl AsRef<str>]) -> Fix {
-    let command = format!("lseq recover {}", argument(names));
-    after_repair(facts, &format!("review `{command}`, then follow docs/recovery.md"))
+fn recover_row(facts: &Facts) -> Fix {
+    after_repair(facts, &format!("review {}, then follow docs/recovery.md", Suggestion::Recover))
 }
 
 pub(super) fn damaged_file(facts: &Facts) -> CheckResult {
@@ -87,7 +77,7 @@ pub(super) fn missing_row(facts: &Facts) -> CheckResult {
         join_names(&names),
         verb(&names, "was", "were")
     );
-    let found = Draft::new(problem, recover_row(facts, &missing));
+    let found = Draft::new(problem, recover_row(facts));
     Ok(found.sequences(&missing).when(!missing.is_empty()))
 }
 
@@ -132,11 +122,11 @@ pub(super) fn unborn_row(facts: &Facts) -> CheckResult {
 /// Returns the fix for a missing or mismatched creation record.
 fn restore_record(facts: &Facts, name: &str, row: &Row, is_missing: bool) -> Fix {
     if !is_missing {
-        return recover_row(facts, &[name]);
+        return recover_row(facts);
     }
-    let Some(cluster) = &facts.cluster else { return Fix::run(["lseq init --adopt".to_owned()]) };
+    let Some(cluster) = &facts.cluster else { return Fix::run([Suggestion::Adopt.line()]) };
     let Some(created) = row.created else {
-        return after_repair(facts, "review `lseq init --adopt --dry-run`, then adopt the row");
+        return after_repair(facts, &format!("run {}, first with --dry-run", Suggestion::Adopt));
     };
     // With `created_at` set to now, earlier reservation records would no longer be read.
     let insert = format!(
@@ -168,7 +158,8 @@ pub(super) fn future_write(facts: &Facts) -> CheckResult {
         );
         let fix = format!(
             "wait for {ahead}, or stop all clients and switch to a new sequence that starts past \
-             every ID ever issued: `lseq create --start N NEW`"
+             every ID ever issued: {}",
+            Suggestion::CreateWithStart
         );
         Some(Draft::new(problem, Fix::manual(fix)).sequences(&[name]))
     });
@@ -200,8 +191,7 @@ pub(super) fn exhaustion(facts: &Facts) -> CheckResult {
         let may_run_out =
             created_us == 0 && days_left(row, 0).is_some_and(|days| days < ADVICE_DAYS);
         let definition = row.definition();
-        let (end, bound) =
-            (definition.end(), if definition.increment_by() > 0 { "max" } else { "min" });
+        let (end, is_ascending) = (definition.end(), definition.increment_by() > 0);
         let shown = visible_name(name.as_str());
         let remaining = definition.remaining(row.timestamp.value);
         let full = definition.full_percent(remaining);
@@ -228,9 +218,8 @@ pub(super) fn exhaustion(facts: &Facts) -> CheckResult {
                     .to_owned()
             }
             _ => format!(
-                "if the ID column can hold a wider range that no other source uses: `lseq alter \
-                 --{bound} N {}`",
-                name.shell_argument()
+                "if the ID column can hold a wider range that no other source uses: {}",
+                Suggestion::Widen { name: name.as_str(), is_ascending }
             ),
         };
         let is_far = days >= OUTAGE_DAYS;

@@ -58,7 +58,7 @@ pub(super) fn tablets(facts: &Facts) -> CheckResult {
          transactions: allocation fails",
         cluster.keyspace.name
     );
-    let how = "create a keyspace with `AND tablets = {'enabled': false}`, as `lseq init` does, or \
+    let how = "create a keyspace with `AND tablets = {'enabled': false}`, or \
         upgrade to 2025.4 or later";
     let mut found = Draft::new(problem, Fix::manual(how)).when(is_unsupported);
     found.extend(Draft::unreadable_nodes(cluster.unreadable(|node| &node.server)));

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use lamport_seq::__private::text::shell_word;
+use lamport_seq::__private::Suggestion;
 use lamport_seq::SequenceName;
 
 use super::{CheckResult, applicable};
@@ -108,9 +108,8 @@ pub(super) fn key_spellings(facts: &Facts) -> CheckResult {
     let behind = &applicable(facts.spellings.as_ref())?.as_ref()?.behind;
     let commands = behind.listed.iter().map(|(sequence, standard, group)| {
         let jump = group.other_value.abs_diff(group.standard_value.unwrap_or(0));
-        let consent = if jump < SMALL_JUMP { "" } else { " --yes" };
-        let (key, name) = (shell_word(standard), sequence.shell_argument());
-        format!("lseq advance --key={key} --above={}{consent} {name}", group.other_value)
+        let (name, above, is_large) = (sequence.as_str(), group.other_value, jump >= SMALL_JUMP);
+        Suggestion::AdvanceKey { name, key: standard, above, is_large }.line()
     });
     let mut fix = Fix::run(commands).after(
         "if they mean the same, stop the clients that use the other spellings, repeat this check \

@@ -2,6 +2,7 @@
 
 use std::collections::BTreeSet;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::recovery::{Evidence, KeyReport, Source};
 use lamport_seq::store::cql::CqlStore;
 use lamport_seq::store::{Listed, StoreError, StoreErrorKind, WatermarkFailure, WatermarkKind};
@@ -207,7 +208,7 @@ fn unreadable_source(store: &StoreHandle, source: &Source, error: &StoreError) -
     let table = cluster.table(table);
     let mut cause = unreadable(cluster, &table, &format!("SELECT ON {table}"))(error.clone());
     if error.kind() == StoreErrorKind::Refused {
-        cause.grant.get_or_insert_with(|| "lseq init".to_owned());
+        cause.grant.get_or_insert_with(|| Suggestion::Init.line());
     } else {
         cause = cause.hint(error.hint());
     }

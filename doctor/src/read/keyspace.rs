@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::__private::missing_keyspace_hint;
 use lamport_seq::__private::server::settings::replication_factor;
 use lamport_seq::__private::server::{Distribution, Product, Server};
 use lamport_seq::Error;
@@ -79,9 +80,7 @@ pub(super) fn failed(store: &CqlStore, source: StoreError, options: Options) -> 
 /// Returns the error for a missing keyspace or table.
 pub(super) fn missing(store: &CqlStore, what: &str) -> Error {
     let source = StoreError::new(StoreErrorKind::Refused, format!("{what} does not exist"))
-        .with_hint(
-            "check the keyspace in the store URL. If it is new, create it with `lseq init --rf 3`",
-        );
+        .with_hint(missing_keyspace_hint(store.session()));
     Error::Refused { location: store.location().into(), source }
 }
 

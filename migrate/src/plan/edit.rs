@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::{self, atomic_write};
 use toml_edit::{Array, DocumentMut, Item, Table};
 
@@ -64,10 +65,11 @@ impl Plan {
         self.rewrite(edit, &self.sequences, Some(&seeded), timeout).map_err(|problem| {
             let file = self.file.display();
             Error::refused(format!("cannot record the seeded sequences in {file}: {problem}"))
-                .with_hint(
-                    "the source was not changed; check that the plan is a writable file, then \
-                     run `lseq migrate seed` again",
-                )
+                .with_hint(format!(
+                    "the source was not changed; check that the plan is a writable file, then run \
+                     {} again",
+                    Suggestion::Seed(&self.file)
+                ))
         })?;
         self.seeded = Some(seeded);
         Ok(())

@@ -9,6 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text;
 use lamport_seq::{Definition, SequenceName};
 
@@ -161,13 +162,13 @@ impl Plan {
         let text = text::read(file, MAX_PLAN_BYTES, timeout).map_err(|error| {
             Error::invalid(format!("cannot read the plan {}", file.display()))
                 .with_source(error)
-                .with_hint("create a plan with `lseq migrate discover -o FILE`")
+                .with_hint(format!("create a plan with {}", Suggestion::WritePlan))
         })?;
         let plan = Self::parse(&text).map_err(|problem| {
-            Error::invalid(format!("{}: {problem}", file.display())).with_hint(
-                "nothing was changed: fix the plan, or create a new one with `lseq migrate \
-                 discover`",
-            )
+            Error::invalid(format!("{}: {problem}", file.display())).with_hint(format!(
+                "nothing was changed: fix the plan, or create a new one with {}",
+                Suggestion::WritePlan
+            ))
         })?;
         Ok(Self { file: file.to_owned(), ..plan })
     }

@@ -32,7 +32,7 @@ impl Review {
             self.lasts.clone(),
             "The source issues the IDs before each start_value, and the target issues the rest."
                 .to_owned(),
-            "Review, edit and commit this file, then run `lseq migrate seed`.".to_owned(),
+            "Review, edit and commit this file, then pass it to `lseq migrate seed`.".to_owned(),
             "To skip a column, delete its entry and add \"schema.table.column\" to `ignored`."
                 .to_owned(),
         ]

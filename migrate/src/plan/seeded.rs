@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lamport_seq::__private::text::shell_word;
+use lamport_seq::__private::Suggestion;
 
 use super::{Plan, Planned};
 use crate::supply::dotted;
@@ -122,8 +122,8 @@ impl Plan {
         {
             return Err(format!(
                 "`{other}` was seeded for {shared_path}, and the plan was edited since: revert \
-                 the edit. To use a different sequence, run `lseq migrate rollback` and discover \
-                 again"
+                 the edit. To use a different sequence, run {} and discover again",
+                Suggestion::RollBack(&self.file)
             ));
         }
         if seeded.contains_key(name) {
@@ -173,9 +173,8 @@ impl Plan {
     /// Returns advice for a sequence whose identity has changed in the store that it was seeded into.
     pub(crate) fn replaced_hint(&self) -> String {
         format!(
-            "if `lseq recover` restored it, run `{}`; if another plan recreated it, continue with \
-             that plan",
-            self.command("seed --adopt")
+            "if a recovery restored it, run {}; if another plan recreated it, continue with that plan",
+            Suggestion::SeedAdopting(&self.file)
         )
     }
 
@@ -183,17 +182,15 @@ impl Plan {
     pub(crate) fn other_store_hint(&self, location: &str) -> String {
         format!(
             "if the sequences were moved to this store or recovered in it, set `store = {}` under \
-             [seeded] in the plan and run `{}`; otherwise select the seeded store with --store",
+             [seeded] in the plan and run {}; otherwise select the seeded store with --store",
             super::file::value(location),
-            self.command("seed --adopt")
+            Suggestion::SeedAdopting(&self.file)
         )
     }
 
-    /// Returns the command that executes `step` with this plan.
-    pub(crate) fn command(&self, step: &str) -> String {
-        let path = self.file.to_string_lossy();
-        let separator = if path.starts_with('-') { "-- " } else { "" };
-        format!("lseq migrate {step} --execute {separator}{}", shell_word(&path))
+    /// Returns the command that adds new ID columns to this plan.
+    pub(crate) fn add_columns(&self) -> Suggestion<'_> {
+        Suggestion::AddToPlan { plan: &self.file, has_table_fence: false, headroom: None }
     }
 
     /// Checks that the entry and the stored sequence both match the record. `found` is the identity
@@ -203,14 +200,15 @@ impl Plan {
         planned: &Planned,
         found: Option<&str>,
     ) -> Result<(), String> {
+        let seed = Suggestion::Seed(&self.file);
         let Some(seeded) = &self.seeded else {
-            return Err("the plan was not seeded: run `lseq migrate seed`".to_owned());
+            return Err(format!("the plan was not seeded: run {seed}"));
         };
         let store = &seeded.store;
         let record =
             self.seed_record(planned).and_then(|record| Some((record, record.start(planned)?)));
         match (record, found) {
-            (None, _) => Err("seeding did not complete: run `lseq migrate seed` again".to_owned()),
+            (None, _) => Err(format!("seeding did not complete: run {seed} again")),
             (Some(_), None) => Err(format!(
                 "the sequence does not exist in this store: the plan was seeded into {store}"
             )),
@@ -219,7 +217,7 @@ impl Plan {
             }
             (Some((_, start)), _) if start != planned.definition.start_value() => Err(format!(
                 "the sequence was seeded to start at {start}, and the plan was edited since: \
-                 revert the edit, or run `lseq migrate seed` again"
+                 revert the edit, or run {seed} again"
             )),
             _ => self.check_name(planned),
         }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use lamport_seq::__private::Suggestion;
+
 use super::some_of;
 use crate::error::{Error, Problem};
 use crate::plan::Plan;
@@ -62,7 +64,7 @@ pub(super) fn question(plan: &Plan, survey: &Survey) -> Option<Problem> {
         counters => format!(" (candidates: {counters})"),
     };
     let problem = format!(
-        "{subject} no known counter and no plan entry. Tell `lseq migrate discover` where the IDs \
+        "{subject} no known counter and no plan entry. Tell `discover` where the IDs \
          come from: `--counter KEYS=COUNTER` if from a counter{candidates}, `--independent KEYS` \
          if something else generates them, or `--ignore KEYS` for natural keys. KEYS is a list of \
          tables, or '*' for all others. If a key was only renamed, update its plan entry instead"
@@ -238,8 +240,8 @@ fn no_such_counter(answer: Answer<'_>, column: &ColumnPath) -> Error {
 }
 
 fn invalid(message: String) -> Error {
-    Error::invalid(message).with_hint(
-        "nothing was written: `lseq migrate discover` without these options lists the keys and \
-         counters",
-    )
+    Error::invalid(message).with_hint(format!(
+        "nothing was written: {} without these options lists the keys and counters",
+        Suggestion::Discover
+    ))
 }

@@ -2,6 +2,8 @@
 
 use std::collections::BTreeMap;
 
+use lamport_seq::__private::Suggestion;
+
 use super::decisions::{is_undecided, question};
 use super::some_of;
 use crate::error::Problem;
@@ -90,16 +92,18 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
         ([], _) => {
             let problem = format!(
                 "uses IDs but is not in the plan: if it was renamed, update its plan entry; if it \
-                 is new, run `lseq migrate discover --add-to`, add it to the `columns` of the \
-                 sequence that issues its IDs{fence}, or list it in `ignored`"
+                 is new, run {}, add it to the `columns` of the sequence that issues its \
+                 IDs{fence}, or list it in `ignored`",
+                plan.add_columns()
             );
             Problem::new(supply, problem)
         }
         ([planned], Some(counter @ [schema, name])) if planned.supply.counter != supply.counter => {
             let problem = format!(
                 "{supply} now takes its IDs from {}: set `counter = [\"{schema}\", \"{name}\"]` \
-                 in its plan entry, then run `lseq migrate fence`",
-                dotted(counter)
+                 in its plan entry, then run {}",
+                dotted(counter),
+                Suggestion::Fence(&plan.file)
             );
             Problem::new(&planned.name, problem)
         }
@@ -115,9 +119,9 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
         _ => {
             let problem = format!(
                 "share a counter, but are in the separate plan entries {}, which would issue the \
-                 same IDs: roll those back if they are seeded, remove them, and run `lseq migrate \
-                 discover --add-to`",
-                some_of(entries.iter().map(|planned| format!("`{}`", planned.name)))
+                 same IDs: roll those back if they are seeded, remove them, and run {}",
+                some_of(entries.iter().map(|planned| format!("`{}`", planned.name))),
+                plan.add_columns()
             );
             Problem::new(supply, problem)
         }
@@ -226,8 +230,9 @@ fn unbounded_counter(planned: &Planned, plan: &Plan, survey: &Survey) -> Option<
     } else {
         format!(
             "{counter} may feed {key} and can pass the boundary, {boundary}. If it does, they \
-             must share an entry: run `lseq migrate rollback`, then discover a new plan with \
-             `--counter`. If no counter feeds the key, add \"{key}\" to `independent` under [scope]"
+             must share an entry: run {}, then discover a new plan with `--counter`. If no counter \
+             feeds the key, add \"{key}\" to `independent` under [scope]",
+            Suggestion::RollBack(&plan.file)
         )
     };
     Some(Problem::new(&planned.name, problem))
@@ -301,10 +306,12 @@ fn opaque_routines(open: &[&Opaque], plan: &Plan) -> Vec<Problem> {
     });
     with_advice(
         problems.collect(),
-        "These routines may write IDs to any table. If the source never has to store target IDs, \
-         table fences make a review unnecessary: discover with `--fence table`. Otherwise review \
-         each one, and copy its line from the plan that `lseq migrate discover` prints to \
-         [accepted]",
+        &format!(
+            "These routines may write IDs to any table. If the source never has to store target \
+             IDs, table fences make a review unnecessary: discover with `--fence table`. Otherwise \
+             review each one, and copy its line from the plan that {} prints to [accepted]",
+            Suggestion::Discover
+        ),
     )
 }
 

@@ -3,6 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error as StoreError, SequenceName};
 
 use super::place::is_missing;
@@ -87,8 +88,11 @@ impl Sequences {
                 Ok(stored) if stored.info.retired || !record.matches(&stored.identity) => {}
                 Ok(_) => problems.push(Problem::new(
                     &name,
-                    "the sequence was seeded, but its plan entry was removed: restore the entry, \
-                     or run `lseq drop` if the sequence is unused",
+                    format!(
+                        "the sequence was seeded, but its plan entry was removed: restore the \
+                         entry, or run {} if the sequence is unused",
+                        Suggestion::Drop(name.as_str())
+                    ),
                 )),
                 Err(StoreError::NotFound { .. }) => {}
                 Err(error) => problems.push(Problem::from_store(&name, &error)),
@@ -173,9 +177,10 @@ pub(crate) async fn check_ownership(
                 && plan.start_of(planned, &stored.identity)
                     == Some(planned.definition.start_value()) =>
         {
-            Err("the sequence was dropped by a rollback: finish `lseq migrate rollback`, then \
-                 discover again"
-                .to_owned())
+            Err(format!(
+                "the sequence was dropped by a rollback: finish {}, then discover again",
+                Suggestion::RollBack(&plan.file)
+            ))
         }
         Some(Ok(stored)) if is_owned(plan, planned, stored) => Ok(()),
         // `lookup_plan` has required `--adopt`.
@@ -246,8 +251,8 @@ async fn check_recovered(
 ) -> Result<(), String> {
     if stored.info.retired {
         return Err(format!(
-            "the sequence was dropped: run `{}`, then discover again",
-            plan.command("rollback")
+            "the sequence was dropped: run {}, then discover again",
+            Suggestion::RollBack(&plan.file)
         ));
     }
     if !stored.may_be_recovered(planned) {
@@ -360,11 +365,11 @@ fn confirm_record(
         });
     let is_safe = is_owned || is_adopted || is_untouched || plan.is_pending_at(planned, found);
     if starts_before(&now.info.definition, planned) && !is_safe {
-        return Err(
-            "another client created or used the sequence during seeding: inspect it with `lseq \
-             status` before fencing the source"
-                .to_owned(),
-        );
+        return Err(format!(
+            "another client created or used the sequence during seeding: inspect it with {} before \
+             fencing the source",
+            Suggestion::Status(planned.name.as_str())
+        ));
     }
     Ok(SeedRecord::new(planned, now.identity))
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::Error as StoreError;
 
 use super::measure::{Measured, measure_plan};
@@ -38,7 +39,9 @@ pub(super) async fn check_entries<'p>(
             // The store was read after the source, so `value` covers every target ID in its rows.
             let measured = measured.without_target_ids(source, planned, value);
             let crossing = check_crossing(source, planned, &measured).await;
-            crossing.map_err(|problem| problem + ", after `lseq migrate rollback`")?;
+            crossing.map_err(|problem| {
+                format!("{problem}, after {}", Suggestion::RollBack(&plan.file))
+            })?;
             Ok((value, measured))
         };
         entries.push((planned, checked.await));
@@ -68,7 +71,8 @@ pub(super) fn read_failure(planned: &Planned, error: Error) -> String {
     }
     format!(
         "{why}; if it was renamed, update its plan entry; if it was dropped, remove it from the \
-         entry, and if that leaves nothing, remove the entry and run `lseq drop` on the sequence"
+         entry, and if that leaves nothing, remove the entry and run {}",
+        Suggestion::Drop(planned.name.as_str())
     )
 }
 
@@ -86,17 +90,20 @@ fn value(plan: &Plan, planned: &Planned, lookup: Lookup, location: &str) -> Resu
             plan.check_seed_record(planned, None)?;
             return Err("the sequence does not exist".to_owned());
         }
-        Some(Err(StoreError::NotFound { .. })) => return Err("it was not seeded".to_owned()),
+        Some(Err(StoreError::NotFound { .. })) => {
+            return Err(format!("it was not seeded: run {}", Suggestion::Seed(&plan.file)));
+        }
         Some(Err(error)) => return Err(with_hint(&error)),
         None => return Err(STORE_UNAVAILABLE.to_owned()),
     };
     let (direction, start) = (planned.direction(), planned.definition.start_value());
     let value = info.timestamp.value;
     if info.retired {
-        return Err("it was dropped: if the source issues its IDs again, discover a new plan, or \
-            remove the entry and then either list it in `ignored` or run `lseq migrate discover \
-            --add-to`"
-            .to_owned());
+        return Err(format!(
+            "it was dropped: if the source issues its IDs again, discover a new plan, or remove \
+             the entry and then either list it in `ignored` or run {}",
+            plan.add_columns()
+        ));
     }
     plan.check_identity(planned, &identity, location)?;
     if !is_compatible(&info.definition, &planned.definition) {
@@ -110,7 +117,8 @@ fn value(plan: &Plan, planned: &Planned, lookup: Lookup, location: &str) -> Resu
         // A plan edited after seeding is the more useful explanation of a low value.
         Err(problem) if plan.seed_record(planned).is_some() => Err(problem),
         _ if is_behind => Err(format!(
-            "the sequence is at {value} but must start at {start}: run `lseq migrate seed`"
+            "the sequence is at {value} but must start at {start}: run {}",
+            Suggestion::Seed(&plan.file)
         )),
         checked => checked.map(|()| value),
     }

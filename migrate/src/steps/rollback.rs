@@ -2,6 +2,7 @@
 
 use std::fmt::Display;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::recovery::Observation;
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
@@ -142,12 +143,15 @@ async fn roll_back_entry(
     let statements = change.set(source, planned, reopen(planned, &info)).await;
     let statements = statements.map_err(|error| {
         let dropped = if info.retired {
-            "; the sequence is already dropped but the source has not resumed: run `lseq migrate \
-             rollback` again before any other step"
+            format!(
+                "; the sequence is already dropped but the source has not resumed: run {} again \
+                 before any other step",
+                Suggestion::RollBack(&plan.file)
+            )
         } else {
-            ""
+            String::new()
         };
-        Problem::new(name, error.in_one_line() + dropped)
+        Problem::new(name, error.in_one_line() + &dropped)
     })?;
     let reserved = last_used_id(planned, source, &info).await.map_err(refused)?;
     Ok(Some(Returned { sequence: name.clone(), reserved, statements }))
@@ -171,9 +175,9 @@ async fn check_evidence(
 fn needs_recovery(plan: &Plan, name: &SequenceName, cause: &dyn Display) -> Problem {
     let problem = format!(
         "the store has lost reservations of the sequence: {cause}. The source was not changed. Run \
-         `lseq recover {}` to review the fix, apply it, and then run `{}`",
-        name.shell_argument(),
-        plan.command("rollback")
+         {} to review the fix, apply it, and then run {}",
+        Suggestion::Recover,
+        Suggestion::RollBack(&plan.file)
     );
     Problem::new(name, problem)
 }

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 
 use super::Report;
@@ -154,10 +155,9 @@ fn explain_crossing(plan: &Plan, planned: &Planned, lookup: &Lookup, problem: St
         // The plan cannot adopt this sequence, but it can roll back a dropped one.
         Some(Ok(stored)) if plan.is_replaced(planned, &stored.identity) && !stored.info.retired => {
             format!(
-                "{problem}. Unless another plan uses the sequence, first run `lseq drop --yes {}` \
-                 and `{}`",
-                planned.name.shell_argument(),
-                plan.command("rollback")
+                "{problem}. Unless another plan uses the sequence, first run {} and {}",
+                Suggestion::Drop(planned.name.as_str()),
+                Suggestion::RollBack(&plan.file)
             )
         }
         _ => problem,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::Report;
@@ -46,7 +47,7 @@ pub async fn verify(
     // Check the fences first, so that the readings include every ID issued before they existed.
     let mut fences = Vec::with_capacity(plan.sequences.len());
     for planned in &plan.sequences {
-        fences.push(check_fence(planned, source).await);
+        fences.push(check_fence(plan, planned, source).await);
     }
     report.problems.extend(sequences.orphaned(plan).await);
     let checked = check_entries(source, plan, &sequences, Duration::ZERO).await?;
@@ -67,15 +68,16 @@ pub async fn verify(
     Ok(report)
 }
 
-async fn check_fence(planned: &Planned, source: &mut Source) -> Result<(), String> {
+async fn check_fence(plan: &Plan, planned: &Planned, source: &mut Source) -> Result<(), String> {
     let limit = Limit::Fence(planned.last_of_source());
     match pending_statements(source, planned, limit).await {
         Ok(statements) if statements.is_empty() => Ok(()),
         // A table fence, which the first release always installed, is stricter and also suffices.
         Ok(_) if source.holds(&planned.supply, Fence::Table, limit).await => Ok(()),
-        Ok(_) => {
-            Err("the source is not fenced, or only in part; run `lseq migrate fence`".to_owned())
-        }
+        Ok(_) => Err(format!(
+            "the source is not fenced, or only in part; run {}",
+            Suggestion::Fence(&plan.file)
+        )),
         Err(error) => Err(error.in_one_line()),
     }
 }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error, SequenceInfo, SequenceName, State, Stop};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -140,10 +141,9 @@ fn problem(
         }
         (_, Some((name, cause))) => {
             let detail = format!("sequence `{name}` was rolled back: {cause}");
-            let name = name.shell_argument();
             let hint = format!(
-                "run `lseq recover {name}` to review the evidence and the fix, and follow \
-                 docs/recovery.md"
+                "run {} to review the evidence and the fix, and follow docs/recovery.md",
+                Suggestion::Recover
             );
             ("stopped", detail, Some(hint), None)
         }

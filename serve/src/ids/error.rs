@@ -1,5 +1,6 @@
 //! Protocol-independent allocation errors.
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error, SequenceName};
 
 /// A failed allocation or lookup. No ID was issued.
@@ -91,7 +92,7 @@ impl AllocError {
         let is_unavailable = self.kind() == ErrorKind::Unavailable;
         error.hint().or_else(|| {
             is_unavailable
-                .then(|| "try again, or run `lseq doctor` to diagnose the store".to_owned())
+                .then(|| format!("try again, or run {} to diagnose the store", Suggestion::Doctor))
         })
     }
 }

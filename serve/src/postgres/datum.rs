@@ -6,6 +6,7 @@
 use std::sync::Arc;
 
 use chrono::{Datelike as _, NaiveDate};
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::visible;
 use lamport_seq_doctor::spelling::{self, Timestamp, YEARS};
 use uuid::Uuid;
@@ -21,8 +22,12 @@ const MAX_NAME_BYTES: usize = 63;
 const MAX_EXCERPT_CHARS: usize = 60;
 
 /// Ends a hint whose advice can change the spelling of a key.
-pub(crate) const CHECK_SPELLINGS: &str = "if an earlier release accepted this call, run `lseq \
-    doctor --key-spellings` first, so that no counter restarts";
+pub(crate) fn check_spellings() -> String {
+    format!(
+        "if an earlier release accepted this call, run {} first, so that no counter restarts",
+        Suggestion::DoctorSpellings
+    )
+}
 
 /// The type of an argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -205,7 +210,7 @@ impl Kind {
             _ => return unsupported(&format!("a parameter with the type OID {}", self.oid())),
         };
         PgError::new("42804", message)
-            .hint(format!("send a date, or a string such as '2027-01-31'; {CHECK_SPELLINGS}"))
+            .hint(format!("send a date, or a string such as '2027-01-31'; {}", check_spellings()))
     }
 }
 

@@ -3,11 +3,12 @@
 
 use std::borrow::Cow;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::Key;
 use lamport_seq_doctor::spelling::Timestamp;
 
 use super::argument::Argument;
-use super::datum::{CHECK_SPELLINGS, Datum, Input, Kind, excerpt, unsupported};
+use super::datum::{Datum, Input, Kind, check_spellings, excerpt, unsupported};
 use super::error::PgError;
 use super::spellings::Spellings;
 
@@ -121,14 +122,16 @@ fn check_untyped(part: &Datum) -> Result<(), PgError> {
     let message = format!("\"{}\" has no type, and could be a date or text", excerpt(&part.text));
     Err(PgError::new("42P18", message).hint(format!(
         "add a cast: $1::date has one counter for each day, and $1::text uses the value as \
-         written; {CHECK_SPELLINGS}"
+         written; {}",
+        check_spellings()
     )))
 }
 
 /// Returns the error for a type that changes the name of a sequence, rather than a key.
 pub(crate) fn renamed(sent: &str) -> PgError {
     let message = format!("a type or cast changes the sequence name `{}`", excerpt(sent));
-    PgError::new("42602", message).hint("send the name as text, spelled as `lseq list` shows it")
+    PgError::new("42602", message)
+        .hint(format!("send the name as text, spelled as {} shows it", Suggestion::List))
 }
 
 impl Target {

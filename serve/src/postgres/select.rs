@@ -1,5 +1,7 @@
 //! Parsing of `SHOW`, and of `SELECT` statements that read no table.
 
+use lamport_seq::__private::Suggestion;
+
 use super::argument::Argument;
 use super::datum::Kind;
 use super::error::PgError;
@@ -131,8 +133,10 @@ fn call(
         ("currval", name) => (Type::Int8, Expression::Current(sequence(name, parameters)?)),
         ("lastval", []) => (Type::Int8, Expression::Last),
         ("setval", _) => {
-            return Err(PgError::new("42501", "setval is not allowed")
-                .hint("use `lseq advance NAME --above ID` to move a sequence forward safely"));
+            return Err(PgError::new("42501", "setval is not allowed").hint(format!(
+                "use {} to move a sequence forward safely",
+                Suggestion::Advance("NAME")
+            )));
         }
         ("version", []) => (Type::Text, constant(format!("PostgreSQL {VERSION}").as_str().into())),
         ("current_schema", []) => (Type::Name, constant("public".into())),

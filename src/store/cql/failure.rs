@@ -8,6 +8,7 @@
 //! `Client::write` also treats an undecodable response as an unknown outcome.
 
 use std::fmt;
+use std::sync::LazyLock;
 use std::time::Duration;
 
 use scylla::errors::{
@@ -16,6 +17,7 @@ use scylla::errors::{
 
 use super::cause::{AUTH_UNAVAILABLE_HINT, Cause, is_auth_unavailable};
 use super::connection::reason;
+use crate::error::Suggestion;
 use crate::error::rounded;
 use crate::store::{StoreError, StoreErrorKind};
 
@@ -192,7 +194,20 @@ fn attempt_failed(label: &str, kind: StoreErrorKind, error: &RequestAttemptError
     failure
 }
 
+/// Returns whether a lowercase refusal names a permission that cql/grants.cql does not grant.
+fn is_for_administrators(reason: &str) -> bool {
+    let lacks = |permission| reason.contains(&format!("no {permission} permission"));
+    lacks("create") || lacks("alter") || lacks("modify") && reason.contains("lseq_meta>")
+}
+
 fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
+    static MISSING_TABLE_HINT: LazyLock<String> = LazyLock::new(|| {
+        format!(
+            "{} creates empty tables; if the tables held sequences, restore them first or IDs will \
+             be reissued",
+            Suggestion::Init
+        )
+    });
     if is_auth_unavailable(error, reason) {
         return Some(AUTH_UNAVAILABLE_HINT);
     }
@@ -229,11 +244,12 @@ fn hint_for(error: &DbError, reason: &str) -> Option<&'static str> {
         DbError::ReadFailure { .. } => {
             Some("check the logs of the replicas; a common cause is `tombstone_failure_threshold`")
         }
-        DbError::Unauthorized => Some("ask a superuser to grant the privileges in cql/grants.cql"),
-        DbError::Invalid if reason.contains("unconfigured table") => Some(
-            "`lseq init` creates empty tables; if the tables held sequences, restore them first or \
-             IDs will be reissued",
+        DbError::Unauthorized if is_for_administrators(&reason) => Some(
+            "repeat the command as a superuser, or as another role that has this permission; \
+             clients do not need it",
         ),
+        DbError::Unauthorized => Some("ask a superuser to grant the privileges in cql/grants.cql"),
+        DbError::Invalid if reason.contains("unconfigured table") => Some(&MISSING_TABLE_HINT),
         _ => None,
     }
 }

@@ -38,6 +38,8 @@ pub use self::connection::options::CqlOptions;
 #[doc(hidden)]
 pub use self::introspection::Login;
 use self::rows::{Counter, Creation, Lease};
+#[doc(hidden)]
+pub use self::schema::check::missing_keyspace_hint;
 pub use self::schema::{Replication, Schema, SchemaPlan};
 use self::statements::Action;
 use self::tables::Tables;

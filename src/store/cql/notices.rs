@@ -6,6 +6,7 @@ use uuid::Uuid;
 use super::CqlStore;
 use super::failure::hint_if_refused;
 use super::statements::Action;
+use crate::error::Suggestion;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::{Notice, NoticeKind, Notices, StoreError, StoreFuture};
 
@@ -14,7 +15,10 @@ const PAGE_SIZE: i32 = 1000;
 fn add_hint(error: StoreError) -> StoreError {
     hint_if_refused(
         error,
-        "run `lseq init` to create the `notices` table, and grant the privileges in cql/grants.cql",
+        &format!(
+            "run {} to create the `notices` table, and grant the privileges in cql/grants.cql",
+            Suggestion::Init
+        ),
     )
 }
 

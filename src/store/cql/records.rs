@@ -11,6 +11,7 @@ use super::rows::Reservation;
 use super::schema::query::Query;
 use super::statements::Action;
 use super::tables::Tables;
+use crate::error::Suggestion;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::record::{RECORD_RETENTION, day, millis, time};
 use crate::store::{Record, RecordPage, Records, StoreError, StoreFuture};
@@ -24,8 +25,10 @@ fn date(day: u32) -> CqlDate {
 fn add_hint(error: StoreError) -> StoreError {
     hint_if_refused(
         error,
-        "run `lseq init` to create the `reservations` table, and grant the privileges in \
-         cql/grants.cql",
+        &format!(
+            "run {} to create the `reservations` table, and grant the privileges in cql/grants.cql",
+            Suggestion::Init
+        ),
     )
 }
 

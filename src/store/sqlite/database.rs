@@ -9,6 +9,7 @@ use super::busy_timeout::BusyTimeout;
 use super::failure::{Failure, refused_with_hint};
 use super::path::{DatabasePath, OpenFiles};
 use super::tables::{self, Content};
+use crate::error::Suggestion;
 use crate::store::{StoreError, StoreErrorKind};
 
 /// How long a write waits for readers of an older snapshot to finish.
@@ -38,7 +39,10 @@ impl Database {
             let message = format!("{} does not exist", location.path.display());
             return Err(refused_with_hint(
                 message,
-                "check the path; `lseq init` or creating a sequence creates the file",
+                format!(
+                    "check the path; {} or creating a sequence creates the file",
+                    Suggestion::Init
+                ),
             ));
         }
         location.check_orphaned_wal()?;
@@ -172,7 +176,10 @@ fn connect(location: &DatabasePath, create: bool) -> Result<Connection, Failure>
         let message = format!("{} is empty", location.path.display());
         return Err(refused_with_hint(
             message,
-            "check the path; `lseq init` or creating a sequence creates the tables",
+            format!(
+                "check the path; {} or creating a sequence creates the tables",
+                Suggestion::Init
+            ),
         )
         .into());
     }

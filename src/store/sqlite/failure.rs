@@ -1,11 +1,13 @@
 //! Classifies SQLite errors by whether a write may have been applied (S3).
 
 use std::path::Path;
+use std::sync::LazyLock;
 
 use rusqlite::{Error, ErrorCode, ffi};
 use rustix::fs::{Access, access};
 use rustix::io::Errno;
 
+use crate::error::Suggestion;
 use crate::store::{StoreError, StoreErrorKind};
 
 /// A failed transaction.
@@ -101,10 +103,12 @@ fn classify(error: &Error, path: &Path) -> (StoreErrorKind, &'static str, &'stat
             (NotApplied, "cannot be opened now", FILE_LIMIT_HINT)
         }
         Some(ErrorCode::CannotOpen) => (Refused, "cannot be opened", PERMISSION_HINT),
-        Some(ErrorCode::NotADatabase) => (Corrupt, "is not a SQLite database", NOT_A_DATABASE_HINT),
-        Some(ErrorCode::DatabaseCorrupt) => (Corrupt, "is damaged", RESTORE_HINT),
+        Some(ErrorCode::NotADatabase) => {
+            (Corrupt, "is not a SQLite database", &NOT_A_DATABASE_HINT)
+        }
+        Some(ErrorCode::DatabaseCorrupt) => (Corrupt, "is damaged", &RESTORE_HINT),
         // A known-good statement failed to compile, so its table was dropped or altered.
-        Some(ErrorCode::Unknown) => (Corrupt, "no longer has the expected tables", RESTORE_HINT),
+        Some(ErrorCode::Unknown) => (Corrupt, "no longer has the expected tables", &RESTORE_HINT),
         _ => (
             NotApplied,
             "cannot be read or written",
@@ -131,14 +135,16 @@ const FILE_LIMIT_HINT: &str =
     "the process or system may have too many open files; check `ulimit -n`";
 const PERMISSION_HINT: &str =
     "this user needs write permission on the file, its -wal and -shm files, and their directory";
-const RESTORE_HINT: &str = "stop all clients, restore the file from a backup, then advance every \
-    sequence past all IDs ever issued with `lseq advance NAME --above N`; for a sequence missing \
-    from the backup, add `--recreate` and its original `lseq create` flags";
-
-const NOT_A_DATABASE_HINT: &str = "check the path; if this file held sequences, stop all clients, \
-    restore it from a backup, then advance every sequence past all IDs ever issued with `lseq \
-    advance NAME --above N`; for a sequence missing from the backup, add `--recreate` and its \
-    original `lseq create` flags";
+static RESTORE_HINT: LazyLock<String> = LazyLock::new(|| {
+    format!(
+        "stop all clients, restore the file from a backup, then advance every sequence and key past \
+         all IDs ever issued with {}; for a sequence missing from the backup, add `--recreate` and \
+         its original definition options",
+        Suggestion::Advance("NAME")
+    )
+});
+static NOT_A_DATABASE_HINT: LazyLock<String> =
+    LazyLock::new(|| format!("check the path; if this file held sequences, {}", *RESTORE_HINT));
 
 /// Builds a permanent error for an operation that changed nothing.
 pub(super) fn refused(message: impl Into<String>) -> StoreError {

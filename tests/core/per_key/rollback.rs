@@ -49,7 +49,7 @@ async fn s22_no_client_issues_a_number_after_a_truncation() {
             assert_eq!(stop_cause(client.next_id("acme").await), StopCause::Missing);
         }
         let error = PerKeySequence::open(&store.handle(), "tickets").await.unwrap_err();
-        assert_contains!(error.hint().unwrap(), "lseq recover tickets");
+        assert_contains!(error.hint().unwrap(), "`lseq recover`");
         let recreate = Advance::above(9).recreate(Definition::default());
         let recreated = operator(&store).advance("tickets", recreate).await;
         assert_matches!(recreated, Err(Error::KeyRequired { .. }));

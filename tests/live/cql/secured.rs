@@ -86,11 +86,11 @@ async fn secured_failures_are_distinct_clear_and_in_time() {
 
 /// Runs `cql/grants.cql` for `role`, skipping statements that contain `without`.
 async fn grant(store: &CqlStore, role: &str, without: &str) {
-    let tables = format!("{}.", keyspace());
+    let tables = format!(" ON {}.", keyspace());
     let file = include_str!("../../../cql/grants.cql");
     let lines = file.lines().filter(|line| !line.starts_with("--"));
     let text = lines.collect::<Vec<_>>().join("\n");
-    let text = text.replace("lseq_client", role).replace("lseq.", &tables);
+    let text = text.replace("lseq_client", role).replace(" ON ", &tables);
     for statement in text.split(';').map(str::trim).filter(|s| !s.is_empty()) {
         if without.is_empty() || !statement.contains(without) {
             run(store, statement).await;

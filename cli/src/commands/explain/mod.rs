@@ -7,6 +7,7 @@ mod used;
 
 use std::path::PathBuf;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{Explained, IdStatus, SequenceName};
 use serde_json::json;
 
@@ -61,7 +62,7 @@ impl Args {
             client.wait(Target { name, key: None }.resolve(&client.catalog()))?;
         if key.is_some() || client.wait(client.catalog().inspect(&name))?.per_key {
             let message = format!("`{name}` is a per-key sequence, which keeps no records");
-            let hint = format!("`lseq keys {}` shows each key's last ID", name.shell_argument());
+            let hint = format!("{} shows each key's last ID", Suggestion::Keys(name.as_str()));
             return Err(Failure::refused(message).hint(hint).into());
         }
         let explained = client.wait(client.catalog().explain(&name, ids))?;
@@ -125,5 +126,5 @@ fn no_id(name: &SequenceName, first: i64, last: Option<i64>) -> Failure {
         None => format!("{first} is not an ID of {name}"),
     };
     Failure::refused(ids)
-        .hint(format!("`lseq status {}` shows its bounds and increment", name.shell_argument()))
+        .hint(format!("{} shows its bounds and increment", Suggestion::Status(name.as_str())))
 }

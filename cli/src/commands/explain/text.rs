@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::store::RecordKind;
 use lamport_seq::{IdRange, IdStatus};
 use serde_json::{Value, json};
@@ -79,8 +80,10 @@ fn why(finding: &Finding) -> String {
     match finding.uses {
         Some(uses @ 2..) => format!("USED {uses} TIMES: {fate}"),
         Some(1) if finding.part.fate == IdStatus::NotReserved => {
-            "IN USE but not reserved yet: run `lseq advance --above` to prevent duplicates"
-                .to_owned()
+            format!(
+                "IN USE but not reserved yet: run {} to prevent duplicates",
+                Suggestion::Advance("NAME")
+            )
         }
         Some(1) if finding.is_unexpected() => format!("in use but never issued: {fate}"),
         Some(0)

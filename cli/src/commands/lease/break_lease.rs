@@ -1,5 +1,7 @@
 //! `lseq lease break`
 
+use lamport_seq::__private::Suggestion;
+
 use super::status;
 use crate::context::Context;
 use crate::exit::Exit;
@@ -35,8 +37,7 @@ impl Args {
                 "breaking lease `{name}` lets a new holder start while {} may still be running",
                 info.holder
             );
-            let hint =
-                format!("to confirm, run `lseq lease break --yes {}`", name.shell_argument());
+            let hint = format!("to confirm, run {}", Suggestion::BreakLease(name.as_str()));
             return Err(Failure::refused(message).hint(hint).into());
         }
         match client.wait(catalog.break_lease(&name))? {

@@ -4,6 +4,7 @@ use std::ffi::OsString;
 use std::future::IntoFuture as _;
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::since_boot;
 use lamport_seq::{Error, Lease, SequenceName};
 
@@ -95,8 +96,11 @@ impl Args {
         if context.store_url()?.is_none() {
             let message =
                 "no store is configured, and the default local file cannot exclude other hosts";
-            let hint = "set LSEQ_STORE=cassandra://HOST/KEYSPACE (for cron, in the crontab); for \
-                a single host, set LSEQ_STORE=sqlite:FILE and run `lseq init`";
+            let hint = format!(
+                "set LSEQ_STORE=cassandra://HOST/KEYSPACE (for cron, in the crontab); for a single \
+                 host, set LSEQ_STORE=sqlite:FILE and run {}",
+                Suggestion::Init
+            );
             return Err(Failure::usage(message).hint(hint).into());
         }
         // Install the handlers after connecting, so that signals can interrupt a slow connection.
@@ -175,10 +179,9 @@ impl Args {
         }
         let note = async {
             tokio::time::sleep(WAIT_NOTE_DELAY).await;
-            let name = name.shell_argument();
-            let message =
-                format!("waiting for the lease; `lseq lease status {name}` shows the holder");
-            context.printer.note(&message);
+            let status = Suggestion::LeaseStatus(name.as_str());
+            let message = format!("waiting for the lease; {status} shows the holder");
+            context.printer.note(&report::on_the_same_store(&message, context));
             std::future::pending().await
         };
         tokio::select! {
@@ -232,9 +235,8 @@ fn release(lease: Lease, client: &Client, context: &Context) {
 fn lost(name: &SequenceName) -> Failure {
     let message = format!("the lease `{name}` was lost before the command finished");
     let hint = format!(
-        "check for a store outage or a pause of this host; `lseq lease status {}` shows the \
-         current holder",
-        name.shell_argument()
+        "check for a store outage or a pause of this host; {} shows the current holder",
+        Suggestion::LeaseStatus(name.as_str())
     );
     Failure::new(LOST, message).hint(hint)
 }

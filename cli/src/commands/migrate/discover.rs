@@ -4,7 +4,7 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use lamport_seq::__private::text::shell_word;
+use lamport_seq::__private::Suggestion;
 use lamport_seq_migrate::__private::{Decisions, discover_with, extend_with};
 use lamport_seq_migrate::{Discover, Discovery, Fence, Plan, Planned, Scope};
 use serde_json::json;
@@ -72,6 +72,7 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let printer = context.printer;
+        self.source.add_to_hints(context);
         if let Some(file) = &self.output {
             check_new_file(file)?;
         }
@@ -121,12 +122,11 @@ impl Args {
             return "fix the errors above and discover again, or resolve them in the plan"
                 .to_owned();
         };
-        let fence = if self.fence == "table" { " --fence table" } else { "" };
-        let headroom = self.head_room.map(|ids| format!(" --headroom {ids}")).unwrap_or_default();
+        let (has_table_fence, headroom) = (self.fence == "table", self.head_room);
         format!(
             "resolve the errors above in the plan or the source; to decide about keys, add the \
-             options to `lseq migrate discover --add-to={}{fence}{headroom}`",
-            shell_word(&file.to_string_lossy())
+             options to {}",
+            Suggestion::AddToPlan { plan: file, has_table_fence, headroom }
         )
     }
 }

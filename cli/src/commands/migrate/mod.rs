@@ -67,6 +67,7 @@ struct PlanArgs {
 impl PlanArgs {
     /// Reads the plan, and connects to its source.
     fn open(self, context: &Context) -> anyhow::Result<(Plan, Source, Runner)> {
+        self.source.add_to_hints(context);
         let plan = Plan::read(&self.file, context.timeout()?)?;
         let (mut source, runner) = self.source.connect(context)?;
         runner.wait(plan.check_source(&mut source))?;

@@ -69,7 +69,7 @@ fn warn(seeded: &Seeded, printer: Printer) {
         ));
     }
     printer.warning(&format!(
-        "{sequence} already existed: restart its clients, including `lseq serve`, before the \
+        "{sequence} already existed: restart its clients, including servers, before the \
          cutover; running clients issue their remaining IDs and then stop"
     ));
 }

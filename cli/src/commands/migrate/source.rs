@@ -31,6 +31,13 @@ pub(super) struct SourceArgs {
 }
 
 impl SourceArgs {
+    /// Makes suggested commands repeat `--source`, unless that would print a password.
+    pub(super) fn add_to_hints(&self, context: &Context) {
+        if let Some(url) = self.source.as_ref().filter(|url| secret::credentials(url).is_none()) {
+            context.source.get_or_init(|| url.clone());
+        }
+    }
+
     pub(super) fn connect(self, context: &Context) -> anyhow::Result<(Source, Runner)> {
         let timeout = context.timeout()?;
         let url = match self.source {

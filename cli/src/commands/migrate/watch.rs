@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq_migrate::{Watched, watch};
 use serde_json::json;
 
@@ -30,6 +31,10 @@ pub(crate) struct Args {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+        let hint = format!(
+            "cut over soon, or run {} and create a new plan with more headroom",
+            Suggestion::RollBack(&self.plan.file)
+        );
         let (plan, mut source, runner) = self.plan.open(context)?;
         let report = runner.wait(watch(&plan, &mut source, self.measure))?;
         let mut outcome = Outcome::new(context, false);
@@ -55,10 +60,6 @@ impl Args {
                 outcome.error(&format!("{sequence}: {left} IDs left, {lasts}"));
             }
         }
-        outcome.exit(
-            "headroom is low",
-            "cut over soon, or run `lseq migrate rollback` and create a new plan with more \
-             headroom",
-        )
+        outcome.exit("headroom is low", &hint)
     }
 }

@@ -44,7 +44,7 @@ fn key_rollback_is_a_danger_until_it_is_recovered() {
         env.run(&["doctor"]),
         "danger  rolled-back: tickets is behind its watermarks for 2 of 3 keys",
         "`k1` (at 4, watermark has 10), `k2` (no row, watermark has 1); IDs can be reissued",
-        "lseq recover tickets\n",
+        "lseq recover\n",
         "--- exit 1"
     );
 
@@ -85,7 +85,7 @@ fn live_keys_are_sampled_and_hide_no_lost_creation_record() {
     assert_contains!(
         env.run(&["doctor"]),
         "wrote tickets:k7 without a condition",
-        "`lseq recover --keys FILE NAME`",
+        "`lseq recover --keys FILE tickets`",
         "users has a row but no creation record"
     );
 }

@@ -25,10 +25,9 @@ fn env(user: &str, password: &str) -> TestEnv {
     TestEnv::bare().with("LSEQ_STORE", &url(user)).with("LSEQ_PASSWORD", password)
 }
 
-/// Returns the statements in `cql/grants.cql`.
+/// Returns the statements that `cqlsh -k KEYSPACE -f cql/grants.cql` runs.
 fn grants() -> Vec<String> {
-    let text =
-        include_str!("../../../../cql/grants.cql").replace(" lseq.", &format!(" {KEYSPACE}."));
+    let text = format!("USE {KEYSPACE};\n{}", include_str!("../../../../cql/grants.cql"));
     let lines = text.lines().filter(|line| !line.starts_with("--"));
     let text = lines.collect::<Vec<_>>().join("\n");
     text.split(';').map(str::trim).filter(|cql| !cql.is_empty()).map(str::to_owned).collect()

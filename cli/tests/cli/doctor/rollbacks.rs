@@ -30,7 +30,7 @@ fn rollback_is_reported_until_it_is_recovered() {
     execute(&env, "UPDATE counters SET value = 40");
     assert_snapshot!(env.run(&["doctor", "-q"]), @"
     danger  rolled-back: orders is at 40, but it reached 100 according to the store watermark in sqlite:[FOLDER]/ids.db and 100 according to the reservation records; IDs can be reissued
-            lseq recover orders
+            lseq recover
             review this dry run, then follow the procedure in docs/recovery.md
     --- exit 1
     ");
@@ -140,7 +140,7 @@ fn live_doctor_finds_a_rollback_even_without_the_watermark_table() {
     let found = findings(&fresh_host);
     let rollback = with_id(&found, "rolled-back");
     assert_eq!([&rollback[0]["level"], &rollback[1]["level"]], ["danger", "unseen"]);
-    assert_eq!(texts(&rollback[0]["mend"]), ["lseq recover orders"]);
+    assert_eq!(texts(&rollback[0]["mend"]), ["lseq recover"]);
     let missing = with_id(&found, "watermark-unavailable");
     assert_eq!(missing[0]["level"], "advice");
     apply_fixes(&live, &missing);

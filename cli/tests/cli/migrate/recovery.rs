@@ -46,7 +46,7 @@ fn assert_rolls_back_beyond(env: &TestEnv, last: i64) {
 fn every_step_refuses_a_restored_store_until_it_is_recovered() {
     let env = migrating();
     std::fs::rename(env.path("backup.db"), env.path("ids.db")).unwrap();
-    assert_every_step_fails(&env, "lseq recover orders");
+    assert_every_step_fails(&env, "`lseq recover`");
     assert_eq!(insert(&env, 9), [11, 12, 13, 14, 15], "the fence must still hold");
     env.ok(&RECOVER);
     env.ok(&VERIFY);
@@ -66,7 +66,7 @@ fn rollback_waits_for_the_recovery_of_any_evidence() {
     ] {
         let env = migrating().without("LSEQ_WATERMARK_DIR");
         env.execute(damage);
-        env.fails(1, "lseq recover orders", &ROLLBACK);
+        env.fails(1, "`lseq recover`", &ROLLBACK);
         assert_eq!(insert(&env, 9).len(), 5, "{damage}");
         env.ok(&RECOVER);
         assert_rolls_back_beyond(&env, LAST);

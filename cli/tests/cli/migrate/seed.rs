@@ -22,8 +22,8 @@ fn sequences_start_beyond_the_source() {
     let env = planned(TABLES);
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: it was not seeded
-    error: orders: it was not seeded
+    error: items: it was not seeded: run `lseq migrate seed --execute plan.toml`
+    error: orders: it was not seeded: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem
@@ -72,7 +72,7 @@ fn failed_entry_is_reported_and_the_rest_are_seeded() {
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
     error: items: the source is not fenced, or only in part; run `lseq migrate fence`
-    error: orders: it was not seeded
+    error: orders: it was not seeded: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem
@@ -88,7 +88,7 @@ fn a_sequence_that_is_behind_and_was_used_is_refused() {
     assert_eq!(env.ok(&["alloc", "orders"]), "1\n");
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: it was not seeded
+    error: items: it was not seeded: run `lseq migrate seed --execute plan.toml`
     error: orders: the sequence is at 1 but must start at 6001: run `lseq migrate seed`
     error: verification failed: 2 problems
 

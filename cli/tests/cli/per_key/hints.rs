@@ -12,16 +12,6 @@ const KEY_COMMANDS: [&str; 6] = [
 ];
 
 #[test]
-fn commands_with_keys_suggest_only_a_per_key_sequence() {
-    let env = tickets();
-    for command in KEY_COMMANDS {
-        let output = env.run(&words(&command.replace("NAME", "invoices")));
-        assert!(output.contains("`lseq create --per-key invoices`"), "{output}");
-        assert_eq!(output.matches("lseq create").count(), 1, "{output}");
-    }
-}
-
-#[test]
 fn misspelled_name_gets_the_existing_name_and_no_advice_to_create() {
     let env = tickets();
     for command in KEY_COMMANDS.into_iter().chain(["alloc NAME", "drop NAME --yes"]) {

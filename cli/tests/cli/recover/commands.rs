@@ -34,13 +34,13 @@ fn commands_report_a_rolled_back_key() {
         sql(&env, &format!("{fault} WHERE name = 'tickets:acme'"));
         for command in ["status tickets:acme", "keys tickets", "import tickets keys.csv --dry-run"]
         {
-            env.fails(1, "lseq recover tickets", &words(command));
+            env.fails(1, "`lseq recover`", &words(command));
         }
         // None of these has stopped the other keys.
         env.ok(&["alloc", "tickets:globex"]);
         for command in ["advance tickets:acme --above 9", "alloc tickets:globex", "status tickets"]
         {
-            env.fails(1, "lseq recover tickets", &words(command));
+            env.fails(1, "`lseq recover`", &words(command));
         }
     }
 }

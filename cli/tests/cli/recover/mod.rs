@@ -45,7 +45,7 @@ fn only_execute_changes_the_named_sequence_and_only_once() {
     assert_snapshot!(env.run(&["recover", "orders", "--execute", "--json", "-q"]), @r#"{"sequence":"orders","action":"advance","before":10,"after":1000050,"next":1000051,"margin":1000000,"changed":true,"dry_run":false,"definition":{"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false},"may_be_incomplete":true,"sources":["the store watermark in sqlite:[FOLDER]/ids.db","the reservation records"],"evidence":[{"kind":"watermark","source":"the store watermark in sqlite:[FOLDER]/ids.db","value":50,"contradicts":true},{"kind":"records","source":"the reservation records","value":50,"contradicts":true}],"blockers":[],"warnings":[]}"#);
     assert!(env.ok(&["recover", "orders", "--execute"]).contains("no rollback found"));
     assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
-    env.fails(1, "lseq recover invoices", &["alloc", "invoices"]);
+    env.fails(1, "`lseq recover`", &["alloc", "invoices"]);
 }
 
 #[test]

@@ -157,7 +157,7 @@ fn kubernetes_container_exposes_the_alerted_metrics_without_a_password() {
 #[test]
 fn kubernetes_files_use_the_granted_role_and_keyspace() {
     let role = between(GRANTS, "CREATE ROLE IF NOT EXISTS ", " ");
-    let keyspace = between(GRANTS, "GRANT SELECT ON ", ".");
+    let keyspace = between(MANUAL, "cqlsh -u admin -k ", " ");
     let store = |manifest| between(manifest, "LSEQ_STORE, value: \"", "\"");
     assert_eq!(store(KUBERNETES), format!("cassandra://{role}@cassandra/{keyspace}"));
     let admin = between(MANUAL, "cqlsh -u ", " ");

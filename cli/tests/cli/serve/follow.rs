@@ -67,17 +67,17 @@ fn wait_for_stopped(http: &mut Client, sequence: &str, value: u8) {
 
 /// Asserts that no request presents the position of `name`, a rolled-back `sequence` or its key.
 fn assert_reports_rollback(server: &Served, sequence: &str, name: &str) {
-    let (mut http, advice) = (Client::connect(server.http), format!("lseq recover {sequence}"));
+    let (mut http, advice) = (Client::connect(server.http), "`lseq recover`");
     let status: Value = serde_json::from_str(&http.http("GET /v1/sequences", "").1).unwrap();
     let mut listed = status["sequences"].as_array().unwrap().iter();
     let listed = listed.find(|listed| listed["name"] == sequence).unwrap();
     assert!(listed["store"].is_null() && listed["problem"]["kind"] == "stopped", "{listed}");
-    assert!(listed["problem"]["hint"].as_str().unwrap().contains(&advice), "{listed}");
+    assert!(listed["problem"]["hint"].as_str().unwrap().contains(advice), "{listed}");
     for name in [sequence, name] {
         let (status, body) = http.http(&format!("GET /v1/sequences/{name}"), "");
-        assert!(status == 500 && body.contains(&advice), "{name}: {body}");
+        assert!(status == 500 && body.contains(advice), "{name}: {body}");
         let reply = server.client().request(&format!("GET {name}"));
-        assert!(reply.starts_with("-ERR") && reply.contains(&advice), "{name}: {reply}");
+        assert!(reply.starts_with("-ERR") && reply.contains(advice), "{name}: {reply}");
     }
     let Connections { mut postgres, runtime, .. } = Connections::open(server);
     let query = "SELECT sequence_name FROM information_schema.sequences WHERE sequence_name = $1";
@@ -126,7 +126,7 @@ fn s20_idle_server_notices_a_restore_and_resumes_after_recovery() {
     assert_eq!(connections.allocate(), 1);
     execute(&env, "DELETE FROM watermarks; UPDATE counters SET value = 0");
     connections.wait_for_stopped(1);
-    connections.assert_refused("lseq recover orders");
+    connections.assert_refused("`lseq recover`");
     assert!(server.get("/readyz").contains("503"));
 
     env.ok(&["recover", "--execute"]);
@@ -149,9 +149,9 @@ fn s20_server_starts_on_a_rolled_back_sequence_and_resumes_after_recovery() {
         execute(&env, damage);
         let server = Served::start(&env, options);
         let mut connections = Connections::open(&server);
-        connections.assert_refused("lseq recover orders");
+        connections.assert_refused("`lseq recover`");
         connections.wait_for_stopped(1);
-        assert!(connections.http.http("GET /v1/sequences", "").1.contains("lseq recover orders"));
+        assert!(connections.http.http("GET /v1/sequences", "").1.contains("`lseq recover`"));
 
         env.ok(&["recover", "--execute"]);
         connections.wait_for_stopped(0);
@@ -176,14 +176,14 @@ fn s23_servers_report_a_stop_by_another_client_and_resume_after_recovery() {
     assert_eq!(running.client().request("INCR tickets:other"), ":1");
     env.ok(&["alloc", "tickets:acme", "--count", "40"]);
     execute(&env, "UPDATE counters SET value = 10 WHERE name = 'tickets:acme'");
-    env.fails(1, "lseq recover tickets", &["alloc", "tickets:acme"]);
+    env.fails(1, "`lseq recover`", &["alloc", "tickets:acme"]);
     let [unopened, preloaded] =
         ["--create=tickets", "--only=tickets"].map(|option| Served::start(&env, &[option]));
     assert_reports_rollback(&unopened, "tickets", "tickets:other");
     let servers = [running, unopened, preloaded];
     for server in &servers {
         let reply = server.client().request("INCR tickets:new");
-        assert!(reply.contains("lseq recover tickets"), "{reply}");
+        assert!(reply.contains("`lseq recover`"), "{reply}");
         wait_for_stopped(&mut Client::connect(server.http), "tickets", 1);
         assert_reports_rollback(server, "tickets", "tickets:acme");
         assert!(server.get("/healthz").contains("200"));
@@ -203,7 +203,7 @@ fn view_cannot_shadow_a_rolled_back_sequence_or_its_key() {
     env.ok(&["alloc", "orders", "--create", "--count", "40"]);
     env.ok(&["alloc", "tickets:acme", "--count", "40"]);
     execute(&env, "UPDATE counters SET value = 10 WHERE name IN ('orders', 'tickets:acme')");
-    env.fails(1, "lseq recover tickets", &["alloc", "tickets:acme"]);
+    env.fails(1, "`lseq recover`", &["alloc", "tickets:acme"]);
     for view in ["--view=orders=other:10", "--view=tickets:new=other:10"] {
         env.fails(2, "rename the view", &["serve", "--postgres=127.0.0.1:0", view]);
     }

@@ -34,7 +34,7 @@ const PORTS: [&str; 3] = ["7379", "7432", "7080"];
 pub(crate) struct Served {
     child: Child,
     redis: SocketAddr,
-    postgres: SocketAddr,
+    pub(crate) postgres: SocketAddr,
     http: SocketAddr,
     _stdout: BufReader<ChildStdout>,
     log: Arc<Mutex<String>>,

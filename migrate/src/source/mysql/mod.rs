@@ -12,6 +12,7 @@ mod table;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use sqlx::MySql as Engine;
 use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 
@@ -161,8 +162,10 @@ impl MySql {
                 continue;
             };
             if statement.starts_with("SELECT") && error.kind() == ErrorKind::Refused {
-                let message = "the source has crossed the boundary or cannot be read: run `lseq \
-                    migrate discover` again";
+                let message = format!(
+                    "the source has crossed the boundary or cannot be read: run {} again",
+                    Suggestion::Discover
+                );
                 return Err(Error::refused(message).with_source(error.in_one_line()));
             }
             let changes = ["CREATE", "DROP", "ALTER"];

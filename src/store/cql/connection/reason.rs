@@ -18,6 +18,10 @@ pub(super) const STALLED_NODE_HINT: &str = "check that the node is running; if t
 
 const ADD_TLS_HINT: &str = "add `tls=true&ca=FILE` to the store URL if the CQL port uses TLS";
 
+/// A port that expects TLS closes the connection, but so does a proxy whose node is not listening.
+const CLOSED_HINT: &str = "check that the node is running and has finished starting; if its CQL \
+    port uses TLS, add `tls=true&ca=FILE` to the store URL";
+
 /// A classified connection failure with an optional hint.
 #[derive(Debug)]
 pub(crate) struct Reason {
@@ -39,7 +43,7 @@ fn permanent(text: impl Into<String>, hint: &'static str) -> Reason {
 impl Reason {
     /// Removes the advice to enable TLS, for a client that already uses it or has connected before.
     pub(crate) fn without_tls_hint(self) -> Self {
-        Self { hint: self.hint.filter(|hint| *hint != ADD_TLS_HINT), ..self }
+        Self { hint: self.hint.filter(|hint| ![ADD_TLS_HINT, CLOSED_HINT].contains(hint)), ..self }
     }
 
     /// Returns an error with `message` and this reason as its source.
@@ -153,7 +157,7 @@ fn network(error: &io::Error) -> Reason {
     match error.kind() {
         ErrorKind::ConnectionRefused => transient("connection refused"),
         ErrorKind::ConnectionReset | ErrorKind::UnexpectedEof | ErrorKind::BrokenPipe => Reason {
-            hint: Some(ADD_TLS_HINT),
+            hint: Some(CLOSED_HINT),
             ..transient("the connection was closed before any response")
         },
         _ => transient(error.to_string()),

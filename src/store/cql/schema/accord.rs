@@ -7,6 +7,7 @@ use tokio::time::Instant;
 
 use super::layout::all;
 use super::query::{Query, first_response};
+use crate::error::Suggestion;
 use crate::server::Server;
 use crate::server::accord::{PAXOS_OPTION, unsupported_option};
 use crate::store::cql::client::Client;
@@ -43,6 +44,7 @@ pub(super) async fn require_paxos(
     let Some((table, option)) = tables(client, deadline).await?.pop_first() else { return Ok(()) };
     let keyspace = &client.tables.keyspace;
     let message = format!("table {keyspace}.{table} has {option}, but Accord is not supported");
-    let hint = format!("migrate it to `{PAXOS_OPTION}`; `lseq doctor` prints the commands");
+    let hint =
+        format!("migrate it to `{PAXOS_OPTION}`; {} prints the commands", Suggestion::Doctor);
     Err(StoreError::new(StoreErrorKind::Refused, message).with_hint(hint))
 }

@@ -1,14 +1,18 @@
 //! Validates the schema before a store is first used (S9).
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use futures_util::future::join;
 use tokio::time::Instant;
 
+use scylla::client::session::Session;
+
 use super::accord::require_paxos;
 use super::agreement::{Scope, await_agreement};
 use super::layout::{LEASES, Layout, SEQUENCE_TABLES, TableStatus};
+use crate::error::Suggestion;
 use crate::runtime::lock;
 use crate::server::{Server, repair_instruction};
 use crate::store::cql::client::Client;
@@ -89,13 +93,22 @@ fn refused(message: impl Into<String>) -> StoreError {
     StoreError::new(StoreErrorKind::Refused, message)
 }
 
+/// Returns the hint for a keyspace that does not exist, with a replication that fits the cluster.
+pub fn missing_keyspace_hint(session: &Session) -> String {
+    let mut nodes = BTreeMap::new();
+    let cluster = session.get_cluster_state();
+    for datacenter in cluster.get_nodes_info().iter().filter_map(|node| node.datacenter.clone()) {
+        *nodes.entry(datacenter).or_insert(0) += 1;
+    }
+    let create = Suggestion::CreateKeyspace(&nodes);
+    format!("check the keyspace in the store URL. If it is new, create it with {create}")
+}
+
 fn keyspace(client: &Arc<Client>, layout: &Layout) -> Result<(), StoreError> {
     let name = quoted(&client.tables.keyspace);
     match &layout.keyspace {
-        None => Err(refused(format!("there is no keyspace {name}")).with_hint(
-            "check the keyspace in the store URL. If it is new, create it with `lseq init --rf 3`, \
-             which uses three replicas per datacenter",
-        )),
+        None => Err(refused(format!("there is no keyspace {name}"))
+            .with_hint(missing_keyspace_hint(&client.session))),
         Some(keyspace) if !keyspace.durable_writes => Err(refused(format!(
             "keyspace {name} has durable_writes = false, so a crash would roll back its sequences"
         ))
@@ -114,11 +127,11 @@ pub(super) fn require_valid(
     let error = match status {
         TableStatus::Valid => return Ok(()),
         TableStatus::Missing => refused(format!("there is no table {table}"))
-            .with_hint("create the missing tables with `lseq init`"),
+            .with_hint(format!("create the missing tables with {}", Suggestion::Init)),
         TableStatus::MissingColumns(columns) => {
             let columns = columns.join(", ");
             refused(format!("table {table} was created manually and lacks the columns {columns}"))
-                .with_hint("adopt it with `lseq init --adopt`")
+                .with_hint(format!("adopt it with {}", Suggestion::Adopt))
         }
         TableStatus::Invalid { message, hint } => refused(message).with_hint(hint),
     };
@@ -140,9 +153,10 @@ pub(super) fn require_supported(client: &Client, format: Option<&str>) -> Result
         Some(FORMAT) => Ok(()),
         // A majority lacks the row: it was never written, or new replicas have not been repaired.
         None => Err(refused("the tables have no format version").with_hint(format!(
-            "if replicas were added, replaced or restored, first run {}. Otherwise `lseq init` \
-             did not finish; run it again",
-            repair_instruction(&client.tables.keyspace, client.distribution())
+            "if replicas were added, replaced or restored, first run {}. Otherwise {} did not \
+             finish; run it again",
+            repair_instruction(&client.tables.keyspace, client.distribution()),
+            Suggestion::Init
         ))),
         Some(other) => Err(refused(format!(
             "the tables have format `{}`, but this version supports only `{FORMAT}`",

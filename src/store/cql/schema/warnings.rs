@@ -9,6 +9,7 @@ use tokio::time::Instant;
 
 use super::layout::Keyspace;
 use super::query::Query;
+use crate::error::Suggestion;
 use crate::server::settings::{self, COMMIT_LOG, DETERMINISTIC_TABLE_IDS, PAXOS, Settings};
 use crate::server::{Product, Server, Support};
 use crate::store::cql::CqlStore;
@@ -121,10 +122,11 @@ pub(super) fn for_settings(nodes: &[NodeSettings]) -> Vec<String> {
     if let Some(error) = errors.first() {
         let why = error.source().map_or_else(|| error.to_string(), ToString::to_string);
         warnings.push(format!(
-            "the settings of {} were not checked because they cannot be read ({why}); run `lseq \
-             init` again when all nodes are up and this user has access (`GRANT SELECT ON \
+            "the settings of {} were not checked because they cannot be read ({why}); run {} \
+             again when all nodes are up and this user has access (`GRANT SELECT ON \
              system_views.settings TO ...`)",
-            unreadable.join(", ")
+            unreadable.join(", "),
+            Suggestion::Init
         ));
     }
     warnings

@@ -1,13 +1,15 @@
-//! Suggests an existing name when a command fails because its sequence does not exist.
+//! Improves the hint of a failed command with what the store knows about its sequence.
 
 use std::sync::Arc;
 use std::time::Duration;
 
+use lamport_seq::__private::widening_hint;
 use lamport_seq::{Catalog, Error, StoreHandle};
 
 use crate::client::Runner;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::target::Target;
 
 /// Kept short, because the command has already failed.
 const READ_TIMEOUT: Duration = Duration::from_secs(2);
@@ -29,4 +31,15 @@ pub(crate) fn explain(error: anyhow::Error, context: &Context, has_key: bool) ->
     };
     let known = runner.wait(Catalog::new(store).timeout(READ_TIMEOUT).known_names());
     Failure::refused(error.to_string()).hint(known.hint(sequence, has_key)).into()
+}
+
+/// Returns the hint for an exhausted sequence or key, if the store can be read.
+pub(crate) fn widening(error: &anyhow::Error, context: &Context) -> Option<String> {
+    let Error::Exhausted { sequence, .. } = error.downcast_ref()? else { return None };
+    let Connection { store, runner } = context.connection.get()?;
+    let catalog = Catalog::new(store).timeout(READ_TIMEOUT);
+    let target =
+        runner.wait(Target { name: sequence.clone(), key: None }.resolve(&catalog)).ok()?;
+    let info = runner.wait(catalog.inspect(&target.name)).ok()?;
+    Some(widening_hint(&info.name, &info.definition, info.per_key))
 }

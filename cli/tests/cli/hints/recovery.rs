@@ -1,0 +1,106 @@
+//! Cases in which a SQLite store has lost data.
+
+use lamport_seq::__private::Suggestion;
+use lamport_seq::{Definition, Sequence, StoreHandle};
+
+use super::{Case, NAME, fail, next, succeed, used};
+use crate::env::TestEnv;
+use crate::serve::Served;
+
+const ALLOC: &str = r#"lseq alloc -- "$NAME""#;
+
+pub(super) fn lost_creation_record(case: &Case) {
+    for command in [ALLOC, "lseq doctor"] {
+        let env = used("");
+        env.execute("DELETE FROM sequences");
+        case.follow(&env, &fail(&env, command), Suggestion::Adopt, &[]);
+        assert_eq!(next(&env, NAME), 6);
+    }
+}
+
+/// The suggestion also recovers the sequence that the failed command did not name.
+pub(super) fn rolled_back_store(case: &Case) {
+    for command in [ALLOC, r#"lseq status -- "$NAME""#, "lseq list", "lseq doctor"] {
+        let env = used("");
+        succeed(&env, "lseq alloc other --create --count 5");
+        env.execute("UPDATE counters SET value = 2");
+        case.recover(&env, &fail(&env, command), Suggestion::Recover, &[]);
+        assert!(next(&env, NAME) > 5 && next(&env, "other") > 5, "{command}");
+    }
+}
+
+/// Allocates four IDs of `orders` from a server, calls `inject_fault`, and returns the next reply.
+fn reply_after(env: &TestEnv, inject_fault: impl FnOnce()) -> String {
+    succeed(env, "lseq create orders --strict --increment -5 --min 1 --max 1000");
+    let served = Served::start(env, &[]);
+    let mut client = served.client();
+    assert_eq!([(); 4].map(|()| client.id()), [1000, 995, 990, 985]);
+    inject_fault();
+    client.request("INCR orders")
+}
+
+pub(super) fn lost_row(case: &Case) {
+    let env = TestEnv::embedded();
+    let message = reply_after(&env, || drop(env.execute("DELETE FROM counters")));
+    case.recover(&env, &message, Suggestion::Recover, &[]);
+    assert!(next(&env, "orders") < 985);
+}
+
+pub(super) fn lost_file(case: &Case) {
+    let env = TestEnv::embedded();
+    let message = reply_after(&env, || {
+        for file in ["ids.db", "ids.db-wal", "ids.db-shm"] {
+            std::fs::remove_file(env.path(file)).unwrap();
+        }
+    });
+    let descending = Definition::builder().increment_by(-5).min_value(1).max_value(1000);
+    let definition = &descending.strict(true).build().unwrap();
+    let recreate = Suggestion::Recreate { name: "orders", above: None, definition };
+    case.follow(&env, &message, recreate, &[("N", "985")]);
+    assert_eq!(next(&env, "orders"), 980);
+}
+
+pub(super) fn lost_per_key_row(case: &Case) {
+    let env =
+        TestEnv::with_sequence(&["t", "--per-key"]).with("LSEQ_WATERMARK_STORE", "sqlite:other.db");
+    succeed(&env, "lseq --store sqlite:other.db init && lseq alloc t:a --count 5");
+    env.execute("DELETE FROM counters");
+    case.recover(
+        &env,
+        &fail(&env, "lseq advance t --recreate --above 0"),
+        Suggestion::Recover,
+        &[],
+    );
+    assert!(next(&env, "t:a") > 5);
+}
+
+pub(super) fn damaged_file(case: &Case) {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.copy("ids.db", "backup.db");
+    assert_eq!(next(&env, "orders"), 1);
+    env.write("ids.db", &"damaged ".repeat(1000));
+    let message = fail(&env, "lseq alloc orders");
+    std::fs::rename(env.path("backup.db"), env.path("ids.db")).unwrap();
+    case.follow(&env, &message, Suggestion::Advance("NAME"), &[("NAME", "orders"), ("ID", "1")]);
+    assert_eq!(next(&env, "orders"), 2);
+}
+
+/// Only the library can get this error.
+pub(super) fn application_is_ahead(case: &Case) {
+    let env = used("");
+    let error = tokio::runtime::Runtime::new().unwrap().block_on(async {
+        let store =
+            StoreHandle::connect(format!("sqlite:{}", env.path("ids.db").display())).await.unwrap();
+        Sequence::open(&store, NAME).not_below(50).await.unwrap_err()
+    });
+    let recover = Suggestion::RecoverAbove { name: NAME, above: Some(50) };
+    case.recover(&env, &error.hint().unwrap(), recover, &[]);
+    assert!(next(&env, NAME) > 50);
+}
+
+pub(super) fn dropped_sequence(case: &Case) {
+    let env = used("");
+    succeed(&env, r#"lseq drop --yes -- "$NAME""#);
+    case.recover(&env, &fail(&env, ALLOC), Suggestion::Revive(NAME), &[]);
+    assert!(next(&env, NAME) > 5);
+}

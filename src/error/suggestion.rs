@@ -1,0 +1,188 @@
+//! The `lseq` commands that messages suggest.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::path::Path;
+
+use crate::text::{shell_argument, shell_word};
+use crate::values::Definition;
+
+/// A command that a message tells the user to run. It is displayed in backticks, quoted for a shell.
+///
+/// Uppercase words, such as `N` and `NAME`, are placeholders for what only the user knows.
+///
+/// `cli/tests/cli/hints` runs every variant as it is printed, and rejects a message that spells out
+/// a command instead.
+#[derive(Clone, Copy, Debug)]
+#[expect(missing_docs, reason = "`line` shows the command of each variant")]
+pub enum Suggestion<'a> {
+    Init,
+    // Holds the number of nodes in each datacenter.
+    CreateKeyspace(&'a BTreeMap<String, u32>),
+    Adopt,
+
+    Create(&'a str),
+    CreatePerKey(&'a str),
+    CreateWithStart,
+    CreateWithBounds,
+    Alloc(&'a str),
+    RecordHistory,
+    Advance(&'a str),
+    AdvanceKey { name: &'a str, key: &'a str, above: i64, is_large: bool },
+    Recreate { name: &'a str, above: Option<i64>, definition: &'a Definition },
+    Widen { name: &'a str, is_ascending: bool },
+    Drop(&'a str),
+
+    List,
+    Status(&'a str),
+    Keys(&'a str),
+    LeaseStatus(&'a str),
+    BreakLease(&'a str),
+    Doctor,
+    DoctorAll,
+    DoctorSpellings,
+
+    // These are dry runs. `Recover` has no name, because a rollback affects other sequences too.
+    Recover,
+    RecoverAbove { name: &'a str, above: Option<i64> },
+    RecoverKeys(&'a str),
+    RecoverColumn { name: &'a str, column: &'a str },
+    Revive(&'a str),
+
+    Discover,
+    WritePlan,
+    AddToPlan { plan: &'a Path, has_table_fence: bool, headroom: Option<u64> },
+    Seed(&'a Path),
+    SeedAdopting(&'a Path),
+    Fence(&'a Path),
+    RollBack(&'a Path),
+}
+
+impl Suggestion<'_> {
+    /// Returns the command line, without backticks.
+    pub fn line(&self) -> String {
+        let on = |command: &str, name: &str| format!("{command} {}", shell_argument(name));
+        let step =
+            |step, plan: &Path| on(&format!("migrate {step} --execute"), &plan.to_string_lossy());
+        let number = |id: Option<i64>| id.map_or_else(|| "N".to_owned(), |id| id.to_string());
+        let arguments = match *self {
+            Self::Init => "init".to_owned(),
+            Self::CreateKeyspace(nodes) => format!("init {}", replication(nodes)),
+            Self::Adopt => "init --adopt".to_owned(),
+
+            Self::Create(name) => on("create", name),
+            Self::CreatePerKey(name) => on("create --per-key", name),
+            Self::CreateWithStart => "create --start N NEW".to_owned(),
+            Self::CreateWithBounds => "create --min MIN --max MAX NEW".to_owned(),
+            Self::Alloc(name) => on("alloc", name),
+            Self::RecordHistory => "alloc NAME --history FILE".to_owned(),
+            Self::Advance(name) => on("advance --above ID", name),
+            Self::AdvanceKey { name, key, above, is_large } => {
+                let consent = if is_large { " --yes" } else { "" };
+                on(&format!("advance --key={} --above={above}{consent}", shell_word(key)), name)
+            }
+            Self::Recreate { name, above, definition } => on(
+                &format!("advance --above {} --recreate{}", number(above), flags(definition)),
+                name,
+            ),
+            Self::Widen { name, is_ascending: true } => on("alter --max N", name),
+            Self::Widen { name, is_ascending: false } => on("alter --min N", name),
+            Self::Drop(name) => on("drop --yes", name),
+
+            Self::List => "list".to_owned(),
+            Self::Status(name) => on("status", name),
+            Self::Keys(name) => on("keys", name),
+            Self::LeaseStatus(name) => on("lease status", name),
+            Self::BreakLease(name) => on("lease break --yes", name),
+            Self::Doctor => "doctor".to_owned(),
+            Self::DoctorAll => "doctor --all".to_owned(),
+            Self::DoctorSpellings => "doctor --key-spellings".to_owned(),
+
+            Self::Recover => "recover".to_owned(),
+            Self::RecoverAbove { name, above } => {
+                on(&format!("recover --above {}", number(above)), name)
+            }
+            Self::RecoverKeys(name) => on("recover --keys FILE", name),
+            // Joined with `=`, because a name may start with a hyphen.
+            Self::RecoverColumn { name, column } => {
+                on(&format!("recover --column={}", shell_word(&format!("{name}={column}"))), name)
+            }
+            Self::Revive(name) => on("recover --revive", name),
+
+            Self::Discover => "migrate discover".to_owned(),
+            Self::WritePlan => "migrate discover -o FILE".to_owned(),
+            Self::AddToPlan { plan, has_table_fence, headroom } => {
+                let plan = shell_word(&plan.to_string_lossy());
+                let fence = if has_table_fence { " --fence table" } else { "" };
+                let headroom = headroom.map(|ids| format!(" --headroom {ids}")).unwrap_or_default();
+                format!("migrate discover --add-to={plan}{fence}{headroom}")
+            }
+            Self::Seed(plan) => step("seed", plan),
+            Self::SeedAdopting(plan) => step("seed --adopt", plan),
+            Self::Fence(plan) => step("fence", plan),
+            Self::RollBack(plan) => step("rollback", plan),
+        };
+        format!("lseq {arguments}")
+    }
+}
+
+impl fmt::Display for Suggestion<'_> {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "`{}`", self.line())
+    }
+}
+
+/// Returns the option for three replicas in each datacenter, or as many as it has nodes.
+fn replication(nodes: &BTreeMap<String, u32>) -> String {
+    let replicas = nodes.values().map(|nodes| *nodes.min(&3));
+    let most = replicas.clone().max().unwrap_or(3);
+    if replicas.clone().all(|count| count == most) {
+        return format!("--rf {most}");
+    }
+    let each: Vec<_> = nodes.keys().zip(replicas).map(|(name, n)| format!("{name}={n}")).collect();
+    format!("--replication {}", shell_word(&each.join(",")))
+}
+
+/// Returns the `lseq create` flags that reproduce `definition`, each after a space.
+fn flags(definition: &Definition) -> String {
+    let (min, max) = (definition.min_value(), definition.max_value());
+    let defaults =
+        if definition.increment_by() > 0 { (1, i64::MAX, min) } else { (i64::MIN, -1, max) };
+    let numbers = [
+        ("increment", definition.increment_by(), 1),
+        ("min", min, defaults.0),
+        ("max", max, defaults.1),
+        ("start", definition.start_value(), defaults.2),
+    ];
+    let non_default = numbers.into_iter().filter(|(_, number, default)| number != default);
+    let mut flags: Vec<_> =
+        non_default.map(|(flag, number, _)| format!(" --{flag} {number}")).collect();
+    if definition.is_strict() {
+        flags.push(" --strict".to_owned());
+    }
+    flags.concat()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn flags_reproduce_the_definition() {
+        let flags_of = |builder: crate::values::DefinitionBuilder| flags(&builder.build().unwrap());
+        let new = Definition::builder;
+        assert_eq!(flags_of(new()), "");
+        assert_eq!(flags_of(new().increment_by(-1)), " --increment -1");
+        assert_eq!(flags_of(new().int().start_value(7)), " --max 2147483647 --start 7");
+        let descending = new().increment_by(-5).min_value(1).max_value(1000).strict(true);
+        assert_eq!(flags_of(descending), " --increment -5 --min 1 --max 1000 --strict");
+    }
+
+    #[test]
+    fn replication_fits_every_datacenter() {
+        let of = |east, west| replication(&[("east".into(), east), ("west".into(), west)].into());
+        assert_eq!(of(1, 1), "--rf 1");
+        assert_eq!(of(3, 5), "--rf 3");
+        assert_eq!(of(5, 2), "--replication east=3,west=2");
+    }
+}
