@@ -7,7 +7,7 @@ use std::path::Path;
 use crate::text::{shell_argument, shell_word};
 use crate::values::Definition;
 
-/// A command that a message tells the user to run. It is displayed in backticks, quoted for a shell.
+/// A command that a message tells the user to run, displayed in backticks and quoted for a shell.
 ///
 /// Uppercase words, such as `N` and `NAME`, are placeholders for what only the user knows.
 ///

@@ -43,13 +43,13 @@ fn issues_the_largest_bigint_then_is_exhausted() {
     error: only 4 of 10 IDs were issued
     caused by: sequence `last` is exhausted: 0 IDs remain before its limit 9223372036854775807, 6 requested
 
-    hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`
+    hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min MIN --max MAX NEW`
     ");
     assert_snapshot!(env.run(&["alloc", "last"]), @"
     --- exit 1
     error: sequence `last` is exhausted: 0 IDs remain before its limit 9223372036854775807, 1 requested
 
-    hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`
+    hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min MIN --max MAX NEW`
     ");
 }
 
@@ -78,7 +78,7 @@ fn descending_sequence_ends_at_its_minimum() {
     error: only 3 of 9 IDs were issued
     caused by: sequence `floor` is exhausted: 0 IDs remain before its limit -9223372036854775808, 6 requested
 
-    hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min N --max N NAME`
+    hint: the sequence ends at the bigint limit; create another with non-overlapping bounds: `lseq create --min MIN --max MAX NEW`
     ");
 }
 

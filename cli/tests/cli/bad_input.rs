@@ -188,7 +188,7 @@ fn invalid_stores() {
     caused by: [FOLDER]/text.db is not a SQLite database
     caused by: Error code 26: file is not a database
 
-    hint: check the path; if this file held sequences, stop all clients, restore it from a backup, then advance every sequence past all IDs ever issued with `lseq --store sqlite:text.db advance NAME --above N`; for a sequence missing from the backup, add `--recreate` and its original `lseq --store sqlite:text.db create` flags
+    hint: check the path; if this file held sequences, stop all clients, restore the file from a backup, then advance every sequence and key past all IDs ever issued with `lseq --store sqlite:text.db advance --above ID NAME`; for a sequence missing from the backup, add `--recreate` and its original definition options
     ");
     let errors = env.usage_errors(
         "configuration file; see --help for the syntax",
@@ -219,9 +219,9 @@ fn words_from_other_databases_lead_to_the_right_command() {
     for (hint, command) in [
         ("`lseq alloc NAME`", "next orders"),
         ("`lseq alloc NAME`", "nextval status"),
-        ("`lseq advance NAME --above ID`", "setval orders 5000"),
-        ("`lseq advance NAME --above ID`", "alter orders --start 5000"),
-        ("`lseq advance NAME --above ID`", "alter orders --restart=5000"),
+        ("`lseq advance --above ID NAME`", "setval orders 5000"),
+        ("`lseq advance --above ID NAME`", "alter orders --start 5000"),
+        ("`lseq advance --above ID NAME`", "alter orders --restart=5000"),
         ("only the bounds", "alter orders --strict"),
     ] {
         env.fails(2, hint, &command.split(' ').collect::<Vec<_>>());

@@ -58,8 +58,8 @@ pub(super) fn tablets(facts: &Facts) -> CheckResult {
          transactions: allocation fails",
         cluster.keyspace.name
     );
-    let how = "create a keyspace with `AND tablets = {'enabled': false}`, or \
-        upgrade to 2025.4 or later";
+    let how = "create a keyspace with `AND tablets = {'enabled': false}`, or upgrade to 2025.4 or \
+        later";
     let mut found = Draft::new(problem, Fix::manual(how)).when(is_unsupported);
     found.extend(Draft::unreadable_nodes(cluster.unreadable(|node| &node.server)));
     Ok(found)

@@ -173,7 +173,8 @@ impl Plan {
     /// Returns advice for a sequence whose identity has changed in the store that it was seeded into.
     pub(crate) fn replaced_hint(&self) -> String {
         format!(
-            "if a recovery restored it, run {}; if another plan recreated it, continue with that plan",
+            "if a recovery restored it, run {}; if another plan recreated it, continue with that \
+             plan",
             Suggestion::SeedAdopting(&self.file)
         )
     }

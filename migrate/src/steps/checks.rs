@@ -38,10 +38,9 @@ pub(super) async fn check_entries<'p>(
             let value = value(plan, planned, lookup, sequences.store.location())?;
             // The store was read after the source, so `value` covers every target ID in its rows.
             let measured = measured.without_target_ids(source, planned, value);
+            let roll_back = Suggestion::RollBack(&plan.file);
             let crossing = check_crossing(source, planned, &measured).await;
-            crossing.map_err(|problem| {
-                format!("{problem}, after {}", Suggestion::RollBack(&plan.file))
-            })?;
+            crossing.map_err(|problem| format!("{problem}, after {roll_back}"))?;
             Ok((value, measured))
         };
         entries.push((planned, checked.await));

@@ -137,9 +137,9 @@ const PERMISSION_HINT: &str =
     "this user needs write permission on the file, its -wal and -shm files, and their directory";
 static RESTORE_HINT: LazyLock<String> = LazyLock::new(|| {
     format!(
-        "stop all clients, restore the file from a backup, then advance every sequence and key past \
-         all IDs ever issued with {}; for a sequence missing from the backup, add `--recreate` and \
-         its original definition options",
+        "stop all clients, restore the file from a backup, then advance every sequence and key \
+         past all IDs ever issued with {}; for a sequence missing from the backup, add \
+         `--recreate` and its original definition options",
         Suggestion::Advance("NAME")
     )
 });

@@ -69,8 +69,8 @@ fn warn(seeded: &Seeded, printer: Printer) {
         ));
     }
     printer.warning(&format!(
-        "{sequence} already existed: restart its clients, including servers, before the \
-         cutover; running clients issue their remaining IDs and then stop"
+        "{sequence} already existed: restart its clients, including servers, before the cutover; \
+         running clients issue their remaining IDs and then stop"
     ));
 }
 

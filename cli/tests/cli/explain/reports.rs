@@ -44,7 +44,7 @@ fn used_but_unreserved_ids_are_listed_first() {
     env.write("used", "1\n3\n5\n");
     assert_snapshot!(shown(&env, &["explain", "orders", "1", "6", "--used", "used"]), @"
     IDS     COUNT  STATUS (UTC)
-    5           1  IN USE but not reserved yet: run `lseq advance --above` to prevent duplicates
+    5           1  IN USE but not reserved yet: run `lseq advance --above ID NAME` to prevent duplicates
     2           1  issued by [CLIENT], [AT]: not stored by the application
     4           1  not reserved yet
     6           1  not reserved yet

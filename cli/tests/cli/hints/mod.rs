@@ -27,7 +27,7 @@ macro_rules! cases {
             #[test]
             $(#[$attribute])*
             fn $case() {
-                let is_subject = |found: Suggestion<'_>| matches!(found, Suggestion::$variant { .. });
+                let is_subject = |own: Suggestion<'_>| matches!(own, Suggestion::$variant { .. });
                 let case = Case { is_subject, has_run: Cell::new(false) };
                 $module::$case(&case);
                 assert!(case.has_run.get(), "the case did not follow {}", stringify!($variant));
@@ -48,7 +48,8 @@ cases! {
     CreateWithBounds => sequences::bigint_limit;
     Alloc => sequences::nextval_subcommand;
     RecordHistory => sequences::empty_history;
-    Advance => sequences::setval_subcommand, sequences::unreserved_id_in_use, recovery::damaged_file;
+    Advance => sequences::setval_subcommand, sequences::unreserved_id_in_use,
+        recovery::damaged_file;
     AdvanceKey => sequences::other_spelling;
     Recreate => sequences::repeated_drop, recovery::lost_file;
     Widen => sequences::exhausted_sequence_or_key, sequences::exhausted_in_server;

@@ -20,7 +20,7 @@ fn the_plan_is_human_readable() {
     # Sequences: 2. To review (listed first): 1. Unresolved: 0.
     # The source issued no IDs in 1ms; `lseq migrate watch` shows how long the headroom lasts.
     # The source issues the IDs before each start_value, and the target issues the rest.
-    # Review, edit and commit this file, then run `lseq migrate seed`.
+    # Review, edit and commit this file, then pass it to `lseq migrate seed`.
     # To skip a column, delete its entry and add "schema.table.column" to `ignored`.
 
     version = 2

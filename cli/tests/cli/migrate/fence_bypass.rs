@@ -6,7 +6,7 @@ use super::server::Database;
 use super::{CUTOVER, VERIFY, change, shop, try_change};
 
 const MYSQL_ORDERS: &str = "CREATE TABLE orders (id int AUTO_INCREMENT PRIMARY KEY, x int)";
-const REFENCE: &str = "run `lseq migrate fence`";
+const REFENCE: &str = "run `lseq migrate fence --execute plan.toml`";
 
 #[test]
 fn a_newer_trigger_that_can_skip_the_fence_fails_verification() {

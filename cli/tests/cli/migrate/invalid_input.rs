@@ -79,14 +79,14 @@ fn invalid_plan_is_rejected() {
     --- exit 2
     error: plan.toml: sequence `t`: start_value 0 is not between min_value 1 and max_value 9223372036854775807
 
-    hint: nothing was changed: fix the plan, or create a new one with `lseq migrate discover`
+    hint: nothing was changed: fix the plan, or create a new one with `lseq migrate discover -o FILE`
     ");
     env.write("plan.toml", &good.replace("start_value", "start"));
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
     --- exit 2
     error: plan.toml: line 17: unknown field `start`, expected one of `name`, `start_value`, `increment_by`, `min_value`, `max_value`, `furthest`, `counter`, `columns`, `fence`, `accepted`
 
-    hint: nothing was changed: fix the plan, or create a new one with `lseq migrate discover`
+    hint: nothing was changed: fix the plan, or create a new one with `lseq migrate discover -o FILE`
     ");
     env.write("plan.toml", &good);
     std::fs::copy(env.path("shop.db"), env.path("copy.db")).unwrap();

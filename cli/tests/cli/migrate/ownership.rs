@@ -175,7 +175,7 @@ fn rolled_back_sequence_can_rejoin_the_plan() {
     let mut issued = ids(env.ok(&["alloc", "orders", "--count", "3"]).as_bytes());
     env.ok(&[&ROLLBACK[..], &["--only", "orders"]].concat());
     issued.extend(insert(&env, 3));
-    env.fails(1, "run `lseq migrate discover --add-to`", &VERIFY);
+    env.fails(1, "run `lseq migrate discover --add-to=plan.toml`", &VERIFY);
     let plan = env.plan();
     let is_kept = |line: &&str| !line.starts_with("orders = { start_value");
     env.write("plan.toml", &plan.lines().filter(is_kept).collect::<Vec<_>>().join("\n"));

@@ -285,7 +285,7 @@ fn sources_fence_bounds_the_counter_of_an_earlier_table_fence() {
     env.plan_with("100", &[&["--fence", "table"], &INDEPENDENT[..]].concat());
     env.seed_and_fence();
     session.run("ALTER SEQUENCE orders_id_seq NO MAXVALUE").unwrap();
-    env.fails(1, "run `lseq migrate fence`", &VERIFY);
+    env.fails(1, "run `lseq migrate fence --execute plan.toml`", &VERIFY);
     session.run("SELECT setval('orders_id_seq', 112)").unwrap();
     env.fence_and_verify();
     assert_contains!(env.ok(&VERIFY), "the source at 112\n");

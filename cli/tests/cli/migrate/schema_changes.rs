@@ -99,7 +99,7 @@ fn fence_can_be_restored_on_a_recreated_table() {
              orders; ALTER TABLE new RENAME TO orders",
         )
         .unwrap();
-    env.fails(1, "after `lseq migrate rollback`", &VERIFY);
+    env.fails(1, "after `lseq migrate rollback --execute plan.toml`", &VERIFY);
     source.execute_batch(&triggers.unwrap().concat()).unwrap();
     env.ok(&VERIFY);
     source.execute_batch("INSERT INTO orders (x) VALUES (1)").unwrap_err();

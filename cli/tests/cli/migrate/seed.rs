@@ -46,8 +46,8 @@ fn sequences_start_beyond_the_source() {
     "#);
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: the source is not fenced, or only in part; run `lseq migrate fence`
-    error: orders: the source is not fenced, or only in part; run `lseq migrate fence`
+    error: items: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
+    error: orders: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem
@@ -71,7 +71,7 @@ fn failed_entry_is_reported_and_the_rest_are_seeded() {
     ");
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: the source is not fenced, or only in part; run `lseq migrate fence`
+    error: items: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
     error: orders: it was not seeded: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
@@ -89,7 +89,7 @@ fn a_sequence_that_is_behind_and_was_used_is_refused() {
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
     error: items: it was not seeded: run `lseq migrate seed --execute plan.toml`
-    error: orders: the sequence is at 1 but must start at 6001: run `lseq migrate seed`
+    error: orders: the sequence is at 1 but must start at 6001: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem

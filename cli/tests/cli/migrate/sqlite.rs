@@ -28,8 +28,8 @@ fn the_source_stops_at_the_fence() {
     let env = seeded("3");
     assert_snapshot!(env.run(&VERIFY), @r#"
     --- exit 1
-    error: old "items: the source is not fenced, or only in part; run `lseq migrate fence`
-    error: orders: the source is not fenced, or only in part; run `lseq migrate fence`
+    error: old "items: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
+    error: orders: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem
@@ -227,14 +227,14 @@ fn watch_fails_when_headroom_is_exhausted() {
     error: orders: 0 IDs left, and the source is idle
     error: headroom is low: 1 problem
 
-    hint: cut over soon, or run `lseq migrate rollback` and create a new plan with more headroom
+    hint: cut over soon, or run `lseq migrate rollback --execute plan.toml` and create a new plan with more headroom
     "#);
     assert_snapshot!(env.run(&["migrate", "watch", "plan.toml", "--measure", "1ms", "--json", "-q"]), @r#"
     {"sequence":"old \"items","furthest":70,"left":3,"per_day":0.0,"days_left":null}
     {"sequence":"orders","furthest":5003,"left":0,"per_day":0.0,"days_left":null}
     --- exit 1
     {"error":"orders: 0 IDs left, and the source is idle","causes":[],"hint":null,"exit":1}
-    {"error":"headroom is low: 1 problem","causes":[],"hint":"cut over soon, or run `lseq migrate rollback` and create a new plan with more headroom","exit":1}
+    {"error":"headroom is low: 1 problem","causes":[],"hint":"cut over soon, or run `lseq migrate rollback --execute plan.toml` and create a new plan with more headroom","exit":1}
     "#);
 }
 

@@ -244,7 +244,7 @@ fn a_row_without_a_creation_record() {
         "IF NOT EXISTS;",
     );
     facts.row("orders").row.as_mut().unwrap().created = None;
-    facts.assert_finding("unborn-row", Outage, "no creation record", "lseq init --adopt --dry-run");
+    facts.assert_finding("unborn-row", Outage, "no creation record", "`lseq init --adopt`");
     let mut facts = orders();
     facts.row("orders").row.as_mut().unwrap().created = Some(attempt(7));
     facts.assert_finding("unborn-row", Outage, "has a different identity", "nodetool repair");
