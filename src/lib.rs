@@ -30,6 +30,7 @@
 //! - [`PerKeySequence`] keeps a consecutive counter for each tenant, conversation or day.
 //! - [`Definition`] sets a sequence's start, increment and bounds.
 //! - [`Catalog`] creates, inspects, advances, widens and drops sequences.
+//! - [`recovery`] moves sequences past their lost reservations after a crash or a restore.
 //! - [`Follower`] applies advances, drops and recoveries to running generators.
 //! - [`Lease`] provides mutual exclusion with fencing tokens, which a [`Fence`] can check.
 //! - [`Error`] reports what failed and whether the store may have changed. A [`Stop`] needs an
@@ -84,13 +85,11 @@ pub mod testing;
 pub mod text;
 mod values;
 
+pub use self::catalog::recovery;
 pub use self::catalog::{
     Advance, Advanced, Catalog, CorruptSequence, Explained, IdStatus, KeyCatalog, KeyScan,
     RecordAuthor, SequenceInfo,
 };
-// The implementation of `lseq recover`.
-#[doc(hidden)]
-pub use self::catalog::recovery;
 // The original names of these types.
 #[doc(hidden)]
 pub use self::catalog::{IdStatus as Fate, RecordAuthor as Witness};

@@ -94,9 +94,21 @@ impl Context {
     /// Resolves the connection settings without printing a note, for worker processes.
     pub(crate) fn silent_settings(&self) -> Result<Settings, Failure> {
         let config = self.file()?;
-        let settings = Settings::new(self.store_url()?, config, self.timeout.or(config.timeout))?;
+        self.with_watermarks(Settings::new(
+            self.store_url()?,
+            config,
+            self.timeout.or(config.timeout),
+        )?)
+    }
+
+    /// Resolves the connection settings for the target of a move.
+    pub(crate) fn target_settings(&self, url: &str) -> Result<Settings, Failure> {
+        self.with_watermarks(Settings::other(url, "target", self.timeout.or(self.file()?.timeout))?)
+    }
+
+    fn with_watermarks(&self, settings: Settings) -> Result<Settings, Failure> {
         match &self.watermarks {
-            Some(flags) => flags.apply(config, settings),
+            Some(flags) => flags.apply(self.file()?, settings),
             None => Ok(settings),
         }
     }

@@ -9,12 +9,12 @@ use crate::args::Cli;
 
 /// The commands, grouped by task.
 const GROUPS: [(&str, &[&str]); 4] = [
-    ("Setup commands", &["init", "migrate", "serve"]),
+    ("Setup commands", &["init", "migrate", "serve", "move"]),
     (
         "Sequence commands",
         &["create", "alloc", "status", "list", "advance", "alter", "drop", "keys", "import"],
     ),
-    ("Diagnosis and recovery commands", &["doctor", "recover", "explain", "check"]),
+    ("Diagnosis and recovery commands", &["doctor", "backup", "recover", "explain", "check"]),
     ("Other commands", &["lease", "bench", "completions", "man"]),
 ];
 

@@ -1,15 +1,48 @@
-//! Output shared by `lseq import` and `lseq recover` for operations on many keys.
+//! Output shared by the commands that work on many keys.
 
-use lamport_seq::recovery::{KeyChange, KeyReport};
+use std::io::{self, IsTerminal as _};
+use std::time::{Duration, Instant};
+
+use lamport_seq::recovery::{Input, KeyChange, KeyReport};
 use serde_json::{Value, json};
 
 use crate::printer::Printer;
 use crate::progress::Progress;
 
-/// Returns a callback that draws a progress bar until it is dropped.
+/// How often progress is reported if standard error is not a terminal.
+const NOTE_INTERVAL: Duration = Duration::from_secs(10);
+
+/// Returns a callback that reports progress until it is dropped. While keys are only being read,
+/// none of them are done.
 pub(crate) fn progress_bar(printer: Printer) -> impl FnMut(u64, u64) + Send {
     let mut bar = Progress::new(printer, "{bar:32} {human_pos} of {human_len} {msg}, {eta} left");
-    move |done, total| bar.update(done, total, "keys")
+    let (mut noted, is_logged) = (Instant::now(), !io::stderr().is_terminal());
+    move |done, total| {
+        bar.update(done, total, "keys");
+        if is_logged && noted.elapsed() >= NOTE_INTERVAL {
+            let count = if done == 0 { "read".to_owned() } else { format!("{done} of") };
+            printer.note(&format!("{count} {total} keys"));
+            noted = Instant::now();
+        }
+    }
+}
+
+/// Shows the progress of a recovery or a move, and supplies no evidence.
+pub(crate) struct Console(pub(crate) Printer);
+
+impl Input for Console {
+    fn progress(&self) -> Box<dyn FnMut(u64, u64) + Send> {
+        Box::new(progress_bar(self.0))
+    }
+
+    fn waiting(&self, time: Duration) {
+        self.0.note(&format!("waiting {time:?} for running servers"));
+    }
+}
+
+/// Returns `1 key` or `2 keys`.
+pub(crate) fn counted(count: u64, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
 }
 
 /// Returns one line per example, and one that counts the omitted keys.

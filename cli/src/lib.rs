@@ -2,6 +2,7 @@
 //! and has no stable API.
 
 mod args;
+mod backup;
 mod client;
 mod commands;
 mod config;
@@ -53,10 +54,10 @@ pub fn fuzz_id_list(text: &str) {
     drop(id_list::parse(text, [i64::MIN, i64::MAX]));
 }
 
-/// Decodes and parses a list for `lseq recover --from`, and discards the result.
+/// Decodes and parses a backup or a list for `lseq recover --from`, and discards the result.
 #[cfg(fuzzing)]
 pub fn fuzz_saved_list(bytes: &[u8]) {
-    drop(lamport_seq::__private::text::saved(bytes).map(|text| saved_list::parse(&text)));
+    drop(backup::read(bytes, |_| ()));
 }
 
 /// Decodes and parses a list for `lseq import`, and discards the result.

@@ -44,6 +44,7 @@ impl Progress {
             ProgressBar::new(total).with_style(style)
         });
         bar.set_message(message.into());
+        bar.set_length(total);
         bar.set_position(done);
     }
 }

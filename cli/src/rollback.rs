@@ -28,6 +28,12 @@ pub(crate) fn hint() -> String {
     )
 }
 
+/// Describes why a sequence keeps a command from copying the store.
+pub(crate) fn refusal(verb: &str, error: Error) -> anyhow::Error {
+    let Error::RecoveryBlocked { sequence, reason } = error else { return error.into() };
+    Failure::refused(format!("cannot {verb} sequence `{sequence}`")).hint(reason).into()
+}
+
 /// Fails if a configured watermark location does not exist, since its silence proves nothing.
 pub(crate) fn check_locations(client: &Client) -> Result<(), Error> {
     client.wait(client.store.check_watermark_locations(client.timeout()))

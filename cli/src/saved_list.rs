@@ -33,7 +33,7 @@ pub(crate) fn parse(text: &str) -> Result<Vec<Entry>, String> {
 
 /// Removes and returns the keys in a list from a release without per-key sequences, which shows
 /// each key as an ordinary sequence.
-pub(crate) fn take_keys(entries: &mut Vec<Entry>) -> Vec<(SequenceName, Key, i64)> {
+pub(crate) fn take_keys(entries: &mut Vec<Entry>) -> Vec<(SequenceName, Definition, Key, i64)> {
     let parents: BTreeMap<_, _> = entries
         .iter()
         .filter_map(|(name, state)| Some((name.clone(), *state.as_ref().ok()?)))
@@ -47,7 +47,7 @@ pub(crate) fn take_keys(entries: &mut Vec<Entry>) -> Vec<(SequenceName, Key, i64
         let (prefix, key) = Key::split(name.as_str())?;
         let (name, parent) = parents.get_key_value(&SequenceName::new(prefix).ok()?)?;
         let saved = state.as_ref().ok().filter(|saved| grid(saved) == grid(parent))?;
-        Some((name.clone(), Key::new(key).ok()?, saved.value))
+        Some((name.clone(), parent.definition, Key::new(key).ok()?, saved.value))
     };
     let keys = entries.iter().filter_map(as_key).collect();
     entries.retain(|entry| as_key(entry).is_none());
@@ -60,7 +60,7 @@ fn has_parent_value(saved: &SavedSequence) -> bool {
 }
 
 /// Parses one object. Returns `None` for a note or warning captured from standard error.
-fn entry(object: &Value) -> Result<Option<Entry>, String> {
+pub(crate) fn entry(object: &Value) -> Result<Option<Entry>, String> {
     if let Some(error) = object["error"].as_str() {
         return Err(format!("the listing failed, so it may be incomplete: {error}"));
     }
@@ -99,6 +99,7 @@ fn state(object: &Value) -> Result<SavedSequence, String> {
     // Clients open an adopted sequence with the default definition.
     let definition = if flag("defined")? { definition } else { Definition::default() };
     let mut saved = SavedSequence::new(integer("value")?, definition, flag("retired")?);
+    saved.created = object["created"].as_str().and_then(|id| id.parse().ok());
     saved.is_per_key = if object["per_key"].is_null() {
         // An ordinary sequence cannot reach this value without a writer.
         definition.is_strict() && has_parent_value(&saved) && object["node"] == NIL_NODE

@@ -70,6 +70,23 @@ impl Settings {
         Ok(Self { url, password, password_file, timeout, ..Self::default() })
     }
 
+    /// Returns the settings of the `watermark` or `target` store, which has a password of its own.
+    pub(crate) fn other(url: &str, role: &str, timeout: Option<Duration>) -> Result<Self, Failure> {
+        let variable = format!("LSEQ_{}_PASSWORD", role.to_ascii_uppercase());
+        if secret::credentials(url).is_some() {
+            return Err(Failure::usage(format!("the {role} store URL contains a password"))
+                .hint(format!("set {variable} or {variable}_FILE instead")));
+        }
+        let invalid = |why| Failure::usage(format!("invalid {role} store: {why}")).hint(URL_HINT);
+        Ok(Self {
+            url: address(url).map_err(invalid)?,
+            password: environment_password(&variable, timeout.unwrap_or(TIMEOUT))?,
+            password_file: path_variable(&format!("{variable}_FILE"))?,
+            timeout,
+            ..Self::default()
+        })
+    }
+
     /// Returns the timeout for one operation.
     pub(crate) fn timeout(&self) -> Duration {
         self.timeout.unwrap_or(TIMEOUT)

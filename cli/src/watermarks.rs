@@ -3,14 +3,13 @@
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use lamport_seq::__private::{address, text};
+use lamport_seq::__private::text;
 use lamport_seq::store::{WatermarkDirectory, WatermarkOptions};
 
 use crate::config::Config;
 use crate::failure::Failure;
-use crate::input::{environment_password, path_variable, variable};
-use crate::secret;
-use crate::settings::{Settings, URL_HINT, dir_variable};
+use crate::input::variable;
+use crate::settings::{Settings, dir_variable};
 
 /// The global flags that select watermark locations.
 #[expect(clippy::doc_markdown, reason = "doc comments are help text")]
@@ -56,7 +55,8 @@ impl WatermarkFlags {
         if let Some(url) =
             resolve("store", self.watermark_store.as_ref(), config.watermark_store.as_ref())?
         {
-            settings.watermarks.independent = Some(Box::new(independent(&url, &settings)?));
+            let independent = Settings::other(&url, "watermark", settings.timeout)?;
+            settings.watermarks.independent = Some(Box::new(independent));
         }
         Ok(settings)
     }
@@ -94,20 +94,4 @@ fn default_directory() -> Result<Option<PathBuf>, Failure> {
         None => dir_variable("HOME")?.map(|home| home.join(".local/state")),
     };
     Ok(state.map(|state| state.join("lseq/watermarks")))
-}
-
-/// Returns the connection settings of the independent store. It never receives the main password.
-fn independent(url: &str, main: &Settings) -> Result<Settings, Failure> {
-    if secret::credentials(url).is_some() {
-        return Err(Failure::usage("the watermark store URL contains a password")
-            .hint("set LSEQ_WATERMARK_PASSWORD or LSEQ_WATERMARK_PASSWORD_FILE instead"));
-    }
-    let invalid = |why| Failure::usage(format!("invalid watermark store: {why}")).hint(URL_HINT);
-    Ok(Settings {
-        url: address(url).map_err(invalid)?,
-        password: environment_password("LSEQ_WATERMARK_PASSWORD", main.timeout())?,
-        password_file: path_variable("LSEQ_WATERMARK_PASSWORD_FILE")?,
-        timeout: main.timeout,
-        ..Settings::default()
-    })
 }

@@ -11,8 +11,18 @@ use tempfile::NamedTempFile;
 
 /// Creates a file with the default permissions for the umask. Fails if `path` already exists.
 pub fn create(path: &Path, contents: &str) -> io::Result<()> {
-    stage(path, contents, None)?.persist_noclobber(path)?;
-    sync_directory(path)
+    create_with(path, |file| file.write_all(contents.as_bytes()))
+}
+
+/// Like [`create`], for contents that `write` produces piece by piece.
+pub fn create_with<T, E: From<io::Error>>(
+    path: &Path,
+    write: impl FnOnce(&mut File) -> Result<T, E>,
+) -> Result<T, E> {
+    let (file, output) = stage(path, None, write)?;
+    file.persist_noclobber(path).map_err(io::Error::from)?;
+    sync_directory(path)?;
+    Ok(output)
 }
 
 /// Creates or replaces a regular file, keeping its permissions and following symbolic links.
@@ -23,16 +33,17 @@ pub fn replace(path: &Path, contents: &str) -> io::Result<()> {
         Err(error) if error.kind() == ErrorKind::NotFound => (path.to_owned(), None),
         Err(error) => return Err(error),
     };
-    stage(&path, contents, permissions)?.persist(&path)?;
+    let (file, ()) = stage(&path, permissions, |file| file.write_all(contents.as_bytes()))?;
+    file.persist(&path)?;
     sync_directory(&path)
 }
 
 /// Writes a temporary file next to `path`, because a rename cannot cross file systems.
-fn stage(
+fn stage<T, E: From<io::Error>>(
     path: &Path,
-    contents: &str,
     permissions: Option<Permissions>,
-) -> io::Result<NamedTempFile> {
+    write: impl FnOnce(&mut File) -> Result<T, E>,
+) -> Result<(NamedTempFile, T), E> {
     // `tempfile` defaults to 0600, which would hide the file from readers such as node_exporter.
     let mode = permissions.as_ref().map_or(0o666, Permissions::mode);
     let mut file = tempfile::Builder::new()
@@ -45,9 +56,9 @@ fn stage(
         // Restore any bits that the umask cleared.
         file.as_file().set_permissions(permissions)?;
     }
-    file.as_file_mut().write_all(contents.as_bytes())?;
+    let output = write(file.as_file_mut())?;
     file.as_file().sync_all()?;
-    Ok(file)
+    Ok((file, output))
 }
 
 /// Makes the rename durable, unless the directory is write-only or its file system cannot sync it.

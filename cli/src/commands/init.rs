@@ -18,7 +18,7 @@ use crate::settings::Settings;
 
 /// Schema changes need agreement from all nodes, and a busy Cassandra node that misses one pulls it
 /// only after a minute.
-const TIMEOUT: Duration = Duration::from_secs(120);
+pub(super) const TIMEOUT: Duration = Duration::from_secs(120);
 
 const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
     "to add sequences, see `lseq create --help`, or `lseq migrate --help` for existing IDs"
@@ -35,13 +35,8 @@ const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
   {"statement":"CQL","dry_run":..} for each statement.
 For SQLite: {"file":..,"created":..}."#)]
 pub(crate) struct Args {
-    /// Replication factor in every datacenter of a new keyspace; 3 tolerates one node failure
-    #[arg(long, value_name = "N", conflicts_with = "replication", allow_negative_numbers = true)]
-    #[arg(value_parser = replicas)]
-    rf: Option<Replication>,
-    /// Replication factor per datacenter of a new keyspace, such as dc1=3,dc2=3
-    #[arg(long, value_name = "DC=N,...", value_parser = datacenters)]
-    replication: Option<Replication>,
+    #[command(flatten)]
+    replication: ReplicationArgs,
     /// Write missing creation records, and adopt an existing `counters` table with the columns
     /// (name text, node uuid, value bigint)
     #[arg(long)]
@@ -49,6 +44,34 @@ pub(crate) struct Args {
     /// Print the statements without running them
     #[arg(long)]
     dry_run: bool,
+}
+
+/// The replication of a new keyspace.
+#[derive(Debug, clap::Args)]
+pub(super) struct ReplicationArgs {
+    /// Replication factor in every datacenter of a new keyspace; 3 tolerates one node failure
+    #[arg(long, value_name = "N", conflicts_with = "replication", allow_negative_numbers = true)]
+    #[arg(value_parser = replicas)]
+    rf: Option<Replication>,
+    /// Replication factor per datacenter of a new keyspace, such as dc1=3,dc2=3
+    #[arg(long, value_name = "DC=N,...", value_parser = datacenters)]
+    replication: Option<Replication>,
+}
+
+impl ReplicationArgs {
+    pub(super) fn get(&self) -> Option<&Replication> {
+        self.rf.as_ref().or(self.replication.as_ref())
+    }
+
+    /// Fails if either option is given, as it must not be for a SQLite store.
+    pub(super) fn check_absent(&self) -> Result<(), Failure> {
+        if self.get().is_some() {
+            let message = "a SQLite store does not support replication";
+            let hint = "--rf and --replication are for cassandra:// and scylla://";
+            return Err(Failure::usage(message).hint(hint));
+        }
+        Ok(())
+    }
 }
 
 impl Args {
@@ -65,11 +88,7 @@ impl Args {
     }
 
     fn file(&self, context: &Context, settings: Settings, path: &Path) -> anyhow::Result<()> {
-        if self.rf.is_some() || self.replication.is_some() {
-            let message = "a SQLite store does not support replication";
-            let hint = "--rf and --replication are for cassandra:// and scylla://";
-            return Err(Failure::usage(message).hint(hint).into());
-        }
+        self.replication.check_absent()?;
         let path = std::path::absolute(path).unwrap_or_else(|_| path.to_owned());
         let existed = path.exists();
         if existed || !self.dry_run {
@@ -99,7 +118,7 @@ impl Args {
         let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
         let store = client::cluster(&runner, settings)?;
         let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
-        let replication = self.rf.as_ref().or(self.replication.as_ref());
+        let replication = self.replication.get();
         let plan = schema.plan(replication, self.adopt).map_err(|error| match error {
             Error::InvalidOption(message) => {
                 let hint = format!(
@@ -188,7 +207,7 @@ impl Args {
 }
 
 /// Rewords a transient failure, whose usual message speaks of burned IDs or denies any change.
-fn unfinished(error: Error) -> anyhow::Error {
+pub(super) fn unfinished(error: Error) -> anyhow::Error {
     let (exit, location, source) = match error {
         Error::Unknown { location, source } => (Exit::Unknown, location, source),
         Error::Unavailable { location, source: Some(source), .. } => {

@@ -3,6 +3,7 @@
 mod advance;
 mod alloc;
 mod alter;
+mod backup;
 #[cfg(feature = "bench")]
 mod bench;
 mod check;
@@ -20,6 +21,7 @@ mod list;
 mod man;
 #[cfg(feature = "migrate")]
 mod migrate;
+mod move_store;
 mod recover;
 #[cfg(feature = "serve")]
 mod serve;
@@ -45,7 +47,9 @@ pub(crate) enum Command {
     Keys(keys::Args),
     Import(import::Args),
     Advance(advance::Args),
+    Backup(backup::Args),
     Recover(recover::Args),
+    Move(move_store::Args),
     Alter(alter::Args),
     Drop(drop::Args),
     Check(check::Args),
@@ -116,7 +120,9 @@ pub(crate) fn run(
         Command::Keys(args) => args.run(context),
         Command::Import(args) => args.run(context),
         Command::Advance(args) => args.run(context),
+        Command::Backup(args) => args.run(context),
         Command::Recover(args) => args.run(context),
+        Command::Move(args) => args.run(context),
         Command::Alter(args) => args.run(context),
         Command::Drop(args) => args.run(context),
         Command::Check(args) => args.run(context),

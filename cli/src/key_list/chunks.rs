@@ -7,13 +7,13 @@ use lamport_seq::__private::text;
 pub(super) const CHUNK_BYTES: usize = 64 << 10;
 
 /// Decoded lines, each of which ends with `\n`.
-pub(super) struct Chunk {
-    pub(super) text: String,
+pub(crate) struct Chunk {
+    pub(crate) text: String,
     /// The 1-based number of the first line.
-    pub(super) first_line: usize,
+    pub(crate) first_line: usize,
 }
 
-pub(super) struct Chunks<R> {
+pub(crate) struct Chunks<R> {
     reader: R,
     /// The undecoded input. A UTF-16 byte-order mark stays at its start.
     buffer: Vec<u8>,
@@ -22,12 +22,12 @@ pub(super) struct Chunks<R> {
 }
 
 impl<R: Read> Chunks<R> {
-    pub(super) fn new(reader: R) -> Self {
+    pub(crate) fn new(reader: R) -> Self {
         Self { reader, buffer: Vec::new(), lines_read: 0, is_at_end: false }
     }
 
     /// Returns the next chunk, or `None` at the end of the input.
-    pub(super) fn read(&mut self) -> Result<Option<Chunk>, String> {
+    pub(crate) fn read(&mut self) -> Result<Option<Chunk>, String> {
         if self.is_at_end {
             return Ok(None);
         }

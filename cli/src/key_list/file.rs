@@ -64,7 +64,7 @@ impl KeyFile {
 }
 
 /// Opens a file on another thread, because opening a FIFO blocks until it has a writer.
-fn open_within(path: &Path, timeout: Duration) -> io::Result<File> {
+pub(crate) fn open_within(path: &Path, timeout: Duration) -> io::Result<File> {
     let (path, (sender, receiver)) = (path.to_owned(), mpsc::channel());
     thread::Builder::new().spawn(move || sender.send(File::open(path)))?;
     receiver.recv_timeout(timeout).unwrap_or_else(|_| {

@@ -20,9 +20,9 @@ use std::io::Read;
 use lamport_seq::__private::text::table::Reader;
 use lamport_seq::{Definition, Key};
 
-use self::chunks::Chunks;
+pub(crate) use self::chunks::{Chunk, Chunks};
 use self::entries::Entries;
-pub(crate) use self::file::KeyFile;
+pub(crate) use self::file::{KeyFile, open_within};
 use self::layout::Layout;
 pub(crate) use self::options::KeyListArgs;
 use self::problem::Problem;

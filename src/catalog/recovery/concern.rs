@@ -1,9 +1,9 @@
-//! The warnings and blockers of a recovery plan.
+//! The blockers of a recovery plan, and the facts that it reports.
 
 use super::source::Unreadable;
 use crate::values::Definition;
 
-/// A condition that needs the operator's attention. Messages quote the flags of `lseq recover`.
+/// A condition that blocks a recovery or is reported with it. Messages quote the flags of `lseq recover`.
 #[derive(Clone, Debug, thiserror::Error)]
 #[non_exhaustive]
 pub enum Concern {
@@ -20,39 +20,36 @@ pub enum Concern {
     #[error("no source shows which IDs were issued; pass --above, --column or --from")]
     NoEvidence,
     /// A source has this definition, which differs from the one in use.
-    #[error("a source has a different definition ({0}); check that it describes this sequence")]
+    #[error("a source has a different definition ({0}), which is not used")]
     OtherDefinition(Definition),
     /// A source has this ID, which lies past the sequence's end.
-    #[error(
-        "ID {0} lies past the end of the sequence; check its source, or widen the bounds with \
-             `lseq alter` first"
-    )]
+    #[error("ID {0} lies past the end of the sequence; check its source, or widen the bounds")]
     OutOfBounds(i64),
     /// The operator's input would skip this many IDs, which needs confirmation (S12).
     #[error("the given evidence and margin would irreversibly skip {0} IDs; pass --yes to confirm")]
     LargeJump(u64),
     /// No IDs remain after the recovery.
-    #[error("no IDs remain; widen the bounds with `lseq alter`, then recover again")]
+    #[error("no IDs remain; widen the bounds, then recover again")]
     Exhausted,
+    /// The margin uses up the remaining IDs of this many keys.
+    #[error("{0} of the keys have no IDs left after the margin, until the bounds are widened")]
+    KeysExhausted(u64),
     /// The sequence was dropped.
     #[error("the sequence was dropped; if no other system issues its IDs, --revive brings it back")]
     Dropped,
     /// A saved list shows a drop that the store lacks.
     #[error(
-        "the sequence is dropped in a saved list, but not in this store; keep it out of \
-             service, or pass --revive if no other system issues its IDs"
+        "the sequence is dropped in a saved list, but not in this store; drop it, or name it and \
+         pass --revive if no other system issues its IDs"
     )]
     DroppedInList,
     /// The row is missing, so a drop may have been lost with it.
-    #[error(
-        "only the lost row could show a recent drop; if the sequence was dropped, run \
-             `lseq drop` after restoring it"
-    )]
+    #[error("no source shows a drop, so the sequence returns to service")]
     MayBeDropped,
-    /// A watermark with this value was ignored because it belongs to another store instance.
+    /// A watermark with this value belongs to another store instance.
     #[error(
-        "ignored a watermark at {0} from another store with the same name; if this store \
-             replaces that one, pass --all-watermarks"
+        "the sequence has watermarks from other tables with the same names; pass --all-watermarks \
+         if this store replaces those tables, or --own-watermarks if it is unrelated to them"
     )]
     ForeignWatermark(i64),
     /// The sequence is per-key, but a source has an ID without a key.
@@ -68,17 +65,23 @@ pub enum Concern {
     NotPerKey,
     /// A per-key sequence would be in service although its evidence may lack lost keys.
     #[error(
-        "keys may have been lost that no source shows, and they would reissue their IDs; pass \
-         --keys, --column or --scan, or --without-keys if no key was used or the watermarks cover \
-         every key"
+        "a key that was first used in the lost writes may be in no source, and would reissue its \
+         IDs; pass the application's keys with --keys, --column or --scan, or --without-keys if \
+         there is no such key"
     )]
     NoKeyEvidence,
     /// There is no evidence about any key.
-    #[error("no key was checked, so a lost key goes unnoticed; pass --keys, --column or --scan")]
+    #[error("no source has any of the keys")]
     KeysNotChecked,
-    /// This many stored keys do not appear in the evidence.
-    #[error("the evidence lacks {0} of the stored keys; check that it spells keys as clients do")]
+    /// This many known keys do not appear in the evidence.
+    #[error("the evidence lacks {0} of the known keys")]
     KeysWithoutEvidence(u64),
+    /// The operator's keys lack this many known ones, so they may also lack unknown ones.
+    #[error(
+        "the given keys lack {0} that other sources know, so they are outdated or misspelled; pass \
+         the application's current keys, or add --without-keys if they are"
+    )]
+    KeyListPartial(u64),
     /// This many keys cannot be compared or advanced.
     #[error("{0} of the keys cannot be advanced; fix them, or skip them with --ignore-unreadable")]
     KeysFailed(u64),
@@ -89,19 +92,23 @@ pub enum Concern {
     MarginNotApplied(String),
     /// Few IDs remain, so the default margin is only this many.
     #[error(
-        "few IDs remain, so the margin is only {0}; if clients may have reserved more than that \
-         unseen, pass a larger --margin"
+        "few IDs remain, so the default margin is only {0}; pass --margin with the most IDs that \
+         clients may have reserved unseen"
     )]
     SmallMargin(u64),
     /// There is no margin, although clients could still reserve after the list was saved.
-    #[error(
-        "the saved list does not show the sequence as dropped, so later IDs may have been issued; \
-         keep --margin 0 only if all clients had stopped before it was saved"
-    )]
+    #[error("the sequence was still in service when the list was saved")]
     ListNotFinal,
+    /// The recovery depends on whether the evidence is complete, which nothing shows.
+    #[error("the evidence may be incomplete; pass --complete or --incomplete")]
+    Unanswered,
 }
 
 impl Concern {
+    pub(super) fn margin_not_applied() -> Self {
+        Self::MarginNotApplied("pass --incomplete".to_owned())
+    }
+
     /// Returns a stable identifier, such as `out-of-bounds`.
     pub fn id(&self) -> &'static str {
         match self {
@@ -112,6 +119,7 @@ impl Concern {
             Self::OutOfBounds(_) => "out-of-bounds",
             Self::LargeJump(_) => "large-jump",
             Self::Exhausted => "exhausted",
+            Self::KeysExhausted(_) => "keys-exhausted",
             Self::Dropped => "dropped",
             Self::DroppedInList => "dropped-in-list",
             Self::MayBeDropped => "may-be-dropped",
@@ -120,11 +128,12 @@ impl Concern {
             Self::NotPerKey => "not-per-key",
             Self::NoKeyEvidence => "no-key-evidence",
             Self::KeysNotChecked => "keys-not-checked",
-            Self::KeysWithoutEvidence(_) => "keys-without-evidence",
+            Self::KeysWithoutEvidence(_) | Self::KeyListPartial(_) => "keys-without-evidence",
             Self::KeysFailed(_) => "keys-failed",
             Self::MarginNotApplied(_) => "margin-not-applied",
             Self::SmallMargin(_) => "small-margin",
             Self::ListNotFinal => "list-not-final",
+            Self::Unanswered => "unanswered",
         }
     }
 }

@@ -40,6 +40,10 @@ pub struct Evidence {
     pub key_watermarks: Vec<(WatermarkOrigin, u64)>,
     /// Whether the caller has supplied the last IDs of keys.
     pub(super) has_key_values: bool,
+    /// Whether a backup has supplied the keys, as they were at that time.
+    pub(super) has_saved_keys: bool,
+    /// Whether the independent store has the furthest evidence of every key.
+    pub(super) are_keys_independent: bool,
     /// The watermarks that belong to this sequence.
     pub(super) applicable: Vec<FoundWatermark>,
 }
@@ -71,19 +75,20 @@ impl Evidence {
 
     /// Returns whether other hosts may have reserved IDs that no source shows.
     ///
-    /// Only an independent watermark rules that out, provided that every client uses it. For a
-    /// per-key sequence, the watermarks of its keys must have been read.
+    /// Only an independent store rules that out, and only if no other source shows a lost
+    /// reservation that it lacks. For a per-key sequence, the keys must have been checked.
     pub fn may_be_incomplete(&self) -> bool {
-        let is_independent = |origin: &WatermarkOrigin| origin.kind == WatermarkKind::Independent;
-        let has_independent = if self.is_per_key {
-            // It lacks the keys that were last used before the clients began to write to it.
-            let most = self.key_watermarks.iter().map(|(_, count)| *count).max().unwrap_or(0);
-            let has_all = |(origin, count): &(_, u64)| is_independent(origin) && *count == most;
-            most > 0 && self.key_watermarks.iter().any(has_all)
+        let independent =
+            self.applicable.iter().filter(|found| found.origin.kind == WatermarkKind::Independent);
+        let furthest = independent.map(|found| found.watermark).max_by_key(|it| it.position());
+        let Some(Row { timestamp, .. }) = furthest.map(|it| it.row) else { return true };
+        let has_all = if self.is_per_key {
+            self.are_keys_independent
         } else {
-            self.applicable.iter().any(|found| is_independent(&found.origin))
+            let definition = self.definition.unwrap_or_default();
+            self.contradictions().all(|seen| !definition.is_beyond(seen.value, timestamp.value))
         };
-        !has_independent || !self.unreadable.is_empty()
+        !has_all || !self.unreadable.is_empty()
     }
 
     /// Returns whether a rolled-back key has stopped this per-key sequence for all clients (S19).
@@ -161,6 +166,8 @@ impl Catalog {
             creation,
             key_watermarks: Vec::new(),
             has_key_values: false,
+            has_saved_keys: false,
+            are_keys_independent: false,
             applicable,
         };
         evidence.is_per_key = evidence.shows_per_key(options);
@@ -225,7 +232,8 @@ fn lost_definition(watermarks: &[FoundWatermark], options: &RecoveryOptions) -> 
                 (value, definition)
             }
         });
-    furthest.map(|(_, definition)| definition).or(options.definition)
+    // The operator may know of a widening that only the lost row had.
+    furthest.map(|(_, definition)| definition).into_iter().chain(options.definition).reduce(widen)
 }
 
 pub(super) fn widen(definition: Definition, other: Definition) -> Definition {

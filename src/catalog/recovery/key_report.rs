@@ -28,6 +28,12 @@ pub struct KeyReport {
     pub(super) lost: u64,
     /// The largest jump that needs confirmation (S12).
     pub(super) large_jump: Option<u64>,
+    /// The number of keys whose remaining IDs the margin uses up.
+    pub(super) exhausted: u64,
+    /// The number of known keys that the caller's values lack.
+    pub(super) unlisted: u64,
+    /// A saved ID that lies past the end of the sequence.
+    pub(super) out_of_bounds: Option<i64>,
 }
 
 impl KeyReport {

@@ -1,26 +1,14 @@
-//! Recovery of sequences after a crash or a restore, and their transfer to another store.
+//! Recovery of sequences after a crash, a restore or the loss of a store.
 //!
-//! [`Catalog::plan_recovery`] compares a row with the surviving evidence of reserved IDs, and
-//! [`Catalog::recover`] moves the row past that evidence. See `docs/recovery.md` for the
-//! procedures. The keys of a per-key sequence need `Catalog::plan_key_recovery`.
-//!
-//! # Examples
-//!
-//! ```no_run
-//! use lamport_seq::recovery::RecoveryOptions;
-//!
-//! # async fn example(catalog: lamport_seq::Catalog) -> Result<(), lamport_seq::Error> {
-//! let plan = catalog.plan_recovery("orders", &RecoveryOptions::default()).await?;
-//! println!("{:?}: {:?}", plan.action, plan.target);
-//! catalog.recover(&plan).await?;
-//! # Ok(())
-//! # }
-//! ```
+//! A `Recovery` compares every row with the surviving evidence of reserved IDs, and moves the rows
+//! past that evidence. It requires the `sqlite` feature. See `docs/recovery.md` for the procedures.
 
 mod concern;
 mod dropped;
 mod evidence;
 mod inventory;
+#[cfg(feature = "sqlite")]
+mod journal;
 mod key_report;
 #[cfg(feature = "sqlite")]
 mod keys;
@@ -28,17 +16,30 @@ mod options;
 mod parent;
 mod plan;
 mod records;
+#[cfg(feature = "sqlite")]
+mod run;
 mod source;
+#[cfg(feature = "sqlite")]
+mod transfer;
 
 pub use self::concern::Concern;
 pub use self::evidence::Evidence;
+#[doc(hidden)]
 pub use self::inventory::Inventory;
 pub use self::key_report::{KeyChange, KeyReport};
 #[cfg(feature = "sqlite")]
 pub use self::keys::{KeyAdvance, KeyRecovery, KeyValues};
 pub use self::options::{RecoveryOptions, SavedSequence};
 pub use self::plan::{Action, Plan, Target};
+#[cfg(feature = "sqlite")]
+pub use self::run::Recovery;
+#[cfg(feature = "sqlite")]
+#[doc(hidden)]
+pub use self::run::{Host, Input};
 pub use self::source::{Observation, Source, Unreadable};
+#[cfg(feature = "sqlite")]
+#[doc(hidden)]
+pub use self::transfer::{Transfer, Transferred};
 use super::{Advance, Catalog};
 use crate::error::Error;
 use crate::store::{Notice, NoticeKind, Row};
@@ -65,7 +66,7 @@ impl Catalog {
     }
 
     /// Gathers the evidence for a sequence and proposes a recovery. Changes nothing, and does not
-    /// look at the keys of a per-key sequence.
+    /// look at the keys of a per-key sequence or at other sequences, as a `Recovery` does.
     ///
     /// # Errors
     ///
@@ -176,6 +177,9 @@ impl Catalog {
         rows: impl IntoIterator<Item = Row>,
     ) -> Result<(), Error> {
         let rows = Vec::from_iter(rows);
+        if rows.is_empty() {
+            return Ok(());
+        }
         self.run(name, |operation| async move {
             for row in rows {
                 operation.protocol.raise_watermarks(&row, operation.deadline).await?;

@@ -1,6 +1,7 @@
 //! The operator's input to a recovery.
 
 use std::collections::BTreeSet;
+use std::time::Duration;
 
 use uuid::Uuid;
 
@@ -20,16 +21,18 @@ pub struct SavedSequence {
     pub is_dropped: bool,
     /// Whether this is a per-key sequence, whose `value` has no meaning.
     pub is_per_key: bool,
+    /// The sequence's identity, if it was saved.
+    pub created: Option<Uuid>,
 }
 
 impl SavedSequence {
     /// Creates a saved state.
     pub fn new(value: i64, definition: Definition, is_dropped: bool) -> Self {
-        Self { value, definition, is_dropped, is_per_key: false }
+        Self { value, definition, is_dropped, is_per_key: false, created: None }
     }
 }
 
-/// Options and additional evidence for [`Catalog::plan_recovery`](crate::Catalog::plan_recovery).
+/// Options and additional evidence for a recovery.
 #[derive(Clone, Debug, Default)]
 #[must_use]
 #[expect(clippy::struct_excessive_bools, reason = "independent options")]
@@ -40,14 +43,20 @@ pub struct RecoveryOptions {
     pub(super) definition: Option<Definition>,
     pub(super) instances: BTreeSet<Uuid>,
     pub(super) margin: Option<u64>,
+    pub(super) key_margin: Option<u64>,
+    pub(super) is_complete: Option<bool>,
+    pub(super) wait: Option<Duration>,
     pub(super) max_jump: u64,
     pub(super) revive: bool,
     pub(super) all_watermarks: bool,
+    pub(super) own_watermarks: bool,
     pub(super) ignore_unreadable: bool,
     pub(super) per_key: bool,
     pub(super) without_keys: bool,
     pub(super) all_keys: bool,
     pub(super) has_lost_writes: bool,
+    /// Whether the sequence may have lost writes that no source shows.
+    pub(super) is_in_doubt: bool,
 }
 
 impl RecoveryOptions {
@@ -88,13 +97,47 @@ impl RecoveryOptions {
         self
     }
 
-    /// Sets the number of IDs to skip beyond the evidence.
+    /// Sets whether to disregard the watermarks that appear to belong to an unrelated store with
+    /// the same name. Without this or [`all_watermarks`](Self::all_watermarks), they are a blocker.
+    pub fn own_watermarks(mut self, enabled: bool) -> Self {
+        self.own_watermarks = enabled;
+        self
+    }
+
+    /// Declares whether the evidence shows every reservation, as it does once every client host
+    /// has published its watermarks.
+    ///
+    /// If it does, there is no margin. If it does not, every sequence and key moves by the margin,
+    /// even if nothing shows it to be behind.
+    pub fn complete(mut self, is_complete: bool) -> Self {
+        self.is_complete = Some(is_complete);
+        self
+    }
+
+    /// Sets the time that running servers get to publish their evidence before a recovery, and to
+    /// discard their buffered IDs after it.
+    ///
+    /// The default is 5 seconds, or none with a SQLite store or an independent store.
+    pub fn wait(mut self, time: Duration) -> Self {
+        self.wait = Some(time);
+        self
+    }
+
+    /// Sets the number of IDs to skip beyond the evidence. A margin of 0 declares the evidence
+    /// [complete](Self::complete).
     ///
     /// The default is a million IDs or ten times the last recorded block, whichever is larger, but
     /// at most 1% of the remaining IDs. For each key of a per-key sequence it is 100 IDs, but at
-    /// most 1% of the capacity, or none if an independent store is the only evidence that is needed.
+    /// most 1% of the capacity. Keys and strict sequences get none if an independent store has all
+    /// their evidence.
     pub fn margin(mut self, ids: u64) -> Self {
         self.margin = Some(ids);
+        self
+    }
+
+    /// Sets the [margin](Self::margin) of keys, if it differs from that of ordinary sequences.
+    pub fn key_margin(mut self, ids: u64) -> Self {
+        self.key_margin = Some(ids);
         self
     }
 
@@ -142,5 +185,12 @@ impl RecoveryOptions {
     pub fn ignore_unreadable(mut self, enabled: bool) -> Self {
         self.ignore_unreadable = enabled;
         self
+    }
+
+    /// Returns whether the operator has declared the evidence complete or incomplete, directly or
+    /// with an option that makes sense in only one of these cases.
+    pub(super) fn answer(&self) -> Option<bool> {
+        let implied = (self.margin == Some(0)).then_some(true);
+        self.is_complete.or(implied).or(self.all_keys.then_some(false))
     }
 }

@@ -46,13 +46,21 @@ impl Catalog {
         self.notify_of_rollback(&plan.evidence.name).await
     }
 
+    /// Links this store instance to the key watermarks of earlier ones, by giving it the watermarks
+    /// of their parent rows.
+    pub(super) async fn link_instances(&self, plan: &Plan) -> Result<(), Error> {
+        let Evidence { name, applicable, watermarks, .. } = &plan.evidence;
+        let earlier = applicable.iter().filter(|it| it.watermark.instance != watermarks.instance);
+        self.raise_to(name, earlier.map(|found| found.watermark.row)).await
+    }
+
     /// Puts a per-key sequence back into service. Its keys must have been advanced first (S22).
     pub(super) async fn recover_parent(
         &self,
         plan: &Plan,
         definition: Definition,
     ) -> Result<(), Error> {
-        let Evidence { name, applicable, .. } = &plan.evidence;
+        let name = &plan.evidence.name;
         let (row, _) = self.read_row(name).await?;
         let is_renewed = match plan.action {
             Action::Restore | Action::Revive => true,
@@ -67,12 +75,12 @@ impl Catalog {
             return Err(super::dropped::changed(name));
         }
         if row.is_none() && plan.stays_dropped {
+            self.link_instances(plan).await?;
             return self.restore_dropped(plan, definition.initial_value(), definition).await;
         }
         let keys = self.keys_unchecked(name, definition).await?;
+        self.link_instances(plan).await?;
         if is_renewed {
-            // The old identities link this store instance to the key watermarks of earlier ones.
-            self.raise_to(name, applicable.iter().map(|found| found.watermark.row)).await?;
             keys.restore().await?;
         }
         if let Some(row) = row.filter(|row| !definition.widens_to(&row.definition())) {
@@ -114,9 +122,15 @@ impl Evidence {
 
     /// Returns the number of IDs that a key skips beyond its evidence.
     pub(super) fn key_margin(&self, definition: Definition, options: &RecoveryOptions) -> u64 {
-        let is_complete = !self.may_be_incomplete() && !self.has_key_values && !options.all_keys;
+        let is_complete =
+            !options.is_in_doubt && options.answer().unwrap_or(!self.may_be_incomplete());
         let usual = KEY_MARGIN_IDS.min(definition.capacity() / 100);
-        options.margin.unwrap_or(if is_complete { 0 } else { usual })
+        options.key_margin.or(options.margin).unwrap_or(if is_complete { 0 } else { usual })
+    }
+
+    /// Returns whether any source was in a position to know the sequence's keys.
+    fn has_key_source(&self) -> bool {
+        self.has_saved_keys || !self.applicable.is_empty()
     }
 
     /// Fails if a source describes the other kind of sequence, whose values cannot be compared.
@@ -147,7 +161,7 @@ impl Plan {
     ) -> Action {
         let margin = self.evidence.key_margin(definition, options);
         self.target = Some(Target { value: definition.initial_value(), margin, definition });
-        let is_behind = self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0);
+        let is_behind = self.is_in_doubt || self.keys.as_ref().is_some_and(|it| it.outdated() > 0);
         let is_stopped = self.evidence.is_awaiting_recovery();
         let action = match self.evidence.row {
             None => Action::Restore,
@@ -159,24 +173,51 @@ impl Plan {
             }
             Some(_) => Action::Keep,
         };
-        let KeyReport { total, failed, unchecked, large_jump, .. } =
-            self.keys.clone().unwrap_or_default();
+        if !is_behind && options.key_margin.or(options.margin) > Some(0) {
+            self.warnings.push(Concern::margin_not_applied());
+        }
+        let is_given = options.key_margin.or(options.margin).is_some();
+        if self.is_in_doubt && !self.stays_dropped && !is_given && margin < KEY_MARGIN_IDS {
+            self.blockers.push(Concern::SmallMargin(margin));
+        }
+        self.check_key_coverage(action, options);
+        self.check_key_changes(options);
+        action
+    }
+
+    /// Blocks the recovery if a key may have been lost without leaving any evidence.
+    fn check_key_coverage(&mut self, action: Action, options: &RecoveryOptions) {
+        let KeyReport { total, unchecked, unlisted, .. } = self.keys.clone().unwrap_or_default();
+        let evidence = &self.evidence;
         let may_lack_keys = match action {
-            _ if self.stays_dropped => false,
+            _ if self.stays_dropped || options.without_keys => false,
+            _ if self.is_in_doubt => true,
+            _ if options.answer() == Some(true) && evidence.has_key_source() => false,
             // Any key may be gone, including those that have never had a watermark.
-            Action::Restore | Action::Revive => self.evidence.may_be_incomplete(),
-            _ => (is_stopped || options.has_lost_writes) && self.rests_on_store(),
+            Action::Restore | Action::Revive => evidence.may_be_incomplete(),
+            _ => {
+                (evidence.is_awaiting_recovery() || options.has_lost_writes)
+                    && self.rests_on_store()
+            }
         };
-        if may_lack_keys && !self.evidence.has_key_values && !options.without_keys {
+        if may_lack_keys && !evidence.has_key_values {
             self.blockers.push(Concern::NoKeyEvidence);
+        } else if may_lack_keys && self.is_in_doubt && unlisted > 0 {
+            self.blockers.push(Concern::KeyListPartial(unlisted));
         } else if total == 0 && (self.keys.is_none() || unchecked > 0) {
             self.warnings.push(Concern::KeysNotChecked);
         } else if unchecked > 0 {
             self.warnings.push(Concern::KeysWithoutEvidence(unchecked));
         }
-        if !is_behind && options.margin > Some(0) {
-            self.warnings.push(Concern::MarginNotApplied("add --all-keys".to_owned()));
-        }
+    }
+
+    /// Reports the keys that cannot move as proposed.
+    fn check_key_changes(&mut self, options: &RecoveryOptions) {
+        let Some(KeyReport { failed, large_jump, exhausted, out_of_bounds, .. }) = self.keys else {
+            return;
+        };
+        self.blockers.extend(out_of_bounds.map(Concern::OutOfBounds));
+        self.warnings.extend((exhausted > 0).then_some(Concern::KeysExhausted(exhausted)));
         if let Some(ids) = large_jump {
             self.blockers.push(Concern::LargeJump(ids));
         } else if failed > 0 && options.ignore_unreadable {
@@ -184,7 +225,6 @@ impl Plan {
         } else if failed > 0 {
             self.blockers.push(Concern::KeysFailed(failed));
         }
-        action
     }
 
     /// Returns whether only the store itself shows the keys to be intact. That proves nothing after

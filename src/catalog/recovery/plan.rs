@@ -3,10 +3,10 @@
 use super::concern::Concern;
 use super::evidence::{Evidence, same_direction};
 use super::key_report::KeyReport;
-use super::options::RecoveryOptions;
+use super::options::{RecoveryOptions, SavedSequence};
 use super::source::{Observation, Source};
 use crate::error::Error;
-use crate::store::RecordKind;
+use crate::store::{RecordKind, Row, WatermarkKind};
 use crate::values::Definition;
 
 const MARGIN_IDS: u64 = 1_000_000;
@@ -70,7 +70,7 @@ impl Target {
     }
 }
 
-/// A proposed recovery, which [`Catalog::recover`](crate::Catalog::recover) carries out.
+/// The proposed recovery of one sequence.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
 pub struct Plan {
@@ -84,10 +84,12 @@ pub struct Plan {
     pub keys: Option<KeyReport>,
     /// Conditions that prevent the recovery.
     pub blockers: Vec<Concern>,
-    /// Conditions to review before the recovery.
+    /// Facts that do not prevent the recovery.
     pub warnings: Vec<Concern>,
     /// Whether the sequence is dropped after the recovery.
     pub(super) stays_dropped: bool,
+    /// Whether the sequence moves by the margin even if no source shows it to be behind.
+    pub(super) is_in_doubt: bool,
 }
 
 impl Plan {
@@ -111,6 +113,7 @@ impl Plan {
             blockers,
             warnings,
             stays_dropped: false,
+            is_in_doubt: options.is_in_doubt,
         };
         match plan.decide(options) {
             Ok(action) if plan.blockers.is_empty() => plan.action = action,
@@ -136,13 +139,23 @@ impl Plan {
 
     /// Returns whether the row or a key has to move.
     pub(super) fn is_behind(&self) -> bool {
-        self.evidence.contradictions().next().is_some()
+        self.is_in_doubt
+            || self.evidence.contradictions().next().is_some()
             || self.keys.as_ref().is_some_and(|keys| keys.outdated() > 0)
     }
 
     /// Returns the target, or an error if the plan has a blocker.
     pub(super) fn approved_target(&self) -> Result<Option<Target>, Error> {
         self.blockers.first().map_or(Ok(self.target), |blocker| Err(self.blocked(blocker)))
+    }
+
+    /// Turns the warnings that match into blockers.
+    #[cfg(feature = "sqlite")]
+    pub(super) fn block_on(&mut self, is_blocker: impl Fn(&Concern) -> bool) {
+        self.blockers.extend(self.warnings.extract_if(.., |concern| is_blocker(concern)));
+        if !self.blockers.is_empty() {
+            self.action = Action::Blocked;
+        }
     }
 
     pub(super) fn blocked(&self, reason: impl std::fmt::Display) -> Error {
@@ -154,7 +167,9 @@ impl Plan {
         self.evidence.check_kind(options)?;
         let is_unknown = row.is_none() && self.evidence.observations.is_empty() && !is_per_key;
         if let Some(value) = self.foreign_watermark() {
-            self.warnings.push(Concern::ForeignWatermark(value));
+            if !options.own_watermarks {
+                return Err(Concern::ForeignWatermark(value));
+            }
             if is_unknown && creation.is_none() {
                 return Ok(Action::Skip);
             }
@@ -196,17 +211,20 @@ impl Plan {
         })
     }
 
-    /// Returns the value of the furthest unused watermark that would contradict the row.
+    /// Returns the value of the furthest unused watermark that would contradict the row, or that
+    /// stands for the watermarks of keys.
     fn foreign_watermark(&self) -> Option<i64> {
         let Evidence { row, watermarks, applicable, .. } = &self.evidence;
         let unused = watermarks.found.iter().filter(|found| !applicable.contains(found));
         unused
-            .filter(|found| found.watermark.contradicts(row.as_ref()))
+            .filter(|found| {
+                found.watermark.row.is_per_key() || found.watermark.contradicts(row.as_ref())
+            })
             .max_by_key(|found| found.watermark.position())
             .map(|found| found.watermark.row.timestamp.value)
     }
 
-    /// Warns of sources with another definition. Fails if one runs in the opposite direction,
+    /// Reports sources with another definition. Fails if one runs in the opposite direction,
     /// because its value cannot be compared.
     fn compare_definitions(
         &mut self,
@@ -237,23 +255,32 @@ impl Plan {
         definition: Definition,
         options: &RecoveryOptions,
     ) -> Result<bool, Concern> {
-        let drops = options.saved.iter().filter(|saved| saved.is_dropped).map(|saved| saved.value);
-        let dropped_at = drops.reduce(|a, b| definition.furthest(a, b));
-        let (warning, is_dropped) = match (self.evidence.row, dropped_at) {
+        let drops = options.saved.iter().filter(|saved| saved.is_dropped);
+        let mut standing = drops.filter(|saved| !self.was_revived(saved, definition));
+        let (fact, is_dropped) = match (self.evidence.row, standing.next()) {
             (Some(row), _) if row.retired => (Concern::Dropped, true),
             (Some(_), None) => return Ok(false),
-            // A parent row never moves, so it cannot show a later revival.
-            (Some(row), Some(_)) if row.is_per_key() => return Err(Concern::DroppedInList),
-            // The sequence was probably revived after the list was saved.
-            (Some(row), Some(value)) if definition.is_beyond(row.timestamp.value, value) => {
-                (Concern::DroppedInList, false)
-            }
             (Some(_), Some(_)) => return Err(Concern::DroppedInList),
-            (None, Some(_)) => (Concern::DroppedInList, true),
+            (None, Some(_)) => (Concern::Dropped, true),
             (None, None) => (Concern::MayBeDropped, false),
         };
-        self.warnings.push(warning);
+        self.warnings.push(fact);
         Ok(is_dropped)
+    }
+
+    /// Returns whether the row has replaced the one that was saved as dropped. The store's own
+    /// watermarks then have the final state of that one, under another identity.
+    fn was_revived(&self, saved: &SavedSequence, definition: Definition) -> bool {
+        let Some(row) = self.evidence.row else { return false };
+        let is_final = |old: Row| match saved.created {
+            Some(_) => old.created == saved.created,
+            // A parent row never moves, so its value cannot tell.
+            None => !row.is_per_key() && !definition.is_beyond(saved.value, old.timestamp.value),
+        };
+        self.evidence.applicable.iter().any(|found| {
+            let old = found.watermark.row;
+            found.origin.kind == WatermarkKind::Store && old.created != row.created && is_final(old)
+        })
     }
 
     fn propose(
@@ -263,15 +290,10 @@ impl Plan {
     ) -> Result<Target, Concern> {
         let evidence = &self.evidence;
         let current = evidence.row.map_or(definition.initial_value(), |row| row.timestamp.value);
-        // Adding the margin only after a contradiction makes recovery idempotent.
-        if evidence.contradictions().next().is_none() {
-            let skipped = definition.ids_after(current, options.margin.unwrap_or(0));
-            if let Some(ids) =
-                skipped.filter(|_| options.margin > Some(0) && !evidence.is_dropped())
-            {
-                let name = evidence.name.shell_argument();
-                let how = format!("run `lseq advance --above={} {name}`", ids.last());
-                self.warnings.push(Concern::MarginNotApplied(how));
+        // Adding the margin only to a row that may be behind makes recovery idempotent.
+        if !self.is_behind() {
+            if options.margin > Some(0) && !evidence.is_dropped() {
+                self.warnings.push(Concern::margin_not_applied());
             }
             return Ok(Target { value: current, margin: 0, definition });
         }
@@ -292,10 +314,15 @@ impl Plan {
         // S17: clients refuse a row that has a watermark's value but another node.
         let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
         let (usual, limit) = (self.usual_margin(definition), remaining / 100);
-        if options.margin.is_none() && limit < usual && evidence.may_be_incomplete() {
-            self.warnings.push(Concern::SmallMargin(limit.max(minimum).min(remaining)));
+        let is_complete = options.answer() == Some(true);
+        let may_lack_ids = !is_complete && (self.is_in_doubt || evidence.may_be_incomplete());
+        // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
+        let issues_ids = remaining > 0 && !self.stays_dropped;
+        if options.margin.is_none() && limit < usual && may_lack_ids && issues_ids {
+            self.blockers.push(Concern::SmallMargin(limit.max(minimum)));
         }
-        let margin = options.margin.unwrap_or(usual.min(limit));
+        let is_exact = is_complete || (definition.is_strict() && !may_lack_ids);
+        let margin = options.margin.unwrap_or(if is_exact { 0 } else { usual.min(limit) });
         let margin = margin.max(minimum).min(remaining);
         // S12: only the part of the jump that rests on the operator's input needs confirmation.
         let jump = definition.remaining(trusted) - remaining + options.margin.map_or(0, |_| margin);

@@ -19,6 +19,14 @@ pub(super) struct RecordSearch<'a> {
     pub(super) deadline: Instant,
 }
 
+impl RecordPage {
+    /// Selects the furthest records of a day, by reading against the sequence's direction.
+    pub(super) fn furthest(day: u32, definition: Definition, limit: u32) -> Self {
+        let is_rising = definition.increment_by() < 0;
+        Self { day, from: if is_rising { i64::MIN } else { i64::MAX }, is_rising, limit }
+    }
+}
+
 impl RecordSearch<'_> {
     /// Searches every day, because the latest record is not the furthest after a rollback.
     pub(super) async fn furthest(&self) -> Result<Option<Record>, StoreError> {
@@ -38,10 +46,7 @@ impl RecordSearch<'_> {
     }
 
     async fn furthest_on(&self, day: u32) -> Result<Option<Record>, StoreError> {
-        // Read against the sequence's direction.
-        let is_rising = self.definition.increment_by() < 0;
-        let from = if is_rising { i64::MIN } else { i64::MAX };
-        let mut page = RecordPage { day, from, is_rising, limit: FIRST_PAGE_SIZE };
+        let mut page = RecordPage::furthest(day, self.definition, FIRST_PAGE_SIZE);
         loop {
             let mut records = self.records.read_records(self.name, page, self.deadline).await?;
             let is_complete = records.len() < page.limit as usize;

@@ -11,12 +11,12 @@ use crate::failure::Failure;
 use crate::key_list::KeyListArgs;
 use crate::scan::ScanArgs;
 
-/// Recover sequences after a crash or a restore, or move them from another store
+/// Recover sequences after a crash, a restore or the loss of a store
 ///
-/// Compares each row with its watermarks, its reservation records and any evidence you add. A row
-/// that is behind moves past the evidence plus a margin, and a missing one is restored with its
-/// definition. The same applies to each key of a per-key sequence. Changes no row without --execute,
-/// and is safe to repeat or interrupt. See docs/recovery.md for the procedure.
+/// Compares each sequence and key with its watermarks, its reservation records and any evidence you
+/// add, and moves it past that evidence. If the store has lost writes and the evidence may be
+/// incomplete, every sequence moves by a margin, even one that was not named. Changes nothing
+/// without --execute, and is safe to repeat or interrupt. See docs/recovery.md for the procedure.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json, one object per sequence:
   {"sequence":..,"action":..,"before":..,"after":..,"next":..,"margin":..,"changed":..,
@@ -26,7 +26,7 @@ use crate::scan::ScanArgs;
 action is keep, advance, restore, revive, skip or blocked. A blocked sequence causes exit code 1.
 A per-key sequence has no before, after, next or evidence, and adds "per_key":true and "keys":
 null, or the counts and lists of `lseq import` plus "unchecked".
-With --publish: {"sequence":..,"published":..,"sources":[..]}."#)]
+With --publish: {"sequence":..,"published":..,"sources":[..],"blockers":[..]}."#)]
 #[command(mut_args = summarize)]
 #[expect(clippy::struct_excessive_bools, reason = "independent command-line flags")]
 pub(crate) struct Args {
@@ -39,18 +39,25 @@ pub(crate) struct Args {
     /// Copy this host's evidence of a rollback to the store, so that all clients refuse and a
     /// recovery on any host finds it; advances nothing
     #[arg(long, conflicts_with_all = [
-        "execute", "from", "keys", "without_keys", "all_keys", "above", "margin", "revive", "yes",
+        "execute", "from", "keys", "without_keys", "all_keys", "above", "margin", "key_margin",
+        "revive", "yes", "complete", "incomplete",
     ])]
     pub(super) publish: bool,
-    /// Use the saved output of `lseq --json list` as evidence; can be repeated
+    /// Every client host has published, or the backup was written after all clients had stopped;
+    /// adds no margin
+    #[arg(long, conflicts_with = "incomplete")]
+    pub(super) complete: bool,
+    /// Some evidence may be lost; moves every sequence and key by the margin
+    #[arg(long)]
+    pub(super) incomplete: bool,
+    /// Use a file from `lseq backup` or `lseq --json list` as evidence; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) from: Vec<PathBuf>,
     /// Use a CSV file of keys and their last IDs as evidence for a per-key sequence; `-` reads
     /// standard input; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) keys: Vec<PathBuf>,
-    /// Recover per-key sequences without a key list; a lost key that no watermark shows then
-    /// reissues its IDs
+    /// Confirm that the evidence shows every key; a lost key that it lacks reissues its IDs
     #[arg(long, hide_short_help = true)]
     pub(super) without_keys: bool,
     /// Move every key by the margin, even if no evidence shows it to be behind; each run moves the
@@ -61,15 +68,22 @@ pub(crate) struct Args {
     #[arg(long, value_name = "ID", allow_negative_numbers = true)]
     above: Option<i64>,
     /// IDs to skip beyond the evidence [default: the larger of a million and ten blocks, at most 1%
-    /// of those remaining; for a key 100, or 0 if --watermark-store is the only evidence needed]
+    /// of those remaining; 100 for a key]; 0 implies --complete
     #[arg(long, value_name = "N", allow_negative_numbers = true, hide_short_help = true)]
     margin: Option<u64>,
+    /// IDs to skip in each key [default: --margin]
+    #[arg(long, value_name = "N", value_parser = crate::commands::count)]
+    #[arg(allow_negative_numbers = true, hide_short_help = true)]
+    key_margin: Option<u64>,
     /// Bring the named sequences back even if they were dropped
     #[arg(long, requires = "names")]
     pub(super) revive: bool,
-    /// Also use watermarks that appear to belong to another store with the same name
+    /// Use the watermarks of other tables with the same names, which this store replaces
     #[arg(long, hide_short_help = true)]
     all_watermarks: bool,
+    /// Disregard the watermarks of other tables with the same names, which are unrelated
+    #[arg(long, hide_short_help = true, conflicts_with = "all_watermarks")]
+    own_watermarks: bool,
     /// Proceed without evidence that cannot be read; this can reissue IDs
     #[arg(long, hide_short_help = true)]
     pub(super) ignore_unreadable: bool,
@@ -77,11 +91,11 @@ pub(crate) struct Args {
     /// remaining
     #[arg(long)]
     yes: bool,
-    /// Time for running servers to publish their evidence [default: 5s on a cluster without
-    /// --watermark-store, otherwise 0s]
+    /// Time for running servers to publish their evidence, and afterward to discard their buffers
+    /// [default: 5s on a cluster without --watermark-store, otherwise 0s]
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
     #[arg(requires = "execute", hide_short_help = true)]
-    pub(super) wait: Option<Duration>,
+    wait: Option<Duration>,
     #[command(flatten)]
     pub(super) scan: ScanArgs,
     #[command(flatten)]
@@ -116,7 +130,17 @@ impl Args {
             .all_keys(self.all_keys)
             .without_keys(self.without_keys)
             .all_watermarks(self.all_watermarks)
+            .own_watermarks(self.own_watermarks)
             .ignore_unreadable(self.ignore_unreadable);
+        if self.complete || self.incomplete {
+            options = options.complete(self.complete);
+        }
+        if let Some(time) = self.wait {
+            options = options.wait(time);
+        }
+        if let Some(margin) = self.key_margin {
+            options = options.key_margin(margin);
+        }
         if self.yes {
             options = options.max_jump(u64::MAX);
         }

@@ -1,91 +1,107 @@
-//! Evidence from outside the store: saved lists and application data.
+//! Evidence from outside the store: backups, saved lists, key lists and application data.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use lamport_seq::__private::text;
-use lamport_seq::recovery::{RecoveryOptions, SavedSequence, Source};
+use lamport_seq::recovery::{Input, KeyValues, RecoveryOptions, SavedSequence, Source};
 use lamport_seq::store::cql::scan::Column;
 use lamport_seq::store::{StoreError, StoreErrorKind};
-use lamport_seq::{Error, Key, SequenceName};
+use lamport_seq::{Definition, Error, SequenceName};
+use tokio::task::block_in_place;
 
 use super::args::Args;
+use crate::backup::{self, Backup};
 use crate::client::Client;
 use crate::context::Context;
 use crate::failure::Failure;
+use crate::key_list::KeyFile;
+use crate::key_report::Console;
 use crate::printer::Printer;
-use crate::saved_list;
-use crate::scan::ScanArgs;
 
-/// Enough for about 200,000 sequences.
-const MAX_LIST_SIZE: u64 = 64 << 20;
+type Found = Vec<(Source, Result<i64, StoreError>)>;
 
-/// One sequence's entry in a saved list.
+/// One sequence's entry in a backup or a saved list.
 struct ListEntry {
     file: String,
     state: Result<SavedSequence, String>,
 }
 
-/// The lists and columns that the operator has supplied.
-pub(super) struct Inputs<'a> {
+/// The inputs that are read and validated before connecting.
+#[derive(Default)]
+pub(super) struct Files {
     saved: BTreeMap<SequenceName, Vec<ListEntry>>,
-    saved_keys: BTreeMap<SequenceName, Vec<(Key, i64)>>,
+    saved_keys: Vec<(SequenceName, KeyValues)>,
     columns: BTreeSet<(SequenceName, Column)>,
-    scan: &'a ScanArgs,
-    printer: Printer,
 }
 
-impl<'a> Inputs<'a> {
-    /// Reads and validates the inputs without connecting.
-    pub(super) fn read(args: &'a Args, context: &Context) -> Result<Self, Failure> {
-        let mut saved = BTreeMap::<_, Vec<_>>::new();
-        let mut saved_keys = BTreeMap::<_, Vec<_>>::new();
+impl Files {
+    pub(super) fn read(args: &Args, context: &Context) -> Result<Self, Failure> {
+        let mut files = Self { columns: args.scan.columns(context)?, ..Self::default() };
         for path in &args.from {
             let file = path.display().to_string();
-            let invalid = |problem: &str| {
-                Failure::usage(format!("{file}: {problem}"))
-                    .hint("nothing was changed; pass the unmodified output of `lseq --json list`")
-            };
-            let text = text::read(path, MAX_LIST_SIZE, context.timeout()?)
-                .map_err(|error| invalid("cannot read the list").source(error))?;
-            let mut entries = saved_list::parse(&text).map_err(|problem| invalid(&problem))?;
-            for (name, key, value) in saved_list::take_keys(&mut entries) {
-                saved_keys.entry(name).or_default().push((key, value));
-            }
+            let Backup { entries, keys } = backup::open(path, context.timeout()?, context.printer)?;
+            files.saved_keys.extend(keys);
             for (name, state) in entries {
-                saved.entry(name).or_default().push(ListEntry { file: file.clone(), state });
+                files.saved.entry(name).or_default().push(ListEntry { file: file.clone(), state });
             }
         }
-        let columns = args.scan.columns(context)?;
-        Ok(Self { saved, saved_keys, columns, scan: &args.scan, printer: context.printer })
+        Ok(files)
     }
 
     pub(super) fn names(&self) -> impl Iterator<Item = &SequenceName> {
         self.saved.keys().chain(self.columns.iter().map(|(name, _)| name))
     }
 
-    pub(super) fn columns(&self, name: &SequenceName) -> impl Iterator<Item = &Column> {
+    fn columns(&self, name: &SequenceName) -> impl Iterator<Item = &Column> {
         self.columns.iter().filter(move |(owner, _)| owner == name).map(|(_, column)| column)
     }
+}
 
-    pub(super) fn saved_keys(&self, name: &SequenceName) -> &[(Key, i64)] {
-        self.saved_keys.get(name).map_or(&[], Vec::as_slice)
+/// Everything that the operator has supplied.
+pub(super) struct Inputs<'a> {
+    args: &'a Args,
+    files: Files,
+    client: &'a Client,
+    printer: Printer,
+    /// The problem with a key list that has ended the run.
+    pub(super) error: Option<anyhow::Error>,
+}
+
+impl<'a> Inputs<'a> {
+    pub(super) fn new(args: &'a Args, files: Files, client: &'a Client, printer: Printer) -> Self {
+        Self { args, files, client, printer, error: None }
     }
 
-    /// Returns whether a saved list or a column has evidence about the keys of a sequence.
-    pub(super) fn has_keys(&self, name: &SequenceName) -> bool {
-        self.saved_keys.contains_key(name) || self.columns(name).any(Column::has_keys)
+    /// Returns the files and columns that were read for a sequence.
+    pub(super) fn sources(&self, name: &SequenceName) -> impl Iterator<Item = Source> {
+        let lists = self.args.from.iter().chain(self.key_lists(name));
+        let columns = self.files.columns(name).map(|column| Source::Data(column.to_string()));
+        lists.map(|path| Source::Saved(path.display().to_string())).chain(columns)
     }
 
-    /// Adds a sequence's entries in the saved lists to `options`.
-    pub(super) fn add_saved(
-        &self,
-        name: &SequenceName,
-        mut options: RecoveryOptions,
-    ) -> RecoveryOptions {
-        if !self.saved.is_empty() && !self.saved.contains_key(name) {
-            self.printer.warning(&format!("no saved list contains sequence `{name}`"));
+    /// Returns the files from `--keys`, which belong to the one named sequence.
+    fn key_lists(&self, name: &SequenceName) -> &'a [std::path::PathBuf] {
+        let is_named = |given: &String| SequenceName::new(given.as_str()).as_ref() == Ok(name);
+        if self.args.names.iter().any(is_named) { &self.args.keys } else { &[] }
+    }
+
+    fn read_key_lists(&self, name: &SequenceName, values: &mut KeyValues) -> anyhow::Result<()> {
+        for path in self.key_lists(name) {
+            let file = KeyFile::open(path, self.client.timeout())?;
+            let format = self.args.list.format(name.as_str(), values.definition());
+            file.read(format, self.printer, |entry| values.add(&entry.key, entry.value))?;
         }
-        for ListEntry { file, state } in self.saved.get(name).into_iter().flatten() {
+        Ok(())
+    }
+}
+
+impl Input for Inputs<'_> {
+    fn names(&self) -> Vec<SequenceName> {
+        self.files.names().cloned().collect()
+    }
+
+    fn saved(&self, name: &SequenceName, mut options: RecoveryOptions) -> RecoveryOptions {
+        for ListEntry { file, state } in self.files.saved.get(name).into_iter().flatten() {
             options = match state {
                 Ok(saved) => options.saved(file, *saved),
                 Err(problem) => {
@@ -96,39 +112,49 @@ impl<'a> Inputs<'a> {
                 }
             };
         }
-        options
+        let has_keys =
+            !self.key_lists(name).is_empty() || self.files.columns(name).any(Column::has_keys);
+        if has_keys { options.per_key(true) } else { options }
     }
 
-    /// Scans a sequence's columns and adds the results to `options`.
-    pub(super) fn add_data(
-        &self,
-        client: &Client,
-        name: &SequenceName,
-        mut options: RecoveryOptions,
-    ) -> Result<RecoveryOptions, Error> {
-        let columns: Vec<_> = self.columns(name).collect();
-        if columns.is_empty() {
-            if !self.columns.is_empty() {
-                self.printer.warning(&format!("sequence `{name}` has no column to scan"));
-            }
-            return Ok(options);
+    fn data(&mut self, name: &SequenceName, definition: Definition) -> Found {
+        let scan = |column: &Column| {
+            let Self { args, client, printer, .. } = *self;
+            let summary =
+                block_in_place(|| args.scan.scan(client, printer, column, Some(definition)));
+            let furthest = summary.map(|summary| {
+                printer.note(&format!("scanned {column}: {summary}"));
+                summary.furthest(definition.increment_by() > 0)
+            });
+            Some((Source::Data(column.to_string()), furthest.transpose()?))
+        };
+        self.files.columns(name).filter(|column| !column.has_keys()).filter_map(scan).collect()
+    }
+
+    fn keys(&mut self, name: &SequenceName, values: &mut KeyValues) -> Result<Found, Error> {
+        for (_, saved) in self.files.saved_keys.extract_if(.., |(owner, _)| owner == name) {
+            values.add_saved(&saved)?;
         }
-        // The definition selects the sequence's IDs, and it may survive only in the evidence.
-        let catalog = client.catalog().timeout(client.timeout());
-        let draft = client.wait(catalog.plan_recovery(name, &options))?;
-        let Some(definition) = draft.evidence.definition else { return Ok(options) };
-        for column in columns {
-            let source = Source::Data(column.to_string());
-            match self.scan.scan(client, self.printer, column, Some(definition)) {
-                Ok(summary) => {
-                    self.printer.note(&format!("scanned {column}: {summary}"));
-                    if let Some(id) = summary.furthest(definition.increment_by() > 0) {
-                        options = options.observed(source, id);
-                    }
-                }
-                Err(error) => options = options.unreadable(source, error),
+        if let Err(error) = self.read_key_lists(name, values) {
+            let message = error.to_string();
+            self.error = Some(error);
+            return Err(Error::InvalidOption(message));
+        }
+        let (Self { args, client, printer, .. }, mut failed) = (&*self, Vec::new());
+        for column in self.files.columns(name) {
+            match block_in_place(|| args.scan.scan_keys(client, *printer, column, values)) {
+                Ok(summary) => printer.note(&format!("scanned {column}: {summary}")),
+                Err(error) => failed.push((Source::Data(column.to_string()), Err(error))),
             }
         }
-        Ok(options)
+        Ok(failed)
+    }
+
+    fn progress(&self) -> Box<dyn FnMut(u64, u64) + Send> {
+        Console(self.printer).progress()
+    }
+
+    fn waiting(&self, time: Duration) {
+        Console(self.printer).waiting(time);
     }
 }

@@ -2,223 +2,111 @@
 
 mod args;
 mod inputs;
-mod keys;
 mod output;
 mod summary;
 
 use std::collections::BTreeSet;
-use std::time::Duration;
 
-use lamport_seq::recovery::{Action, Concern, Evidence, Plan, RecoveryOptions, Source};
-use lamport_seq::store::WatermarkKind;
-use lamport_seq::store::cql::CqlStore;
-use lamport_seq::{Catalog, Error, SequenceName};
+use lamport_seq::__private::Suggestion;
+use lamport_seq::recovery::{Action, Evidence, Plan, Recovery, Source};
+use lamport_seq::{Error, Key, SequenceName};
 
 pub(crate) use self::args::Args;
 use self::inputs::Inputs;
-use self::summary::Summary;
 use crate::client::Client;
 use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
+use crate::printer::OutputError;
 use crate::report;
-use crate::target::Target;
-
-/// The time within which a running server reacts to a notice (S20).
-const FOLLOWER_DELAY: Duration = Duration::from_secs(5);
-
-/// After this many sequences in a row time out, the store is taken to be unavailable. Each of the
-/// others would wait for the same timeout.
-const MAX_TIMEOUTS: usize = 2;
-
-const RETRY: &str = "resolve the problem and run the command again; recovered sequences do not \
-    move twice";
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let names = self.names.iter().map(|name| super::name(name));
-        let names = names.collect::<Result<_, _>>()?;
-        let (options, inputs) = (self.options()?, Inputs::read(&self, context)?);
-        if self.publish && (inputs.names().next().is_some() || self.definition.is_given()) {
+        let names: BTreeSet<_> = names.collect::<Result<_, _>>()?;
+        let (options, files) = (self.options()?, inputs::Files::read(&self, context)?);
+        if self.publish && (files.names().next().is_some() || self.definition.is_given()) {
             let message = "--publish copies only watermarks, and takes no other evidence";
             return Err(Failure::usage(message).hint("pass that evidence with --execute").into());
         }
-        let client = context.connect_existing()?;
+        let client = &context.connect_existing()?;
         let catalog = client.catalog().timeout(client.timeout());
-        let mut recovery =
-            Recovery { args: &self, context, inputs, options, names, catalog, client };
-        if self.names.is_empty() {
-            recovery.select_all()?;
+        let inputs = Inputs::new(&self, files, client, context.printer);
+        let mut recovery = Recovery::with_input(&catalog, options, inputs).only(names.clone());
+        let result = match (self.publish, self.execute) {
+            (true, _) => client.wait(recovery.publish()),
+            (_, true) => client.wait(recovery.execute()),
+            _ => client.wait(recovery.plan()),
+        };
+        if let Some(error) = recovery.input_mut().error.take() {
+            return Err(error);
         }
-        if self.execute && recovery.wait_for_servers()? && self.names.is_empty() {
-            // A server may have published a sequence that no other source knows.
-            recovery.select_all()?;
-        }
-        recovery.run()
+        Run { args: &self, context, client, names, recovery: &recovery }.report(result)
     }
 }
 
-/// One run of the command.
-struct Recovery<'a> {
+/// A finished run of the command.
+struct Run<'a> {
     args: &'a Args,
     context: &'a Context,
-    inputs: Inputs<'a>,
-    options: RecoveryOptions,
+    client: &'a Client,
     names: BTreeSet<SequenceName>,
-    catalog: Catalog,
-    client: Client,
+    recovery: &'a Recovery<Inputs<'a>>,
 }
 
-impl Recovery<'_> {
-    /// Selects every sequence that any source knows.
-    fn select_all(&mut self) -> anyhow::Result<()> {
-        let inventory = self.client.wait(self.catalog.inventory())?;
-        for unreadable in &inventory.unreadable {
-            if !self.args.ignore_unreadable {
-                let hint = "nothing was changed; fix the source, or pass --ignore-unreadable at \
-                    the risk of reissuing IDs";
-                return Err(Failure::refused(unreadable.to_string()).hint(hint).into());
-            }
-            self.context.printer.warning(&unreadable.to_string());
-        }
-        self.names.extend(inventory.names.into_iter().chain(self.inputs.names().cloned()));
-        self.options = self.options.clone().instances(inventory.instances);
-        Ok(())
-    }
-
-    /// Lets running servers publish reservations that only they remember (S19). Returns whether it
-    /// waited for them.
-    fn wait_for_servers(&self) -> Result<bool, Error> {
-        let store = &self.client.store;
-        let is_needed = store.downcast::<CqlStore>().is_some()
-            && store.watermark_origins().iter().all(|at| at.kind != WatermarkKind::Independent);
-        let wait = self.args.wait.or(is_needed.then_some(FOLLOWER_DELAY));
-        let Some(wait) = wait.filter(|wait| !wait.is_zero()) else { return Ok(false) };
-        for name in &self.names {
-            match self.client.wait(self.catalog.request_evidence(name)) {
-                // Older installations have no notices. `finish` warns about that.
-                Err(Error::Refused { .. }) => return Ok(false),
-                result => result?,
-            }
-        }
-        self.context.printer.note(&format!("waiting {wait:?} for evidence from running servers"));
-        std::thread::sleep(wait);
-        Ok(true)
-    }
-
-    fn run(&self) -> anyhow::Result<Exit> {
-        if self.names.is_empty() && !self.args.publish {
-            let message = format!("found no sequences for {}", self.client.store.location());
-            let hint = "check the store and the watermark options, or pass a list with --from";
-            return Err(Failure::refused(message).hint(hint).into());
-        }
-        let mut summary = Summary::default();
-        let mut unverified = Vec::new();
-        for name in &self.names {
-            match self.recover(name, self.options.clone()) {
-                // Whether that is enough depends on what the other sequences show.
-                Ok(plan) if plan.rests_on_store() && plan.action == Action::Keep => {
-                    unverified.push(plan);
+impl Run<'_> {
+    fn report(&self, result: Result<(), Error>) -> anyhow::Result<Exit> {
+        let (mut failures, mut exit, mut printed) = (0, Exit::Refused, Ok(()));
+        for (name, plan) in self.recovery.plans() {
+            match plan {
+                Ok(plan) => {
+                    let is_refused = plan.action == Action::Skip && self.names.contains(name);
+                    failures += usize::from(
+                        !plan.blockers.is_empty() || (is_refused && !self.args.publish),
+                    );
+                    printed = printed.and(self.print(plan));
                 }
-                result => self.report(name, result, &mut summary)?,
+                Err(error) => {
+                    failures += 1;
+                    exit = self.outage(error).unwrap_or(exit);
+                    let error = explain(name, error).context(format!("cannot recover `{name}`"));
+                    report::report_as(&error, self.context, |_| exit);
+                }
             }
         }
-        for plan in unverified {
-            let name = plan.evidence.name.clone();
-            let result = if summary.has_lost_writes && !self.args.publish {
-                self.recover(&name, self.options.clone().after_lost_writes())
-            } else {
-                Ok(plan)
-            };
-            self.report(&name, result, &mut summary)?;
+        if let Err(error) = result {
+            if let Some(exit) = self.outage(&error) {
+                let failure = Failure::new(exit, "the recovery stopped").source(error);
+                return Err(failure.hint(summary::RETRY).into());
+            }
+            if failures == 0 {
+                return Err(error.into());
+            }
         }
-        self.finish(summary)
+        self.finish(failures, exit)?;
+        super::check_output(printed, self.args.execute)?;
+        Ok(Exit::Done)
     }
 
-    fn recover(&self, name: &SequenceName, options: RecoveryOptions) -> anyhow::Result<Plan> {
-        let Self { client, catalog, args, inputs, .. } = self;
-        self.reject_key(name)?;
-        let options = inputs.add_saved(name, options);
-        if !args.keys.is_empty() || inputs.has_keys(name) {
-            return self.recover_keys(name, options);
-        }
-        let options = inputs.add_data(client, name, options)?;
-        let plan = client.wait(catalog.plan_recovery(name, &options))?;
-        if plan.evidence.is_per_key {
-            return self.recover_keys(name, options);
-        }
-        if args.publish {
-            client.wait(catalog.publish(&plan))?;
-        } else if args.execute && plan.action != Action::Blocked {
-            client.wait(catalog.recover(&plan))?;
-        }
-        Ok(plan)
+    /// Returns the exit code for an error that shows the store to be unavailable.
+    fn outage(&self, error: &Error) -> Option<Exit> {
+        let exit = if self.args.execute { Exit::Unknown } else { Exit::Unavailable };
+        (error.is_retryable() || error.is_unknown()).then_some(exit)
     }
 
-    /// Prints the result for one sequence. Fails only if the others cannot be recovered either.
-    fn report(
-        &self,
-        name: &SequenceName,
-        result: anyhow::Result<Plan>,
-        summary: &mut Summary,
-    ) -> anyhow::Result<()> {
-        let error = match result {
-            Ok(plan) => {
-                self.print(&plan, summary);
-                summary.timeouts_in_a_row = 0;
+    fn print(&self, plan: &Plan) -> Result<(), OutputError> {
+        let (execute, sources) = (self.args.execute, self.sources(plan));
+        let (text, object) = if self.args.publish {
+            // A host always publishes all its evidence, so names only shorten the report.
+            let is_named = self.names.is_empty() || self.names.contains(&plan.evidence.name);
+            if !is_named && plan.blockers.is_empty() && !plan.shows_lost_writes() {
                 return Ok(());
             }
-            // An invalid key list, which is only accepted with a single name.
-            Err(error) if error.is::<Failure>() && self.names.len() == 1 => return Err(error),
-            Err(error) => error,
-        };
-        let mut exit = Exit::Refused;
-        if error.downcast_ref::<Error>().is_some_and(is_transient) {
-            exit = if self.args.execute { Exit::Unknown } else { Exit::Unavailable };
-            summary.timeouts_in_a_row += 1;
-            if summary.timeouts_in_a_row >= MAX_TIMEOUTS.min(self.names.len()) {
-                let message = format!("recovery stopped at sequence `{name}`");
-                return Err(Failure::new(exit, message).source(error).hint(RETRY).into());
-            }
-            summary.outage = Some(exit);
-        }
-        let error = error.context(format!("cannot recover `{name}`"));
-        report::report_as(&error, self.context, |_| exit);
-        summary.failures += 1;
-        Ok(())
-    }
-
-    /// Fails for the name of a key, which must not be restored as an ordinary sequence.
-    fn reject_key(&self, name: &SequenceName) -> anyhow::Result<()> {
-        let target = Target { name: name.clone(), key: None };
-        let Target { name: parent, key: Some(_) } =
-            self.client.wait(target.resolve(&self.catalog))?
-        else {
-            return Ok(());
-        };
-        let parent = parent.shell_argument();
-        let hint = format!("run `lseq recover {parent}`; --keys adds the IDs that you know");
-        Err(Failure::refused(Error::IsKey { name: name.clone() }.to_string()).hint(hint).into())
-    }
-
-    fn print(&self, plan: &Plan, summary: &mut Summary) {
-        let Args { execute, publish, ref names, .. } = *self.args;
-        let sources = self.sources(plan);
-        let (is_failure, (text, object)) = if publish {
-            let is_unread = |blocker: &Concern| matches!(blocker, Concern::Unreadable(_));
-            (plan.blockers.iter().any(is_unread), output::published(plan, &sources))
+            output::published(plan, &sources)
         } else {
-            let is_refused = plan.action == Action::Skip && !names.is_empty();
-            let output =
-                (output::text(plan, &sources, execute), output::object(plan, &sources, execute));
-            (is_refused || plan.action == Action::Blocked, output)
+            (output::text(plan, &sources, execute), output::object(plan, &sources, execute))
         };
-        summary.add(plan, is_failure);
-        let text = report::on_the_same_store(&text, self.context);
-        // A closed pipe must not leave the remaining sequences unrecovered.
-        if let Err(error) = self.context.printer.answer(text, &object) {
-            summary.output_error = Some(error);
-        }
+        self.context.printer.answer(report::on_the_same_store(&text, self.context), &object)
     }
 
     /// Returns every source that was read for a sequence, whether or not it held evidence.
@@ -227,23 +115,28 @@ impl Recovery<'_> {
         let watermarks = self.client.store.watermark_origins().into_iter().map(Source::Watermark);
         let records =
             (!is_per_key && plan.evidence.definition.is_some()).then_some(Source::Records);
-        let lists = self.args.from.iter().chain(&self.args.keys);
+        let given = observations.iter().map(|seen| seen.source.clone());
         let mut sources: Vec<_> = watermarks
             .chain(records)
-            .chain(lists.map(|path| Source::Saved(path.display().to_string())))
-            .chain(self.inputs.columns(name).map(|column| Source::Data(column.to_string())))
-            .chain(
-                observations
-                    .iter()
-                    .map(|seen| seen.source.clone())
-                    .filter(|s| *s == Source::Operator),
-            )
+            .chain(self.recovery.input().sources(name))
+            .chain(given.filter(|source| *source == Source::Operator))
             .collect();
         sources.retain(|source| unreadable.iter().all(|failed| failed.source != *source));
         sources
     }
 }
 
-fn is_transient(error: &Error) -> bool {
-    error.is_retryable() || error.is_unknown()
+/// Adds the command that recovers a key to the error for its name.
+fn explain(name: &SequenceName, error: &Error) -> anyhow::Error {
+    match (error, Key::split(name.as_str())) {
+        (Error::IsKey { .. }, Some((parent, _))) => {
+            let hint = format!(
+                "run {}, or {} to add the IDs that you know",
+                Suggestion::Recover,
+                Suggestion::RecoverKeys(parent)
+            );
+            Failure::refused(error.to_string()).hint(hint).into()
+        }
+        _ => error.clone().into(),
+    }
 }

@@ -1,5 +1,6 @@
 //! Formats a recovery plan as text or JSON.
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::{one_line, visible_name};
 use lamport_seq::recovery::{Action, Concern, Plan, Source};
 use serde_json::{Value, json};
@@ -30,12 +31,32 @@ pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String
     } else {
         describe_row(plan, sources, &mut add);
     }
-    for (label, concerns) in [("warning", &plan.warnings), ("blocker", &plan.blockers)] {
-        for concern in concerns {
+    for (label, concerns) in [("note", &plan.warnings), ("blocker", &plan.blockers)] {
+        // The question is about all sequences, so it follows the last one.
+        for concern in
+            concerns.iter().filter(|it| label != "note" || !matches!(it, Concern::Unanswered))
+        {
             add(label, concern.to_string());
+            remedy(plan, concern).into_iter().for_each(|remedy| add("hint", remedy));
         }
     }
     lines.join("\n")
+}
+
+/// Returns the advice for a concern that no option of this command resolves by itself.
+fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
+    let name = plan.evidence.name.as_str();
+    let is_ascending = plan.evidence.definition?.increment_by() > 0;
+    match concern {
+        Concern::OutOfBounds(_) if plan.evidence.row.is_none() => Some(
+            "name the sequence, and pass its whole definition with the wider bounds".to_owned(),
+        ),
+        Concern::OutOfBounds(_) | Concern::Exhausted | Concern::KeysExhausted(_) => {
+            Some(format!("run {}", Suggestion::Widen { name, is_ascending }))
+        }
+        Concern::DroppedInList => Some(format!("to drop it, run {}", Suggestion::Drop(name))),
+        _ => None,
+    }
 }
 
 fn describe_row(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, String)) {
@@ -73,8 +94,9 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
         let mut counts = plan.evidence.key_watermarks.iter();
         match counts.find(|(origin, _)| matches!(source, Source::Watermark(at) if at == origin)) {
             Some((_, 0)) => add("evidence", format!("none from {source}")),
-            Some((_, 1)) => add("evidence", format!("1 key from {source}")),
-            Some((_, count)) => add("evidence", format!("{count} keys from {source}")),
+            Some((_, count)) => {
+                add("evidence", format!("{} from {source}", key_report::counted(*count, "key")))
+            }
             None => add("evidence", format!("from {source}")),
         }
     }
@@ -135,20 +157,23 @@ pub(super) fn object(plan: &Plan, sources: &[Source], is_executed: bool) -> Valu
 /// Returns the text and the JSON for a sequence whose evidence was published.
 pub(super) fn published(plan: &Plan, sources: &[Source]) -> (String, Value) {
     let (name, is_published) = (plan.evidence.name.as_str(), plan.shows_lost_writes());
-    let verdict = if is_published { "rolled back, and published" } else { "nothing to publish" };
+    let verdict = match (plan.blockers.is_empty(), is_published) {
+        (false, _) => "blocked",
+        (_, true) => "rolled back, and published",
+        (_, false) => "nothing to publish",
+    };
     let read = sources.iter().map(|source| line("read", &source.to_string()));
-    let concerns = plan.blockers.iter().chain(&plan.warnings).filter(|concern| {
-        matches!(
-            concern,
-            Concern::Unreadable(_) | Concern::ForeignWatermark(_) | Concern::KeysFailed(_)
-        )
-    });
+    let is_ignored = |it: &&Concern| matches!(it, Concern::Unreadable(_) | Concern::KeysFailed(_));
     let lines: Vec<_> = [format!("{}: {verdict}", visible_name(name))]
         .into_iter()
         .chain(read)
-        .chain(concerns.map(|concern| line("warning", &concern.to_string())))
+        .chain(plan.warnings.iter().filter(is_ignored).map(|it| line("note", &it.to_string())))
+        .chain(plan.blockers.iter().map(|it| line("blocker", &it.to_string())))
         .collect();
-    let object = json!({ "sequence": name, "published": is_published, "sources": names(sources) });
+    let object = json!({
+        "sequence": name, "published": is_published, "sources": names(sources),
+        "blockers": concerns(&plan.blockers),
+    });
     (lines.join("\n"), object)
 }
 

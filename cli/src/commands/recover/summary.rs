@@ -1,106 +1,139 @@
-//! What a run of `lseq recover` has found, and the advice that ends its output.
+//! The conclusion of `lseq recover`: the question about the evidence, and what to do next.
 
-use lamport_seq::recovery::{Action, Plan};
+use std::time::Duration;
 
-use super::{RETRY, Recovery};
-use crate::commands::{check_output, report_notice};
+use lamport_seq::__private::Suggestion;
+use lamport_seq::recovery::{Action, Host, Plan};
+
+use super::Run;
 use crate::exit::Exit;
 use crate::failure::Failure;
-use crate::printer::OutputError;
 use crate::report::on_the_same_store;
 
-const INCOMPLETE: &str = "the evidence may be incomplete: it lacks the reservations of other hosts, \
-    unless `lseq recover --publish` has succeeded on each of them or a list was saved after all \
-    clients had stopped. If a host is lost, add evidence with --scan, --from or --above";
-const INCOMPLETE_KEYS: &str = "for keys, that includes every key that only another host or an older \
-    release has used since the lost writes began. --all-keys moves every stored key by the margin, \
-    but a key that has lost its row is found only by --keys, --column or --scan";
+pub(super) const RETRY: &str =
+    "resolve the problem and run the command again; it continues where this run has stopped";
 
-#[derive(Default)]
-#[expect(clippy::struct_excessive_bools, reason = "independent findings")]
-pub(super) struct Summary {
-    pub(super) failures: usize,
-    pub(super) timeouts_in_a_row: usize,
-    /// The exit code for a sequence that failed because the store did not respond.
-    pub(super) outage: Option<Exit>,
-    pub(super) has_lost_writes: bool,
-    pub(super) output_error: Option<OutputError>,
-    has_changes: bool,
-    has_per_key: bool,
-    has_dropped: bool,
-    has_missing: bool,
-    may_be_incomplete: bool,
-    may_lack_keys: bool,
-}
+const QUESTION: &str = "pass --complete if every host that runs a client has published, or if the \
+    backup was written after all clients had stopped; otherwise pass --incomplete, which moves \
+    every sequence and key by the margin";
 
-impl Summary {
-    pub(super) fn add(&mut self, plan: &Plan, is_failure: bool) {
-        let evidence = &plan.evidence;
-        let may_be_incomplete = plan.target.is_some() && evidence.may_be_incomplete();
-        self.failures += usize::from(is_failure);
-        self.has_lost_writes |= plan.shows_lost_writes();
-        self.has_changes |= plan.action.is_change();
-        self.has_per_key |= evidence.is_per_key;
-        self.has_dropped |= evidence.row.is_some_and(|row| row.retired);
-        self.has_missing |= evidence.row.is_none() && plan.action != Action::Skip;
-        self.may_be_incomplete |= may_be_incomplete;
-        self.may_lack_keys |= may_be_incomplete && evidence.is_per_key;
-    }
-}
-
-impl Recovery<'_> {
-    pub(super) fn finish(&self, summary: Summary) -> anyhow::Result<Exit> {
-        let printer = self.context.printer;
-        if !self.args.publish {
-            self.advise(&summary);
-        } else if summary.failures == 0 {
-            printer.note(
-                "the store has this host's evidence; repeat this on every other client host, then \
-                 run `lseq recover`",
-            );
+impl Run<'_> {
+    pub(super) fn finish(&self, failures: usize, exit: Exit) -> anyhow::Result<()> {
+        let (Self { args, recovery, .. }, total) = (self, self.recovery.plans().count());
+        recovery.unlisted().iter().filter(|_| args.ignore_unreadable).for_each(|source| {
+            self.note(&format!("ignored: {source}"));
+        });
+        if total == 0 && !args.publish {
+            let message = format!("found no sequences for {}", self.client.store.location());
+            let hint = "check the store and the watermark options, or pass a backup with --from";
+            return Err(Failure::refused(message).hint(hint).into());
         }
-        if summary.failures > 0 {
-            let (failed, total) = (summary.failures, self.names.len());
-            let verb = if self.args.publish { "checked" } else { "recovered" };
-            let message = format!("{failed} of {total} sequences cannot be {verb}");
-            let exit = summary.outage.unwrap_or(Exit::Refused);
+        if !args.publish {
+            self.list_hosts()?;
+        }
+        if recovery.is_unanswered() && args.execute {
+            let message = "the store has lost writes, and the evidence may be incomplete";
+            let hint = format!("no sequence was advanced; {QUESTION}");
+            return Err(Failure::refused(message).hint(hint).into());
+        }
+        if !args.publish {
+            self.advise(failures);
+        }
+        if failures > 0 {
+            let verb = if args.publish { "published" } else { "recovered" };
+            let message = format!("{failures} of {total} sequences cannot be {verb}");
             return Err(Failure::new(exit, message).hint(RETRY).into());
         }
-        check_output(summary.output_error.map_or(Ok(()), Err), self.args.execute)?;
-        Ok(Exit::Done)
+        if args.publish {
+            self.note(&match recovery.this_host() {
+                Some(host) => format!(
+                    "the store has the evidence of {host}; repeat this on every other client host, \
+                     then run {}",
+                    Suggestion::Recover
+                ),
+                None => {
+                    "this host has no watermarks, so it does not count as having published; if \
+                    it has run a client, the evidence is incomplete"
+                        .to_owned()
+                }
+            });
+        }
+        Ok(())
     }
 
-    fn advise(&self, summary: &Summary) {
-        let (args, printer) = (self.args, self.context.printer);
-        let has_absent = summary.has_dropped || summary.has_missing;
+    /// Shows what the operator needs to know to say whether the evidence is complete.
+    fn list_hosts(&self) -> anyhow::Result<()> {
+        let is_answered = self.args.execute && (self.args.complete || self.args.incomplete);
+        let is_relevant =
+            |plan: &Plan| plan.action != Action::Keep && plan.evidence.may_be_incomplete();
+        if is_answered || !self.recovery.has_loss() || !self.any(is_relevant) {
+            return Ok(());
+        }
+        let hosts = self.client.wait(self.recovery.hosts())?;
+        if hosts.iter().all(|host| host.published.is_none()) {
+            self.note("no host has published its evidence");
+        }
+        for Host { name, published, .. } in hosts {
+            self.note(&match published {
+                Some(Duration::ZERO) => format!("host {name}: its evidence is included"),
+                Some(age) => {
+                    format!("host {name}: published {} ago", humantime::format_duration(age))
+                }
+                None => format!("host {name}: has reserved IDs, but has not published"),
+            });
+        }
+        Ok(())
+    }
+
+    fn advise(&self, failures: usize) {
+        let Self { args, recovery, .. } = self;
+        let has_per_key = self.any(|plan| plan.evidence.is_per_key);
+        let has_dropped = self.any(|plan| plan.evidence.row.is_some_and(|row| row.retired));
+        let has_missing =
+            self.any(|plan| plan.evidence.row.is_none() && plan.action != Action::Skip);
         for (is_unused, option, reason) in [
-            (args.all_keys && !summary.has_per_key, "--all-keys", "per-key"),
-            (args.without_keys && !summary.has_per_key, "--without-keys", "per-key"),
-            (args.revive && !has_absent && args.from.is_empty(), "--revive", "dropped"),
-            (args.definition.is_given() && !summary.has_missing, "the definition", "missing"),
+            (args.all_keys && !has_per_key, "--all-keys", "per-key"),
+            (args.without_keys && !has_per_key, "--without-keys", "per-key"),
+            (
+                args.revive && !has_dropped && !has_missing && args.from.is_empty(),
+                "--revive",
+                "dropped",
+            ),
+            (args.definition.is_given() && !has_missing, "the definition", "missing"),
         ] {
-            if is_unused && summary.failures == 0 {
-                printer
-                    .warning(&format!("{option} was not used: no selected sequence is {reason}"));
+            if is_unused && failures == 0 {
+                self.note(&format!("{option} was not used: no selected sequence is {reason}"));
             }
         }
-        if summary.may_be_incomplete {
-            printer.warning(INCOMPLETE);
+        if recovery.is_unanswered() {
+            self.note(&format!("this plan assumes that the evidence is complete; {QUESTION}"));
+        } else if recovery.is_in_doubt() && !args.incomplete {
+            self.note(
+                "the evidence may be incomplete, so sequences move by the margin even if no source \
+                 shows them to be behind; --complete avoids these gaps",
+            );
         }
-        if summary.may_lack_keys {
-            printer.warning(INCOMPLETE_KEYS);
+        if let Some(name) = recovery.omitted().next() {
+            self.note(&format!(
+                "other sequences, such as `{name}`, have lost writes too; run {}",
+                Suggestion::Recover
+            ));
         }
-        if summary.has_lost_writes && !args.names.is_empty() {
-            let warning = "the store has lost writes, so other sequences may be affected; run \
-                `lseq recover` without a name";
-            printer.warning(&on_the_same_store(warning, self.context));
+        if self.any(|plan| plan.action.is_change()) {
+            self.note(if args.execute {
+                "running servers resume within 5 s; restart clients that do not follow the store, \
+                 including older releases"
+            } else {
+                "nothing was changed: this was a dry run; pass --execute to apply it"
+            });
         }
-        if summary.has_changes && !args.execute {
-            printer.note("nothing was changed: this was a dry run; pass --execute to apply it");
-        } else if summary.has_changes || self.catalog.notice_error().is_some() {
-            let note = "running servers resume within 5 s; restart clients that do not follow the \
-                store, including older releases";
-            report_notice(self.context, &self.catalog, note);
-        }
+    }
+
+    fn any(&self, predicate: impl Fn(&Plan) -> bool) -> bool {
+        self.recovery.plans().any(|(_, plan)| plan.is_ok_and(&predicate))
+    }
+
+    fn note(&self, text: &str) {
+        self.context.printer.note(&on_the_same_store(text, self.context));
     }
 }

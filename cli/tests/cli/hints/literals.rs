@@ -15,14 +15,11 @@ const SOURCES: [&str; 6] =
     ["src", "bench/src", "cli/src", "doctor/src", "migrate/src", "serve/src"];
 
 /// The files and directories that may spell out commands.
-const EXEMPT: [&str; 5] = [
+const EXEMPT: [&str; 3] = [
     "src/error/suggestion.rs",
     // These add options to suggestions, and record the command line of a benchmark.
     "cli/src/report.rs",
     "cli/src/commands/bench/page.rs",
-    // These do not use `Suggestion` yet.
-    "src/catalog/recovery",
-    "cli/src/commands/recover",
 ];
 
 /// Returns the string literals outside attributes, tests and constants named `AFTER_HELP`.

@@ -1,15 +1,21 @@
-//! Runs each console block of `docs/recovery.md` in a shell and compares its standard output.
+//! Runs each console block of `docs/recovery-reference.md` in a shell and compares its standard output.
 
 use std::path::Path;
 use std::process::Command;
 
 use crate::env::{LSEQ, TestEnv};
 
-const PAGE: &str = include_str!("../../../../docs/recovery.md");
+const PAGE: &str = include_str!("../../../../docs/recovery-reference.md");
 
 #[test]
 fn examples_print_what_the_page_shows() {
     run_examples(PAGE, 3);
+}
+
+#[test]
+fn procedures_fit_in_700_words() {
+    let words = include_str!("../../../../docs/recovery.md").split_whitespace().count();
+    assert!(words <= 700, "{words}");
 }
 
 /// Runs the `count` console blocks of `page`, each in an empty directory.

@@ -3,12 +3,12 @@
 use crate::env::TestEnv;
 
 /// Returns the arguments of `command` on the host whose watermark directory is `host`.
-fn on<'a>(host: &'a str, command: &'a str) -> Vec<&'a str> {
+pub(super) fn on<'a>(host: &'a str, command: &'a str) -> Vec<&'a str> {
     command.split(' ').chain(["--watermark-dir", host]).collect()
 }
 
 /// Backs up a store with `orders` and `tickets`, runs `commands` on their hosts, and restores it.
-fn restored(commands: &[(&str, &str)]) -> TestEnv {
+pub(super) fn restored(commands: &[(&str, &str)]) -> TestEnv {
     let env = TestEnv::with_sequence(&["orders"]);
     env.ok(&on("off", "create tickets --per-key --type int"));
     env.ok(&on("off", "alloc tickets:acme --count 10"));

@@ -1,10 +1,13 @@
 //! End-to-end tests of `lseq recover`.
 
+mod backups;
 mod commands;
 pub(crate) mod docs;
+mod doubt;
 mod hosts;
 mod lists;
 mod live;
+mod moves;
 #[cfg(all(unix, feature = "serve"))]
 mod servers;
 

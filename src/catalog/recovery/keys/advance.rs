@@ -113,8 +113,9 @@ impl KeyAdvance {
             }
             Mode::Report => {}
         }
+        let is_exhausted = Some(after) != base && definition.remaining(after) == 0;
         let change = KeyChange { key, before, evidence, after };
-        Ok(Outcome::Changed { change, is_lost: lost.is_some() })
+        Ok(Outcome::Changed { change, is_lost: lost.is_some(), is_exhausted })
     }
 }
 
@@ -128,7 +129,7 @@ fn affects_one_key(error: &Error) -> bool {
 /// The result for one key.
 pub(super) enum Outcome {
     Current,
-    Changed { change: KeyChange, is_lost: bool },
+    Changed { change: KeyChange, is_lost: bool, is_exhausted: bool },
     LargeJump(Key, u64),
     Failed(String),
 }
@@ -137,7 +138,8 @@ impl Outcome {
     pub(super) fn add_to(self, report: &mut KeyReport) {
         match self {
             Self::Current => {}
-            Self::Changed { change, is_lost } => {
+            Self::Changed { change, is_lost, is_exhausted } => {
+                report.exhausted += u64::from(is_exhausted);
                 report.lost += u64::from(is_lost);
                 report.missing += u64::from(change.before.is_none());
                 report.behind += u64::from(change.before.is_some());

@@ -22,7 +22,8 @@ pub struct KeyRecovery {
     catalog: Catalog,
     plan: Plan,
     values: KeyValues,
-    advance: KeyAdvance,
+    /// The options with which the keys were checked, if they were.
+    advance: Option<KeyAdvance>,
     ignore_unreadable: bool,
 }
 
@@ -41,7 +42,7 @@ impl Catalog {
         &self,
         name: N,
         options: &RecoveryOptions,
-        mut values: KeyValues,
+        values: KeyValues,
         on_progress: impl FnMut(u64, u64) + Send,
     ) -> Result<KeyRecovery, Error>
     where
@@ -50,28 +51,8 @@ impl Catalog {
         let options = options.clone().per_key(true);
         // S5: the sequence may have stopped on the caller's handle.
         let catalog = Self { store: self.store.fresh(), ..self.clone() };
-        let mut plan = catalog.plan_recovery(name, &options).await?;
-        let mut advance = KeyAdvance::default().max_jump(options.max_jump);
-        let is_skipped_as_dropped = plan.evidence.is_per_key && plan.evidence.is_dropped();
-        let definition = plan.evidence.definition;
-        if let Some(definition) =
-            definition.filter(|_| plan.target.is_some() || is_skipped_as_dropped)
-        {
-            if definition != values.definition {
-                return Err(invalid("the key values were collected for another definition"));
-            }
-            let mut evidence = plan.evidence;
-            catalog.read_key_watermarks(&mut evidence, &mut values).await?;
-            evidence.definition = Some(values.definition);
-            evidence.has_key_values = values.has_supplied;
-            advance = advance.margin(evidence.key_margin(values.definition, &options));
-            advance.all_keys = options.all_keys;
-            let keys = catalog.keys_unchecked(&evidence.name, values.definition).await?;
-            let report = values.check(&keys, advance, on_progress).await?;
-            plan = Plan::new(evidence, Some(report), &options);
-        }
-        let ignore_unreadable = options.ignore_unreadable;
-        Ok(KeyRecovery { catalog, plan, values, advance, ignore_unreadable })
+        let plan = catalog.plan_recovery(name, &options).await?;
+        KeyRecovery::new(catalog, plan, &options, values, on_progress).await
     }
 
     /// Compares every key of a per-key sequence with its watermarks. Changes nothing.
@@ -87,7 +68,7 @@ impl Catalog {
             return Err(Error::NotPerKey { sequence: name.clone() });
         };
         let mut values = KeyValues::new(definition)?;
-        self.read_key_watermarks(&mut evidence, &mut values).await?;
+        self.read_key_watermarks(&mut evidence, &mut values, |_, _| ()).await?;
         let keys = self.keys_unchecked(name, values.definition).await?;
         let report =
             values.check(&keys, KeyAdvance::default().max_jump(u64::MAX), |_, _| ()).await?;
@@ -104,9 +85,73 @@ impl Catalog {
 }
 
 impl KeyRecovery {
+    /// Adds the keys to a `plan` of the parent row.
+    pub(super) async fn new(
+        catalog: Catalog,
+        plan: Plan,
+        options: &RecoveryOptions,
+        values: KeyValues,
+        mut on_progress: impl FnMut(u64, u64) + Send,
+    ) -> Result<Self, Error> {
+        let ignore_unreadable = options.ignore_unreadable;
+        let mut this = Self { catalog, plan, values, advance: None, ignore_unreadable };
+        let Self { catalog, plan: Plan { evidence, target, .. }, values, .. } = &mut this;
+        let is_skipped_as_dropped = evidence.is_per_key && evidence.is_dropped();
+        if target.is_none() && !is_skipped_as_dropped {
+            return Ok(this);
+        }
+        if evidence.definition != Some(values.definition) {
+            return Err(invalid("the key values were collected for another definition"));
+        }
+        catalog.read_key_watermarks(evidence, values, &mut on_progress).await?;
+        let keys = catalog.keys_unchecked(&evidence.name, values.definition).await?;
+        values.compare(&keys, &mut on_progress).await?;
+        evidence.definition = Some(values.definition);
+        evidence.has_key_values = values.has_supplied;
+        evidence.has_saved_keys = values.has_saved;
+        evidence.are_keys_independent = values.is_independent;
+        this.check(options, on_progress).await?;
+        Ok(this)
+    }
+
+    /// Proposes the recovery again with other options, from the same evidence.
+    pub(super) async fn revise(
+        &mut self,
+        options: &RecoveryOptions,
+        on_progress: impl FnMut(u64, u64) + Send,
+    ) -> Result<(), Error> {
+        if self.advance.is_some() { self.check(options, on_progress).await } else { Ok(()) }
+    }
+
+    /// Finds out how `options` would move the keys, unless that is known, and updates the plan.
+    async fn check(
+        &mut self,
+        options: &RecoveryOptions,
+        mut on_progress: impl FnMut(u64, u64) + Send,
+    ) -> Result<(), Error> {
+        let Self { catalog, plan, values, advance: checked, .. } = self;
+        let margin = plan.evidence.key_margin(values.definition, options);
+        let mut advance = KeyAdvance::default().max_jump(options.max_jump).margin(margin);
+        advance.all_keys = options.all_keys || options.is_in_doubt;
+        let mut report = plan.keys.take();
+        if checked.is_none_or(|old| (old.margin, old.all_keys) != (margin, advance.all_keys)) {
+            let keys = catalog.keys_unchecked(&plan.evidence.name, values.definition).await?;
+            if advance.all_keys {
+                values.add_stored(&keys, &mut on_progress).await?;
+            }
+            report = Some(values.advance(&keys, advance.dry_run(true), on_progress).await?);
+        }
+        (*plan, *checked) = (Plan::new(plan.evidence.clone(), report, options), Some(advance));
+        Ok(())
+    }
+
     /// Returns the proposal.
     pub fn plan(&self) -> &Plan {
         &self.plan
+    }
+
+    pub(super) fn plan_mut(&mut self) -> &mut Plan {
+        &mut self.plan
     }
 
     /// Stops the sequence if a key is behind, advances the keys, and then puts the sequence back
@@ -115,36 +160,62 @@ impl KeyRecovery {
     /// # Errors
     ///
     /// See [`Catalog::recover`]. After an interruption, the sequence stays stopped.
-    pub async fn execute(self, on_progress: impl FnMut(u64, u64) + Send) -> Result<Plan, Error> {
-        let Self { catalog, mut plan, mut values, advance, ignore_unreadable } = self;
-        let Some(target) = plan.approved_target()? else { return Ok(plan) };
+    pub async fn execute(
+        mut self,
+        on_progress: impl FnMut(u64, u64) + Send,
+    ) -> Result<Plan, Error> {
+        self.apply(on_progress).await.map(|()| self.plan)
+    }
+
+    pub(super) async fn apply(
+        &mut self,
+        on_progress: impl FnMut(u64, u64) + Send,
+    ) -> Result<(), Error> {
+        let Self { catalog, plan, values, advance, ignore_unreadable } = self;
+        let Some(target) = plan.approved_target()? else { return Ok(()) };
         let keys = catalog.keys_unchecked(&plan.evidence.name, target.definition).await?;
         if plan.action == Action::Advance && plan.is_behind() {
-            catalog.stop_keys(&plan).await?;
+            catalog.stop_keys(plan).await?;
         }
-        let report = values.advance(&keys, advance, on_progress).await?;
-        if report.failed > 0 && !ignore_unreadable {
+        let report = values.advance(&keys, advance.unwrap_or_default(), on_progress).await?;
+        if report.failed > 0 && !*ignore_unreadable {
             return Err(plan.blocked(Concern::KeysFailed(report.failed)));
         }
-        catalog.recover_parent(&plan, target.definition).await?;
+        catalog.recover_parent(plan, target.definition).await?;
         plan.keys = Some(report);
-        Ok(plan)
+        Ok(())
     }
 
     /// Like [`Catalog::publish`], but also copies the watermarks of the keys that are behind, and
     /// then stops the sequence (S19).
     #[doc(hidden)]
-    pub async fn publish(self, on_progress: impl FnMut(u64, u64) + Send) -> Result<Plan, Error> {
-        let Self { catalog, plan, mut values, .. } = self;
-        catalog.publish(&plan).await?;
+    pub async fn publish(
+        mut self,
+        on_progress: impl FnMut(u64, u64) + Send,
+    ) -> Result<Plan, Error> {
+        self.publish_keys(on_progress).await.map(|()| self.plan)
+    }
+
+    pub(super) async fn publish_keys(
+        &mut self,
+        on_progress: impl FnMut(u64, u64) + Send,
+    ) -> Result<(), Error> {
+        let Self { catalog, plan, values, .. } = self;
+        catalog.publish(plan).await?;
         if plan.keys.as_ref().is_some_and(|keys| keys.outdated() + keys.failed > 0) {
             let keys = catalog.keys_unchecked(&plan.evidence.name, values.definition).await?;
+            catalog.link_instances(plan).await?;
             let publish = KeyAdvance { mode: Mode::Publish, ..KeyAdvance::default() };
-            if values.advance(&keys, publish.max_jump(u64::MAX), on_progress).await?.outdated() > 0
-            {
-                catalog.stop_keys(&plan).await?;
+            let report = values.advance(&keys, publish.max_jump(u64::MAX), on_progress).await?;
+            if report.outdated() > 0 {
+                catalog.stop_keys(plan).await?;
+            }
+            // No confirmation is needed here, so only the keys that failed just now are left out.
+            plan.blockers.retain(|blocker| !matches!(blocker, Concern::KeysFailed(_)));
+            if report.failed > 0 && !self.ignore_unreadable {
+                plan.blockers.push(Concern::KeysFailed(report.failed));
             }
         }
-        Ok(plan)
+        Ok(())
     }
 }

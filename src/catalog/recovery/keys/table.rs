@@ -7,17 +7,19 @@ use crate::error::Error;
 use crate::store::{StoreError, StoreErrorKind};
 use crate::values::Key;
 
-/// A 16 MiB cache, and one transaction that is never committed.
-const SETUP: &str = "PRAGMA cache_size = -16384; PRAGMA journal_mode = OFF; BEGIN; \
-    CREATE TABLE keys (key TEXT PRIMARY KEY, value INTEGER NOT NULL, is_supplied INTEGER NOT NULL) \
-    WITHOUT ROWID";
+/// A 4 MiB cache, and one transaction that is never committed.
+const SETUP: &str = "PRAGMA cache_size = -4096; PRAGMA journal_mode = OFF; BEGIN; \
+    CREATE TABLE keys (key TEXT PRIMARY KEY, value INTEGER NOT NULL, is_supplied INTEGER NOT NULL, \
+    is_independent INTEGER NOT NULL) WITHOUT ROWID";
 
 /// The evidence for one key.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub(super) struct Entry {
     pub(super) value: i64,
     /// Whether the caller has supplied a value, in addition to any watermark.
     pub(super) is_supplied: bool,
+    /// Whether the independent store has `value`.
+    pub(super) is_independent: bool,
 }
 
 #[derive(Debug)]
@@ -32,15 +34,28 @@ impl KeyTable {
     }
 
     pub(super) fn get(&self, key: &Key) -> Result<Option<Entry>, Error> {
-        let select = self.0.prepare_cached("SELECT value, is_supplied FROM keys WHERE key = ?");
-        let entry = |row: &Row<'_>| Ok(Entry { value: row.get(0)?, is_supplied: row.get(1)? });
+        let sql = "SELECT value, is_supplied, is_independent FROM keys WHERE key = ?";
+        let select = self.0.prepare_cached(sql);
+        let entry = |row: &Row<'_>| {
+            let (value, is_supplied, is_independent) = row.try_into()?;
+            Ok(Entry { value, is_supplied, is_independent })
+        };
         let found = select.and_then(|mut select| select.query_row([key.as_str()], entry));
         found.optional().map_err(failed)
     }
 
     pub(super) fn set(&self, key: &Key, entry: Entry) -> Result<(), Error> {
-        let values = (key.as_str(), entry.value, entry.is_supplied);
-        self.execute("REPLACE INTO keys VALUES (?, ?, ?)", values)
+        let values = (key.as_str(), entry.value, entry.is_supplied, entry.is_independent);
+        self.execute("REPLACE INTO keys VALUES (?, ?, ?, ?)", values)
+    }
+
+    /// Counts the entries that the caller has not supplied, and those that the independent store
+    /// lacks.
+    pub(super) fn count_lacking(&self) -> Result<(u64, u64), Error> {
+        let sql = "SELECT count(*) FILTER (WHERE NOT is_supplied), \
+            count(*) FILTER (WHERE NOT is_independent) FROM keys";
+        let counts = self.0.query_row(sql, [], |row| <(i64, i64)>::try_from(row));
+        counts.map(|(a, b)| (a.unsigned_abs(), b.unsigned_abs())).map_err(failed)
     }
 
     pub(super) fn remove(&self, key: &Key) -> Result<(), Error> {

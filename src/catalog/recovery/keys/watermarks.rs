@@ -5,7 +5,7 @@ use crate::catalog::Catalog;
 use crate::catalog::recovery::evidence::same_direction;
 use crate::catalog::recovery::{Evidence, Source, Unreadable};
 use crate::error::Error;
-use crate::store::{KeySource, StoreError, StoreErrorKind};
+use crate::store::{KeySource, StoreError, StoreErrorKind, WatermarkKind};
 use crate::values::{Key, SequenceName};
 
 impl Catalog {
@@ -14,19 +14,22 @@ impl Catalog {
         &self,
         evidence: &mut Evidence,
         values: &mut KeyValues,
+        mut on_progress: impl FnMut(u64, u64) + Send,
     ) -> Result<(), Error> {
         let related = evidence.applicable.iter().map(|found| found.watermark.instance);
         let instances = related.chain([evidence.watermarks.instance]).collect();
         let (rng, deadline) = self.begin().await?;
         let (locations, name) = (self.store.locations(), &evidence.name);
         let sources = || Box::pin(locations.key_sources(name, &instances, deadline)) as _;
-        let sources: Vec<KeySource> = self.store.retry_read(&rng, deadline, sources).await?;
+        let mut sources: Vec<KeySource> = self.store.retry_read(&rng, deadline, sources).await?;
+        // Otherwise a concurrent reservation could seem to have bypassed the independent store.
+        sources.sort_by_key(|source| source.origin.kind == WatermarkKind::Independent);
         for source in sources {
             let origin = Source::Watermark(source.origin.clone());
             if evidence.unreadable.iter().any(|unreadable| unreadable.source == origin) {
                 continue;
             }
-            match self.read_source(&source, &evidence.name, values).await? {
+            match self.read_source(&source, &evidence.name, values, &mut on_progress).await? {
                 Ok(count) => match evidence.key_watermarks.last_mut() {
                     Some((last, total)) if *last == source.origin => *total += count,
                     _ => evidence.key_watermarks.push((source.origin, count)),
@@ -40,9 +43,10 @@ impl Catalog {
     /// Returns the number of watermarks in `source`, or the reason why it could not be read.
     async fn read_source(
         &self,
-        KeySource { store, scope, .. }: &KeySource,
+        KeySource { store, scope, origin }: &KeySource,
         parent: &SequenceName,
         values: &mut KeyValues,
+        mut on_progress: impl FnMut(u64, u64) + Send,
     ) -> Result<Result<u64, StoreError>, Error> {
         let (mut after, mut count) = (None, 0);
         loop {
@@ -67,9 +71,14 @@ impl Catalog {
                     let message = format!("the watermark of `{name}` describes another sequence");
                     return Ok(Err(StoreError::new(StoreErrorKind::Corrupt, message)));
                 };
-                values.add_watermark(&key, &watermark.row)?;
+                values.add_watermark(
+                    &key,
+                    &watermark.row,
+                    origin.kind == WatermarkKind::Independent,
+                )?;
                 (after, count) = (Some(name), count + 1);
             }
+            on_progress(0, values.total());
         }
     }
 }

@@ -1,0 +1,110 @@
+//! `lseq backup`
+
+use std::io::{self, BufWriter, Write};
+use std::path::PathBuf;
+
+use anyhow::Context as _;
+use lamport_seq::__private::text::atomic_write;
+use lamport_seq::recovery::{Action, Input as _, Recovery, RecoveryOptions};
+use lamport_seq::{Error, SequenceInfo};
+use serde_json::json;
+
+use super::status;
+use crate::backup::Writer;
+use crate::client::Client;
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::key_report::{Console, counted};
+use crate::{definition, rollback, target};
+
+/// Write all sequences and keys to a file
+///
+/// `lseq recover --from FILE` reads the file. Clients can keep running, but the backup then lacks
+/// their later reservations. The file appears only when it is complete. An existing file is never
+/// replaced, and a store that has lost writes is refused.
+#[derive(Debug, clap::Args)]
+#[command(after_help = r#"With --json, unless FILE is `-`: {"file":..,"sequences":..,"keys":..}."#)]
+pub(crate) struct Args {
+    /// The file to create, or `-` for standard output
+    file: PathBuf,
+}
+
+impl Args {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+        let (file, is_piped) = (self.file.display(), self.file.as_os_str() == "-");
+        if !is_piped && self.file.symlink_metadata().is_ok() {
+            let hint = "nothing was changed; choose another name, such as one with the date";
+            return Err(Failure::refused(format!("{file} already exists")).hint(hint).into());
+        }
+        let client = context.connect_existing()?;
+        let sequences = healthy_sequences(&client, Console(context.printer))?;
+        let write = |output: &mut dyn Write| write(&client, &sequences, context, output);
+        if is_piped {
+            write(&mut io::stdout().lock()).context("cannot write the backup")?;
+            return Ok(Exit::Done);
+        }
+        let keys = atomic_write::create_with(&self.file, |file| write(file))
+            .with_context(|| format!("cannot write {file}"))?;
+        let object =
+            json!({ "file": file.to_string(), "sequences": sequences.len(), "keys": keys });
+        let text = format!(
+            "wrote {} and {} to {file}",
+            counted(sequences.len() as u64, "sequence"),
+            counted(keys, "key")
+        );
+        super::check_output(context.printer.answer(text, &object), true)?;
+        Ok(Exit::Done)
+    }
+}
+
+/// Returns all sequences, unless the evidence shows one of them or one of their keys to be behind.
+fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<SequenceInfo>> {
+    let catalog = client.catalog().timeout(client.timeout());
+    let options = RecoveryOptions::default().own_watermarks(true);
+    let mut recovery = Recovery::with_input(&catalog, options, console);
+    client.wait(recovery.plan())?;
+    recovery.check_healthy(|_| false).map_err(|error| rollback::refusal("back up", error))?;
+    let plans = recovery.plans().flat_map(|(_, plan)| plan);
+    let stored = plans.filter(|plan| plan.evidence.row.is_some() || plan.action != Action::Skip);
+    let sequences = stored.map(|plan| client.wait(catalog.get(&plan.evidence.name)));
+    let sequences: Vec<_> = sequences.collect::<Result<_, Error>>()?;
+    if sequences.is_empty() {
+        let message = format!("found no sequences in {}", client.store.location());
+        return Err(Failure::refused(message).hint("nothing was written; check the store").into());
+    }
+    Ok(sequences)
+}
+
+/// Writes the backup, and returns the number of keys.
+fn write(
+    client: &Client,
+    sequences: &[SequenceInfo],
+    context: &Context,
+    output: &mut dyn Write,
+) -> anyhow::Result<u64> {
+    let mut writer = Writer::new(BufWriter::new(output), client.store.location())?;
+    let (mut keys, mut progress) = (0, Console(context.printer).progress());
+    for sequence in sequences {
+        let identity = json!({ "created": sequence.created.map(|id| id.to_string()) });
+        writer.line(&definition::merge([status::object(sequence), identity]))?;
+        if !sequence.per_key {
+            continue;
+        }
+        let mut scan = target::read_keys(client, sequence)?.scan();
+        while let Some(page) = client.wait(scan.next_page())? {
+            for (key, row) in page {
+                let row = row.map_err(|corrupt| {
+                    let message = format!("`{}` is corrupt: {}", corrupt.name, corrupt.problem);
+                    Failure::refused(message).hint("see docs/operations.md")
+                })?;
+                writer.key(&key, row.timestamp.value)?;
+                keys += 1;
+            }
+            progress(0, keys);
+        }
+        super::check_parent(client, sequence)?;
+    }
+    writer.finish()?;
+    Ok(keys)
+}

@@ -1,0 +1,146 @@
+//! `lseq move`
+
+use std::path::Path;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use lamport_seq::__private::text::visible_name;
+use lamport_seq::Error;
+use lamport_seq::recovery::{RecoveryOptions, Transfer, Transferred};
+use lamport_seq::store::cql::Schema;
+use serde_json::json;
+
+use super::init::{self, ReplicationArgs};
+use crate::client::{self, Client};
+use crate::context::Context;
+use crate::exit::Exit;
+use crate::failure::Failure;
+use crate::key_report::{Console, counted};
+use crate::printer::OutputError;
+use crate::settings::Settings;
+use crate::{duration, rollback};
+
+/// Move all sequences and keys to another store
+///
+/// Initializes the target, drops every sequence in this store so that its clients stop, and
+/// continues each sequence and key in the target without a gap. Dropped sequences stay dropped.
+/// Leases and reservation records are not moved. Changes nothing without --execute. After an
+/// interruption, run the same command again.
+///
+/// The target's password comes from LSEQ_TARGET_PASSWORD or LSEQ_TARGET_PASSWORD_FILE.
+#[expect(clippy::doc_markdown, reason = "doc comments are help text")]
+#[derive(Debug, clap::Args)]
+#[command(after_help = r#"With --json, one object per sequence:
+  {"sequence":..,"value":..,"keys":..,"retired":..,"changed":..,"dry_run":..}.
+value is null for a per-key sequence, and keys is null for any other."#)]
+pub(crate) struct Args {
+    /// The URL of the target store
+    #[arg(long, value_name = "URL")]
+    to: String,
+    /// Move the sequences
+    #[arg(long)]
+    execute: bool,
+    #[command(flatten)]
+    replication: ReplicationArgs,
+    /// Time for running servers to report lost writes [default: 5s on a cluster without
+    /// --watermark-store, otherwise 0s]
+    #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
+    #[arg(requires = "execute", hide_short_help = true)]
+    wait: Option<Duration>,
+}
+
+impl Args {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+        let settings = context.target_settings(&self.to)?;
+        let source = context.connect_existing()?;
+        let catalog = |client: &Client| client.catalog().timeout(client.timeout());
+        let options = self.wait.into_iter().fold(RecoveryOptions::default(), RecoveryOptions::wait);
+        let mut transfer = Transfer::new(&catalog(&source), &options, Console(context.printer));
+        let target = self.connect(context, settings).context("cannot use the target store")?;
+        if target.as_ref().is_some_and(|target| target.store.location() == source.store.location())
+        {
+            let hint = "nothing was changed; pass another store with --to";
+            return Err(Failure::usage("the target is the store itself").hint(hint).into());
+        }
+        match target.as_ref().map(catalog) {
+            Some(target) if self.execute => source.wait(transfer.execute(&target)),
+            target => source.wait(transfer.plan(target.as_ref())),
+        }
+        .map_err(explain)?;
+        if transfer.sequences().is_empty() {
+            let message = format!("found no sequences in {}", source.store.location());
+            return Err(Failure::refused(message).hint("check the store's URL").into());
+        }
+        let printed = transfer.sequences().iter().try_for_each(|it| self.print(context, it));
+        super::check_output(printed, self.execute)?;
+        context.printer.note(if self.execute {
+            "the old store issues no more IDs; restart all clients with the URL of the new one"
+        } else {
+            "nothing was changed: this was a dry run; pass --execute to apply it"
+        });
+        Ok(Exit::Done)
+    }
+
+    /// Connects to the target, and initializes it unless this is a dry run. Returns `None` if it is
+    /// not initialized.
+    fn connect(&self, context: &Context, settings: Settings) -> anyhow::Result<Option<Client>> {
+        let is_initialized = match settings.url.strip_prefix("sqlite:") {
+            Some(path) => self.replication.check_absent().map(|()| Path::new(path).exists())?,
+            None => {
+                let runner = context.runner(settings.timeout.unwrap_or(init::TIMEOUT))?;
+                let store = client::cluster(&runner, &settings)?;
+                let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
+                let plan =
+                    schema.plan(self.replication.get(), false).map_err(|error| match error {
+                        Error::InvalidOption(message) => {
+                            let hint = "pass --rf with the number of replicas in each datacenter";
+                            Failure::usage(message).hint(hint).into()
+                        }
+                        error => anyhow::Error::from(error),
+                    })?;
+                if self.execute {
+                    let applied = schema.apply(&plan, runner.remaining(), |_: &str| ());
+                    runner.wait(applied).map_err(init::unfinished)?;
+                }
+                plan.statements().next().is_none()
+            }
+        };
+        (is_initialized || self.execute)
+            .then(|| context.connect_with(settings, self.execute))
+            .transpose()
+    }
+
+    fn print(&self, context: &Context, sequence: &Transferred) -> Result<(), OutputError> {
+        let Transferred { name, row, keys, is_live, is_done, .. } = sequence;
+        let (value, keys) =
+            if row.is_per_key() { (None, Some(keys)) } else { (Some(row.timestamp.value), None) };
+        let verb = if self.execute { "moved" } else { "would move" };
+        let text = match (is_done, value) {
+            (true, _) => "already in the target".to_owned(),
+            (_, Some(value)) => format!("{verb} at {value}"),
+            (_, None) => format!("{verb} with {}", counted(sequence.keys, "key")),
+        };
+        let state = if *is_live || *is_done { "" } else { ", and stays dropped" };
+        let object = json!({
+            "sequence": name.as_str(), "value": value, "keys": keys, "retired": !is_live,
+            "changed": self.execute && !is_done, "dry_run": !self.execute,
+        });
+        context.printer.answer(format!("{}: {text}{state}", visible_name(name.as_str())), &object)
+    }
+}
+
+fn explain(error: Error) -> anyhow::Error {
+    match error {
+        Error::AlreadyExists { sequence, location } => {
+            let message =
+                format!("the target {location} already has a sequence named `{sequence}`");
+            let hint = "nothing was moved; choose an empty store, such as a new keyspace";
+            Failure::refused(message).hint(hint).into()
+        }
+        error if error.is_retryable() || error.is_unknown() => {
+            let hint = "run the same command again; it continues where this run has stopped";
+            Failure::new(Exit::Unknown, "the move stopped").source(error).hint(hint).into()
+        }
+        error => rollback::refusal("move", error),
+    }
+}

@@ -1,0 +1,96 @@
+//! `lseq backup`, and recovery from its file.
+
+use super::hosts::on;
+use super::rolled_back;
+use crate::env::TestEnv;
+
+/// Returns a store with every kind of sequence.
+pub(super) fn populated() -> TestEnv {
+    let env = TestEnv::embedded();
+    for command in [
+        "alloc orders --create --count 100 --range",
+        "create refunds --increment -5 --strict",
+        "alloc refunds",
+        "create unused --start 7",
+        "alloc old --create",
+        "drop old --yes",
+        "alloc tickets --key acme --create --count 41 --range",
+        "alloc tickets --key =é\"x",
+        "alloc invoices --key acme --create --count 3",
+        "alloc gone --key acme --create --count 9",
+        "drop gone --yes",
+    ] {
+        env.ok(&on("a", command));
+    }
+    env
+}
+
+/// Asserts that the sequences of [`populated`] continue without a gap.
+pub(super) fn assert_continued(env: &TestEnv, host: &str) {
+    for (name, next) in [
+        ("orders", 101),
+        ("refunds", -6),
+        ("unused", 7),
+        ("tickets:acme", 42),
+        ("tickets:=é\"x", 2),
+        ("invoices:acme", 4),
+    ] {
+        assert_eq!(env.ok(&on(host, &format!("alloc {name}"))), format!("{next}\n"), "{name}");
+    }
+}
+
+#[test]
+fn one_run_restores_every_sequence_and_key() {
+    let env = populated();
+    assert_eq!(env.json(&["backup", "ids.jsonl"])["keys"], 4);
+    assert_eq!(env.ok(&["backup", "-"]), env.read("ids.jsonl"));
+    let env = env.with("LSEQ_STORE", "sqlite:new.db");
+    env.ok(&["init"]);
+    env.fails(1, "no sequence was advanced", &on("off", "recover --from ids.jsonl --execute"));
+    env.ok(&on("off", "recover --from ids.jsonl --execute --complete"));
+    assert_continued(&env, "off");
+    env.fails(1, "does not exist", &["alloc", "old"]);
+}
+
+#[test]
+fn outdated_backup_does_not_pass_for_all_keys() {
+    let env = populated();
+    env.ok(&["backup", "ids.jsonl"]);
+    let env = env.with("LSEQ_STORE", "sqlite:new.db");
+    env.ok(&["init"]);
+    let command = "recover --from ids.jsonl --execute --incomplete";
+    env.fails(1, "pass the application's keys", &on("off", command));
+    env.ok(&on("off", &format!("{command} --without-keys")));
+    assert_eq!(env.ok(&["alloc", "tickets:acme"]), "142\n");
+}
+
+#[test]
+fn drop_in_a_backup_blocks_unless_the_sequence_was_revived() {
+    for (create, name) in [("alloc x --create", "x"), ("alloc x --key k --create", "x:k")] {
+        let env = TestEnv::embedded();
+        env.ok(&on("off", create));
+        env.ok(&["drop", "x", "--yes"]);
+        env.ok(&["backup", "ids.jsonl"]);
+        env.execute("UPDATE counters SET retired = 0");
+        env.ok(&["alloc", name]);
+        env.fails(1, "lseq drop --yes x", &["recover", "--from", "ids.jsonl", "--execute"]);
+        env.ok(&["drop", "x", "--yes"]);
+        env.ok(&on("off", "recover x --revive --complete --execute"));
+        env.ok(&["recover", "--from", "ids.jsonl", "--execute"]);
+    }
+}
+
+#[test]
+fn unsound_backup_is_neither_written_nor_read() {
+    let env = rolled_back();
+    env.fails(1, "it has lost writes; run `lseq recover`", &["backup", "ids.jsonl"]);
+    assert!(!env.path("ids.jsonl").exists());
+    env.ok(&["recover", "--execute"]);
+    env.fails(1, "already exists", &["backup", "ids.db"]);
+    let backup = env.ok(&["backup", "-"]);
+    env.write("cut.jsonl", backup.trim_end().rsplit_once('\n').unwrap().0);
+    env.fails(2, "cut short", &["recover", "--from", "cut.jsonl"]);
+    let env = env.with("LSEQ_STORE", "sqlite:empty.db");
+    env.ok(&["init"]);
+    env.fails(1, "found no sequences", &["backup", "ids.jsonl"]);
+}

@@ -1,0 +1,196 @@
+//! A run that finds lost writes protects every sequence, or asks whether it must.
+
+use super::hosts::{on, restored};
+use crate::env::TestEnv;
+
+fn next(env: &TestEnv, name: &str) -> i64 {
+    env.ok(&on("off", &format!("alloc {name}"))).trim().parse().unwrap()
+}
+
+/// Returns a restored store in which host `a` has evidence about `orders`, and a lost host has taken
+/// the sequence `refunds`, which `create` creates, to 500.
+fn with_lost_host(create: &str) -> TestEnv {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&on("off", create));
+    std::fs::copy(env.path("ids.db"), env.path("backup.db")).unwrap();
+    env.ok(&on("a", "alloc orders --count 500 --range"));
+    env.ok(&on("lost", "alloc refunds --count 500 --range"));
+    std::fs::copy(env.path("backup.db"), env.path("ids.db")).unwrap();
+    env
+}
+
+/// Makes every write to the row of `name` fail.
+fn break_writes(env: &TestEnv, name: &str) {
+    env.execute(&format!(
+        "CREATE TRIGGER fail BEFORE UPDATE ON counters WHEN NEW.name = '{name}'
+         BEGIN SELECT RAISE(ABORT, 'injected failure'); END"
+    ));
+}
+
+#[test]
+fn loss_in_one_sequence_moves_all_of_them_once() {
+    for command in
+        ["recover --execute", "recover orders --execute", "recover --execute --margin 900"]
+    {
+        let env = with_lost_host("create refunds");
+        env.ok(&on("a", command));
+        let before = env.ok(&["list", "--json"]);
+        env.ok(&on("a", command));
+        assert_eq!(env.ok(&["list", "--json"]), before, "{command}");
+        assert!(next(&env, "refunds") > 500, "{command}");
+    }
+}
+
+#[test]
+fn later_run_finishes_a_recovery_whose_proof_is_gone() {
+    for command in
+        ["recover --execute", "recover orders --execute", "recover --execute --incomplete"]
+    {
+        let env = with_lost_host("create refunds");
+        break_writes(&env, "refunds");
+        assert!(!env.output(&on("a", "recover --execute --timeout 2s")).status.success());
+        env.execute("DROP TRIGGER fail");
+        env.fails(1, "it has lost writes", &on("a", "backup ids.jsonl"));
+        env.ok(&on("a", command));
+        assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_501, 1_000_001));
+    }
+}
+
+#[test]
+fn consecutive_numbers_get_no_gap_without_an_answer() {
+    let env = with_lost_host("create refunds --strict");
+    let before = env.ok(&["list", "--json"]);
+    let plan = env.run(&on("a", "recover"));
+    assert!(plan.contains("exit 0") && plan.contains("pass --incomplete"), "{plan}");
+    assert_eq!(env.ok(&["list", "--json"]), before);
+    env.fails(1, "no sequence was advanced", &on("a", "recover --execute"));
+    assert_eq!(env.json(&["status", "refunds"])["value"], 0);
+    // The evidence was published, so no other host can erase the proof.
+    env.fails(1, "has stopped", &on("off", "alloc orders"));
+    env.ok(&on("a", "recover --execute --incomplete"));
+    assert_eq!(next(&env, "refunds"), 1_000_001);
+}
+
+#[test]
+fn operator_can_declare_a_loss_that_no_source_shows() {
+    let env = with_lost_host("create refunds");
+    env.fails(1, "pass --incomplete", &on("off", "recover --execute --margin 900"));
+    env.fails(2, "at least 1", &on("off", "recover --execute --margin 0 --incomplete"));
+    env.ok(&on("off", "recover --execute --margin 900 --incomplete"));
+    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (901, 901));
+}
+
+#[test]
+fn margin_that_the_bounds_cut_short_must_be_chosen() {
+    let env = with_lost_host("create refunds --max 10000");
+    env.fails(1, "the default margin is only 100", &on("a", "recover --execute"));
+    env.ok(&on("a", "recover --execute --margin 600"));
+    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_501, 601));
+}
+
+#[test]
+fn incomplete_evidence_needs_all_keys_and_moves_each_once() {
+    let env = restored(&[
+        ("a", "alloc orders"),
+        ("lost", "alloc tickets:acme --count 30"),
+        ("lost", "alloc tickets:new --count 7"),
+    ]);
+    env.write("partial.csv", "new,7\n");
+    env.write("keys.csv", "acme,35\nnew,7\n");
+    env.fails(1, "pass the application's keys", &on("a", "recover --execute --incomplete"));
+    env.fails(1, "has stopped", &on("off", "alloc tickets:new"));
+    let command = "recover tickets --execute --incomplete --key-margin 20 --keys";
+    env.fails(1, "the given keys lack 1", &on("a", &format!("{command} partial.csv")));
+    env.ok(&on("a", &format!("{command} keys.csv")));
+    for (name, id) in [("orders", 1_000_002), ("tickets:acme", 56), ("tickets:new", 28)] {
+        assert_eq!(next(&env, name), id, "{name}");
+    }
+}
+
+#[test]
+fn plan_shows_the_hosts_that_have_published_since_the_last_recovery() {
+    let env = restored(&[("a", "alloc orders"), ("b", "alloc tickets:acme")]);
+    assert!(env.run(&on("off", "recover --publish")).contains("does not count"));
+    env.ok(&on("a", "recover --publish"));
+    let plan = env.run(&on("off", "recover"));
+    assert!(plan.contains("[FOLDER]/a): ") && !plan.contains("[FOLDER]/b): "), "{plan}");
+    env.ok(&on("b", "recover --execute --complete"));
+    assert_eq!(next(&env, "tickets:acme"), 12);
+
+    next(&env, "orders");
+    env.execute("UPDATE counters SET value = 0 WHERE name = 'orders'");
+    let plan = env.run(&on("off", "recover"));
+    assert!(plan.contains("no host has published"), "{plan}");
+    assert!(plan.contains("has reserved IDs, but has not published"), "{plan}");
+}
+
+#[test]
+fn more_evidence_gives_no_larger_gap() {
+    for evidence in ["", " --keys keys.csv", " --from ids.jsonl"] {
+        let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:witness.db");
+        env.ok(&["init", "--store", "sqlite:witness.db"]);
+        env.ok(&on("off", "alloc tickets --key acme --create --count 40"));
+        env.write("keys.csv", "acme,40\n");
+        env.ok(&["backup", "ids.jsonl"]);
+        env.execute("UPDATE counters SET value = 10 WHERE name = 'tickets:acme'");
+        env.ok(&on("off", &format!("recover tickets --execute{evidence}")));
+        assert_eq!(next(&env, "tickets:acme"), 41, "{evidence}");
+    }
+}
+
+#[test]
+fn independent_store_that_a_client_has_bypassed_is_not_complete() {
+    let env = TestEnv::embedded();
+    env.ok(&["init", "--store", "sqlite:witness.db"]);
+    for name in ["orders", "refunds"] {
+        env.ok(&["alloc", name, "--create", "--watermark-store=sqlite:witness.db"]);
+    }
+    env.ok(&["alloc", "orders"]);
+    env.execute("UPDATE counters SET value = 1");
+    env.ok(&["recover", "--execute", "--watermark-store=sqlite:witness.db"]);
+    assert_eq!(next(&env, "refunds"), 1_000_002);
+}
+
+#[test]
+fn watermarks_of_other_tables_must_be_accepted_or_rejected() {
+    for (option, id) in [("--all-watermarks", 41), ("--own-watermarks", 11)] {
+        let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:witness.db");
+        env.ok(&["init", "--store", "sqlite:witness.db"]);
+        env.ok(&on("off", "alloc tickets --key acme --create --count 10"));
+        env.ok(&["backup", "ids.jsonl"]);
+        env.ok(&on("off", "alloc tickets:acme --count 30"));
+        std::fs::remove_file(env.path("ids.db")).unwrap();
+        env.ok(&["init"]);
+        // A SQLite store has no table ID, so the watermarks get another one instead.
+        let witness = rusqlite::Connection::open(env.path("witness.db")).unwrap();
+        let ids = ["00000000-0000-0000-0000-000000000000", "11111111-1111-4111-8111-111111111111"];
+        let relabel = "UPDATE watermarks SET scope = replace(scope, ?1, ?2), \
+            watermark = replace(watermark, ' ' || ?1, ' ' || ?2), lineage = replace(lineage, ?1, ?2)";
+        witness.execute(relabel, ids).unwrap();
+
+        let command = "recover --from ids.jsonl --execute --complete";
+        env.fails(1, "--all-watermarks", &on("off", command));
+        env.fails(1, "--all-watermarks", &on("off", "recover --publish"));
+        env.ok(&on("off", &format!("{command} {option}")));
+        assert_eq!(next(&env, "tickets:acme"), id);
+    }
+}
+
+#[test]
+fn margin_that_exhausts_a_key_is_reported() {
+    let env = TestEnv::with_sequence(&["tickets", "--per-key", "--max", "50"]);
+    env.ok(&["alloc", "tickets:acme"]);
+    let command = "recover --execute --incomplete --without-keys --key-margin 60";
+    let output = env.ok(&on("off", command));
+    assert!(output.contains("1 of the keys have no IDs left"), "{output}");
+    assert!(output.contains("alter --max N tickets`"), "{output}");
+}
+
+#[test]
+fn lost_row_takes_a_wider_definition() {
+    let env = TestEnv::with_sequence(&["orders", "--max", "10"]);
+    env.execute("DELETE FROM counters");
+    env.fails(1, "whole definition", &on("off", "recover orders --above 60 --execute --complete"));
+    env.ok(&on("off", "recover orders --above 60 --max 1000 --execute --complete"));
+    assert_eq!(next(&env, "orders"), 62);
+}

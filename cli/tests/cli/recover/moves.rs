@@ -1,0 +1,100 @@
+//! `lseq move`
+
+use super::backups::{assert_continued, populated};
+use super::hosts::on;
+use super::rolled_back;
+use crate::env::TestEnv;
+
+const MOVE: &str = "move --to sqlite:new.db --execute";
+
+/// Asserts that the sequences of `populated` have moved to `new.db`.
+fn assert_moved(env: TestEnv) {
+    for name in ["orders", "tickets:acme", "tickets:new"] {
+        env.fails(1, "dropped", &["alloc", name]);
+    }
+    let env = env.with("LSEQ_STORE", "sqlite:new.db");
+    assert_continued(&env, "a");
+    env.fails(1, "dropped", &on("a", "alloc old --create"));
+    env.fails(1, "dropped", &on("a", "alloc gone --key acme --create"));
+    assert_eq!(env.ok(&["keys", "gone"]), "key,value\nacme,9\n");
+    env.ok(&on("a", "list"));
+    let env = env.with("LSEQ_STORE", "sqlite:ids.db");
+    assert!(!env.ok(&on("a", MOVE)).contains("moved"));
+}
+
+#[test]
+fn dry_run_changes_nothing_and_the_move_leaves_no_gap() {
+    let env = populated();
+    let before = env.ok(&["list", "--json"]);
+    let plan = env.ok(&on("a", "move --to sqlite:new.db"));
+    assert!(plan.contains("old: would move at 1, and stays dropped"), "{plan}");
+    assert!(env.ok(&["list", "--json"]) == before && !env.path("new.db").exists());
+    env.ok(&on("a", MOVE));
+    assert_moved(env);
+}
+
+#[test]
+fn move_continues_after_a_failure_at_any_write() {
+    // Each trigger fails once the rows of its store have been written this many times.
+    for (store, writes) in [("ids.db", 0..5), ("new.db", 0..16)] {
+        for allowed in writes {
+            let env = populated();
+            env.ok(&["init", "--store", "sqlite:new.db"]);
+            let file = rusqlite::Connection::open(env.path(store)).unwrap();
+            let triggers = ["INSERT", "UPDATE"].map(|event| {
+                format!(
+                    "CREATE TRIGGER on_{event} BEFORE {event} ON counters BEGIN
+                     UPDATE writes SET n = n + 1;
+                     SELECT RAISE(ABORT, 'injected failure') FROM writes WHERE n > {allowed}; END;"
+                )
+            });
+            let setup = "CREATE TABLE writes (n); INSERT INTO writes VALUES (0);";
+            file.execute_batch(&format!("{setup}{}", triggers.concat())).unwrap();
+            let output = env.run(&on("a", &format!("{MOVE} --timeout 3s")));
+            assert!(output.contains("injected failure"), "{store} {allowed}: {output}");
+            let in_service = |store| env.json(&["status", "orders", store])["retired"] == false;
+            assert!(
+                !in_service("--store=sqlite:ids.db")
+                    || !env.output(&["alloc", "orders", "--store=sqlite:new.db"]).status.success()
+            );
+            file.execute_batch("DROP TRIGGER on_INSERT; DROP TRIGGER on_UPDATE").unwrap();
+            env.ok(&on("a", MOVE));
+            assert_moved(env);
+        }
+    }
+}
+
+#[test]
+fn shared_scope_does_not_stop_the_target() {
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_SCOPE", "shop");
+    env.ok(&on("a", "alloc orders --create"));
+    env.ok(&on("a", "alloc tickets --key acme --create"));
+    env.ok(&on("a", MOVE));
+    for name in ["orders", "tickets:acme"] {
+        assert_eq!(env.ok(&on("a", &format!("alloc {name} --store sqlite:new.db"))), "2\n");
+    }
+    env.ok(&on("a", MOVE));
+}
+
+#[test]
+fn unsafe_move_is_refused_before_any_change() {
+    let env = rolled_back();
+    env.fails(1, "it has lost writes", &on("off", MOVE));
+    env.ok(&["recover", "--execute"]);
+    env.fails(2, "the store itself", &on("off", "move --to sqlite:ids.db --execute"));
+    env.ok(&["create", "orders", "--store", "sqlite:new.db"]);
+    env.fails(1, "already has a sequence named `orders`", &on("off", MOVE));
+    env.ok(&["alloc", "invoices"]);
+}
+
+#[test]
+fn finished_move_never_revives_a_sequence_again() {
+    let env = TestEnv::with_sequence(&["orders"]);
+    env.ok(&on("off", MOVE));
+    env.fails(1, "to another store", &on("off", "move --to sqlite:third.db --execute"));
+    env.ok(&["drop", "orders", "--yes", "--store", "sqlite:new.db"]);
+    env.ok(&on("off", MOVE));
+    env.fails(1, "dropped", &["alloc", "orders", "--store", "sqlite:new.db"]);
+    std::fs::remove_file(env.path("new.db")).unwrap();
+    env.fails(1, "the target has lost it", &on("off", MOVE));
+}

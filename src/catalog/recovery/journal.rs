@@ -1,0 +1,107 @@
+//! The progress of a recovery or a move, kept in the store so that another run can continue it.
+//!
+//! Entries are watermarks in scopes of their own, which clients never read. An entry's value is
+//! twice the Unix time of its last change, plus 1 while it is open, so it only moves forward.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use uuid::Uuid;
+
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::runtime::{Clock as _, OsClock};
+use crate::store::{DurableWatermark, Row, StoreError, StoreErrorKind};
+use crate::values::{LamportTimestamp, SequenceName};
+
+/// The sequences that a recovery has yet to move by the margin.
+pub(super) const MARGINS: &str = "journal/margins";
+/// The hosts that have published their evidence since the last recovery.
+pub(super) const HOSTS: &str = "journal/hosts";
+/// The sequences that a move has yet to put into service in its target.
+pub(super) const MOVES: &str = "journal/moves";
+
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Entry(LamportTimestamp);
+
+impl Entry {
+    pub(super) fn is_open(self) -> bool {
+        self.0.value % 2 == 1
+    }
+
+    /// Returns the time since the entry last changed.
+    pub(super) fn age(self) -> Duration {
+        Duration::from_secs(now().saturating_sub(self.0.value / 2).try_into().unwrap_or(0))
+    }
+
+    /// Returns the UUID that the entry was written with.
+    pub(super) fn tag(self) -> Uuid {
+        self.0.node
+    }
+}
+
+/// The entries of one scope.
+#[derive(Debug)]
+pub(super) struct Journal {
+    catalog: Catalog,
+    scope: &'static str,
+    pub(super) entries: BTreeMap<SequenceName, Entry>,
+}
+
+impl Journal {
+    pub(super) fn new(catalog: &Catalog, scope: &'static str) -> Self {
+        Self { catalog: catalog.clone(), scope, entries: BTreeMap::new() }
+    }
+
+    pub(super) async fn read(&mut self) -> Result<(), Error> {
+        let Self { catalog, scope, entries } = self;
+        let Some(table) = catalog.store.store().watermarks() else { return Ok(()) };
+        let (rng, deadline) = catalog.begin().await?;
+        let list = || table.list_watermarks(scope, deadline);
+        for name in catalog.store.retry_read(&rng, deadline, list).await? {
+            let (rng, deadline) = catalog.begin().await?;
+            let read = || table.read_watermarks(scope, &name, deadline);
+            if let Some(found) = catalog.store.retry_read(&rng, deadline, read).await?.first() {
+                entries.insert(name, Entry(found.row.timestamp));
+            }
+        }
+        Ok(())
+    }
+
+    pub(super) fn is_open(&self, name: &SequenceName) -> bool {
+        self.entries.get(name).is_some_and(|entry| entry.is_open())
+    }
+
+    pub(super) async fn open(&mut self, name: &SequenceName, tag: Uuid) -> Result<(), Error> {
+        self.write(name, true, tag).await
+    }
+
+    /// Closes an entry, and creates it if necessary.
+    pub(super) async fn close(&mut self, name: &SequenceName) -> Result<(), Error> {
+        let tag = self.entries.get(name).map_or(Uuid::nil(), |entry| entry.tag());
+        self.write(name, false, tag).await
+    }
+
+    async fn write(&mut self, name: &SequenceName, is_open: bool, tag: Uuid) -> Result<(), Error> {
+        let Self { catalog, scope, entries } = self;
+        let Some(table) = catalog.store.store().watermarks() else {
+            let error = StoreError::new(StoreErrorKind::Refused, "this store keeps no watermarks");
+            return Err(catalog.store.refused(error));
+        };
+        // The previous writer's clock may be ahead.
+        let next = entries.get(name).map_or(0, |entry| (entry.0.value / 2).saturating_add(1));
+        let value = now().max(next).saturating_mul(2).saturating_add(i64::from(is_open));
+        let timestamp = LamportTimestamp::new(value, tag);
+        let row = Row { timestamp, created: None, definition: None, retired: false, written: None };
+        let (rng, deadline) = catalog.begin().await?;
+        let watermark = DurableWatermark::new(row, Uuid::nil());
+        let raise = || table.raise_watermark(scope, name, watermark, deadline);
+        catalog.store.retry_read(&rng, deadline, raise).await?;
+        entries.insert(name.clone(), Entry(timestamp));
+        Ok(())
+    }
+}
+
+fn now() -> i64 {
+    OsClock.time_of_day().as_secs().try_into().unwrap_or(i64::MAX)
+}
