@@ -65,7 +65,7 @@ fn descending_sequence_ends_at_its_minimum() {
     error: only 3 of 9 IDs were issued
     caused by: sequence `down` is exhausted: 0 IDs remain before its limit -3, 6 requested
 
-    hint: `lseq alter --max N down` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
+    hint: `lseq alter --min N down` widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
     env.ok(&["create", "deep", "--increment", "-1"]);
     assert_eq!(env.ok(&["alloc", "deep", "--count", "3"]), "-1\n-2\n-3\n");
@@ -93,7 +93,7 @@ fn last_block_is_truncated() {
     error: only 3 of 9 IDs were issued
     caused by: sequence `few` is exhausted: 0 IDs remain before its limit 3, 2 requested
 
-    hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
+    hint: `lseq alter --max N few` widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
 }
 
@@ -104,12 +104,12 @@ fn a_range_is_all_or_nothing() {
     --- exit 1
     error: sequence `few` is exhausted: 3 IDs remain before its limit 3, 4 requested
 
-    hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
+    hint: `lseq alter --max N few` widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
     assert_snapshot!(env.run(&["alloc", "few", "--range", "--count", "3"]), @"1 3");
     assert_snapshot!(env.run(&["alloc", "few", "--range", "--json"]), @r#"
     --- exit 1
-    {"error":"sequence `few` is exhausted: 0 IDs remain before its limit 3, 1 requested","causes":[],"hint":"`lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it","exit":1}
+    {"error":"sequence `few` is exhausted: 0 IDs remain before its limit 3, 1 requested","causes":[],"hint":"`lseq alter --max N few` widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it","exit":1}
     "#);
 }
 

@@ -197,7 +197,7 @@ fn status_warns_of_exhaustion() {
     --- exit 1
     error: sequence `few` is 80.00 % full and has used 80.00 % of its IDs; 2 remain
 
-    hint: `lseq alter --max N few` (`--min` if descending) widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
+    hint: `lseq alter --max N few` widens the bounds; first check that the ID column can hold the new range and that no other system issues IDs in it
     ");
     env.ok(&["alloc", "few"]);
     assert_snapshot!(env.run(&["status", "few"]), @"

@@ -118,7 +118,7 @@ fn incompatible_existing_sequence_is_rejected() {
     env.ok(&["create", "items", "--increment", "-1"]);
     assert_snapshot!(env.run(&SEED), @"
     --- exit 1
-    error: items: sequence `items` is defined as start -1 increment -1 min -9223372036854775808 max -1, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N items` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
+    error: items: sequence `items` is defined as start -1 increment -1 min -9223372036854775808 max -1, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --min N items` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
     error: orders: sequence `orders` is defined as start 1 increment 1 min 1 max 9223372036854775807, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N orders` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
     error: seeding incomplete: 2 problems
 
