@@ -38,8 +38,12 @@ impl Args {
             (_, true) => client.wait(recovery.execute()),
             _ => client.wait(recovery.plan()),
         };
-        if let Some(error) = recovery.input_mut().error.take() {
-            return Err(error);
+        match recovery.input_mut().error.take() {
+            Some(error) if error.is::<Failure>() => return Err(error),
+            Some(error) => {
+                return Err(Failure::refused("nothing was recovered").source(error).into());
+            }
+            None => {}
         }
         Run { args: &self, context, client, names, recovery: &recovery }.report(result)
     }

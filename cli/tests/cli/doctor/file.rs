@@ -225,7 +225,7 @@ fn rows_and_creation_records_are_compared() {
     --- exit 1
     ");
     // Apply the suggested fix.
-    env.ok(&["recover", "lost", "--execute"]);
+    env.ok(&["recover", "lost", "--execute", "--complete"]);
     let shown = env.run(&["doctor"]);
     assert!(!shown.contains("missing-row") && shown.contains("unborn-row"), "{shown}");
 }

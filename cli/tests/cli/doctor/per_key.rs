@@ -53,7 +53,7 @@ fn key_rollback_is_a_danger_until_it_is_recovered() {
     execute(&env, "DELETE FROM watermarks WHERE name != 'tickets'");
     env.fails(1, "danger  rolled-back: a key of tickets was rolled back", &["doctor"]);
     env.write("keys.csv", "k0,1\nk1,10\nk2,1\n");
-    env.ok(&["recover", "tickets", "--keys", "keys.csv", "--execute"]);
+    env.ok(&["recover", "tickets", "--keys", "keys.csv", "--execute", "--complete"]);
     assert_healthy(&env);
 }
 

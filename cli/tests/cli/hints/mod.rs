@@ -137,7 +137,7 @@ impl Case {
 /// Applies the recovery that the command line `dry_run` has shown.
 #[track_caller]
 fn finish_recovery(env: &TestEnv, dry_run: &str) {
-    succeed(env, &dry_run.replacen(" recover", " recover --execute", 1));
+    succeed(env, &dry_run.replacen(" recover", " recover --execute --complete", 1));
 }
 
 /// Removes the options that a suggestion repeats from the failed command.

@@ -132,11 +132,8 @@ fn sequence_recovered_after_a_rollback_can_be_dropped_again() {
 #[test]
 fn plan_follows_a_move_to_another_store() {
     let env = migrating();
-    env.ok(&["drop", "orders", "--yes"]);
-    env.write("sequences.json", &env.ok(&["list", "--json"]));
+    run(&env, "lseq move --to sqlite:new.db --execute");
     let env = env.with("LSEQ_STORE", "sqlite:new.db");
-    env.ok(&["init"]);
-    run(&env, "lseq recover orders --from sequences.json --revive --margin 0 --execute");
     let advice = "set `store = \"sqlite:[FOLDER]/new.db\"` under [seeded]";
     assert_every_step_fails(&env, advice);
     env.fails(1, advice, &arguments(ADOPT));

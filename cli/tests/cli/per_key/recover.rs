@@ -7,6 +7,7 @@ use super::{KEYS, fails, ok, prints, tickets};
 use crate::env::{TestEnv, finish};
 
 const RECOVER: &str = "recover tickets --keys keys.csv --execute";
+const INCOMPLETE: &str = "recover tickets --keys keys.csv --execute --incomplete";
 
 /// Saves the sequence and its keys, and then empties `tables`.
 fn truncated(tables: &[&str]) -> TestEnv {
@@ -38,11 +39,11 @@ fn lost_parent_needs_evidence_about_keys() {
         (2, "line 2", "tickets --keys bad.csv"),
         (2, "exactly one", "--keys keys.csv"),
     ] {
-        fails(&env, exit, message, &format!("recover --execute --json {arguments}"));
+        fails(&env, exit, message, &format!("recover --execute --incomplete --json {arguments}"));
     }
-    prints(&env, "acme: no row -> 105", "recover tickets --keys keys.csv");
+    prints(&env, "acme: no row -> 105", "recover tickets --keys keys.csv --incomplete");
     assert_eq!(rows(&env), 0);
-    prints(&env, "tickets: restored", RECOVER);
+    prints(&env, "tickets: restored", INCOMPLETE);
     prints(&env, "2 checked, 0 missing, 0 behind", RECOVER);
     assert_eq!(ok(&env, "alloc tickets:acme"), "106\n");
 }
@@ -75,7 +76,7 @@ fn empty_store_needs_a_list_or_a_definition() {
         let env = truncated(&["counters", "sequences", "watermarks"]);
         fails(&env, 1, "no row or definition", RECOVER);
         fails(&env, 1, "--without-keys", &format!("recover tickets --execute {source}"));
-        ok(&env, &format!("{RECOVER} {source}"));
+        ok(&env, &format!("{INCOMPLETE} {source}"));
         assert_eq!(ok(&env, "list --json"), env.read("list.json"));
     }
 }
@@ -107,12 +108,19 @@ fn s22_interrupted_recovery_leaves_the_sequence_stopped() {
         "CREATE TRIGGER fail BEFORE INSERT ON counters WHEN NEW.name = 'tickets:globex'
          BEGIN SELECT RAISE(ABORT, 'injected failure'); END",
     );
-    let output = env.run(&["recover", "tickets", "--keys=keys.csv", "--execute", "--timeout=3s"]);
+    let output = env.run(&[
+        "recover",
+        "tickets",
+        "--keys=keys.csv",
+        "--execute",
+        "--complete",
+        "--timeout=3s",
+    ]);
     assert!(output.contains("injected failure"), "{output}");
     env.execute("DROP TRIGGER fail");
     fails(&env, 1, "has stopped", "alloc tickets:globex --timeout 2s");
-    prints(&env, "2 checked, 1 missing", RECOVER);
-    assert_eq!(ok(&env, "keys tickets"), "key,value\nacme,105\nglobex,102\n");
+    prints(&env, "2 checked, 1 missing", &format!("{RECOVER} --complete"));
+    assert_eq!(ok(&env, "keys tickets"), KEYS);
 }
 
 #[test]
@@ -123,8 +131,12 @@ fn unchecked_keys_are_not_reported_as_safe() {
     env.execute("DELETE FROM watermarks WHERE name LIKE 'tickets:%'");
     env.execute("UPDATE counters SET value = 1 WHERE name = 'tickets:acme'");
     prints(&env, "tickets: keys not checked", "recover --execute");
-    prints(&env, "2 checked, 0 missing, 1 behind, 1 without evidence", RECOVER);
-    assert_eq!(ok(&env, "keys tickets"), "key,value\nacme,105\nglobex,2\nlater,1\n");
+    prints(
+        &env,
+        "2 checked, 0 missing, 1 behind, 1 without evidence",
+        &format!("{RECOVER} --complete"),
+    );
+    assert_eq!(ok(&env, "keys tickets"), "key,value\nacme,5\nglobex,2\nlater,1\n");
     env.execute("UPDATE counters SET value = -5 WHERE name = 'tickets:acme'");
     fails(&env, 1, "1 of the keys cannot be advanced", RECOVER);
 }
@@ -144,8 +156,8 @@ fn lost_widening_is_restored_from_the_flags() {
     let env = truncated(&["counters"]);
     env.write("keys.csv", "acme,3000000000\n");
     fails(&env, 1, "ends at 2147483647", RECOVER);
-    ok(&env, &format!("{RECOVER} --type bigint"));
-    assert_eq!(ok(&env, "alloc tickets:acme"), "3000000101\n");
+    ok(&env, &format!("{RECOVER} --type bigint --complete"));
+    assert_eq!(ok(&env, "alloc tickets:acme"), "3000000001\n");
 }
 
 #[test]
@@ -187,7 +199,7 @@ fn s20_stopped_server_resumes_after_the_recovery() {
         env.execute(&format!("DELETE FROM counters WHERE name LIKE '{rows}'"));
         let mut response = client.request("INCR tickets:acme");
         assert!(response.starts_with('-'), "{response}");
-        ok(&env, RECOVER);
+        ok(&env, INCOMPLETE);
         crate::env::wait_until("the server resumes", || {
             response = client.request("INCR tickets:acme");
             !response.starts_with('-')

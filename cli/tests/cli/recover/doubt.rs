@@ -22,7 +22,7 @@ fn with_lost_host(create: &str) -> TestEnv {
 /// Makes every write to the row of `name` fail.
 fn break_writes(env: &TestEnv, name: &str) {
     env.execute(&format!(
-        "CREATE TRIGGER fail BEFORE UPDATE ON counters WHEN NEW.name = '{name}'
+        "CREATE TRIGGER fail BEFORE INSERT ON counters WHEN NEW.name = '{name}'
          BEGIN SELECT RAISE(ABORT, 'injected failure'); END"
     ));
 }

@@ -50,11 +50,11 @@ fn value_that_two_hosts_have_reserved_is_published() {
 fn keys_without_outside_evidence_stay_stopped_once_a_loss_is_known() {
     let env = restored(&[("off", "alloc tickets:acme --count 30"), ("a", "alloc orders")]);
     // The second run no longer finds `orders` behind.
-    for _ in 0..2 {
-        env.fails(1, "--without-keys", &on("a", "recover --execute"));
+    for command in ["recover --execute --incomplete", "recover --execute"] {
+        env.fails(1, "--without-keys", &on("a", command));
         env.fails(1, "has stopped", &on("off", "alloc tickets:acme"));
     }
-    env.ok(&on("a", "recover --all-keys --execute"));
+    env.ok(&on("a", "recover --without-keys --execute"));
     assert_eq!(env.ok(&on("off", "alloc tickets:acme")), "111\n");
 }
 

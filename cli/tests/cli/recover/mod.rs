@@ -32,23 +32,31 @@ fn rolled_back() -> TestEnv {
 }
 
 #[test]
-fn only_execute_changes_the_named_sequence_and_only_once() {
+fn only_execute_changes_a_sequence_and_only_once() {
     let env = rolled_back();
+    sql(&env, "UPDATE reservations SET client = 'web-1 (process 7)'");
     assert_snapshot!(env.run(&["recover", "orders"]), @"
+    invoices: would advance
+      row         10
+      conflict    50 from the store watermark in sqlite:[FOLDER]/ids.db
+      conflict    50 from the reservation records
+      new value   1000050 (margin 1000000, next ID 1000051)
     orders: would advance
       row         10
       conflict    50 from the store watermark in sqlite:[FOLDER]/ids.db
       conflict    50 from the reservation records
       new value   1000050 (margin 1000000, next ID 1000051)
     --- exit 0
-    warning: the evidence may be incomplete: it lacks the reservations of other hosts, unless `lseq recover --publish` has succeeded on each of them or a list was saved after all clients had stopped. If a host is lost, add evidence with --scan, --from or --above
-    warning: the store has lost writes, so other sequences may be affected; run `lseq recover` without a name
+    note: no host has published its evidence
+    note: host web-1: has reserved IDs, but has not published
+    note: the evidence may be incomplete, so sequences move by the margin even if no source shows them to be behind; --complete avoids these gaps
     note: nothing was changed: this was a dry run; pass --execute to apply it
     ");
-    assert_snapshot!(env.run(&["recover", "orders", "--execute", "--json", "-q"]), @r#"{"sequence":"orders","action":"advance","before":10,"after":1000050,"next":1000051,"margin":1000000,"changed":true,"dry_run":false,"definition":{"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false},"may_be_incomplete":true,"sources":["the store watermark in sqlite:[FOLDER]/ids.db","the reservation records"],"evidence":[{"kind":"watermark","source":"the store watermark in sqlite:[FOLDER]/ids.db","value":50,"contradicts":true},{"kind":"records","source":"the reservation records","value":50,"contradicts":true}],"blockers":[],"warnings":[]}"#);
-    assert!(env.ok(&["recover", "orders", "--execute"]).contains("no rollback found"));
+    let execute = ["recover", "orders", "--execute", "--complete", "--margin=1000000"];
+    assert_snapshot!(env.run(&[&execute[..], &["--json", "-q"]].concat()), @r#"{"sequence":"orders","action":"advance","before":10,"after":1000050,"next":1000051,"margin":1000000,"changed":true,"dry_run":false,"definition":{"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false},"may_be_incomplete":true,"sources":["the store watermark in sqlite:[FOLDER]/ids.db","the reservation records"],"evidence":[{"kind":"watermark","source":"the store watermark in sqlite:[FOLDER]/ids.db","value":50,"contradicts":true},{"kind":"records","source":"the reservation records","value":50,"contradicts":true}],"blockers":[],"warnings":[]}"#);
+    assert!(env.ok(&execute).contains("no rollback found"));
     assert_eq!(env.ok(&["alloc", "orders"]), "1000051\n");
-    env.fails(1, "`lseq recover`", &["alloc", "invoices"]);
+    env.fails(1, "lseq recover", &["alloc", "invoices"]);
 }
 
 #[test]
@@ -91,7 +99,10 @@ fn lost_store_is_rebuilt_from_host_watermarks() {
     std::fs::remove_file(env.path("ids.db")).unwrap();
     env.ok(&["init"]);
     let report = env.ok(&["recover", "--execute", "--margin=2"]);
-    assert!(report.contains("max -1 strict") && report.contains("lseq drop"), "{report}");
+    assert!(
+        report.contains("max -1 strict") && report.contains("no source shows a drop"),
+        "{report}"
+    );
     assert_eq!(env.ok(&["alloc", "refunds"]), "-26\n");
 }
 

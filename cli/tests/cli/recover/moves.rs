@@ -19,7 +19,7 @@ fn assert_moved(env: TestEnv) {
     assert_eq!(env.ok(&["keys", "gone"]), "key,value\nacme,9\n");
     env.ok(&on("a", "list"));
     let env = env.with("LSEQ_STORE", "sqlite:ids.db");
-    assert!(!env.ok(&on("a", MOVE)).contains("moved"));
+    assert!(env.ok(&on("a", MOVE)).contains("orders: already in the target"));
 }
 
 #[test]

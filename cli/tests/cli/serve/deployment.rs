@@ -14,7 +14,7 @@ const JOB: &str = include_str!("../../../../packaging/kubernetes-init.yaml");
 const ALERTS: &str = include_str!("../../../../packaging/prometheus/alerts.yml");
 const GRANTS: &str = include_str!("../../../../cql/grants.cql");
 const MANUAL: &str = include_str!("../../../../docs/production.md");
-const RECOVERY: &str = include_str!("../../../../docs/recovery.md");
+const RECOVERY: &str = include_str!("../../../../docs/recovery-reference.md");
 const COMPOSE: &str = include_str!("../../../../docker-compose.yml");
 
 /// Returns the rest of each line that starts with `key`.

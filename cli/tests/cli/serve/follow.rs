@@ -217,7 +217,8 @@ fn s20_commands_say_when_servers_were_not_notified() {
     for command in ["advance orders --above 9 -q", "recover --execute", "drop orders --yes"] {
         let output = env.output(&command.split(' ').collect::<Vec<_>>());
         let errors = String::from_utf8_lossy(&output.stderr);
-        assert!(output.status.success(), "{command}: {errors}");
+        // A server that misses a recovery may go on issuing IDs from a lost range.
+        assert_eq!(output.status.success(), !command.starts_with("recover"), "{command}: {errors}");
         assert_eq!(errors.matches("servers were not notified").count(), 1, "{command}: {errors}");
     }
 }

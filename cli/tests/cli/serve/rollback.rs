@@ -132,7 +132,7 @@ fn stock_files_crash_reissues_no_id() {
             key_rollbacks += usize::from(lost > 0);
         }
         if !output.status.success() || refusal.is_some() {
-            env.ok(&["recover", "--execute"]);
+            env.ok(&["recover", "--execute", "--complete"]);
             wait_until("the server recovers", || use_keys().is_ok());
         }
         new.extend(alloc(env));

@@ -7,6 +7,7 @@ use super::{Input, Recovery, Timeouts};
 use crate::catalog::Catalog;
 use crate::catalog::recovery::{Action, Concern, Plan};
 use crate::error::Error;
+use crate::store::StoreErrorKind;
 
 impl<I: Input> Recovery<I> {
     pub(super) async fn apply(&mut self) -> Result<(), Error> {
@@ -30,7 +31,7 @@ impl<I: Input> Recovery<I> {
             && self.catalog.store.store().notices().is_some()
             && !self.options.ignore_unreadable
         {
-            return Err(error.clone());
+            return Err(not_notified(error.clone()));
         }
         if self.has_loss() && self.omitted().next().is_none() {
             self.forget_hosts().await?;
@@ -135,6 +136,12 @@ async fn stop(catalog: &Catalog, candidate: &Candidate) -> Result<(), Error> {
         catalog.stop_keys(plan).await?;
     }
     Ok(())
+}
+
+fn not_notified(error: Error) -> Error {
+    let Error::Refused { location, source } = error else { return error };
+    let context = "the rows are recovered, but running servers were not notified";
+    Error::Refused { location, source: source.context(StoreErrorKind::Refused, context) }
 }
 
 fn has_unsafe_keys(plan: &Plan) -> bool {
