@@ -31,8 +31,17 @@ pub enum Concern {
     /// No IDs remain after the recovery.
     #[error("no IDs remain; widen the bounds, then recover again")]
     Exhausted,
-    /// The margin uses up the remaining IDs of this many keys.
-    #[error("{0} of the keys have no IDs left after the margin, until the bounds are widened")]
+    /// The margin does not fit within the bounds, which may have been wider.
+    #[error(
+        "the margin reaches past the end of the sequence; widen the bounds, or pass --yes if they \
+         have never been wider"
+    )]
+    MarginPastEnd,
+    /// The margin does not fit within the bounds for this many keys.
+    #[error(
+        "the margin leaves {0} of the keys without IDs; widen the bounds, or pass --yes if they have \
+         never been wider"
+    )]
     KeysExhausted(u64),
     /// The sequence was dropped.
     #[error("the sequence was dropped; if no other system issues its IDs, --revive brings it back")]
@@ -92,8 +101,8 @@ pub enum Concern {
     MarginNotApplied(String),
     /// Few IDs remain, so the default margin is only this many.
     #[error(
-        "few IDs remain, so the default margin is only {0}; pass --margin with the most IDs that \
-         clients may have reserved unseen"
+        "few IDs remain, so the default margin is only {0}; name the sequence, and pass --margin \
+         with the most IDs that clients may have reserved unseen"
     )]
     SmallMargin(u64),
     /// There is no margin, although clients could still reserve after the list was saved.
@@ -118,8 +127,7 @@ impl Concern {
             Self::OtherDefinition(_) => "other-definition",
             Self::OutOfBounds(_) => "out-of-bounds",
             Self::LargeJump(_) => "large-jump",
-            Self::Exhausted => "exhausted",
-            Self::KeysExhausted(_) => "keys-exhausted",
+            Self::Exhausted | Self::MarginPastEnd | Self::KeysExhausted(_) => "exhausted",
             Self::Dropped => "dropped",
             Self::DroppedInList => "dropped-in-list",
             Self::MayBeDropped => "may-be-dropped",

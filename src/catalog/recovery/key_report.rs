@@ -28,7 +28,7 @@ pub struct KeyReport {
     pub(super) lost: u64,
     /// The largest jump that needs confirmation (S12).
     pub(super) large_jump: Option<u64>,
-    /// The number of keys whose remaining IDs the margin uses up.
+    /// The number of keys that have fewer IDs left than the margin.
     pub(super) exhausted: u64,
     /// The number of known keys that the caller's values lack.
     pub(super) unlisted: u64,

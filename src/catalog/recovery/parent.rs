@@ -7,7 +7,7 @@ use crate::store::{Row, WatermarkKind};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// Keys buffer nothing, so the margin only covers IDs that did not reach the evidence.
-const KEY_MARGIN_IDS: u64 = 100;
+pub(super) const KEY_MARGIN_IDS: u64 = 100;
 
 impl Catalog {
     /// Returns whether `name` is a per-key sequence, even one that was dropped or has lost its row.
@@ -217,7 +217,9 @@ impl Plan {
             return;
         };
         self.blockers.extend(out_of_bounds.map(Concern::OutOfBounds));
-        self.warnings.extend((exhausted > 0).then_some(Concern::KeysExhausted(exhausted)));
+        if exhausted > 0 {
+            self.report_cut_margin(Concern::KeysExhausted(exhausted), options);
+        }
         if let Some(ids) = large_jump {
             self.blockers.push(Concern::LargeJump(ids));
         } else if failed > 0 && options.ignore_unreadable {

@@ -9,7 +9,7 @@ use crate::error::Error;
 use crate::store::{RecordKind, Row, WatermarkKind};
 use crate::values::Definition;
 
-const MARGIN_IDS: u64 = 1_000_000;
+pub(super) const MARGIN_IDS: u64 = 1_000_000;
 const MARGIN_BLOCKS: u64 = 10;
 
 /// The change that a recovery makes to a sequence.
@@ -196,7 +196,7 @@ impl Plan {
         }
         let target = self.propose(definition, options)?;
         self.target = Some(target);
-        if target.next_id().is_none() {
+        if target.next_id().is_none() && self.blockers.is_empty() {
             self.warnings.push(Concern::Exhausted);
         }
         Ok(match row {
@@ -323,6 +323,7 @@ impl Plan {
         }
         let is_exact = is_complete || (definition.is_strict() && !may_lack_ids);
         let margin = options.margin.unwrap_or(if is_exact { 0 } else { usual.min(limit) });
+        let is_cut = margin > remaining || (remaining == 0 && may_lack_ids);
         let margin = margin.max(minimum).min(remaining);
         // S12: only the part of the jump that rests on the operator's input needs confirmation.
         let jump = definition.remaining(trusted) - remaining + options.margin.map_or(0, |_| margin);
@@ -331,7 +332,21 @@ impl Plan {
         }
         let last = definition.ids_after(furthest, margin).map_or(furthest, |ids| ids.last());
         let value = definition.furthest(current, definition.align(last).unwrap_or(current));
+        if is_cut {
+            self.report_cut_margin(Concern::MarginPastEnd, options);
+        }
         Ok(Target { value, margin, definition })
+    }
+
+    /// Reports a margin that does not fit within the bounds. The lost writes may include a widening,
+    /// and repeating that would then reissue IDs.
+    pub(super) fn report_cut_margin(&mut self, concern: Concern, options: &RecoveryOptions) {
+        let is_confirmed = options.max_jump == u64::MAX;
+        if self.is_in_doubt && !self.stays_dropped && !is_confirmed {
+            self.blockers.push(concern);
+        } else if self.evidence.is_per_key {
+            self.warnings.push(concern);
+        }
     }
 
     fn usual_margin(&self, definition: Definition) -> u64 {

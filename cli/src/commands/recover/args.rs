@@ -88,7 +88,7 @@ pub(crate) struct Args {
     #[arg(long, hide_short_help = true)]
     pub(super) ignore_unreadable: bool,
     /// Confirm that your evidence or margin may skip more than a million IDs and 1% of those
-    /// remaining
+    /// remaining, or all of them
     #[arg(long)]
     yes: bool,
     /// Time for running servers to publish their evidence, and afterward to discard their buffers

@@ -48,12 +48,15 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
     let name = plan.evidence.name.as_str();
     let is_ascending = plan.evidence.definition?.increment_by() > 0;
     match concern {
-        Concern::OutOfBounds(_) if plan.evidence.row.is_none() => Some(
-            "name the sequence, and pass its whole definition with the wider bounds".to_owned(),
-        ),
-        Concern::OutOfBounds(_) | Concern::Exhausted | Concern::KeysExhausted(_) => {
-            Some(format!("run {}", Suggestion::Widen { name, is_ascending }))
-        }
+        Concern::OutOfBounds(_)
+        | Concern::Exhausted
+        | Concern::MarginPastEnd
+        | Concern::KeysExhausted(_) => Some(match plan.evidence.row {
+            None if plan.action == Action::Blocked => {
+                "to widen them, name the sequence and pass its whole definition".to_owned()
+            }
+            _ => format!("to widen them, run {}", Suggestion::Widen { name, is_ascending }),
+        }),
         Concern::DroppedInList => Some(format!("to drop it, run {}", Suggestion::Drop(name))),
         _ => None,
     }

@@ -177,13 +177,40 @@ fn watermarks_of_other_tables_must_be_accepted_or_rejected() {
 }
 
 #[test]
-fn margin_that_exhausts_a_key_is_reported() {
-    let env = TestEnv::with_sequence(&["tickets", "--per-key", "--max", "50"]);
-    env.ok(&["alloc", "tickets:acme"]);
-    let command = "recover --execute --incomplete --without-keys --key-margin 60";
-    let output = env.ok(&on("off", command));
-    assert!(output.contains("1 of the keys have no IDs left"), "{output}");
-    assert!(output.contains("alter --max N tickets`"), "{output}");
+fn margin_past_the_end_waits_for_a_lost_widening() {
+    for (create, name) in [("create x --max 50", "x"), ("create x --max 50 --per-key", "x:k")] {
+        let env = TestEnv::embedded();
+        env.ok(&on("off", create));
+        env.ok(&["alloc", name]);
+        let command = on("off", "recover --execute --incomplete --without-keys --margin 60");
+        env.fails(1, "alter --max N x`", &command);
+        env.ok(&["alter", "--max", "1000", "x"]);
+        env.ok(&command);
+        assert_eq!(next(&env, name), 62);
+    }
+}
+
+#[test]
+fn run_that_stops_before_noting_a_sequence_still_moves_it() {
+    let env = with_lost_host("create refunds");
+    env.execute(
+        "CREATE TRIGGER fail BEFORE INSERT ON watermarks WHEN NEW.name = 'refunds'
+         BEGIN SELECT RAISE(ABORT, 'injected failure'); END",
+    );
+    let command = on("off", "recover --execute --incomplete --timeout 2s");
+    assert!(!env.output(&command).status.success());
+    env.execute("DROP TRIGGER fail");
+    env.ok(&command);
+    assert_eq!((next(&env, "orders"), next(&env, "refunds")), (1_000_001, 1_000_001));
+}
+
+#[test]
+fn margin_for_a_named_sequence_only_enlarges_that_of_the_others() {
+    for (margin, id) in [(5, 1_000_001), (2_000_000, 2_000_001)] {
+        let env = with_lost_host("create refunds");
+        env.ok(&on("a", &format!("recover orders --execute --margin {margin}")));
+        assert_eq!(next(&env, "refunds"), id);
+    }
 }
 
 #[test]

@@ -92,12 +92,13 @@ impl KeyAdvance {
         let base = lost.or(self.all_keys.then_some(from));
         let skip = |id| definition.ids_after(id, self.margin).map_or(id, |ids| ids.last());
         let mut after = base.map_or(from, skip);
+        let is_exhausted = base.is_some_and(|id| definition.remaining(id) < self.margin);
         if after == from {
             // This moves nothing, but gives the key the watermarks that it lacks (S18).
             if self.mode == Mode::Advance && !definition.is_beyond(from, definition.end()) {
                 read.advance(Advance::above(from)).await?;
             }
-            return Ok(Outcome::Current);
+            return Ok(Outcome::Current { is_exhausted });
         }
         if let Some(ids) = self.large_jump(&definition, from, after) {
             return Ok(Outcome::LargeJump(key, ids));
@@ -113,7 +114,6 @@ impl KeyAdvance {
             }
             Mode::Report => {}
         }
-        let is_exhausted = Some(after) != base && definition.remaining(after) == 0;
         let change = KeyChange { key, before, evidence, after };
         Ok(Outcome::Changed { change, is_lost: lost.is_some(), is_exhausted })
     }
@@ -128,7 +128,7 @@ fn affects_one_key(error: &Error) -> bool {
 
 /// The result for one key.
 pub(super) enum Outcome {
-    Current,
+    Current { is_exhausted: bool },
     Changed { change: KeyChange, is_lost: bool, is_exhausted: bool },
     LargeJump(Key, u64),
     Failed(String),
@@ -137,7 +137,7 @@ pub(super) enum Outcome {
 impl Outcome {
     pub(super) fn add_to(self, report: &mut KeyReport) {
         match self {
-            Self::Current => {}
+            Self::Current { is_exhausted } => report.exhausted += u64::from(is_exhausted),
             Self::Changed { change, is_lost, is_exhausted } => {
                 report.exhausted += u64::from(is_exhausted);
                 report.lost += u64::from(is_lost);

@@ -1,7 +1,5 @@
 //! Carries out or publishes the plans of a recovery.
 
-use uuid::Uuid;
-
 use super::candidate::{Candidate, Proposal};
 use super::{Input, Recovery, Timeouts};
 use crate::catalog::Catalog;
@@ -46,8 +44,12 @@ impl<I: Input> Recovery<I> {
         let mut in_doubt: Vec<_> = in_doubt.collect();
         // An open entry makes a loss count as known, so the sequences that show one come last.
         in_doubt.sort_by_key(|candidate| candidate.shows_loss());
+        let tag = match self.unfinished_recovery().filter(|_| !self.has_new_loss) {
+            Some(tag) => tag,
+            None => self.catalog.begin().await?.0.creation()?,
+        };
         for candidate in in_doubt {
-            match self.margins.open(&candidate.name, Uuid::nil()).await {
+            match self.margins.open(&candidate.name, tag).await {
                 Err(Error::Refused { .. }) if self.options.ignore_unreadable => {}
                 result => result?,
             }

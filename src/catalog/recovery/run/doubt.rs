@@ -5,6 +5,8 @@
 
 use std::time::Duration;
 
+use uuid::Uuid;
+
 use super::candidate::Candidate;
 use super::{Input, Recovery};
 use crate::catalog::recovery::{Action, Concern, Plan};
@@ -76,9 +78,16 @@ impl<I: Input> Recovery<I> {
             return !(is_selected && self.options.answer() == Some(true));
         }
         // A run that continues another must not move the finished sequences again.
-        let mut entries = self.margins.entries.values();
-        let is_resumed = entries.any(|entry| entry.is_open() && entry.age() < REPETITION);
-        is_selected && self.options.is_complete == Some(false) && !is_resumed
+        let tag = self.margins.entries.get(name).map(|entry| entry.tag());
+        let is_finished = tag.is_some() && tag == self.unfinished_recovery();
+        is_selected && self.options.is_complete == Some(false) && !is_finished
+    }
+
+    /// Returns the tag of the journal entries that a recent run has left open.
+    pub(super) fn unfinished_recovery(&self) -> Option<Uuid> {
+        let open = self.margins.entries.values().filter(|entry| entry.is_open());
+        let latest = open.min_by_key(|entry| entry.age())?;
+        (latest.age() < REPETITION).then(|| latest.tag())
     }
 
     /// Returns whether a sequence shows lost writes that no earlier run has dealt with.

@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use super::candidate::{Candidate, Proposal};
 use super::{Input, Recovery, Timeouts};
+use crate::catalog::recovery::parent::KEY_MARGIN_IDS;
+use crate::catalog::recovery::plan::MARGIN_IDS;
 use crate::catalog::recovery::{Inventory, RecoveryOptions};
 use crate::error::Error;
 use crate::store::sqlite::SqliteStore;
@@ -92,11 +94,19 @@ impl<I: Input> Recovery<I> {
         Ok(())
     }
 
-    /// Returns the options for a sequence that the operator has not named.
+    /// Returns the options for a sequence that the operator has not named. A margin that was chosen
+    /// for another sequence can only enlarge its own.
     fn shared_options(&self) -> RecoveryOptions {
-        let RecoveryOptions { all_watermarks, own_watermarks, ignore_unreadable, .. } =
-            self.options;
-        RecoveryOptions { all_watermarks, own_watermarks, ignore_unreadable, ..Default::default() }
+        let given = &self.options;
+        RecoveryOptions {
+            margin: given.margin.filter(|ids| *ids > MARGIN_IDS),
+            key_margin: given.key_margin.or(given.margin).filter(|ids| *ids > KEY_MARGIN_IDS),
+            max_jump: given.max_jump,
+            all_watermarks: given.all_watermarks,
+            own_watermarks: given.own_watermarks,
+            ignore_unreadable: given.ignore_unreadable,
+            ..RecoveryOptions::default()
+        }
     }
 
     /// Lets running servers publish the reservations that only they remember (S19). Returns whether
