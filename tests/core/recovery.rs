@@ -3,7 +3,9 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use lamport_seq::recovery::{Action, Concern, Plan, RecoveryOptions, SavedSequence, Source};
+use lamport_seq::recovery::{
+    Action, Concern, Plan, Recovery, RecoveryOptions, SavedSequence, Source,
+};
 use lamport_seq::store::{
     DurableWatermark, RecordKind, Row, StoreErrorKind, WatermarkOptions, WatermarkStore as _,
 };
@@ -259,10 +261,28 @@ async fn other_instances_count_only_if_they_held_a_current_sequence() {
     assert_eq!(inventory.names.len(), 3);
     for (name, all, action) in [
         ("lost", false, Action::Restore),
-        ("unrelated", false, Action::Skip),
+        ("unrelated", false, Action::Blocked),
         ("unrelated", true, Action::Restore),
     ] {
         let options = options().instances(inventory.instances.clone()).all_watermarks(all);
         assert_eq!(fixture.catalog().plan_recovery(name, &options).await.unwrap().action, action);
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn whole_recovery_protects_a_sequence_that_has_no_evidence() {
+    let store = MemoryStore::new();
+    let handle = || StoreHandle::new(store.clone());
+    let catalog = Catalog::new(&handle());
+    for name in ["orders", "refunds"] {
+        catalog.create(name, Definition::default()).await.unwrap();
+    }
+    let mut recovery =
+        Recovery::new(&catalog, options().observed(Source::Operator, 500)).only([orders()]);
+    // Spawning shows that the future can move between threads.
+    let run = tokio::spawn(async move { recovery.execute().await.map(|()| recovery) });
+    let recovery = run.await.unwrap().unwrap();
+    assert!(recovery.plans().all(|(_, plan)| plan.unwrap().action == Action::Advance));
+    let refunds = Sequence::open(&handle(), "refunds").await.unwrap();
+    assert_eq!(refunds.next_id().await.unwrap(), 1_000_001);
 }

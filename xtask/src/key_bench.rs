@@ -1,4 +1,5 @@
-//! Measures how the memory and speed of one server, and of a recovery, depend on the number of keys.
+//! Measures how the memory and speed of one server, and of a backup, a recovery and a move, depend
+//! on the number of keys.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader, Read as _, Write as _};
@@ -30,7 +31,8 @@ pub(crate) struct Options {
     #[arg(long, value_delimiter = ',', default_value = "100000,1000000")]
     #[arg(value_parser = value_parser!(u32).range(1..))]
     keys: Vec<u32>,
-    /// Then restore the store to before the first key and measure `lseq recover`; requires GNU time
+    /// Then measure `lseq backup`, `lseq recover` after a restore to before the first key, and
+    /// `lseq move`; requires GNU time
     #[arg(long)]
     recover: bool,
 }
@@ -67,10 +69,16 @@ impl Bench<'_> {
         fs::copy(&store, &backup)?;
         self.measure_server()?;
         if recover {
+            let file = self.dir.join("ids.jsonl").display().to_string();
+            self.measure_command(&["backup", &file])?;
             // This also removes SQLite's write-ahead log.
             paths::make_empty(&self.dir.join("store"))?;
             fs::rename(backup, store)?;
-            self.measure_recovery()?;
+            self.measure_command(&["recover", "--from", &file, "--complete", "--execute"])?;
+            let target = self.dir.join("target.db");
+            let url = format!("sqlite:{}", target.display());
+            self.measure_command(&["move", "--to", &url, "--execute"])?;
+            self.check_keys(&url)?;
         }
         Ok(())
     }
@@ -78,7 +86,7 @@ impl Bench<'_> {
     /// Sends all keys through one connection, and prints a row of the table.
     fn measure_server(&self) -> anyhow::Result<()> {
         let keys = self.keys;
-        let (mut server, mut client) = self.serve()?;
+        let (mut server, mut client) = self.serve(&mut self.lseq())?;
         let started = Instant::now();
         (0..keys).try_for_each(|key| increment(&mut client, key, 1))?;
         let micros = (started.elapsed() / keys).as_micros();
@@ -93,28 +101,31 @@ impl Bench<'_> {
         Ok(())
     }
 
-    /// Recovers every key from the host's watermarks, and prints a row of the table.
-    fn measure_recovery(&self) -> anyhow::Result<()> {
+    /// Runs a command that works on all keys, and prints a row of the table.
+    fn measure_command(&self, arguments: &[&str]) -> anyhow::Result<()> {
         let (keys, peak) = (self.keys, self.dir.join("peak"));
         let mut time = Command::new("time");
         time.arg("--format=%M").arg("--output").arg(&peak).arg(self.program);
-        let mut recover = self.configure(time);
-        recover.args(["recover", "tickets", "--margin=0", "--execute"]);
         let started = Instant::now();
-        exec::capture(&mut recover, RECOVERY_TIMEOUT)?;
+        exec::capture(self.configure(time).args(arguments), RECOVERY_TIMEOUT)?;
         let micros = (started.elapsed() / keys).as_micros();
         let mib = fs::read_to_string(peak)?.trim().parse::<f64>()? / 1024.0;
-        let (_server, mut client) = self.serve()?;
-        for key in (0..keys).step_by(keys.div_ceil(REVISITED) as usize) {
+        out::result(format_args!("| {} | {keys} | {mib:.1} MiB | {micros} µs | |", arguments[0]));
+        Ok(())
+    }
+
+    /// Checks that a sample of the keys continues without a gap in the store at `url`.
+    fn check_keys(&self, url: &str) -> anyhow::Result<()> {
+        let (_server, mut client) = self.serve(self.lseq().env("LSEQ_STORE", url))?;
+        for key in (0..self.keys).step_by(self.keys.div_ceil(REVISITED) as usize) {
             increment(&mut client, key, if key < REVISITED { 3 } else { 2 })?;
         }
-        out::result(format_args!("| recover | {keys} | {mib:.1} MiB | {micros} µs | |"));
         Ok(())
     }
 
     /// Starts a server and connects to its Redis port.
-    fn serve(&self) -> anyhow::Result<(Server, BufReader<TcpStream>)> {
-        let server = Server::start(&mut self.lseq(), &[], &self.dir.join("serve.log"))?;
+    fn serve(&self, lseq: &mut Command) -> anyhow::Result<(Server, BufReader<TcpStream>)> {
+        let server = Server::start(lseq, &[], &self.dir.join("serve.log"))?;
         let [redis, ..] = server.ports;
         Ok((server, BufReader::new(connect(redis)?)))
     }
@@ -130,7 +141,7 @@ impl Bench<'_> {
     /// Selects the store and the watermark directory for a command that runs `lseq`.
     fn configure(&self, mut command: Command) -> Command {
         command.env_clear().env("LSEQ_WATERMARK_DIR", self.dir.join("watermarks"));
-        command.arg(format!("--store=sqlite:{}", self.store().display()));
+        command.env("LSEQ_STORE", format!("sqlite:{}", self.store().display()));
         command
     }
 }

@@ -128,8 +128,8 @@ impl RecoveryOptions {
     ///
     /// The default is a million IDs or ten times the last recorded block, whichever is larger, but
     /// at most 1% of the remaining IDs. For each key of a per-key sequence it is 100 IDs, but at
-    /// most 1% of the capacity. Keys and strict sequences get none if an independent store has all
-    /// their evidence.
+    /// most 1% of the capacity. A `Recovery` gives keys and strict sequences none if an independent
+    /// store has all their evidence.
     pub fn margin(mut self, ids: u64) -> Self {
         self.margin = Some(ids);
         self

@@ -321,8 +321,7 @@ impl Plan {
         if options.margin.is_none() && limit < usual && may_lack_ids && issues_ids {
             self.blockers.push(Concern::SmallMargin(limit.max(minimum)));
         }
-        let is_exact = is_complete || (definition.is_strict() && !may_lack_ids);
-        let margin = options.margin.unwrap_or(if is_exact { 0 } else { usual.min(limit) });
+        let margin = options.margin.unwrap_or(if is_complete { 0 } else { usual.min(limit) });
         let is_cut = margin > remaining || (remaining == 0 && may_lack_ids);
         let margin = margin.max(minimum).min(remaining);
         // S12: only the part of the jump that rests on the operator's input needs confirmation.

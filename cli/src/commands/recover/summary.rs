@@ -64,9 +64,7 @@ impl Run<'_> {
     /// Shows what the operator needs to know to say whether the evidence is complete.
     fn list_hosts(&self) -> anyhow::Result<()> {
         let is_answered = self.args.execute && (self.args.complete || self.args.incomplete);
-        let is_relevant =
-            |plan: &Plan| plan.action != Action::Keep && plan.evidence.may_be_incomplete();
-        if is_answered || !self.recovery.has_loss() || !self.any(is_relevant) {
+        if is_answered || !self.any(may_lack_evidence) {
             return Ok(());
         }
         let hosts = self.client.wait(self.recovery.hosts())?;
@@ -113,6 +111,12 @@ impl Run<'_> {
                  shows them to be behind; --complete avoids these gaps",
             );
         }
+        if !recovery.has_loss() && !args.complete && failures == 0 && self.any(may_lack_evidence) {
+            self.note(
+                "no source shows lost writes; after a crash or a restore that this evidence may not \
+                 cover, --incomplete moves every sequence and key by the margin",
+            );
+        }
         if let Some(name) = recovery.omitted().next() {
             self.note(&format!(
                 "other sequences, such as `{name}`, have lost writes too; run {}",
@@ -136,4 +140,8 @@ impl Run<'_> {
     fn note(&self, text: &str) {
         self.context.printer.note(&on_the_same_store(text, self.context));
     }
+}
+
+fn may_lack_evidence(plan: &Plan) -> bool {
+    plan.target.is_some() && plan.evidence.may_be_incomplete()
 }

@@ -139,6 +139,17 @@ fn more_evidence_gives_no_larger_gap() {
 }
 
 #[test]
+fn independent_store_keeps_the_gap_of_a_strict_sequence_minimal() {
+    let env = TestEnv::embedded().with("LSEQ_WATERMARK_STORE", "sqlite:witness.db");
+    env.ok(&["init", "--store", "sqlite:witness.db"]);
+    env.ok(&["create", "invoices", "--strict"]);
+    env.ok(&["alloc", "invoices", "--count", "40"]);
+    env.execute("UPDATE counters SET value = 10");
+    env.ok(&["recover", "--execute"]);
+    assert_eq!(next(&env, "invoices"), 42);
+}
+
+#[test]
 fn independent_store_that_a_client_has_bypassed_is_not_complete() {
     let env = TestEnv::embedded();
     env.ok(&["init", "--store", "sqlite:witness.db"]);

@@ -1,9 +1,12 @@
 //! A map from keys to values that spills to a temporary file.
 
+use std::sync::Mutex;
+
 use rusqlite::types::Type;
 use rusqlite::{Connection, OptionalExtension as _, Params, Row};
 
 use crate::error::Error;
+use crate::runtime::lock;
 use crate::store::{StoreError, StoreErrorKind};
 use crate::values::Key;
 
@@ -22,20 +25,22 @@ pub(super) struct Entry {
     pub(super) is_independent: bool,
 }
 
+/// The mutex is never contended. It lets a recovery run in a task of its own.
 #[derive(Debug)]
-pub(super) struct KeyTable(Connection);
+pub(super) struct KeyTable(Mutex<Connection>);
 
 impl KeyTable {
     pub(super) fn new() -> Result<Self, Error> {
         // An empty path opens a private database, whose file disappears with the process.
         let connection = Connection::open("").map_err(failed)?;
         connection.execute_batch(SETUP).map_err(failed)?;
-        Ok(Self(connection))
+        Ok(Self(Mutex::new(connection)))
     }
 
     pub(super) fn get(&self, key: &Key) -> Result<Option<Entry>, Error> {
         let sql = "SELECT value, is_supplied, is_independent FROM keys WHERE key = ?";
-        let select = self.0.prepare_cached(sql);
+        let connection = lock(&self.0);
+        let select = connection.prepare_cached(sql);
         let entry = |row: &Row<'_>| {
             let (value, is_supplied, is_independent) = row.try_into()?;
             Ok(Entry { value, is_supplied, is_independent })
@@ -54,7 +59,7 @@ impl KeyTable {
     pub(super) fn count_lacking(&self) -> Result<(u64, u64), Error> {
         let sql = "SELECT count(*) FILTER (WHERE NOT is_supplied), \
             count(*) FILTER (WHERE NOT is_independent) FROM keys";
-        let counts = self.0.query_row(sql, [], |row| <(i64, i64)>::try_from(row));
+        let counts = lock(&self.0).query_row(sql, [], |row| <(i64, i64)>::try_from(row));
         counts.map(|(a, b)| (a.unsigned_abs(), b.unsigned_abs())).map_err(failed)
     }
 
@@ -65,13 +70,15 @@ impl KeyTable {
     /// Returns the next entries in key order, or none at the end.
     pub(super) fn page(&self, after: Option<&Key>) -> Result<Vec<(Key, i64)>, Error> {
         let sql = "SELECT key, value FROM keys WHERE key > ? ORDER BY key LIMIT 1000";
-        let mut select = self.0.prepare_cached(sql).map_err(failed)?;
+        let connection = lock(&self.0);
+        let mut select = connection.prepare_cached(sql).map_err(failed)?;
         let entries = select.query_map([after.map_or("", Key::as_str)], entry);
         entries.and_then(Iterator::collect).map_err(failed)
     }
 
     fn execute(&self, sql: &str, values: impl Params) -> Result<(), Error> {
-        let mut statement = self.0.prepare_cached(sql).map_err(failed)?;
+        let connection = lock(&self.0);
+        let mut statement = connection.prepare_cached(sql).map_err(failed)?;
         statement.execute(values).map(drop).map_err(failed)
     }
 }

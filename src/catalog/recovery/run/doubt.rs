@@ -44,6 +44,8 @@ impl<I: Input> Recovery<I> {
             }
             if candidate.options.is_in_doubt {
                 candidate.options.is_complete = Some(false);
+            } else if candidate.plan().is_ok_and(is_strict) && !candidate.may_be_incomplete() {
+                candidate.options.is_complete = Some(true);
             }
             candidate.revise(&self.input).await;
         }
@@ -105,10 +107,14 @@ impl Candidate {
     /// meant to be consecutive.
     fn would_gain_gaps(&self) -> bool {
         let Ok(plan) = self.plan() else { return false };
-        let Some(target) = plan.target.filter(|_| !plan.stays_dropped) else { return false };
         let is_chosen = self.options.margin.is_some() && plan.is_behind();
-        plan.evidence.is_per_key || (target.definition.is_strict() && !is_chosen)
+        let is_in_service = plan.target.is_some() && !plan.stays_dropped;
+        is_in_service && (plan.evidence.is_per_key || (is_strict(plan) && !is_chosen))
     }
+}
+
+fn is_strict(plan: &Plan) -> bool {
+    !plan.evidence.is_per_key && plan.evidence.definition.is_some_and(|it| it.is_strict())
 }
 
 /// Returns whether a per-key sequence returns to service without its parent row, so that any of its
