@@ -1,6 +1,7 @@
 import os
 from collections.abc import Iterator
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 
@@ -48,9 +49,9 @@ class Clock:
 @pytest.fixture
 def clock(monkeypatch: pytest.MonkeyPatch) -> Iterator[Clock]:
     clock = Clock()
-    for module in ("_buffer", "_client", "_transport"):
+    for module in ("_buffer", "_client", "_connection", "_transport"):
         monkeypatch.setattr(f"lamport_seq.{module}.monotonic", lambda: clock.now)
-    monkeypatch.setattr("lamport_seq._transport.sleep", clock.advance)
+    monkeypatch.setattr("lamport_seq._transport.time", SimpleNamespace(sleep=clock.advance))
     monkeypatch.setattr("lamport_seq._transport._PAUSE", PATIENT / 4)
     yield clock
     wait_for_refills()

@@ -65,6 +65,15 @@ class Server:
         self.process.wait()
 
 
+def tls_options(cert: Path) -> list[str]:
+    """Writes a certificate for 127.0.0.1, and returns the options that make a server use it."""
+    key = cert.with_suffix(".key")
+    generate = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ids"
+    names = ["-addext", "subjectAltName=IP:127.0.0.1"]
+    subprocess.run([*generate.split(), *names, "-out", cert, "-keyout", key], check=True)
+    return ["--tls-cert", str(cert), "--tls-key", str(key)]
+
+
 def reserve_port() -> socket.socket:
     """Binds a free port without listening. Only a server that asks for that port can share it."""
     reservation = socket.socket()
@@ -95,23 +104,30 @@ def redis_server(directory: Path) -> Iterator[str]:
 class Scripted(socketserver.ThreadingTCPServer):
     """Calls `respond` with the socket for each request, and closes it if that returns False."""
 
+    request_queue_size = 256
+
     def __init__(self, respond: Callable[[socket.socket], bool]) -> None:
         super().__init__(("127.0.0.1", 0), socketserver.BaseRequestHandler)
         self.url = f"http://127.0.0.1:{self.server_address[1]}"
         self.respond = respond
         self.daemon_threads = True
+        self.connections: set[socket.socket] = set()
+        self.last_request = b""
         # The client's port and the request line of each request.
         self.requests: list[tuple[int, bytes]] = []
         threading.Thread(target=self.serve_forever, args=(0.01,), daemon=True).start()
 
     def finish_request(self, connection: socket.socket, address: tuple[str, int]) -> None:
+        self.connections.add(connection)
         try:
             while request := connection.recv(65536):
+                self.last_request = request
                 self.requests.append((address[1], request.partition(b"\r\n")[0]))
                 if not self.respond(connection):
                     break
         except ConnectionError:
             pass
+        self.connections.remove(connection)
 
     def __exit__(self, *exception: object) -> None:
         self.shutdown()

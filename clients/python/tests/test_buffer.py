@@ -110,7 +110,7 @@ def test_a_refill_that_finds_the_sequence_stopped_burns_the_buffer(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     responses = iter([http(batch((1, 1, 1))), http(batch((2, 11, 1)))])
-    stopped = http({"detail": "rolled back"}, 500)
+    stopped = http({"kind": "stopped", "detail": "rolled back"}, 500)
     with Scripted(lambda peer: sends(next(responses, stopped))(peer)) as server:
         orders = warm(Client(server.url, timeout=PATIENT), count=2)
         assert drain(orders, Stopped) == []
@@ -139,6 +139,15 @@ def test_strict_and_per_key_sequences_are_never_buffered(
     store.lseq("create", "strict", "--strict")
     sequences = [client.sequence(name, buffered=True), client.sequence(name)]
     assert [sequence.next_id(key) for sequence in sequences * 5] == list(range(1, 11))
+
+
+@pytest.mark.usefixtures("clock")
+def test_keeps_no_ids_under_snapstart(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("AWS_LAMBDA_INITIALIZATION_TYPE", "snap-start")
+    with Client(server.url, timeout=PATIENT) as client:
+        orders = warm(client)
+        server.kill()
+        assert drain(orders, Unavailable) == []
 
 
 @pytest.mark.usefixtures("clock")

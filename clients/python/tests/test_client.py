@@ -3,7 +3,6 @@ import copy
 import enum
 import pickle
 import socket
-import subprocess
 import threading
 from datetime import date, datetime
 from uuid import UUID
@@ -20,9 +19,10 @@ from lamport_seq import (
     Stopped,
     Unauthorized,
     Unavailable,
+    UntrustedCertificate,
 )
 from lamport_seq.testing import FakeClient
-from servers import PATIENT, Scripted, Server, Store, batch, http, sends
+from servers import PATIENT, Scripted, Server, Store, batch, http, sends, tls_options
 
 ONE = http(batch((7, 7, 1)))
 
@@ -82,14 +82,9 @@ def test_errors_have_types(store: Store, client: Client) -> None:
 
 @pytest.mark.usefixtures("clock")
 def test_password_and_ca(store: Store) -> None:
-    cert, key, password = (store.directory / name for name in ("cert", "key", "password"))
+    cert, password = store.directory / "cert", store.directory / "password"
     password.write_text("sé: cret")
-    generate = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=ids"
-    names = ["-addext", "subjectAltName=IP:127.0.0.1"]
-    subprocess.run([*generate.split(), *names, "-out", cert, "-keyout", key], check=True)
-    url = store.serve(
-        "--tls-cert", str(cert), "--tls-key", str(key), "--password-file", str(password)
-    ).url
+    url = store.serve(*tls_options(cert), "--password-file", str(password)).url
 
     def next_id(url: str, **options: object) -> int:
         with Client(url, timeout=PATIENT, **options) as client:
@@ -99,7 +94,7 @@ def test_password_and_ca(store: Store) -> None:
     for wrong in (None, "x\r\nHost: y"):
         with pytest.raises(Unauthorized):
             next_id(url, password=wrong, ca_file=cert)
-    with pytest.raises(Unavailable, match="CERTIFICATE_VERIFY_FAILED"):
+    with pytest.raises(UntrustedCertificate, match=r"CERTIFICATE_VERIFY_FAILED.*`ca_file`"):
         next_id(url, password="sé: cret")
     with pytest.raises(Unavailable, match="mismatch"):
         next_id(url.replace("127.0.0.1", "localhost"), password="sé: cret", ca_file=cert)
@@ -173,7 +168,7 @@ def test_fails_at_the_timeout_and_names_every_server(store: Store, clock: Clock)
 @pytest.mark.usefixtures("in_order", "clock")
 def test_leaves_a_silent_server(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
     # The clock stands still, so attempts repeat until the real server is fast enough.
-    monkeypatch.setattr("lamport_seq._transport.sleep", lambda _: None)
+    monkeypatch.setattr("lamport_seq._transport.time.sleep", lambda _: None)
     with Scripted(lambda _: True) as silent, Client([silent.url, server.url], timeout=1) as client:
         assert client.sequence("orders").next_id() >= 5001
 
@@ -196,7 +191,9 @@ def test_the_timeout_covers_a_response_that_trickles(clock: Clock) -> None:
         ONE[:-1],
         b"+OK\r\n\r\n",
         http(batch((7, 8, 1))),
-        http({"detail": "the store is down"}, 503),
+        http({"kind": "unavailable", "detail": "the store is down"}, 503),
+        http({"detail": "a proxy's own error"}, 500),
+        http({"kind": ["route"], "detail": "a proxy's own error"}, 404),
         http("a proxy's page", 500, "text/html"),
         http("a proxy's page", 404, "text/html"),
     ],

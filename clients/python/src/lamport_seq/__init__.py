@@ -13,6 +13,7 @@ from ._errors import (
     Stopped,
     Unauthorized,
     Unavailable,
+    UntrustedCertificate,
 )
 from ._protocol import Key
 
@@ -27,4 +28,5 @@ __all__ = [
     "Stopped",
     "Unauthorized",
     "Unavailable",
+    "UntrustedCertificate",
 ]

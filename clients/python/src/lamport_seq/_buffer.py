@@ -1,9 +1,9 @@
 """Keeps IDs of one sequence in memory, and refills them in the background."""
 
 import logging
+import threading
 from collections import deque
 from contextlib import suppress
-from threading import Lock, Thread
 from time import monotonic
 
 from ._errors import Exhausted, IdError, InvalidRequest, NotFound, Stopped
@@ -27,19 +27,19 @@ class Buffer:
 
     def __init__(self, transport: Transport, name: str, timeout: float, max_age: float) -> None:
         self.current: tuple[deque[int], float] = (deque(), 0.0)
+        self.is_strict = False
         self._transport = transport
         self._name = name
         self._timeout = timeout
         self._max_age = max_age
-        self._requesting = Lock()
+        self._requesting = threading.Lock()
         # Guards the fields below, and is never held during a request.
-        self._lock = Lock()
+        self._lock = threading.Lock()
         self._queue: deque[tuple[list[int], float]] = deque()
         self._current_size = 0
         self._current_since = 0.0
         self._wanted = 0
         self._max_count = 1
-        self._strict = False
         self._refilling = False
 
     def take(self) -> int | None:
@@ -49,14 +49,14 @@ class Buffer:
 
     def wait(self, deadline: float) -> int:
         """Returns an ID, after waiting for the request in progress or making a new one."""
-        if not self._strict:
+        if not self.is_strict:
             has_turn = self._requesting.acquire(timeout=max(0.0, deadline - monotonic()))
             try:
                 if (value := self.take()) is not None:
                     return value
                 if not has_turn:
                     raise unavailable(self._name, "timed out waiting for a refill")
-                if not self._strict:
+                if not self.is_strict:
                     return self._request_first(deadline)
             finally:
                 if has_turn:
@@ -93,7 +93,8 @@ class Buffer:
         if not self._refilling and self._is_low():
             # If no thread can start, as during shutdown, callers make the requests themselves.
             with suppress(RuntimeError):
-                Thread(target=self._refill, name="lamport-seq refill", daemon=True).start()
+                name = "lamport-seq refill"
+                threading.Thread(target=self._refill, name=name, daemon=True).start()
                 self._refilling = True
         return batch[0]
 
@@ -102,7 +103,7 @@ class Buffer:
 
     def _request_first(self, deadline: float) -> int:
         batch, expires = self._request(deadline)
-        if self._strict:
+        if self.is_strict:
             return batch[0]
         with self._lock:
             return self._start(batch, expires)
@@ -117,7 +118,7 @@ class Buffer:
                             return
                     entry = self._request(monotonic() + self._timeout)
                     with self._lock:
-                        if not self._strict:
+                        if not self.is_strict:
                             self._queue.append(entry)
         except IdError as error:
             _log.warning("cannot refill the buffer of %r: %s", self._name, error)
@@ -143,6 +144,6 @@ class Buffer:
             return self._request(deadline)
         self._max_count = batch.max_count
         if batch.strict:
-            self._strict = True
+            self.is_strict = True
             self.discard()
         return batch.ids, expires

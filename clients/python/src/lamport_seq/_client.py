@@ -2,32 +2,36 @@
 
 import asyncio
 import os
-import ssl
+import threading
 from collections.abc import Callable, Iterable
 from concurrent.futures import ThreadPoolExecutor
 from time import monotonic
 from typing import NoReturn, Self, TypeVar
 
 from ._buffer import Buffer
+from ._connection import Server, Trust
 from ._errors import InvalidRequest
 from ._fork import process_flag
-from ._protocol import Key, spell
-from ._transport import HttpTransport, Server, Transport
+from ._protocol import Key, State, spell
+from ._transport import MAX_REQUESTS, HttpTransport, Transport
 
 _T = TypeVar("_T")
 
-# The most requests that asyncio callers can have in progress. Threads start on demand.
-_ASYNC_REQUESTS = 64
-
 
 class _Session:
-    """Everything that a forked child must not inherit: IDs, connections, locks and threads."""
+    """The IDs, connections, locks and threads of a client.
+
+    A forked child needs its own. So does a process that gevent or eventlet has patched since,
+    because the earlier locks and sockets would block all of its greenlets. For the same reason,
+    this package looks up everything that blocks in its module at the time of use.
+    """
 
     def __init__(self, transport: Transport) -> None:
         self.is_ours = process_flag()
+        self.lock_type = threading.Lock
         self.transport = transport
         self.buffers: dict[str, Buffer] = {}
-        self.executor = ThreadPoolExecutor(_ASYNC_REQUESTS, "lamport-seq")
+        self.executor = ThreadPoolExecutor(MAX_REQUESTS, "lamport-seq")
 
 
 class Client:
@@ -58,22 +62,25 @@ class Client:
                 raise ValueError(f"`{name}` must be more than 0 and at most 86400 seconds")
         if ca_file == "":
             raise ValueError("`ca_file` is empty; pass None to trust the system's certificates")
-        tls = None if ca_file is None else ssl.create_default_context(cafile=ca_file)
+        trust = None if ca_file is None else Trust(ca_file)
         urls = [urls] if isinstance(urls, str) else urls
-        self._servers = [Server.parse(url, password, tls) for url in urls]
+        self._servers = [Server.parse(url, password, trust) for url in urls]
         if not self._servers:
             raise ValueError("`urls` is empty; pass the URL of at least one server")
         self._timeout = timeout
         self._max_age = max_age
+        # Every clone of a memory snapshot would issue the same buffered IDs.
+        self._may_buffer = os.environ.get("AWS_LAMBDA_INITIALIZATION_TYPE") != "snap-start"
         self._last_session = _Session(self._new_transport())
 
     def sequence(self, name: str, *, buffered: bool = False) -> "Sequence":
         """Returns a sequence without contacting a server. `lseq create` must have created it.
 
         With `buffered`, `next_id` takes IDs from memory, and all such sequences of this client
-        and name share one buffer. Strict and per-key sequences are never buffered.
+        and name share one buffer. Strict and per-key sequences are never buffered, nor is any
+        sequence under AWS Lambda SnapStart.
         """
-        return Sequence(self, name, buffered)
+        return Sequence(self, name, buffered and self._may_buffer)
 
     def close(self) -> None:
         """Closes the idle connections and burns the buffered IDs. A later call reconnects."""
@@ -97,9 +104,10 @@ class Client:
     def _session(self) -> _Session:
         # A lock could be inherited while it is held. Without one, threads of a new child may each
         # create a session, which can only leave a gap.
-        if not self._last_session.is_ours[0]:
-            self._last_session = _Session(self._new_transport())
-        return self._last_session
+        session = self._last_session
+        if not session.is_ours[0] or session.lock_type is not threading.Lock:
+            session = self._last_session = _Session(self._new_transport())
+        return session
 
 
 class Sequence:
@@ -113,7 +121,9 @@ class Sequence:
         self._name = name
         self._buffered = buffered
         if buffered:
-            self._attach()
+            # The session may be outdated, which `next_id` detects.
+            session = client._last_session
+            self._attached = (session.buffers.get(name) or self._attach(), session.is_ours)
 
     def next_id(self, key: Key | None = None) -> int:
         """Returns a new ID. A per-key sequence requires a key."""
@@ -176,6 +186,24 @@ class Sequence:
         if count == 0:
             return []
         return self._client._session().transport.fetch(self._name, count, text, deadline).ids
+
+    def _next_many(self, count: int, key: Key | None) -> list[int]:
+        """Returns any number of IDs, from the buffer or from as few requests as possible."""
+        ids: list[int] = []
+        while len(ids) < count and key is None and self._buffered and not self._attach().is_strict:
+            ids.append(self.next_id())
+        text, limit = None if key is None else spell(key), 1
+        while missing := min(count - len(ids), limit):
+            transport = self._client._session().transport
+            batch = transport.fetch(self._name, missing, text, self._deadline())
+            ids += batch.ids
+            limit = batch.max_count
+        return ids
+
+    def _state(self, key: Key | None = None) -> State:
+        """Reads the stored state of the sequence or of a key, without taking an ID."""
+        text = None if key is None else spell(key)
+        return self._client._session().transport.read(self._name, text, self._deadline())
 
     async def _in_thread(self, call: Callable[[float], _T]) -> _T:
         # The deadline includes any wait for a thread.

@@ -12,6 +12,10 @@ class Unavailable(IdError):
     """No server gave a valid response in time. This is the only error that is worth a retry."""
 
 
+class UntrustedCertificate(Unavailable):
+    """No server has a certificate that the client trusts. Retries fail until that is corrected."""
+
+
 class Stopped(IdError):
     """The server refuses the sequence until an operator acts, for example after a rollback."""
 

@@ -34,6 +34,9 @@ _ERRORS: dict[int, type[IdError]] = {
     410: Exhausted,
     500: Stopped,
 }
+# Every error of a server has one of these kinds. A proxy's own error has none.
+_KINDS = ("exhausted", "invalid", "not_found", "refused", "stopped", "unauthorized", "unavailable")
+_OWN_REQUEST_ID = re.compile(r"lseq-([0-9a-f]{32})")
 
 
 @dataclass(frozen=True)
@@ -46,12 +49,26 @@ class Batch:
 
 
 @dataclass(frozen=True)
+class State:
+    """What the store holds for a sequence or a key."""
+
+    last_reserved: int
+    start: int
+    increment: int
+    strict: bool
+    per_key: bool
+    dropped: bool
+
+
+@dataclass(frozen=True)
 class Response:
     """A complete HTTP response."""
 
     status: int
     content_type: str
     body: bytes
+    nonce: str | None
+    request_id: str | None
 
 
 def spell(key: Key) -> str:
@@ -67,14 +84,31 @@ def spell(key: Key) -> str:
     raise TypeError(f"a key must be a str, int, UUID or date, not {type(key).__name__}")
 
 
-def target(name: str, count: int, key: str | None) -> str:
-    """Returns the path and query of a request for IDs."""
-    text = f"/v1/sequences/{quote(name, safe='')}/ids?count={count:d}&format=ranges"
+def target(name: str, count: int | None, key: str | None) -> str:
+    """Returns the path and query of a request for IDs, or for the state if `count` is None."""
+    text = f"/v1/sequences/{quote(name, safe='')}"
+    if count is not None:
+        text += f"/ids?count={count:d}&format=ranges"
     if key is not None:
-        text += f"&key={quote(key, safe='')}"
+        text += f"{'?' if count is None else '&'}key={quote(key, safe='')}"
     if len(text) > _MAX_TARGET:
         raise InvalidRequest("the sequence name or the key is too long")
     return text
+
+
+def nonce_headers(nonce: str) -> str:
+    """Returns the headers that tie a response to its request. `nonce` has 32 hexadecimal digits.
+
+    Older servers echo only the request ID, which a proxy may replace.
+    """
+    return f"Lseq-Nonce: {nonce}\r\nX-Request-Id: lseq-{nonce}\r\n"
+
+
+def echoed_nonces(response: Response) -> set[str]:
+    """Returns the nonces that a response names. Any but the request's own shows a replay."""
+    if response.nonce is not None:
+        return {nonce.strip() for nonce in response.nonce.split(",")}
+    return set(_OWN_REQUEST_ID.findall(response.request_id or ""))
 
 
 def parse_response(data: bytes) -> Response | None:
@@ -102,7 +136,9 @@ def parse_response(data: bytes) -> Response | None:
         raise ValueError("the body is too long")
     if len(body) < int(length):
         return None
-    return Response(int(status[1]), headers.get("content-type", "").partition(";")[0], body)
+    content_type = headers.get("content-type", "").partition(";")[0]
+    nonce, request_id = headers.get("lseq-nonce"), headers.get("x-request-id")
+    return Response(int(status[1]), content_type, body, nonce, request_id)
 
 
 def parse_batch(response: Response, count: int) -> Batch:
@@ -110,6 +146,28 @@ def parse_batch(response: Response, count: int) -> Batch:
 
     Raises the IdError that the server reported, or ValueError if the response is malformed.
     """
+    match _parse_body(response):
+        case {"ranges": list(ranges), "strict": bool(strict), "max_count": int(max_count)}:
+            if isinstance(max_count, bool) or max_count < count:
+                raise ValueError("`max_count` is invalid")
+            return Batch(_expand(ranges, count), strict, max_count)
+    raise ValueError("the JSON lacks a required member")
+
+
+def parse_state(response: Response) -> State:
+    """Returns the state of a sequence or key. Raises the same errors as `parse_batch`."""
+    match _parse_body(response):
+        case {
+            "last_reserved": last,
+            "definition": {"start_value": start, "increment_by": step, "strict": bool(strict)},
+            "per_key": bool(per_key),
+            "dropped": bool(dropped),
+        }:
+            return State(_integer(last), _integer(start), _integer(step), strict, per_key, dropped)
+    raise ValueError("the JSON lacks a required member")
+
+
+def _parse_body(response: Response) -> object:
     # The status of a proxy's own error page says nothing about the sequence.
     expected = "application/json" if response.status == 200 else "application/problem+json"
     if response.content_type != expected:
@@ -119,16 +177,12 @@ def parse_batch(response: Response, count: int) -> Batch:
     except RecursionError:
         raise ValueError("the JSON is nested too deeply") from None
     match response.status, body:
-        case 200, {"ranges": list(ranges), "strict": bool(strict), "max_count": int(max_count)}:
-            if isinstance(max_count, bool) or max_count < count:
-                raise ValueError("`max_count` is invalid")
-            return Batch(_expand(ranges, count), strict, max_count)
-        case status, {"detail": str(detail)} if status != 200:
+        case 200, _:
+            return body
+        case status, {"kind": kind, "detail": str(detail)} if kind in _KINDS:
             message = f"{detail}; {body['hint']}" if "hint" in body else detail
-            if body.get("kind") == "refused":
-                raise IdError(message)
-            raise _ERRORS.get(status, Unavailable)(message)
-    raise ValueError("the JSON lacks a required member")
+            raise (IdError if kind == "refused" else _ERRORS.get(status, Unavailable))(message)
+    raise ValueError(f"status {response.status} with {response.body[:200]!r}")
 
 
 def _expand(ranges: list[object], count: int) -> list[int]:
@@ -151,5 +205,5 @@ def _expand(ranges: list[object], count: int) -> list[int]:
 
 def _integer(text: object) -> int:
     if not (isinstance(text, str) and _INTEGER.fullmatch(text) and -(2**63) <= int(text) < 2**63):
-        raise ValueError("a range has a member that is not a 64-bit integer")
+        raise ValueError("a member is not a 64-bit integer")
     return int(text)

@@ -5,7 +5,7 @@ from threading import Lock
 
 from ._client import Client
 from ._errors import IdError, InvalidRequest
-from ._protocol import Batch
+from ._protocol import Batch, State
 from ._transport import Transport
 
 __all__ = ["FakeClient"]
@@ -46,6 +46,9 @@ class _Counters:
             first = self._last[name, key] + 1
             self._last[name, key] += count
         return Batch(list(range(first, first + count)), strict=True, max_count=count)
+
+    def read(self, name: str, key: str | None, deadline: float) -> State:
+        raise IdError("a FakeClient stores no sequences; use it only in tests")
 
     def close(self) -> None:
         pass
