@@ -1,6 +1,7 @@
-"""Every recipe in docs/python.md stores a row, in an application that also uses Redis."""
+"""Every example in docs/python.md stores a row, and so does code from the released recipes."""
 
 import os
+import shutil
 import sqlite3
 import subprocess
 import sys
@@ -11,35 +12,41 @@ from pathlib import Path
 import pytest
 import redis
 
-from guide import blocks, build_application
-from servers import PATIENT, Store, redis_server
+from guide import TESTS, blocks, build_application
+from servers import Store, redis_server
 
 
 class Application:
     def __init__(self, directory: Path, redis_url: str) -> None:
         self.store = Store(os.environ["LSEQ_BINARY"], directory)
-        [setup] = blocks("sh")
-        _, *commands, serve = setup.splitlines()
-        for command in commands:
-            self.store.lseq(*command.split()[1:])
+        for command in "".join(blocks("sh")).splitlines():
+            if command.startswith("lseq create"):
+                self.store.lseq(*command.split()[1:])
         # A start other than 1 shows that the IDs come from the server, not from Redis or SQLite.
-        self.store.lseq("advance", "orders", "--above", "5000")
-        self.server = self.store.serve(*serve.split()[2:])
+        for name in ("orders", "shop_order"):
+            self.store.lseq("advance", name, "--above", "5000")
+        self.server = self.store.serve("--wait", "60s")
         self.directory = directory / "application"
-        self.recipes = build_application(self.directory, f"{self.server.url!r}, timeout={PATIENT}")
+        self.examples = build_application(self.directory, self.server.url)
         self.redis_url = redis_url
 
-    def python(self, *arguments: str, **environment: str) -> subprocess.CompletedProcess[str]:
-        environment |= {"REDIS_URL": self.redis_url, "DJANGO_SETTINGS_MODULE": "settings"}
+    def python(self, *arguments: str, **environment: str) -> str:
+        environment |= {
+            "DJANGO_SETTINGS_MODULE": "settings",
+            "LSEQ_BINARY": self.store.binary,
+            "LSEQ_URL": self.server.url,
+            "REDIS_URL": self.redis_url,
+        }
         result = subprocess.run(
             [sys.executable, *arguments],
             cwd=self.directory,
-            env=os.environ | environment,
-            capture_output=True,
+            env=self.store.environment | environment,
+            stdout=subprocess.PIPE,
+            stderr=subprocess.STDOUT,
             text=True,
         )
-        assert result.returncode == 0, result.stderr
-        return result
+        assert result.returncode == 0, result.stdout
+        return result.stdout
 
     def rows(self, query: str) -> list[tuple[object, ...]]:
         with closing(sqlite3.connect(self.directory / "shop.db")) as db:
@@ -58,9 +65,9 @@ def application(tmp_path: Path) -> Iterator[Application]:
             yield application
 
 
-def test_every_recipe_has_a_test(application: Application) -> None:
-    django = {"settings.py", "shop/models.py", "shop/bulk.py", "shop/runner.py"}
-    assert application.recipes == {"first_row.py", "cassandra_models.py", *django}
+def test_every_example_has_a_test(application: Application) -> None:
+    django = {"settings.py", "shop/models.py", "shop/invoices.py"}
+    assert application.examples == {"first_row.py", "cassandra_models.py", *django}
 
 
 def test_first_row(application: Application) -> None:
@@ -70,21 +77,35 @@ def test_first_row(application: Application) -> None:
 
 
 def test_django(application: Application) -> None:
+    application.python("-m", "pytest", "-p", "no:django", "--tb=short", "use_django.py")
+
+
+def test_django_tests_need_no_server(application: Application) -> None:
+    application.server.kill()
+    for method in ("fork", "spawn"):
+        command = ["manage.py", "test", "--parallel=2", "shop.suite"]
+        assert "Ran 3 tests" in application.python(*command, START_METHOD=method)
+    assert "3 passed" in application.python("-m", "pytest", "shop/suite.py")
+    with (application.directory / "settings.py").open("a") as settings:
+        settings.write('DATABASES["default"]["TEST"] = {"NAME": "scratch.db"}\n')
+    assert "Ran 3 tests" in application.python("manage.py", "test", "shop.suite")
+
+
+def test_the_released_django_recipes(application: Application) -> None:
+    shutil.rmtree(application.directory)
+    shutil.copytree(TESTS / "released", application.directory)
     application.python("use_django.py")
     orders = application.rows("SELECT id, item FROM shop_order")
     assert orders == [(5001, "chair"), (5002, "desk"), (5003, "desk")]
     invoices = application.rows("SELECT tenant_id, number FROM shop_invoice")
     assert invoices == [(1, 1), (1, 2), (2, 1)]
     assert application.redis_keys() == [b":1:orders"]
-
-
-def test_django_tests_need_no_server(application: Application) -> None:
     application.server.kill()
-    assert "Ran 4 tests" in application.python("-m", "django", "test", "shop.suite").stderr
+    assert "Ran 4 tests" in application.python("-m", "django", "test", "shop.suite")
 
 
 def test_cqlengine(application: Application) -> None:
     node = os.environ["LSEQ_TEST_CASSANDRA"].split(",")[0]
-    rows = application.python("use_cqlengine.py", CASSANDRA=node).stdout
-    assert rows == "[(5001, 'chair'), (5002, 'desk')]\n"
+    rows = application.python("use_cqlengine.py", CASSANDRA=node)
+    assert rows.endswith("[(5001, 'chair'), (5002, 'desk')]\n")
     assert application.redis_keys() == [b"last"]

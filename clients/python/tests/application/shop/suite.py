@@ -1,34 +1,30 @@
 """The application's own tests, which run with no ID server."""
 
-from django.conf import settings
-from django.core.cache import cache
-from django.db import IntegrityError
-from django.forms import modelform_factory
-from django.test import TestCase
+from django.test import TestCase, override_settings
 
 from lamport_seq import Unavailable
+from lamport_seq.testing import FakeClient
 
-from .models import Invoice, Order, Tenant
+from .models import Invoice, Legacy, Order, Tenant
 
 
-class ShopTests(TestCase):
-    def test_a_request_stores_orders(self) -> None:
-        ids = self.client.post("/orders/3").json()["ids"]
-        assert list(Order.objects.order_by("id").values_list("id", flat=True)) == ids
-        assert cache.get("orders") == ids[-1]
+class OrderTests(TestCase):
+    def test_new_rows_avoid_fixtures(self) -> None:
+        for model in (Order, Legacy):
+            model.objects.create(id=1)
+            model.objects.create()
+            model.objects.bulk_create([model(), model()])
+            assert model.objects.count() == 4
 
-    def test_invoices_are_numbered(self) -> None:
-        assert Invoice.objects.create(tenant=Tenant.objects.create()).number == 1
+    def test_an_outage(self) -> None:
+        fake = FakeClient()
+        fake.fail_with(Unavailable())
+        with override_settings(LSEQ=fake), self.assertRaises(Unavailable):  # noqa: PT027
+            Order.objects.create()
 
-    def test_a_form_takes_an_id_only_when_it_is_saved(self) -> None:
-        form = modelform_factory(Order, fields="__all__")
-        settings.IDS.fail_with(Unavailable())
-        assert 'name="item"' in form().as_p()
-        filled = form({"item": "lamp"})
-        assert filled.is_valid()
-        settings.IDS.fail_with(None)
-        assert Order.objects.get(id=filled.save().id).item == "lamp"
 
-    def test_bulk_create_fails_without_ids(self) -> None:
-        with self.assertRaises(IntegrityError):  # noqa: PT027 - Django runs this, not pytest.
-            Order.objects.bulk_create([Order(item="lamp")])
+class InvoiceTests(TestCase):
+    def test_numbers_start_at_one(self) -> None:
+        acme, globex = Tenant.objects.create(), Tenant.objects.create()
+        numbers = [Invoice.objects.create(tenant=each).number for each in (acme, globex, acme)]
+        assert numbers == [1, 1, 2]

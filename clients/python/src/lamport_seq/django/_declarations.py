@@ -1,0 +1,131 @@
+"""Records which columns take their values from a sequence."""
+
+import unicodedata
+from collections.abc import Callable
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Any, TypeVar, overload
+
+from django.core.exceptions import ImproperlyConfigured
+from django.db import models
+from django.db.backends.utils import truncate_name
+
+_M = TypeVar("_M", bound=type[models.Model])
+
+if TYPE_CHECKING:
+    _BigIntegerField = models.BigIntegerField[int, int]
+else:
+    _BigIntegerField = models.BigIntegerField
+
+# PostgreSQL's limit for a name, which is the lowest of the supported databases.
+_MAX_NAME = 63
+
+
+@dataclass(frozen=True)
+class Column:
+    """A field that a sequence fills. `per` names the field that holds the key, if there is one."""
+
+    model: type[models.Model]
+    name: str
+    sequence: str
+    buffered: bool = False
+    per: str | None = None
+
+
+# The columns by table and field name. Looking them up by table also finds them for proxy models,
+# and for the historical models of a data migration.
+COLUMNS: dict[str, dict[str, Column]] = {}
+
+
+@overload
+def lseq_id(sequence: _M, /) -> _M: ...
+@overload
+def lseq_id(sequence: str | None = None, *, buffered: bool = True) -> Callable[[_M], _M]: ...
+def lseq_id(sequence: _M | str | None = None, *, buffered: bool = True) -> _M | Callable[[_M], _M]:
+    """A class decorator that gives a model's new rows their primary key from a sequence.
+
+    It changes neither the model's fields nor its table. A row that has a key keeps it.
+
+    Args:
+        sequence: The name of the sequence. It defaults to the name of the table, as in the plan
+            of `lseq migrate`.
+        buffered: Whether to take IDs from memory, instead of making a request for each insert.
+    """
+
+    def declare(model: _M) -> _M:
+        meta = model._meta
+        if meta.abstract:
+            raise ImproperlyConfigured(
+                f"{meta.label} is abstract and has no table; put `@lseq_id` on its subclasses"
+            )
+        key = meta.pk
+        if not isinstance(key, models.IntegerField) or key.has_default():
+            raise ImproperlyConfigured(
+                f"`@lseq_id` needs an integer primary key without a default, which {meta.label} "
+                "does not have; if the model inherits its key, decorate its parent instead"
+            )
+        name = sequence if isinstance(sequence, str) else _table_name(model)
+        _add(Column(model, key.name, name, buffered))
+        return model
+
+    return declare if sequence is None or isinstance(sequence, str) else declare(sequence)
+
+
+class NumberField(_BigIntegerField):
+    """Numbers new rows separately for each value of another field, from a per-key sequence.
+
+    It adds a unique constraint on the two fields, unless the model has one. Migrations record an
+    ordinary BigIntegerField and UniqueConstraint, so they do not depend on this package.
+
+    Args:
+        per: The name of a foreign key, or of an integer, text, UUID or date field.
+        sequence: The name of the per-key sequence. It defaults to `TABLE_COLUMN`.
+        options: The options of a BigIntegerField. `editable` defaults to False.
+    """
+
+    def __init__(self, *, per: str, sequence: str | None = None, **options: Any) -> None:
+        super().__init__(**{"editable": False, **options})
+        if self.has_default():
+            raise ImproperlyConfigured(
+                "a NumberField gets its value from a sequence; remove `default`"
+            )
+        self._per = per
+        self._sequence = sequence
+
+    def contribute_to_class(
+        self, cls: type[models.Model], name: str, private_only: bool = False
+    ) -> None:
+        """Declares the column and its constraint."""
+        super().contribute_to_class(cls, name, private_only)
+        meta = cls._meta
+        if meta.abstract:
+            return
+        default = f"{_table_name(cls)}_{self.column}"
+        _add(Column(cls, name, self._sequence or default, per=self._per))
+        unique = [*meta.unique_together, *(each.fields for each in meta.total_unique_constraints)]
+        # `total_unique_constraints` is cached, and is about to change.
+        vars(meta).pop("total_unique_constraints", None)
+        if {self._per, name} not in map(set, unique):
+            label = truncate_name(f"{default}_unique", _MAX_NAME)
+            constraint = models.UniqueConstraint(fields=[self._per, name], name=label)
+            # `makemigrations` reads only the options that are in `original_attrs`.
+            meta.constraints = meta.original_attrs["constraints"] = [*meta.constraints, constraint]
+
+    def deconstruct(self) -> tuple[str, str, Any, dict[str, Any]]:
+        """Describes the field as a BigIntegerField."""
+        name, _, arguments, options = super().deconstruct()
+        return name, "django.db.models.BigIntegerField", arguments, options
+
+    def clone(self) -> Any:
+        """Returns the BigIntegerField that migrations use."""
+        _, _, arguments, options = self.deconstruct()
+        return models.BigIntegerField(*arguments, **options)
+
+
+def _add(column: Column) -> None:
+    COLUMNS.setdefault(column.model._meta.db_table, {})[column.name] = column
+
+
+def _table_name(model: type[models.Model]) -> str:
+    """Returns the name that `lseq migrate` gives a table: without its schema and quotes."""
+    name = model._meta.db_table.rpartition('"."')[2].strip('"` ')
+    return unicodedata.normalize("NFC", name)
