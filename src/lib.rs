@@ -127,6 +127,7 @@ pub mod __private {
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]
     pub use crate::store::cql::Login;
+    pub use crate::store::durable::{Space, Volume};
     pub use crate::text;
 }
 

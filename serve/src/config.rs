@@ -25,6 +25,7 @@ pub struct Config {
     pub(crate) require_tls: bool,
     pub(crate) public_metrics: bool,
     pub(crate) idle_timeout: Option<Duration>,
+    pub(crate) http_idle_timeout: Duration,
     pub(crate) client_memory: usize,
     /// Block size limits by sequence. The key `None` applies to all other sequences.
     pub(crate) block_sizes: HashMap<Option<SequenceName>, RangeInclusive<u64>>,
@@ -41,6 +42,7 @@ impl Config {
             require_tls: false,
             public_metrics: false,
             idle_timeout: None,
+            http_idle_timeout: Duration::from_secs(60),
             client_memory: 64 * MIB,
             block_sizes: HashMap::new(),
             key_cache: PerKeySequence::DEFAULT_CACHE_SIZE,
@@ -73,6 +75,12 @@ impl Config {
     /// default they stay open.
     pub fn idle_timeout(mut self, timeout: Duration) -> Self {
         self.idle_timeout = Some(timeout);
+        self
+    }
+
+    /// Closes HTTP connections that are idle for this long, 1 ms to 24 h. The default is 60 s.
+    pub fn http_idle_timeout(mut self, timeout: Duration) -> Self {
+        self.http_idle_timeout = timeout;
         self
     }
 
@@ -132,6 +140,9 @@ impl Config {
         let timeouts = Duration::from_millis(1)..=Duration::from_secs(24 * 3600);
         if self.idle_timeout.is_some_and(|timeout| !timeouts.contains(&timeout)) {
             return Err(invalid("the idle timeout must be between 1ms and 24h"));
+        }
+        if !timeouts.contains(&self.http_idle_timeout) {
+            return Err(invalid("the HTTP idle timeout must be between 1ms and 24h"));
         }
         within("key cache size", &self.key_cache, &KEY_CACHE_SIZES)?;
         for (name, sizes) in &self.block_sizes {

@@ -96,6 +96,7 @@ impl Server {
     /// [`wait`](Options::wait).
     ///
     /// The server is not ready until it has checked the store once, which it retries every second.
+    /// It is also not ready while a required watermark directory cannot be written.
     /// IDs that are still buffered at shutdown are burned and logged.
     pub fn run<'a>(self, stop: impl Future<Output = ()> + Send + 'a) -> BoxFuture<'a, ()> {
         Box::pin(self.serve(Box::pin(stop)))
@@ -131,8 +132,8 @@ impl Server {
                 Ok(follower) => follower,
                 Err(error) => ids.wait_for_store(error).await,
             };
-            let _ = checked.send(());
-            ids.follow(follower).await;
+            let volumes = ids.volumes.watch(ids.store(), || _ = checked.send(()));
+            tokio::join!(volumes, ids.clone().follow(follower));
         });
         let is_up = async {
             if is_checked.await.is_ok() {

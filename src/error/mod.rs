@@ -173,8 +173,13 @@ pub enum Error {
     /// The operating system's random source failed. Nothing was changed.
     #[error("failed to generate an attempt UUID: {0}")]
     NoEntropy(String),
-    /// The store rejected the request with a permanent error. Nothing was changed.
-    #[error("{location} rejected the request")]
+    /// The store or a watermark location rejected the request with a permanent error. Nothing was
+    /// changed.
+    #[error("{}", if source.is_in_directory() {
+        "cannot use the watermark directory".to_owned()
+    } else {
+        format!("{location} rejected the request")
+    })]
     Refused {
         /// The store's location.
         location: Arc<str>,
@@ -193,7 +198,10 @@ pub enum Error {
         waited: Duration,
     },
     /// The store was unreachable or failed transiently until the deadline. Nothing was changed.
-    #[error("{location} was not available for {:?}", rounded(*waited))]
+    #[error("{} was not available for {:?}", match source {
+        Some(source) if source.is_in_directory() => "the watermark directory",
+        _ => location,
+    }, rounded(*waited))]
     Unavailable {
         /// The store's location.
         location: Arc<str>,
@@ -214,7 +222,11 @@ pub enum Error {
         source: Option<Arc<Error>>,
     },
     /// The outcome of a write is unknown (S3). Any IDs it reserved are burned.
-    #[error("{location}: the outcome of the last write is unknown; any IDs it reserved are burned")]
+    #[error("{}; any IDs it reserved are burned", if source.is_in_directory() {
+        format!("cannot record a write to {location} in the watermark directory")
+    } else {
+        format!("{location}: the outcome of the last write is unknown")
+    })]
     Unknown {
         /// The store's location.
         location: Arc<str>,

@@ -10,6 +10,7 @@ pub struct StoreError {
     message: String,
     hint: Option<String>,
     source: Option<Arc<dyn std::error::Error + Send + Sync>>,
+    is_in_directory: bool,
 }
 
 /// The category of a [`StoreError`], which determines what the caller may assume.
@@ -33,7 +34,7 @@ pub enum StoreErrorKind {
 impl StoreError {
     /// Creates an error. `message` should not repeat the text of its [source](Self::with_source).
     pub fn new(kind: StoreErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), hint: None, source: None }
+        Self { kind, message: message.into(), hint: None, source: None, is_in_directory: false }
     }
 
     /// Adds advice on resolving the error.
@@ -56,6 +57,17 @@ impl StoreError {
     /// Prefixes the message with `context` and replaces the kind.
     pub(crate) fn context(self, kind: StoreErrorKind, context: &str) -> Self {
         Self { kind, message: format!("{context}: {}", self.message), ..self }
+    }
+
+    /// Attributes the error to a watermark directory rather than to the store.
+    pub(crate) fn in_directory(self) -> Self {
+        Self { is_in_directory: true, ..self }
+    }
+
+    /// Returns whether a watermark directory failed, so that other hosts may be unaffected.
+    #[doc(hidden)]
+    pub fn is_in_directory(&self) -> bool {
+        self.is_in_directory
     }
 
     /// Returns the error's category.

@@ -35,6 +35,13 @@ pub(super) fn render(
         "The unused part of the client memory limit.",
         [([], budget.available())],
     );
+    let volumes = ids.volumes.space();
+    let free = volumes.iter().map(|(path, space)| ([("directory", *path)], space.free));
+    let help = "Free space on the volume of the watermark directory.";
+    gauge(&mut text, "lamport_seq_watermark_volume_free_bytes", help, free);
+    let total = volumes.iter().map(|(path, space)| ([("directory", *path)], space.total));
+    let help = "The size of the volume of the watermark directory.";
+    gauge(&mut text, "lamport_seq_watermark_volume_size_bytes", help, total);
     let opened = ids.opened();
     let cached = opened
         .iter()

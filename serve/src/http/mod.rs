@@ -41,8 +41,6 @@ use crate::memory::ALLOWANCE;
 use crate::net::{Context, LOGIN_TIMEOUT, Protocol, Stage, Stream, WRITE_TIMEOUT};
 use crate::shared::Shared;
 
-/// How long a keep-alive connection may be idle.
-const IDLE_TIMEOUT: Duration = Duration::from_secs(60);
 /// The maximum size of the request line and headers, in bytes.
 const MAX_HEADER_BYTES: usize = 16 * 1024;
 /// How many `/metrics` responses may be in memory. They are exempt from the client memory budget,
@@ -86,8 +84,11 @@ impl Http {
         let stage = client.context.stages.now();
         let id = request::id(request.headers());
         let (method, uri) = (request.method().clone(), request.uri().clone());
-        let mut response =
-            self.dispatch(request, client, stage).await.unwrap_or_else(HttpError::into_response);
+        let (result, nonce) = match request::nonce(request.headers()) {
+            Ok(nonce) => (self.dispatch(request, client, stage).await, nonce),
+            Err(error) => (Err(error), None),
+        };
+        let mut response = result.unwrap_or_else(HttpError::into_response);
         let status = response.status();
         let path = uri.path();
         tracing::debug!(request = ?id, %method, path, status = status.as_u16(), "request handled");
@@ -95,6 +96,7 @@ impl Http {
             client.context.record_error(status.as_str());
         }
         response.headers_mut().insert(request::ID, id);
+        response.headers_mut().extend(nonce.map(|nonce| (request::NONCE, nonce)));
         if stage >= Stage::Draining || client.is_overflow {
             response.headers_mut().insert(CONNECTION, HeaderValue::from_static("close"));
         }
@@ -166,7 +168,8 @@ impl Protocol for Http {
             has_request.store(true, Ordering::Relaxed);
             async move { Ok::<_, Infallible>(self.respond(request, client).await) }
         });
-        let connection = server().serve_connection(stream, service);
+        let connection =
+            server(self.shared.config.http_idle_timeout).serve_connection(stream, service);
         let (login_timeout, mut awaiting_request, mut is_closing) =
             (sleep(LOGIN_TIMEOUT), true, false);
         tokio::pin!(connection, login_timeout);
@@ -193,7 +196,10 @@ impl Protocol for Http {
         let service = service_fn(|request| async move {
             Ok::<_, Infallible>(self.respond(request, client).await)
         });
-        server().serve_connection(stream, service).await.map_err(io::Error::other)
+        server(self.shared.config.http_idle_timeout)
+            .serve_connection(stream, service)
+            .await
+            .map_err(io::Error::other)
     }
 }
 
@@ -208,12 +214,12 @@ pub(crate) fn parse(path: &str, query: &str, authorization: &[u8]) -> bool {
         | password
 }
 
-fn server() -> http1::Builder {
+fn server(idle_timeout: Duration) -> http1::Builder {
     let mut server = http1::Builder::new();
     // The header timeout starts after the previous response, so it is also the idle timeout.
     server
         .timer(TokioTimer::new())
-        .header_read_timeout(IDLE_TIMEOUT)
+        .header_read_timeout(idle_timeout)
         .max_buf_size(MAX_HEADER_BYTES);
     // Queue bodies instead of copying them, so that each holds its memory charge until it is sent.
     server.writev(true);

@@ -25,6 +25,13 @@ pub(super) fn ready(ids: &Ids, stage: Stage) -> Result<Response, HttpError> {
             return Err(HttpError::unavailable("the server is stopping"));
         }
     }
+    // The path is left out, because this endpoint needs no password.
+    if let Some(cause) = ids.volumes.failure() {
+        let detail = format!("the server cannot write its watermark directory: {cause}");
+        return Err(
+            HttpError::unavailable(detail).hint("the server's log shows the path and the fix")
+        );
+    }
     let mut states: Vec<_> = ids.opened().iter().map(Generator::state).collect();
     // A drop reaches all servers at once, and must not take them out of the load balancer.
     states.retain(|state| !is_dropped(state));

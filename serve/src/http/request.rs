@@ -29,6 +29,26 @@ pub(super) fn id(headers: &HeaderMap) -> HeaderValue {
     })
 }
 
+/// The header that ties a response to its request, so that a client can detect a replayed one.
+/// Proxies may rewrite [`ID`].
+pub(super) const NONCE: HeaderName = HeaderName::from_static("lseq-nonce");
+const MAX_NONCE_BYTES: usize = 64;
+
+/// Returns the nonce to echo. An invalid one is an error, because a client would take a response
+/// without a nonce for that of an older server, and accept it unchecked.
+pub(super) fn nonce(headers: &HeaderMap) -> Result<Option<HeaderValue>, HttpError> {
+    let is_valid = |nonce: &[u8]| {
+        nonce.len() <= MAX_NONCE_BYTES && nonce.iter().all(u8::is_ascii_alphanumeric)
+    };
+    match headers.get(NONCE) {
+        Some(nonce) if !is_valid(nonce.as_bytes()) => {
+            Err(HttpError::new(StatusCode::BAD_REQUEST, "the `Lseq-Nonce` header is invalid")
+                .hint(format!("send at most {MAX_NONCE_BYTES} ASCII letters and digits")))
+        }
+        nonce => Ok(nonce.cloned()),
+    }
+}
+
 /// The parameters of an allocation request.
 #[derive(Debug, PartialEq, Eq)]
 pub(super) struct IdRequest {

@@ -1,5 +1,6 @@
 //! Protocol-independent allocation errors.
 
+use lamport_seq::store::StoreError;
 use lamport_seq::{Error, SequenceName};
 
 /// A failed allocation or lookup. No ID was issued.
@@ -28,8 +29,24 @@ pub(crate) enum AllocError {
     ShuttingDown,
     #[error("too many clients are listing sequences; retry, or filter by name")]
     Busy,
+    /// This server's watermark directory failed. Another server may still work.
+    #[error("{error}: {cause}")]
+    Directory { error: Box<Error>, cause: Box<StoreError> },
     #[error(transparent)]
-    Ids(#[from] Error),
+    Ids(Error),
+}
+
+impl From<Error> for AllocError {
+    fn from(error: Error) -> Self {
+        match &error {
+            Error::Refused { source, .. } | Error::Unknown { source, .. }
+                if source.is_in_directory() =>
+            {
+                Self::Directory { cause: Box::new(source.clone()), error: Box::new(error) }
+            }
+            _ => Self::Ids(error),
+        }
+    }
 }
 
 /// The error categories that each protocol maps to its own codes.
@@ -71,7 +88,7 @@ impl AllocError {
             Self::Ids(error) if error.is_retryable() || error.is_unknown() => {
                 ErrorKind::Unavailable
             }
-            Self::Busy | Self::ShuttingDown => ErrorKind::Unavailable,
+            Self::Busy | Self::ShuttingDown | Self::Directory { .. } => ErrorKind::Unavailable,
             Self::NameTaken { .. } | Self::ViewIsKey { .. } | Self::Ids(_) => ErrorKind::Stopped,
         }
     }
@@ -85,6 +102,7 @@ impl AllocError {
     pub(crate) fn hint(&self) -> Option<String> {
         let error = match self {
             Self::Missing { hint, .. } => return Some(hint.clone()),
+            Self::Directory { error, .. } => error,
             Self::Ids(error) => error,
             _ => return None,
         };

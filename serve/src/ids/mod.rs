@@ -8,6 +8,7 @@ mod missing;
 mod open_map;
 mod spellings;
 mod startup;
+mod volumes;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::RangeInclusive;
@@ -28,6 +29,7 @@ pub(crate) use self::generator::Generator;
 use self::missing::NameCache;
 use self::open_map::OpenMap;
 use self::spellings::Compared;
+use self::volumes::Volumes;
 use crate::config::Config;
 use crate::options::View;
 
@@ -67,6 +69,7 @@ pub(crate) struct Ids {
     folded_names: RwLock<HashSet<Box<str>>>,
     refused: Mutex<BTreeMap<SequenceName, Arc<Stop>>>,
     names: NameCache,
+    pub(crate) volumes: Volumes,
 }
 
 impl Ids {
@@ -91,6 +94,7 @@ impl Ids {
             folded_names: RwLock::default(),
             refused: Mutex::default(),
             names: NameCache::default(),
+            volumes: Volumes::default(),
         }
     }
 

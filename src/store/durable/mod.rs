@@ -18,7 +18,7 @@ use tokio::time::Instant;
 use uuid::Uuid;
 
 pub(crate) use self::backlog::{Backlog, KeyWatermark};
-pub use self::directory::WatermarkDirectory;
+pub use self::directory::{Space, Volume, WatermarkDirectory};
 pub use self::entry::DurableWatermark;
 #[cfg(feature = "sqlite")]
 pub(crate) use self::inspect::KeySource;
@@ -112,6 +112,12 @@ pub trait WatermarkStore: Send + Sync {
     /// and independent locations are always [`Upkeep::Immediate`].
     fn upkeep(&self) -> Upkeep {
         Upkeep::Immediate
+    }
+
+    /// Returns this location if it is a directory, whose volume can be monitored.
+    #[doc(hidden)]
+    fn as_directory(&self) -> Option<&WatermarkDirectory> {
+        None
     }
 }
 

@@ -92,6 +92,11 @@ pub(crate) struct Args {
     #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
     #[arg(hide_short_help = true)]
     idle_timeout: Option<Duration>,
+    /// Close HTTP connections that are idle for this long; set it above the idle timeout of a load
+    /// balancer [default: 60s]
+    #[arg(long, value_name = "TIME", value_parser = duration::of_any_length)]
+    #[arg(hide_short_help = true)]
+    http_idle_timeout: Option<Duration>,
     /// Memory in MiB that all connections together may use for queued and pipelined commands,
     /// prepared statements and unsent responses [default: 64]
     #[arg(long, value_name = "MIB", value_parser = count, hide_short_help = true)]
@@ -169,6 +174,7 @@ impl Args {
             "threads" => self.threads = Some(count(value)?),
             "require_tls" => self.require_tls = boolean()?,
             "idle_timeout" => self.idle_timeout = Some(duration::of_any_length(value)?),
+            "http_idle_timeout" => self.http_idle_timeout = Some(duration::of_any_length(value)?),
             "client_memory" => self.client_memory = Some(count(value)?),
             "block_size" => self.block_size.push(block_size(value)?),
             "key_cache" => self.key_cache = Some(count(value)?),
@@ -229,6 +235,9 @@ impl Args {
         }
         if let Some(timeout) = self.idle_timeout.or(file.idle_timeout) {
             config = config.idle_timeout(timeout);
+        }
+        if let Some(timeout) = self.http_idle_timeout.or(file.http_idle_timeout) {
+            config = config.http_idle_timeout(timeout);
         }
         if let Some(mib) = self.client_memory.or(file.client_memory) {
             config =

@@ -1,6 +1,7 @@
 //! File descriptor, idle time and block size limits.
 
 use std::process::Command;
+use std::time::Duration;
 
 use super::{Client, Served};
 use crate::env::{TestEnv, ids};
@@ -48,6 +49,16 @@ fn monitoring_works_at_the_hard_descriptor_limit() {
 fn idle_timeout_closes_redis_connections() {
     let env = TestEnv::embedded();
     assert_eq!(Served::start(&env, &["--idle-timeout=10ms"]).client().line(), "");
+}
+
+#[test]
+fn http_idle_timeout_closes_connections() {
+    let env = TestEnv::embedded();
+    let served = Served::start(&env, &["--http-idle-timeout=10ms"]);
+    let mut client = Client::connect(served.http);
+    // Any other timeout would take longer than this.
+    client.0.get_ref().set_read_timeout(Some(Duration::from_secs(4))).unwrap();
+    assert_eq!(client.line(), "");
 }
 
 #[test]

@@ -14,6 +14,7 @@ mod reload;
 mod rollback;
 mod rotation;
 mod tickets;
+mod volume;
 
 use std::io::{self, BufRead as _, BufReader, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};

@@ -126,3 +126,22 @@ async fn silent_client_times_out() {
     assert_eq!(begin.elapsed().as_secs(), 60, "idle timeout");
     running.stop().await;
 }
+
+#[tokio::test]
+async fn nonce_is_echoed_or_rejected() {
+    let running = TestServer::start(Options::default()).await;
+    let post = async |name: &str, nonce: &str| {
+        let request = format!("POST /v1/sequences/{name}/ids");
+        fetch(running.http, &request, &format!("Lseq-Nonce: {nonce}\r\n")).await
+    };
+    for invalid in ["a-b", "a b", "é", &"a".repeat(65)] {
+        let response = post("orders", invalid).await;
+        assert_eq!((response.status, response.header("lseq-nonce")), (400, None), "{invalid}");
+    }
+    let nonce = "a1".repeat(32);
+    let (issued, missing) = (post("orders", &nonce).await, post("ordres", &nonce).await);
+    assert_eq!(issued.json()["id"], "1", "rejected requests allocate nothing");
+    assert_eq!([issued.header("lseq-nonce"), missing.header("lseq-nonce")], [Some(&*nonce); 2]);
+    assert_eq!(fetch(running.http, "GET /healthz", "").await.header("lseq-nonce"), None);
+    running.stop().await;
+}

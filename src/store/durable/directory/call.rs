@@ -49,12 +49,21 @@ pub(super) async fn response<T, E>(
             "restart the clients on this host; if the database itself was replaced, remove its \
              -wal and -shm files while they are stopped",
         ),
-        _ => (
+        ErrorKind::StorageFull | ErrorKind::QuotaExceeded => (
+            StoreErrorKind::Refused,
+            "enlarge the directory's volume, or free space on it without deleting watermarks",
+        ),
+        ErrorKind::PermissionDenied | ErrorKind::ReadOnlyFilesystem | ErrorKind::NotADirectory => (
             StoreErrorKind::Refused,
             "make the directory writable, or choose another with `--watermark-dir`",
         ),
+        _ => (
+            StoreErrorKind::Refused,
+            "check that the directory's volume is mounted, is writable and has free space",
+        ),
     };
-    Err(StoreError::new(kind, format!("{}: {error}", path.display())).with_hint(hint))
+    let message = format!("{}: {error}", path.display());
+    Err(StoreError::new(kind, message).with_hint(hint).in_directory())
 }
 
 /// Converts `deadline` to the system clock, which keeps running when a test pauses Tokio's clock.

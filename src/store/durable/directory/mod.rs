@@ -10,6 +10,7 @@ mod database;
 mod key_logs;
 mod log_file;
 mod page;
+mod volume;
 
 use std::fs;
 use std::path::PathBuf;
@@ -17,6 +18,7 @@ use std::path::PathBuf;
 use tokio::time::Instant;
 
 use self::call::{blocking, if_exists};
+pub use self::volume::{Space, Volume};
 use super::entry::DurableWatermark;
 use super::key_scope::{list_keys, parent_scope};
 use super::{WatermarkStore, log};
@@ -187,5 +189,9 @@ impl WatermarkStore for WatermarkDirectory {
         blocking(self.root.clone(), deadline, |root, _| {
             Ok(if_exists(fs::metadata(root.join(".")))?.is_some())
         })
+    }
+
+    fn as_directory(&self) -> Option<&WatermarkDirectory> {
+        Some(self)
     }
 }

@@ -79,6 +79,7 @@ pub(super) fn io_error(error: Error) -> io::Error {
         Some(ErrorCode::NotADatabase | ErrorCode::DatabaseCorrupt | ErrorCode::Unknown) | None => {
             ErrorKind::InvalidData
         }
+        Some(ErrorCode::DiskFull) => ErrorKind::StorageFull,
         Some(_) => ErrorKind::Other,
     };
     io::Error::new(kind, error.to_string())
