@@ -10,9 +10,20 @@
   <description>Unique integer IDs from lseq serve</description>
   <url>https://github.com/lamport-seq/lamport-seq</url>
   <licenses>
-    <license><name>MIT</name></license>
-    <license><name>Apache-2.0</name></license>
+    <license><name>MIT</name><url>https://opensource.org/license/mit</url></license>
+    <license><name>Apache-2.0</name><url>https://www.apache.org/licenses/LICENSE-2.0</url></license>
   </licenses>
+  <developers>
+    <developer>
+      <name>The lamport-seq maintainers</name>
+      <url>https://github.com/lamport-seq</url>
+    </developer>
+  </developers>
+  <scm>
+    <url>https://github.com/lamport-seq/lamport-seq</url>
+    <connection>scm:git:https://github.com/lamport-seq/lamport-seq.git</connection>
+    <developerConnection>scm:git:ssh://git@github.com/lamport-seq/lamport-seq.git</developerConnection>
+  </scm>
 
   <properties>
     <maven.compiler.release>17</maven.compiler.release>
@@ -29,6 +40,13 @@
   </dependencies>
 
   <build>
+    <resources>
+      <resource>
+        <directory>.</directory>
+        <targetPath>META-INF</targetPath>
+        <includes><include>LICENSE-*</include><include>README.md</include></includes>
+      </resource>
+    </resources>
     <plugins>
       <plugin>
         <artifactId>maven-compiler-plugin</artifactId>
@@ -75,4 +93,38 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <profile>
+      <id>release</id>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-source-plugin</artifactId>
+            <version>3.3.1</version>
+            <executions><execution><goals><goal>jar-no-fork</goal></goals></execution></executions>
+          </plugin>
+          <plugin>
+            <artifactId>maven-javadoc-plugin</artifactId>
+            <version>3.11.2</version>
+            <configuration>
+              <failOnWarnings>true</failOnWarnings>
+            </configuration>
+            <executions><execution><goals><goal>jar</goal></goals></execution></executions>
+          </plugin>
+          <plugin>
+            <artifactId>maven-resources-plugin</artifactId>
+            <executions>
+              <execution>
+                <!-- Puts the licenses and the README in the Javadoc JAR too. -->
+                <phase>prepare-package</phase>
+                <goals><goal>resources</goal></goals>
+                <configuration><outputDirectory>target/apidocs</outputDirectory></configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>

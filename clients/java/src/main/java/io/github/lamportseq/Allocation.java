@@ -1,21 +1,34 @@
 package io.github.lamportseq;
 
+import static io.github.lamportseq.Json.integer;
+import static io.github.lamportseq.Json.member;
+import static io.github.lamportseq.Response.require;
+
 import java.math.BigInteger;
 import java.net.ProtocolException;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
-import java.util.regex.Pattern;
+import java.util.stream.LongStream;
 
 /** A validated response to a request with {@code format=ranges}. */
 record Allocation(List<Range> ranges, boolean strict, long maxCount) {
-    record Range(long first, long increment, long size) {}
+    record Range(long first, long increment, long size) {
+        long id(long index) {
+            // The product may overflow, but the sum is within the range and therefore exact.
+            return first + index * increment;
+        }
+    }
 
-    private static final Pattern INTEGER = Pattern.compile("0|-?[1-9][0-9]{0,18}");
     private static final BigInteger LARGEST_COUNT = BigInteger.valueOf(Integer.MAX_VALUE);
 
     long first() {
         return ranges.get(0).first();
+    }
+
+    long[] ids() {
+        return ranges.stream()
+                .flatMapToLong(range -> LongStream.range(0, range.size()).map(range::id))
+                .toArray();
     }
 
     /** Parses a response, which must hold exactly {@code count} distinct IDs in order. */
@@ -49,25 +62,5 @@ record Allocation(List<Range> ranges, boolean strict, long maxCount) {
                 List.copyOf(ranges),
                 member(json, "strict", Boolean.class),
                 new BigInteger(maxCount).min(LARGEST_COUNT).longValue());
-    }
-
-    private static BigInteger integer(Object range, String name) throws ProtocolException {
-        String text = member(range, name, String.class);
-        require(
-                INTEGER.matcher(text).matches() && new BigInteger(text).bitLength() < Long.SIZE,
-                "`" + name + "` is not a 64-bit integer");
-        return new BigInteger(text);
-    }
-
-    private static <T> T member(Object json, String name, Class<T> type) throws ProtocolException {
-        Object value = json instanceof Map<?, ?> object ? object.get(name) : null;
-        require(type.isInstance(value), "`" + name + "` is missing or has the wrong type");
-        return type.cast(value);
-    }
-
-    private static void require(boolean condition, String problem) throws ProtocolException {
-        if (!condition) {
-            throw new ProtocolException("invalid response: " + problem);
-        }
     }
 }

@@ -22,8 +22,7 @@ final class Block {
     }
 
     long id(long index) {
-        // The product may overflow, but the sum is within the range and therefore exact.
-        return range.first() + index * range.increment();
+        return range.id(index);
     }
 
     void burn() {

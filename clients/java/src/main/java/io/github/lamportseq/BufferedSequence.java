@@ -91,6 +91,24 @@ final class BufferedSequence implements Sequence {
         return unbuffered.nextId(key);
     }
 
+    @Override
+    public long[] nextIds(int count) {
+        return count <= 0
+                ? unbuffered.nextIds(count)
+                : allocate(count, Deadline.after(timeout)).ids();
+    }
+
+    @Override
+    public long[] nextIds(String key, int count) {
+        return unbuffered.nextIds(key, count);
+    }
+
+    /** Burns the buffer of a closed client, whose last refill may fail without a warning. */
+    void close() {
+        failing.set(true);
+        locked(this::burnAll);
+    }
+
     private long nextIdSlowly() {
         Deadline deadline = Deadline.after(timeout);
         lock.lock();

@@ -8,6 +8,11 @@ record Deadline(long nanoTime) {
         return new Deadline(System.nanoTime() + timeout.toNanos());
     }
 
+    /** Returns this deadline, or the end of {@code limit} if that is sooner. */
+    Deadline within(Duration limit) {
+        return limit.toNanos() < nanosLeft() ? after(limit) : this;
+    }
+
     long nanosLeft() {
         return nanoTime - System.nanoTime();
     }

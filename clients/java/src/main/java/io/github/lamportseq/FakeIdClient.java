@@ -1,8 +1,10 @@
 package io.github.lamportseq;
 
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalLong;
 import java.util.concurrent.ConcurrentHashMap;
 
 /**
@@ -17,7 +19,7 @@ public final class FakeIdClient implements IdClient {
     public FakeIdClient() {}
 
     /**
-     * Makes every later call for an ID fail.
+     * Makes every later call for an ID, and every ping, fail.
      *
      * @param failure the exception to throw, or null to issue IDs again
      */
@@ -46,11 +48,23 @@ public final class FakeIdClient implements IdClient {
         return sequence(name);
     }
 
-    private long next(List<String> counter) {
+    /** Moves the sequence beyond the stored IDs instead of failing, so that fixtures are kept. */
+    @Override
+    public OptionalLong check(String name, long... storedIds) {
+        long last = Arrays.stream(storedIds).reduce(0, Math::max);
+        return OptionalLong.of(counters.merge(List.of(name), last, Math::max));
+    }
+
+    @Override
+    public void ping() {
         IdException thrown = failure;
         if (thrown != null) {
             throw thrown;
         }
+    }
+
+    private long next(List<String> counter) {
+        ping();
         return counters.merge(counter, 1L, Long::sum);
     }
 }

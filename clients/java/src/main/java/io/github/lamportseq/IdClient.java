@@ -1,9 +1,13 @@
 package io.github.lamportseq;
 
+import static java.nio.charset.StandardCharsets.UTF_8;
+
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Base64;
 import java.util.List;
 import java.util.Objects;
+import java.util.OptionalLong;
 
 /**
  * A client of {@code lseq serve}.
@@ -13,10 +17,10 @@ import java.util.Objects;
  * long id = ids.sequence("orders").nextId();
  * }</pre>
  *
- * <p>Create one client and share it between threads. It connects on first use and needs no
- * closing. In tests, use a {@link FakeIdClient}.
+ * <p>Create one client and share it between threads. It connects on first use. In tests, use a
+ * {@link FakeIdClient}.
  */
-public interface IdClient {
+public interface IdClient extends AutoCloseable {
     /**
      * Returns a sequence that sends one request for each ID.
      *
@@ -29,13 +33,40 @@ public interface IdClient {
      * Returns a sequence that issues IDs from memory and refills in the background. Calls with the
      * same name share one buffer. Strict and per-key sequences still send one request for each ID.
      *
-     * <p>Do not use this in a process that is restored from a snapshot, as with CRaC or AWS Lambda
-     * SnapStart: every copy would issue the same IDs.
+     * <p>This is the same as {@link #sequence} if {@linkplain Builder#buffering buffering} is off.
      *
      * @param name the name given to {@code lseq create}
      * @return the sequence, whose existence is checked on first use
      */
     Sequence bufferedSequence(String name);
+
+    /**
+     * Checks that a sequence can supply a table's keys, without issuing an ID. Read the table
+     * first, because other clients may be adding rows.
+     *
+     * @param name the name given to {@code lseq create}
+     * @param storedIds IDs that are in use, such as the table's smallest and largest
+     * @return the last reserved ID, or nothing from an implementation that cannot check
+     * @throws IdException if the sequence is missing, dropped, stopped, per-key or behind a stored
+     *     ID, or if no server answers
+     */
+    default OptionalLong check(String name, long... storedIds) {
+        return OptionalLong.empty();
+    }
+
+    /**
+     * Checks that a server is ready.
+     *
+     * @throws IdException if none is ready within the timeout
+     */
+    default void ping() {}
+
+    /**
+     * Burns the buffered IDs and releases the connections and threads. Later calls for an ID fail.
+     * A client that lives as long as its process needs no closing.
+     */
+    @Override
+    default void close() {}
 
     /**
      * Creates a client with the default settings.
@@ -65,6 +96,9 @@ public interface IdClient {
         private Path caFile;
         private Duration timeout = Duration.ofSeconds(2);
         private Duration maxAge = Duration.ofSeconds(60);
+        private int maxConnections = 32;
+        private boolean buffering = true;
+        private Address proxy;
 
         private Builder(List<String> urls) {
             this.urls = urls;
@@ -116,13 +150,77 @@ public interface IdClient {
         }
 
         /**
+         * Limits the connections to each URL. Further calls wait for one, within their timeout.
+         *
+         * @param maxConnections at least 1; the default is 32
+         * @return this builder
+         */
+        public Builder maxConnections(int maxConnections) {
+            if (maxConnections < 1) {
+                throw new IllegalArgumentException(
+                        "maxConnections must be at least 1, but is " + maxConnections);
+            }
+            this.maxConnections = maxConnections;
+            return this;
+        }
+
+        /**
+         * Allows or prevents buffering. Prevent it if the process may be restored from a snapshot,
+         * because every copy would issue the same IDs. It is always off under AWS Lambda SnapStart
+         * and in a JVM that was started for a CRaC or CRIU checkpoint.
+         *
+         * @param buffering whether to allow it; the default is true
+         * @return this builder
+         */
+        public Builder buffering(boolean buffering) {
+            this.buffering = buffering;
+            return this;
+        }
+
+        /**
+         * Sends all requests through an HTTP proxy. The JVM's proxy settings are never used.
+         *
+         * @param url the proxy as {@code http://HOST:PORT}, or null for direct connections
+         * @return this builder
+         */
+        public Builder proxy(String url) {
+            Address address = url == null ? null : Address.parse(url);
+            if (address != null && (address.tls() || !address.path().isEmpty())) {
+                throw new IllegalArgumentException("a proxy must have the form http://HOST:PORT");
+            }
+            proxy = address;
+            return this;
+        }
+
+        /**
          * Creates the client without contacting a server.
          *
          * @return the client
          * @throws IllegalArgumentException if a URL is invalid or the CA file is unusable
          */
         public IdClient build() {
-            return new RemoteClient(new Servers(urls, password, caFile, timeout), timeout, maxAge);
+            return new RemoteClient(settings());
+        }
+
+        Settings settings() {
+            if (urls.isEmpty()) {
+                throw new IllegalArgumentException("no server URL; pass one like http://HOST:7080");
+            }
+            List<Address> servers = urls.stream().map(Address::parse).toList();
+            for (Address server : servers) {
+                if (caFile != null && !server.tls()) {
+                    throw new IllegalArgumentException("a CA file is set, but " + server
+                            + " is not encrypted; use an https:// URL");
+                }
+            }
+            // Unlike a bearer token, this encoding can carry any password.
+            Base64.Encoder base64 = Base64.getEncoder();
+            String authorization = password == null
+                    ? null
+                    : "Basic " + base64.encodeToString((":" + password).getBytes(UTF_8));
+            return new Settings(
+                    servers, authorization, caFile == null ? null : Tls.trusting(caFile), proxy,
+                    timeout, maxAge, maxConnections, buffering && !Snapshots.areAnnounced());
         }
 
         private static Duration checked(String setting, Duration value) {

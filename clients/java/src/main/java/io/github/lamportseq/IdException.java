@@ -1,8 +1,8 @@
 package io.github.lamportseq;
 
 /**
- * A failure to get an ID. The subclass tells what to do next. This class itself is thrown when the
- * server is misconfigured or its store rejects the request.
+ * A failure to get an ID. The subclass tells what to do next. This class itself is thrown for other
+ * failures that a retry cannot fix, such as a store that rejects the server's request.
  */
 public class IdException extends RuntimeException {
     private static final long serialVersionUID = 1;
@@ -17,7 +17,7 @@ public class IdException extends RuntimeException {
     }
 
     /** No server gave a valid answer in time. This is the only failure that is worth retrying. */
-    public static final class Unavailable extends IdException {
+    public static class Unavailable extends IdException {
         private static final long serialVersionUID = 1;
 
         /**
@@ -26,6 +26,20 @@ public class IdException extends RuntimeException {
          * @param message what was wrong and what to do next
          */
         public Unavailable(String message) {
+            super(message);
+        }
+    }
+
+    /** No server has a certificate that the client trusts. Retries fail until that is fixed. */
+    public static final class UntrustedCertificate extends Unavailable {
+        private static final long serialVersionUID = 1;
+
+        /**
+         * Creates the exception.
+         *
+         * @param message what was wrong and what to do next
+         */
+        public UntrustedCertificate(String message) {
             super(message);
         }
     }

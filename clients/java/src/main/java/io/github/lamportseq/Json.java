@@ -1,5 +1,6 @@
 package io.github.lamportseq;
 
+import java.math.BigInteger;
 import java.net.ProtocolException;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -13,6 +14,7 @@ final class Json {
     record Number(String text) {}
 
     private static final int MAX_DEPTH = 16;
+    private static final Pattern INTEGER = Pattern.compile("0|-?[1-9][0-9]{0,18}");
     private static final Pattern NUMBER =
             Pattern.compile("-?(0|[1-9][0-9]*)(\\.[0-9]+)?([eE][+-]?[0-9]+)?");
     private static final Pattern PLAIN_TEXT = Pattern.compile("[^\"\\\\\\x00-\\x1f]*");
@@ -31,6 +33,22 @@ final class Json {
         parser.skipSpace();
         parser.require(parser.position == text.length());
         return value;
+    }
+
+    /** Returns a member of an object, which must have the given type. */
+    static <T> T member(Object json, String name, Class<T> type) throws ProtocolException {
+        Object value = json instanceof Map<?, ?> object ? object.get(name) : null;
+        Response.require(type.isInstance(value), "`" + name + "` is missing or has the wrong type");
+        return type.cast(value);
+    }
+
+    /** Returns a 64-bit member, which the server sends as a string. */
+    static BigInteger integer(Object json, String name) throws ProtocolException {
+        String text = member(json, name, String.class);
+        Response.require(
+                INTEGER.matcher(text).matches() && new BigInteger(text).bitLength() < Long.SIZE,
+                "`" + name + "` is not a 64-bit integer");
+        return new BigInteger(text);
     }
 
     private Object value(int depth) throws ProtocolException {

@@ -1,30 +1,30 @@
 package io.github.lamportseq;
 
-import java.time.Duration;
 import java.util.Map;
 import java.util.Objects;
+import java.util.OptionalLong;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executor;
-import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.SynchronousQueue;
+import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 
 /** The client that gets its IDs from servers. Its threads are daemons that end when idle. */
 final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
+    private final Settings settings;
     private final Servers servers;
-    private final Duration timeout;
-    private final Duration maxAge;
-    private final Map<String, Sequence> buffers = new ConcurrentHashMap<>();
+    private final Map<String, BufferedSequence> buffers = new ConcurrentHashMap<>();
 
-    // Refills block, so they have their own threads and cannot delay an expiry.
-    private final Executor refills = Executors.newCachedThreadPool(RemoteClient::daemon);
+    // Requests and refills block, so they have their own threads and cannot delay an expiry.
+    private final ThreadPoolExecutor workers = new ThreadPoolExecutor(
+            0, Integer.MAX_VALUE, 1, TimeUnit.MINUTES, new SynchronousQueue<>(),
+            RemoteClient::daemon, RemoteClient::reject);
     private final ScheduledThreadPoolExecutor timer =
-            new ScheduledThreadPoolExecutor(1, RemoteClient::daemon);
+            new ScheduledThreadPoolExecutor(1, RemoteClient::daemon, RemoteClient::reject);
 
-    RemoteClient(Servers servers, Duration timeout, Duration maxAge) {
-        this.servers = servers;
-        this.timeout = timeout;
-        this.maxAge = maxAge;
+    RemoteClient(Settings settings) {
+        this.settings = settings;
+        servers = new Servers(settings, this);
         timer.setKeepAliveTime(1, TimeUnit.MINUTES);
         timer.allowCoreThreadTimeOut(true);
     }
@@ -35,26 +35,72 @@ final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
         return new Sequence() {
             @Override
             public long nextId() {
-                return servers.allocate(name, null, 1, Deadline.after(timeout)).first();
+                return nextIds(1)[0];
             }
 
             @Override
             public long nextId(String key) {
-                Objects.requireNonNull(key, "key");
-                return servers.allocate(name, key, 1, Deadline.after(timeout)).first();
+                return nextIds(key, 1)[0];
+            }
+
+            @Override
+            public long[] nextIds(int count) {
+                return allocate(name, null, count);
+            }
+
+            @Override
+            public long[] nextIds(String key, int count) {
+                return allocate(name, Objects.requireNonNull(key, "key"), count);
             }
         };
     }
 
     @Override
     public Sequence bufferedSequence(String name) {
-        return buffers.computeIfAbsent(Objects.requireNonNull(name, "name"), this::newBuffer);
+        Objects.requireNonNull(name, "name");
+        if (!settings.buffering()) {
+            return sequence(name);
+        }
+        return buffers.computeIfAbsent(name, this::newBuffer);
     }
 
-    private Sequence newBuffer(String name) {
+    @Override
+    public OptionalLong check(String name, long... storedIds) {
+        Position position = servers.position(name, deadline());
+        position.check(name, storedIds);
+        return OptionalLong.of(position.lastReserved());
+    }
+
+    @Override
+    public void ping() {
+        servers.ping(deadline());
+    }
+
+    @Override
+    public void close() {
+        servers.close();
+        workers.shutdown();
+        // The timer enforces the age of buffered IDs, so it stops last.
+        buffers.values().forEach(BufferedSequence::close);
+        timer.shutdownNow();
+    }
+
+    private long[] allocate(String name, String key, int count) {
+        if (count < 0) {
+            throw new IllegalArgumentException("count must not be negative, but is " + count);
+        }
+        return count == 0 ? new long[0] : servers.allocate(name, key, count, deadline()).ids();
+    }
+
+    private Deadline deadline() {
+        return Deadline.after(settings.timeout());
+    }
+
+    private BufferedSequence newBuffer(String name) {
         BufferedSequence.Source source =
                 (count, deadline) -> servers.allocate(name, null, count, deadline);
-        return new BufferedSequence(name, sequence(name), source, this, timeout, maxAge);
+        return new BufferedSequence(
+                name, sequence(name), source, this, settings.timeout(), settings.maxAge());
     }
 
     @Override
@@ -64,12 +110,16 @@ final class RemoteClient implements IdClient, BufferedSequence.Scheduler {
 
     @Override
     public void execute(Runnable task) {
-        refills.execute(task);
+        workers.execute(task);
     }
 
     @Override
     public void schedule(Runnable task, long delayNanos) {
         timer.schedule(task, delayNanos, TimeUnit.NANOSECONDS);
+    }
+
+    private static void reject(Runnable task, ThreadPoolExecutor executor) {
+        throw new IdException("the client is closed; create a new one");
     }
 
     private static Thread daemon(Runnable task) {

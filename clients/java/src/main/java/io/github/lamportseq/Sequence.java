@@ -2,6 +2,7 @@ package io.github.lamportseq;
 
 import java.time.LocalDate;
 import java.util.UUID;
+import java.util.stream.LongStream;
 
 /**
  * A source of unique IDs, safe to share between threads.
@@ -67,5 +68,26 @@ public interface Sequence {
                     "the key " + key + " is out of range; use a date in the years 1 to 9999");
         }
         return nextId(key.toString());
+    }
+
+    /**
+     * Issues several IDs with one request, or none. They need not be consecutive.
+     *
+     * @param count from 0 to the server's {@code --ids-per-call}, which is 10,000 by default
+     * @return IDs that no other call returns, in the sequence's order
+     */
+    default long[] nextIds(int count) {
+        return LongStream.generate(this::nextId).limit(count).toArray();
+    }
+
+    /**
+     * Issues several numbers of one key with one request, or none.
+     *
+     * @param key the key, which is used as written
+     * @param count from 0 to the server's {@code --ids-per-call}, which is 10,000 by default
+     * @return numbers that no other call returns for this key, in the sequence's order
+     */
+    default long[] nextIds(String key, int count) {
+        return LongStream.generate(() -> nextId(key)).limit(count).toArray();
     }
 }

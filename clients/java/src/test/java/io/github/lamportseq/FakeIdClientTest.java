@@ -1,5 +1,6 @@
 package io.github.lamportseq;
 
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
@@ -17,6 +18,12 @@ class FakeIdClientTest {
         assertEquals(2, ids.sequence("tickets").nextId("42"));
         assertEquals(1, ids.sequence("tickets").nextId("A"));
         assertEquals(2, ids.sequence("tickets").nextId('A'));
+    }
+
+    @Test
+    void aCheckMovesTheSequenceBeyondFixtures() {
+        ids.check("orders", 3, 40);
+        assertArrayEquals(new long[] {41, 42}, ids.sequence("orders").nextIds(2));
     }
 
     @Test

@@ -1,9 +1,11 @@
 package io.github.lamportseq;
 
+import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNotEquals;
 import static org.junit.jupiter.api.Assertions.assertSame;
 import static org.junit.jupiter.api.Assertions.assertThrows;
+import static org.junit.jupiter.api.Assertions.assertThrowsExactly;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import io.github.lamportseq.testing.TestServer;
@@ -29,6 +31,8 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
 
 /** Tests the client against real servers. */
 class IdClientIT {
@@ -113,6 +117,61 @@ class IdClientIT {
     }
 
     @Test
+    void aBulkCallIssuesAllIdsOrNone() throws IOException {
+        store.run("create", "bulk", "--increment=2", "--max=9");
+        store.run("create", "lines", "--per-key");
+        Sequence bulk = ids.bufferedSequence("bulk");
+        assertArrayEquals(new long[] {1, 3, 5}, bulk.nextIds(3));
+        assertArrayEquals(new long[0], bulk.nextIds(0));
+        assertThrows(IllegalArgumentException.class, () -> bulk.nextIds(-1));
+        assertThrows(IdException.InvalidRequest.class, () -> bulk.nextIds(Integer.MAX_VALUE));
+        assertThrows(IdException.Exhausted.class, () -> bulk.nextIds(3));
+        assertArrayEquals(new long[] {1, 2}, ids.bufferedSequence("lines").nextIds("acme", 2));
+    }
+
+    @Test
+    void aCheckRejectsEverySequenceThatCannotSupplyKeys() throws IOException {
+        store.run("create", "rising", "--start", "101");
+        store.run("create", "falling", "--increment=-1", "--start=-101");
+        store.run("create", "keyed", "--per-key");
+        store.run("create", "retired");
+        store.run("drop", "retired", "--yes");
+        assertEquals(100, ids.check("rising", 1, 100).orElseThrow());
+        assertEquals(-100, ids.check("falling", -100, 7).orElseThrow());
+        assertThrowsExactly(IdException.class, () -> ids.check("rising", 1, 101));
+        assertThrowsExactly(IdException.class, () -> ids.check("falling", -101, 7));
+        assertThrows(IdException.InvalidRequest.class, () -> ids.check("keyed"));
+        assertThrows(IdException.Stopped.class, () -> ids.check("retired"));
+        assertThrows(IdException.NotFound.class, () -> ids.check("absent"));
+        assertEquals(101, ids.sequence("rising").nextId());
+    }
+
+    @ParameterizedTest
+    @CsvSource({
+        "snap-start, -Dunused, false",
+        "on-demand, -XX:CRaCCheckpointTo=image, false",
+        "on-demand, -Dunused, true"
+    })
+    void aProcessThatAnnouncesASnapshotKeepsNoBuffer(String type, String option, boolean buffers)
+            throws Exception {
+        var java = new ProcessBuilder(
+                Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                "-XX:+IgnoreUnrecognizedVMOptions", option,
+                "-cp", System.getProperty("java.class.path"), Buffers.class.getName());
+        java.environment().put("AWS_LAMBDA_INITIALIZATION_TYPE", type);
+        Process process = java.start();
+        assertEquals(Boolean.toString(buffers), process.inputReader().readLine());
+    }
+
+    /** Prints whether a client in this process buffers. */
+    static final class Buffers {
+        public static void main(String[] arguments) {
+            Sequence orders = IdClient.create("http://ids.invalid").bufferedSequence("orders");
+            System.out.println(orders instanceof BufferedSequence);
+        }
+    }
+
+    @Test
     void threadsAndClientsGetDistinctIds() throws Exception {
         store.run("create", "shared");
         IdClient client = patient(store.serve("--ids-per-call", "500").url()).build();
@@ -189,10 +248,17 @@ class IdClientIT {
         }
         assertEquals(1, builder.password(password).build().sequence("secured").nextId());
 
+        try (var proxy = new Relay(port);
+                var tunneled = patient("https://127.0.0.1:" + port).caFile(ca).password(password)
+                        .proxy(proxy.tunneling().url()).build()) {
+            assertEquals(2, tunneled.sequence("secured").nextId());
+            assertEquals(1, proxy.accepted());
+        }
+
         IdClient.Builder otherName = patient("https://localhost:" + port).caFile(ca);
         for (IdClient.Builder untrusted : List.of(builder.caFile(null), otherName)) {
-            IdClient client = untrusted.password(password).timeout(Duration.ofMillis(500)).build();
-            assertThrows(IdException.Unavailable.class, client.sequence("secured")::nextId);
+            IdClient client = untrusted.password(password).build();
+            assertThrows(IdException.UntrustedCertificate.class, client.sequence("a")::nextId);
         }
     }
 

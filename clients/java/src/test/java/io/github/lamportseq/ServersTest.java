@@ -37,10 +37,53 @@ class ServersTest {
         AtomicInteger requests = new AtomicInteger();
         try (var one = new StubServer(() -> requests.getAndIncrement() == 0 ? bad : GOOD);
                 var two = new StubServer(() -> requests.getAndIncrement() == 0 ? bad : GOOD)) {
-            Servers servers = new Servers(List.of(one.url(), two.url()), null, null, timeout);
-            assertEquals(7, servers.allocate("orders", null, 1, Deadline.after(PATIENT)).first());
+            var builder = IdClient.builder(one.url(), two.url()).timeout(timeout);
+            try (var client = new RemoteClient(builder.settings())) {
+                Servers servers = new Servers(builder.settings(), client);
+                Allocation allocation = servers.allocate("a", null, 1, Deadline.after(PATIENT));
+                assertEquals(7, allocation.first());
+            }
             assertTrue(requests.get() > 1);
         }
+    }
+
+    private static String with(String response, String header) {
+        return response.replaceFirst("\r\n", "\r\n" + header + "\r\n");
+    }
+
+    @Test
+    void responsesThatAProxyHasRewrittenAreAccepted() throws IOException {
+        String body = body(range(7, 7, 1));
+        List<String> responses = List.of(
+                with(GOOD, "X-Request-Id: " + "0".repeat(32)),
+                "HTTP/1.1 100 Continue\r\n\r\n" + GOOD,
+                "HTTP/1.0 200 OK\r\n\r\n" + body,
+                "HTTP/1.1 200\r\ntransfer-encoding: chunked\r\n\r\n1;a=b\r\n \r\n"
+                        + Integer.toHexString(body.length()) + "\r\n" + body + "\r\n0\r\n\r\n");
+        for (String response : responses) {
+            try (var server = new StubServer(() -> response);
+                    var ids = IdClient.builder(server.url()).timeout(PATIENT).build()) {
+                assertEquals(7, ids.sequence("orders").nextId(), response);
+            }
+        }
+    }
+
+    @Test
+    void aRepeatedResponseWithoutAnyEchoYieldsNoSecondId() throws IOException {
+        var responses = List.of(GOOD, GOOD, GOOD, BAD).iterator();
+        try (var server = new StubServer(responses::next);
+                var ids = IdClient.builder(server.url()).timeout(PATIENT).build()) {
+            assertEquals(7, ids.sequence("orders").nextId());
+            assertEquals(13, ids.sequence("orders").nextId());
+        }
+    }
+
+    @Test
+    void aHostNameMayContainAnUnderscore() {
+        assertEquals(
+                new Address(false, "shop_lseq", 7080, "/ids"),
+                Address.parse("http://shop_lseq:7080/ids/"));
+        assertEquals("https://[::1]", Address.parse("HTTPS://[::1]:443").toString());
     }
 
     @Test
@@ -58,7 +101,12 @@ class ServersTest {
                 response(307, JSON, BAD_BODY),
                 response(404, "text/html", "<h1>Not Found</h1>"),
                 response(500, "text/html", "<h1>Proxy error</h1>"),
-                response(503, PROBLEM, "{\"detail\":\"shutting down\"}")));
+                response(500, PROBLEM, "{\"detail\":\"proxy error\"}"),
+                response(404, PROBLEM, "{\"detail\":\"no route\"}"),
+                response(503, PROBLEM, "{\"kind\":\"unavailable\",\"detail\":\"disk full\"}"),
+                with(BAD, "Content-Length: 1"),
+                with(BAD, "Lseq-Nonce: earlier"),
+                with(BAD, "X-Request-Id: lseq-" + "0".repeat(32))));
         for (int length = 0; length < BAD.length(); length += 17) {
             responses.add(BAD.substring(0, length));
         }
@@ -129,6 +177,8 @@ class ServersTest {
         assertThrows(invalid, IdClient::create);
         assertThrows(invalid, () -> builder.timeout(Duration.ZERO));
         assertThrows(invalid, () -> builder.maxAge(Duration.ofSeconds(Long.MAX_VALUE)));
+        assertThrows(invalid, () -> builder.maxConnections(0));
+        assertThrows(invalid, () -> builder.proxy("https://proxy.invalid"));
         assertThrows(invalid, builder.caFile(ca)::build);
         assertThrows(invalid, builder.caFile(Files.createFile(ca))::build);
         var plain = assertThrows(invalid, IdClient.builder("http://ids.invalid").caFile(ca)::build);

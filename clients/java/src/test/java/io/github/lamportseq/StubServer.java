@@ -40,8 +40,12 @@ final class StubServer implements AutoCloseable {
                 + "\r\nContent-Length: " + body.length() + "\r\n\r\n" + body;
     }
 
+    int port() {
+        return listener.getLocalPort();
+    }
+
     String url() {
-        return "http://127.0.0.1:" + listener.getLocalPort();
+        return "http://127.0.0.1:" + port();
     }
 
     private void answer(Socket connection, Supplier<String> responses) throws IOException {

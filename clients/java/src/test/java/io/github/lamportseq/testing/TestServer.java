@@ -46,6 +46,14 @@ public record TestServer(Process process, int port) implements AutoCloseable {
         return "http://127.0.0.1:" + port;
     }
 
+    /** Sends a signal, such as {@code STOP} to make the process hang. */
+    public void signal(String name) throws IOException {
+        String command = "kill -" + name + " " + process.pid();
+        if (new ProcessBuilder("sh", "-c", command).start().onExit().join().exitValue() != 0) {
+            throw new IOException(command + " failed");
+        }
+    }
+
     /** Kills the process without warning, and waits until it has exited. */
     @Override
     public void close() {
