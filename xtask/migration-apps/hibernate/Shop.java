@@ -6,6 +6,8 @@ import jakarta.persistence.JoinColumn;
 import jakarta.persistence.ManyToOne;
 import jakarta.persistence.MappedSuperclass;
 import jakarta.persistence.SequenceGenerator;
+import java.lang.annotation.Retention;
+import java.lang.annotation.RetentionPolicy;
 import java.net.URI;
 import java.time.Duration;
 import java.util.List;
@@ -14,8 +16,10 @@ import java.util.function.Function;
 import java.util.logging.LogManager;
 import org.hibernate.Session;
 import org.hibernate.SessionFactory;
+import org.hibernate.annotations.IdGeneratorType;
 import org.hibernate.cfg.Configuration;
-import shop.LseqId;
+import org.hibernate.engine.spi.SharedSessionContractImplementor;
+import org.hibernate.id.IdentifierGenerator;
 
 /**
  * Two releases of a Hibernate application whose tables share one pooled sequence.
@@ -52,7 +56,26 @@ public final class Shop {
         }
     }
 
-    /** The new release, which takes IDs from the target as {@code docs/java.md} describes. */
+    @IdGeneratorType(Generator.class)
+    @Retention(RetentionPolicy.RUNTIME)
+    @interface LseqId {
+        String value();
+    }
+
+    /**
+     * The generator from the manual of version 0.1.3, which must keep working.
+     *
+     * @param sequence the key's annotation
+     */
+    public record Generator(LseqId sequence) implements IdentifierGenerator {
+        @Override
+        public Object generate(SharedSessionContractImplementor session, Object entity) {
+            IdClient ids = (IdClient) session.getFactory().getProperties().get("lseq.client");
+            return ids.bufferedSequence(sequence.value()).nextId();
+        }
+    }
+
+    /** The new release, which takes IDs from the target. */
     static final class New {
         @MappedSuperclass
         static class Row {

@@ -1,10 +1,11 @@
 package shop;
 
+import io.github.lamportseq.annotation.LseqId;
 import jakarta.persistence.Entity;
 import jakarta.persistence.Id;
 
 @Entity
 class Invoice {
-    @Id @LseqId("invoices") Long id;
+    @Id @LseqId Long id;
     long cents;
 }

@@ -3,7 +3,7 @@ package shop;
 import org.springframework.boot.SpringApplication;
 import org.springframework.boot.autoconfigure.SpringBootApplication;
 
-/** An application with orders in Cassandra, invoices in a SQL database, and its own Redis. */
+/** An application with orders in Cassandra and invoices in a SQL database. */
 @SpringBootApplication
 public class Shop {
     public static void main(String[] arguments) {

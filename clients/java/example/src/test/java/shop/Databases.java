@@ -2,23 +2,28 @@ package shop;
 
 import com.datastax.oss.driver.api.core.CqlSession;
 import com.datastax.oss.driver.api.core.metadata.Node;
-import io.github.lamportseq.testing.TestServer;
 import io.github.lamportseq.testing.TestStore;
-import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.util.UUID;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 
-/** Gives the application a new keyspace and a Redis server, which all its tests share. */
-final class Databases implements BeforeAllCallback {
+/** Gives the application a new keyspace, which all its tests share. */
+public final class Databases implements BeforeAllCallback {
     static final String KEYSPACE = "shop_" + UUID.randomUUID().toString().replace("-", "");
+
+    private static CqlSession session;
 
     @Override
     public void beforeAll(ExtensionContext context) {
-        context.getRoot()
-                .getStore(ExtensionContext.Namespace.GLOBAL)
-                .computeIfAbsent(Databases.class, key -> start());
+        if (session == null) {
+            start();
+        }
+    }
+
+    /** Returns a session in the keyspace. */
+    public static CqlSession session() {
+        return session;
     }
 
     /** Returns the first node of the test cluster, as {@code host:port}. */
@@ -27,20 +32,22 @@ final class Databases implements BeforeAllCallback {
         return node.contains(":") ? node : node + ":9042";
     }
 
-    private static AutoCloseable start() {
+    private static void start() {
         // The test cluster may share its cores with other tests.
         driver("basic.request.timeout", "2 minutes");
         driver("advanced.connection.init-query-timeout", "2 minutes");
         driver("advanced.control-connection.schema-agreement.timeout", "2 minutes");
         driver("basic.request.default-idempotence", "true");
         driver("basic.load-balancing-policy.class", "DcInferringLoadBalancingPolicy");
+        driver("advanced.request.warn-if-set-keyspace", "false");
+        driver("advanced.netty.daemon", "true");
         // Skip the driver's default pauses.
         driver("advanced.netty.io-group.shutdown.quiet-period", "0");
         driver("advanced.netty.admin-group.shutdown.quiet-period", "0");
         driver("advanced.metadata.schema.debouncer.window", "10 milliseconds");
 
         String[] address = node().split(":");
-        CqlSession session = CqlSession.builder()
+        session = CqlSession.builder()
                 .addContactPoint(new InetSocketAddress(address[0], Integer.parseInt(address[1])))
                 .build();
         var nodes = session.getMetadata().getNodes().values();
@@ -48,22 +55,14 @@ final class Databases implements BeforeAllCallback {
         session.execute("CREATE KEYSPACE IF NOT EXISTS " + KEYSPACE
                 + " WITH replication = {'class': 'NetworkTopologyStrategy',"
                 + " 'replication_factor': 1}");
-        TestServer redis;
-        try {
-            redis = TestServer.redis();
-        } catch (IOException failure) {
-            throw new IllegalStateException("cannot start redis-server", failure);
-        }
+        session.execute("USE " + KEYSPACE);
         System.setProperty("spring.cassandra.contact-points", node());
         System.setProperty("spring.cassandra.local-datacenter", datacenter);
         System.setProperty("spring.cassandra.keyspace-name", KEYSPACE);
-        System.setProperty("spring.data.redis.host", "127.0.0.1");
-        System.setProperty("spring.data.redis.port", Integer.toString(redis.port()));
-        return () -> {
-            try (session; redis) {
-                session.execute("DROP KEYSPACE IF EXISTS " + KEYSPACE);
-            }
-        };
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> {
+            session.execute("DROP KEYSPACE IF EXISTS " + KEYSPACE);
+            session.close();
+        }));
     }
 
     private static void driver(String option, String value) {

@@ -29,7 +29,7 @@ import org.springframework.test.context.DynamicPropertySource;
 
 /** Stores orders while two ID servers are killed and restarted in turn. Run it with `failover`. */
 @ExtendWith(Databases.class)
-@SpringBootTest
+@SpringBootTest(properties = "lseq.fake=false")
 @DirtiesContext
 class FailoverIT {
     private static final int ROWS = 100_000;
@@ -37,7 +37,7 @@ class FailoverIT {
     private static final int THREADS = 16;
 
     /** Small responses make the buffer depend on the servers during every outage. */
-    private static final String[] OPTIONS = {"--only", "orders", "--ids-per-call", "100"};
+    private static final String[] OPTIONS = {"--ids-per-call", "100"};
 
     private static final List<TestServer> servers = new ArrayList<>();
     private static TestStore store;
@@ -48,12 +48,13 @@ class FailoverIT {
         store = new TestStore(directory, url);
         store.run("init");
         store.run("create", "orders");
+        store.run("create", "invoice");
         servers.addAll(List.of(store.serve(OPTIONS), store.serve(OPTIONS)));
     }
 
     @DynamicPropertySource
     static void configure(DynamicPropertyRegistry properties) {
-        properties.add("ids.urls", () -> servers.get(0).url() + "," + servers.get(1).url());
+        properties.add("lseq.urls", () -> servers.get(0).url() + "," + servers.get(1).url());
     }
 
     @AfterAll

@@ -1,4 +1,4 @@
-package shop;
+package recipes;
 
 import java.lang.annotation.Retention;
 import java.lang.annotation.RetentionPolicy;

@@ -1,4 +1,4 @@
-package shop;
+package recipes;
 
 import io.github.lamportseq.IdClient;
 import org.hibernate.engine.spi.SharedSessionContractImplementor;

@@ -1,12 +1,9 @@
-package shop;
+package recipes;
 
 import static org.junit.jupiter.api.Assertions.assertEquals;
-import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
-import io.github.lamportseq.IdClient;
 import io.github.lamportseq.testing.TestStore;
-import jakarta.persistence.PersistenceConfiguration;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,13 +15,13 @@ import org.junit.jupiter.api.extension.ExtendWith;
 import org.junit.jupiter.api.io.TempDir;
 import org.springframework.beans.factory.annotation.Autowired;
 import org.springframework.boot.test.context.SpringBootTest;
-import org.springframework.data.redis.core.StringRedisTemplate;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.test.annotation.DirtiesContext;
 import org.springframework.test.context.DynamicPropertyRegistry;
 import org.springframework.test.context.DynamicPropertySource;
+import shop.Databases;
 
-/** Stores rows with the recipes of the manual and a real ID server. */
+/** Stores rows with the released recipes and a real ID server. */
 @ExtendWith(Databases.class)
 @SpringBootTest(properties = {"ids.password=secret", "ids.timeout=2m"})
 @DirtiesContext
@@ -39,7 +36,6 @@ class RecipesIT {
         store = TestStore.sqlite(directory);
         store.run("create", "orders", "--start", "5001");
         store.run("create", "invoices", "--start", "7001");
-        store.run("create", "tickets", "--per-key");
         Path password = Files.writeString(directory.resolve("password"), "secret");
         url = store.serve("--password-file", password.toString()).url();
     }
@@ -55,15 +51,11 @@ class RecipesIT {
     }
 
     @Test
-    void springDataCassandraStoresAndUpdatesAnOrder(@Autowired StringRedisTemplate cache) {
+    void springDataCassandraStoresAndUpdatesAnOrder() {
         Order order = orders.save(new Order(null, "lamp"));
         assertTrue(order.id() >= 5001, order::toString);
         orders.save(new Order(order.id(), "desk"));
         assertEquals("desk", orders.findById(order.id()).orElseThrow().item());
-
-        cache.opsForValue().set("item", "desk");
-        assertEquals("desk", cache.opsForValue().get("item"));
-        assertNull(cache.opsForValue().get("orders"));
     }
 
     @Test
@@ -72,33 +64,5 @@ class RecipesIT {
         List<Long> stored = sql.queryForList("SELECT id FROM invoice ORDER BY id", Long.class);
         assertEquals(2, stored.size());
         assertTrue(stored.get(0) >= 7001, stored::toString);
-    }
-
-    @Test
-    void hibernateWorksWithoutSpring(@Autowired IdClient ids) {
-        var configuration = new PersistenceConfiguration("plain")
-                .managedClass(Invoice.class)
-                .property(PersistenceConfiguration.JDBC_URL, "jdbc:h2:mem:plain")
-                .property(PersistenceConfiguration.SCHEMAGEN_DATABASE_ACTION, "create")
-                .property("lseq.client", ids);
-        try (var database = configuration.createEntityManagerFactory()) {
-            Invoice invoice = new Invoice();
-            database.runInTransaction(entities -> entities.persist(invoice));
-            Invoice stored = database.callInTransaction(all -> all.find(Invoice.class, invoice.id));
-            assertTrue(stored.id >= 7001);
-        }
-    }
-
-    @Test
-    void eachKindOfCallGivesAnIdToStore(@Autowired IdClient ids) {
-        long first = ids.sequence("orders").nextId();           // one request for each ID
-        long second = ids.bufferedSequence("orders").nextId();  // from memory
-        long number = ids.sequence("tickets").nextId("acme");   // a counter for each key
-
-        assertTrue(first >= 5001 && second >= 5001 && first != second);
-        orders.save(new Order(first, "ticket " + number));
-        orders.save(new Order(second, "ticket " + number));
-        assertEquals("ticket 1", orders.findById(first).orElseThrow().item());
-        assertEquals("ticket 1", orders.findById(second).orElseThrow().item());
     }
 }

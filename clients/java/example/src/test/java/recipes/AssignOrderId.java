@@ -1,4 +1,4 @@
-package shop;
+package recipes;
 
 import com.datastax.oss.driver.api.core.CqlIdentifier;
 import io.github.lamportseq.IdClient;
