@@ -129,6 +129,8 @@ pub mod __private {
     pub use crate::store::cql::Login;
     pub use crate::store::durable::{Space, Volume};
     pub use crate::text;
+    #[cfg(feature = "__spelling")]
+    pub use crate::values::spelling;
 }
 
 #[cfg(doctest)]

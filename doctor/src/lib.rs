@@ -30,8 +30,9 @@ mod metrics;
 pub mod prometheus;
 mod read;
 mod report;
+
 #[doc(hidden)]
-pub mod spelling;
+pub use lamport_seq::__private::spelling;
 
 pub use self::checks::ids;
 pub use self::finding::{Finding, Level};

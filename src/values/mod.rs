@@ -5,6 +5,8 @@ mod key;
 mod name;
 mod range;
 mod reservation;
+#[cfg(feature = "__spelling")]
+pub mod spelling;
 mod timestamp;
 
 pub(crate) use self::definition::SMALL_JUMP;

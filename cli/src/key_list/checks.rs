@@ -1,10 +1,11 @@
 //! Recognizes keys that an exporter or a spreadsheet has probably changed. Importing such a key
 //! would leave the real one to restart.
 
+use lamport_seq::__private::spelling::{Kind, parts, respell};
 use lamport_seq::__private::text::shell_word;
 use lamport_seq::__private::text::table::{excerpt, is_placeholder};
 
-use super::decode::{canonical_uuid, has_escape, unwrap};
+use super::decode::{has_escape, unwrap};
 use super::options::Check;
 
 const MONTHS: [&str; 12] = [
@@ -34,12 +35,34 @@ pub(super) struct Doubt {
     pub(super) cause: String,
     /// What to do unless the key is correct as written.
     pub(super) advice: String,
+    /// Whether applications use such keys so commonly that the doubt is only a warning.
+    pub(super) is_mild: bool,
 }
 
 impl Doubt {
     fn new(check: Check, key: &str, cause: &str, advice: impl Into<String>) -> Self {
-        Self { check, cause: format!("key `{}` {cause}", excerpt(key)), advice: advice.into() }
+        let cause = format!("key `{}` {cause}", excerpt(key));
+        Self { check, cause, advice: advice.into(), is_mild: false }
     }
+}
+
+/// Returns a doubt for each part of `key` that differs from its standard spelling, which is the one
+/// that clients send for a typed value.
+pub(super) fn check_spelling(key: &str) -> impl Iterator<Item = Doubt> {
+    parts(key).filter_map(move |part| {
+        let (kind, _) = part.standard?;
+        let export = "export the keys in the standard spelling";
+        let (check, advice) = match kind {
+            Kind::Uuid => (Check::Uuids, "pass `--decode uuids` to use the standard spelling"),
+            Kind::Integer => (Check::Numbers, export),
+            Kind::Timestamp => (Check::Dates, export),
+            Kind::ObjectId => (Check::Wrappers, export),
+        };
+        let cause = format!("differs from its standard spelling `{}`", respell(key, |_| true));
+        // Postal codes, account codes and phone numbers have leading zeros or a plus sign.
+        let is_mild = kind == Kind::Integer && !part.text.contains('.');
+        Some(Doubt { is_mild, ..Doubt::new(check, key, &cause, advice) })
+    })
 }
 
 /// Checks whether `key` is a combined name, possibly after a prefix that a framework added.
@@ -75,12 +98,6 @@ pub(super) fn check_cell(cell: &str, has_dates: bool) -> impl Iterator<Item = Do
             "contains a backslash escape",
             "pass `--decode cqlsh-copy` for `COPY TO` in cqlsh, or `--decode backslashes` for a \
              cqlsh table, `mysql --batch`, `redis-cli --csv` or PostgreSQL's text format",
-        ),
-        (
-            canonical_uuid(cell).is_some_and(|uuid| uuid != cell),
-            Check::Uuids,
-            "is a UUID with uppercase letters or braces, which most drivers do not send",
-            "pass `--decode uuids` to write UUIDs in lowercase, without braces",
         ),
         (
             is_formatted_number(cell),

@@ -1,5 +1,7 @@
 //! Chooses the key columns and the value column from the options and the first row.
 
+use std::collections::HashSet;
+
 use lamport_seq::__private::text::table::{self, Row, excerpt, is_heading, normalize};
 
 use super::checks::option;
@@ -24,6 +26,9 @@ const REMARKS: [&str; 9] = [
     "updated_at",
 ];
 
+/// The most choices of columns that a hint lists.
+const MAX_CHOICES: usize = 8;
+
 /// The indexes of the columns that a list is read from.
 pub(super) struct Columns {
     pub(super) keys: Vec<usize>,
@@ -32,10 +37,10 @@ pub(super) struct Columns {
 }
 
 impl Columns {
-    /// Chooses the columns from the `first` row, which may be a header, and the one after it.
+    /// Chooses the columns from the `first` row, which may be a header, and some of the `rest`.
     pub(super) fn choose(
         first: &Row<'_>,
-        second: Option<&Row<'_>>,
+        rest: &[Row<'_>],
         args: &KeyListArgs,
     ) -> Result<Self, Problem> {
         let mut keys = Vec::new();
@@ -55,16 +60,15 @@ impl Columns {
         let value = named_value.or_else(|| match others(&keys)[..] {
             [(only, _)] if !keys.is_empty() => Some(only),
             [_, (second, _)] if keys.is_empty() && !has_header => Some(second),
-            ref cells if has_header => guess_value(cells, !keys.is_empty(), second),
+            ref cells if has_header => guess_value(cells, !keys.is_empty(), rest.first()),
             _ => None,
         });
         let Some(value) = value else {
-            return Err(ambiguous(first, "which column holds the IDs", &keys, None));
+            return Err(ambiguous(first, rest, &keys, None));
         };
         if keys.is_empty() {
             let key = guess_key(&others(&[value]), has_header);
-            let unknown = || ambiguous(first, "which columns form the key", &[], Some(value));
-            keys.push(key.ok_or_else(unknown)?);
+            keys.push(key.ok_or_else(|| ambiguous(first, rest, &[], named_value))?);
         }
         let columns = Self { keys, value, has_header };
         columns.check_header(first, args)?;
@@ -170,44 +174,62 @@ fn only(cells: &[(usize, &str)], matches: fn(&str) -> bool) -> Option<usize> {
     found.next().filter(|_| found.next().is_none()).map(|(index, _)| *index)
 }
 
-/// Describes columns that only the user can choose, with the options for each likely choice.
-fn ambiguous(row: &Row<'_>, question: &str, keys: &[usize], value: Option<usize>) -> Problem {
-    let has_header = !is_entry(row);
-    let candidates = || row.filled().filter(|(_, cell)| !is_remark(cell));
-    let may_be_value = |cell| match candidates().count() {
-        _ if !has_header => is_number(cell),
-        2 => true,
-        _ => suggests_value(cell),
-    };
-    let values: Vec<_> = match value {
-        Some(value) => vec![value],
-        None => {
-            candidates().filter(|(_, cell)| may_be_value(cell)).map(|(index, _)| index).collect()
+/// Describes columns that only the user can choose. A heading proves little, so the hint offers
+/// every column of numbers as the value, and shows what each choice makes of the first entry.
+pub(super) fn ambiguous(
+    first: &Row<'_>,
+    rest: &[Row<'_>],
+    keys: &[usize],
+    value: Option<usize>,
+) -> Problem {
+    let has_header = !is_entry(first);
+    let entries: Vec<_> = (!has_header).then_some(first).into_iter().chain(rest).collect();
+    let mut choices = Vec::new();
+    if let Some(entry) = entries.first() {
+        let columns = first.filled().filter(|(_, cell)| !is_remark(cell));
+        let columns: Vec<_> = columns.map(|(index, _)| index).collect();
+        let holds_ids = |index: &usize| !keys.contains(index) && is_number(entry.cell(*index));
+        let values = columns.iter().copied().filter(holds_ids).collect();
+        for value in value.map_or(values, |named| vec![named]) {
+            let named = (!keys.is_empty()).then(|| vec![keys.to_vec()]);
+            for keys in named.unwrap_or_else(|| possible_keys(&columns, value, &entries)) {
+                let key: Vec<_> = keys.iter().map(|&index| excerpt(entry.cell(index))).collect();
+                let (key, last) = (key.join(":"), excerpt(entry.cell(value)));
+                let options = options(first, &keys, value, has_header);
+                choices.push(format!("`{options}` if the key {key} is at {last}"));
+            }
         }
-    };
-    let example = |value: usize| {
-        let is_other_value =
-            |index| has_header && candidates().count() > 2 && values.contains(&index);
-        let others = candidates().map(|(index, _)| index).filter(|index| *index != value);
-        let others: Vec<_> = others.filter(|index| !is_other_value(*index)).collect();
-        let keys = if keys.is_empty() { &others } else { keys };
-        let form: Vec<_> = keys.iter().map(|&index| excerpt(row.cell(index))).collect();
-        (!keys.is_empty() && !keys.contains(&value)).then(|| {
-            let options = options(row, keys, value, has_header);
-            format!("`{options}` if your clients' keys have the form {}", form.join(":"))
-        })
-    };
-    let examples: Vec<_> = values.iter().rev().copied().filter_map(example).take(3).collect();
-    let advice = if examples.is_empty() {
-        "name the columns with --key-column and --value-column".to_owned()
+    }
+    let advice = if (1..=MAX_CHOICES).contains(&choices.len()) {
+        format!("name the columns: {}", choices.join(", or "))
     } else {
-        format!("name the columns: {}", examples.join(", or "))
+        "name the columns with --key-column and --value-column".to_owned()
     };
     let hint = format!(
         "{advice}. Several key columns are joined with colons. Name only those that your clients \
          send, because any other key starts again"
     );
-    Problem::new(row.line, format!("cannot tell {question} among {}", list(row)), hint)
+    let cause = format!("cannot tell which of {} hold the key and its last ID", list(first));
+    Problem::new(first.line, cause, hint)
+}
+
+/// Returns the groups of `columns` that may form the key: the first column of text if it tells the
+/// `entries` apart, and the columns before `value`, or after it if it comes first.
+fn possible_keys(columns: &[usize], value: usize, entries: &[&Row<'_>]) -> Vec<Vec<usize>> {
+    let others = || columns.iter().copied().filter(|index| *index != value);
+    let text = others().find(|&index| entries.iter().any(|row| !is_number(row.cell(index))));
+    let text = text.filter(|&index| {
+        let mut seen = HashSet::new();
+        entries.iter().all(|row| seen.insert(row.cell(index)))
+    });
+    let mut groups = Vec::from_iter(text.map(|index| vec![index]));
+    if text.is_none() || columns.last() == Some(&value) {
+        let is_first = columns.first() == Some(&value);
+        groups.push(others().filter(|index| is_first || *index < value).collect());
+    }
+    groups.dedup();
+    groups.retain(|group| !group.is_empty());
+    groups
 }
 
 /// Formats the options that select these columns.
@@ -270,7 +292,7 @@ fn is_key_heading(cell: &str) -> bool {
     cell.eq_ignore_ascii_case("key")
 }
 
-fn is_value_heading(cell: &str) -> bool {
+pub(super) fn is_value_heading(cell: &str) -> bool {
     VALUE_HEADINGS.contains(&normalize(cell).as_str())
 }
 

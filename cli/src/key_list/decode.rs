@@ -9,7 +9,7 @@ const TYPES: [&str; 8] =
 const QUOTES: [(&str, &str); 5] =
     [("b'", "'"), ("b\"", "\""), ("=\"", "\""), ("'", "'"), ("\"", "\"")];
 
-/// Applies the requested conversions. Returns `None` for an invalid escape sequence.
+/// Removes the requested wrappers and escapes. Returns `None` for an invalid escape sequence.
 pub(super) fn decode(cell: &str, formats: &[Decode]) -> Option<String> {
     let unwrapped = formats.contains(&Decode::Wrappers).then(|| unwrap(cell)).flatten();
     let mut text = unwrapped.unwrap_or_else(|| cell.to_owned());
@@ -18,9 +18,6 @@ pub(super) fn decode(cell: &str, formats: &[Decode]) -> Option<String> {
         text = unescape(&text)?.replace(r"\\", r"\");
     } else if formats.contains(&Decode::Backslashes) {
         text = unescape(&text)?;
-    }
-    if formats.contains(&Decode::Uuids) {
-        text = canonical_uuid(&text).unwrap_or(text);
     }
     Some(text)
 }
@@ -72,12 +69,4 @@ fn escape(text: &str) -> Option<(Vec<u8>, usize)> {
         b'u' => Some((char::from_u32(hex(4)?)?.to_string().into_bytes(), 5)),
         _ => None,
     }
-}
-
-/// Returns a hyphenated UUID in lowercase and without braces.
-pub(super) fn canonical_uuid(text: &str) -> Option<String> {
-    let inner = text.strip_prefix('{').and_then(|text| text.strip_suffix('}')).unwrap_or(text);
-    let is_uuid = inner.split('-').map(str::len).eq([8, 4, 4, 4, 12])
-        && inner.chars().all(|c| c == '-' || c.is_ascii_hexdigit());
-    is_uuid.then(|| inner.to_ascii_lowercase())
 }

@@ -3,10 +3,11 @@
 use std::collections::{HashMap, HashSet};
 use std::hash::{DefaultHasher, Hash, Hasher as _};
 
+use lamport_seq::__private::spelling::{Kind, respell};
 use lamport_seq::__private::text::table::{self, Row, excerpt};
 use lamport_seq::Key;
 
-use super::checks::{Doubt, LongNumbers, check_cell, check_prefix};
+use super::checks::{Doubt, LongNumbers, check_cell, check_prefix, check_spelling};
 use super::columns::{self, is_remark};
 use super::decode::decode;
 use super::layout::Layout;
@@ -24,8 +25,8 @@ pub(super) struct Entries<'a> {
     long_numbers: LongNumbers,
     /// The hashes of the keys in scientific notation since the last header.
     rounded: HashSet<u64>,
-    /// The first failure of each check in a list that `lseq keys` may have written.
-    warnings: Vec<(Check, String)>,
+    /// The first warning for each check and mildness of doubt.
+    warnings: Vec<((Check, bool), String)>,
 }
 
 impl<'a> Entries<'a> {
@@ -53,6 +54,7 @@ impl<'a> Entries<'a> {
         let value = table::number(cell).map_err(|problem| row.problem(problem))?;
         let key = self.key(row)?;
         let value = value.ok_or_else(|| row.problem(format!("key `{key}` has no value")))?;
+        self.layout.check_value(row, value, self.format)?;
         self.check_ignored_cells(row, &key)?;
         let value = match self.format.args.value_is {
             // The old system may have had another increment, so any earlier ID may be in use.
@@ -96,20 +98,25 @@ impl<'a> Entries<'a> {
         }
         let prefix = args.strip_prefix.as_deref().unwrap_or_default();
         let whole = parts.join(":");
-        let stripped = whole.strip_prefix(prefix).filter(|_| !prefix.is_empty());
-        // A prefix can hide a UUID from `decode`.
-        let uuids: Vec<_> = args.decode.iter().copied().filter(|f| *f == Decode::Uuids).collect();
-        let key = stripped.and_then(|key| decode(key, &uuids)).unwrap_or_else(|| whole.clone());
-        if stripped.is_none() {
-            doubts.extend(check_prefix(&key, sequence));
+        let stripped = whole.strip_prefix(prefix);
+        if stripped.is_none() || check_prefix(prefix, sequence).is_none() {
+            doubts.extend(check_prefix(&whole, sequence));
         }
+        let is_decoded = |kind| kind == Kind::Uuid && args.decode.contains(&Decode::Uuids);
+        let key = respell(stripped.unwrap_or(&whole), is_decoded);
         let cells = if parts.len() == 1 { std::slice::from_ref(&key) } else { &parts };
         for (cell, &index) in cells.iter().zip(&self.layout.columns.keys) {
-            doubts.extend(check_cell(cell, self.layout.has_dates(index)));
+            let failed = check_cell(cell, self.layout.has_dates(index));
+            doubts.extend(failed.filter(|doubt| !args.decodes(doubt.check)));
             self.long_numbers.add(row.line, cell);
         }
         // A wrapper may enclose the prefix, so report it first.
         doubts.sort_by_key(|doubt| doubt.check != Check::Wrappers);
+        for doubt in check_spelling(&key) {
+            if doubts.iter().all(|known| known.check != doubt.check || known.is_mild) {
+                doubts.push(doubt);
+            }
+        }
         // `lseq keys` lists each key once, so a spreadsheet has merged these two.
         let is_merged =
             self.layout.is_saved_list && key.contains("E+") && !self.rounded.insert(hash(&key));
@@ -128,29 +135,26 @@ impl<'a> Entries<'a> {
             && formula::is_cell_of(formula::unmark(row.cell(0)), written)
     }
 
-    /// Refuses a doubtful key, unless an option settles the doubt or the key is from `lseq keys`.
+    /// Refuses a doubtful key, unless an option allows it. Only warns if the doubt is mild or the
+    /// key is from `lseq keys`.
     fn report(&mut self, line: usize, doubt: Doubt, is_saved: bool) -> Result<(), Problem> {
-        let Doubt { check, cause, advice } = doubt;
-        let args = self.format.args;
-        let is_decoded = args.decode.iter().any(|format| match format {
-            Decode::Backslashes | Decode::CqlshCopy => check == Check::Backslashes,
-            Decode::Wrappers => check == Check::Wrappers,
-            Decode::Uuids => false,
-        });
-        if is_decoded || args.allow.contains(&check) {
+        let Doubt { check, cause, advice, is_mild } = doubt;
+        if self.format.args.allow.contains(&check) {
             return Ok(());
         }
-        if !is_saved {
+        if !is_saved && !is_mild {
             let hint =
                 format!("{advice}. If clients use this exact key, pass `{}`", check.option());
             return Err(Problem::new(line, cause, hint));
         }
-        if self.warnings.iter().all(|(known, _)| *known != check) {
+        if self.warnings.iter().all(|(known, _)| *known != (check, is_mild)) {
+            let reason =
+                if is_saved { ", because the list has the format of `lseq keys`" } else { "" };
             let warning = format!(
-                "line {line}: {cause}. It is taken as written, because the list has the format of \
-                 `lseq keys`. If clients do not use this exact key, {advice}"
+                "line {line}: {cause}. Such keys are taken as written{reason}. If clients do not \
+                 use this exact key, {advice}"
             );
-            self.warnings.push((check, warning));
+            self.warnings.push(((check, is_mild), warning));
         }
         Ok(())
     }

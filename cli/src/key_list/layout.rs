@@ -4,11 +4,11 @@
 
 use lamport_seq::__private::text::table::{self, Reader, Row, SEPARATORS, excerpt};
 
-use super::HEADER;
 use super::checks::option;
-use super::columns::{self, Columns, has_word, is_named_header};
+use super::columns::{self, Columns, has_word, is_named_header, is_remark, is_value_heading};
 use super::options::KeyListArgs;
 use super::problem::Problem;
+use super::{Format, HEADER};
 
 /// The number of rows to search for a header.
 const SAMPLE_ROWS: usize = 20;
@@ -69,7 +69,7 @@ impl Layout {
                 header, name its columns with --key-column and --value-column";
             return Err(Problem::new(row.line, format!("{EXPECTED}, or a header"), hint));
         }
-        let columns = Columns::choose(first, rows.get(index + 1), args)?;
+        let columns = Columns::choose(first, &rows[index + 1..], args)?;
         // `a;1,234` is either key `a` with a grouped number, or key `a;1`.
         let is_other = |sign| sign != separator && SEPARATORS.contains(&sign);
         let has_other = columns.keys.iter().any(|&key| first.cell(key).contains(is_other));
@@ -117,6 +117,32 @@ impl Layout {
             return Err(Problem::new(first.line, cause, hint));
         }
         Ok(())
+    }
+
+    /// Checks that the value column was not chosen by its heading alone. If an ignored column has a
+    /// number, the heading must be an exact one, and the wrong choice must only leave a gap.
+    pub(super) fn check_value(
+        &self,
+        row: &Row<'_>,
+        value: i64,
+        format: Format<'_>,
+    ) -> Result<(), Problem> {
+        let Self { first, columns, .. } = self;
+        let heading = first.cell(columns.value);
+        if format.args.value_column.is_some() || heading.eq_ignore_ascii_case("value") {
+            return Ok(());
+        }
+        let is_rival = |index: &usize| match table::number(row.cell(*index)) {
+            Ok(Some(other)) if !is_remark(first.cell(*index)) => {
+                let is_further = if format.ascends { other > value } else { other < value };
+                is_further || !is_value_heading(heading)
+            }
+            _ => false,
+        };
+        if !self.ignored().any(|index| is_rival(&index)) {
+            return Ok(());
+        }
+        Err(columns::ambiguous(first, std::slice::from_ref(row), &columns.keys, None))
     }
 
     /// Returns whether the heading of a column suggests that it holds dates.

@@ -26,6 +26,18 @@ pub(crate) struct KeyListArgs {
     pub(super) allow: Vec<Check>,
 }
 
+impl KeyListArgs {
+    /// Returns whether `--decode` has removed what `check` looks for, so that any more of it
+    /// belongs to the key.
+    pub(super) fn decodes(&self, check: Check) -> bool {
+        self.decode.iter().any(|format| match format {
+            Decode::Backslashes | Decode::CqlshCopy => check == Check::Backslashes,
+            Decode::Wrappers => check == Check::Wrappers,
+            Decode::Uuids => false,
+        })
+    }
+}
+
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum ValueIs {
     Last,

@@ -1,4 +1,5 @@
 use clap::Parser as _;
+use lamport_seq::__private::spelling::Standard;
 use proptest::prelude::*;
 
 use super::chunks::CHUNK_BYTES;
@@ -84,10 +85,10 @@ fn ambiguous_input_is_rejected_with_its_line_number() {
         ("acme,n/a\nb,5", "line 1: `n/a` is not a bigint"),
         ("acme,1.234\nb,5", "line 1: `1.234` is not a bigint"),
         ("acme,inf\nb,5", "line 1: `inf` is not a bigint"),
-        ("last_ticket,project\n41,7", "line 1: cannot tell which column holds"),
+        ("last_ticket,project\n41,7", "line 1: cannot tell which of"),
         ("acme,1E+12", "line 1: `1E+12` is not a bigint"),
         ("acme;1,234", "line 1: the separator is ambiguous"),
-        ("key,value,next_value\nacme,5,6", "line 1: cannot tell which column holds"),
+        ("key,value,next_value\nacme,5,6", "line 1: cannot tell which of"),
         ("acme\n41\n", "line 1: expected a key and its last value, but found no separator"),
         ("{\"_id\":\"acme\",\"seq\":41}", "line 1: JSON is not supported"),
         ("PK\x03\x04", "line 1 starts a workbook"),
@@ -136,7 +137,13 @@ fn advice_for_a_refused_list_gives_the_right_counter() {
         ("_id,seq\nObjectId(65a0),41", 2, "--decode wrappers", "65a0"),
         ("t\tmax\n\"a\"\t41", 2, "--allow wrappers", "\"a\""),
         ("b'acme',41", 1, "--decode wrappers", "acme"),
-        ("=\"007\",41", 1, "--decode wrappers", "007"),
+        ("=\"7\",41", 1, "--decode wrappers", "7"),
+        (&format!("{},41", uuid.replace('-', "")), 1, "--decode uuids", uuid),
+        (&format!("a:{{{uuid}}},41"), 1, "--decode uuids", &format!("a:{uuid}")),
+        (&format!("{},41", "f".repeat(32)), 1, "--allow uuids", &"f".repeat(32)),
+        ("biz_tag,max_id,step\na,41,2000", 1, "--key-column biz_tag --value-column max_id", "a"),
+        ("key,last_seen,id\na,1700000000,41", 1, "--key-column key --value-column id", "a"),
+        ("key,max,issued\na,9,41", 1, "--key-column key --value-column issued", "a"),
         (&format!("{},41", uuid.to_uppercase()), 1, "--decode uuids", uuid),
         ("1.23457E+11,41", 1, "--allow numbers", "1.23457E+11"),
         ("1234567890123450000,41", 1, "--allow numbers", "1234567890123450000"),
@@ -153,6 +160,46 @@ fn advice_for_a_refused_list_gives_the_right_counter() {
         let (list, warnings) = read(text.as_bytes(), options).expect(text);
         assert_eq!((&list[0], warnings.len()), (&(key.to_owned(), 41), 0), "{text}");
     }
+}
+
+#[test]
+fn no_key_that_differs_from_its_standard_spelling_is_taken_silently() {
+    let parts = "7c9e6679742540de944be07fc1f90ae7|{7C9E-6679-7425-40DE-944B-E07F-C1F9-0AE7}|007|+7|\
+        42.0|2027-03-01 +00|2027-03-01T10:00:00|ObjectId(65a0)";
+    let keys = parts.split('|').flat_map(|part| [part.to_owned(), format!("a:{part}:b")]);
+    for key in keys.chain(["tickets:a".to_owned()]) {
+        assert_ne!(Standard::of("tickets", &key).key, key);
+        for (text, options) in [
+            (format!("tenant,max\n{key},1"), ""),
+            (format!("{HEADER}{key},1"), ""),
+            (format!("app:{key},1"), "--strip-prefix app:"),
+            (format!("'{key}',1"), "--decode wrappers"),
+        ] {
+            let result = read(text.as_bytes(), options);
+            assert!(!result.is_ok_and(|(_, warnings)| warnings.is_empty()), "{text}");
+        }
+    }
+    let (list, warnings) = read(b"007,1", "").unwrap();
+    assert!(list[0].0 == "007" && warnings[0].contains("standard spelling `7`"), "{warnings:?}");
+    assert!(read(b"007,1", "--allow numbers").unwrap().1.is_empty());
+    assert!(parse("007:42.0,1").is_err());
+}
+
+#[test]
+fn hints_offer_the_columns_that_the_entries_support() {
+    let choices = |text: &str| {
+        let hint = read(text.as_bytes(), "").unwrap_err().hint;
+        let options = hint.split('`').skip(1).step_by(2);
+        let columns =
+            options.map(|it| it.replace("--key-column ", "").replace("--value-column", "="));
+        columns.collect::<Vec<_>>()
+    };
+    let cosid = "name,last_max_id,last_fetch_time\norder,41,1700000000";
+    assert_eq!(choices(cosid)[..2], ["name = last_max_id", "name = last_fetch_time"]);
+    assert_eq!(choices("t,region,max\na,eu,41\nb,eu,7"), ["t = max", "t,region = max"]);
+    assert_eq!(choices("t,region,max\na,eu,41\na,us,7"), ["t,region = max"]);
+    // The wrong choice would only leave a gap.
+    assert_eq!(parse("key,max,count\na,41,40"), Ok(vec![("a".into(), 41)]));
 }
 
 #[test]

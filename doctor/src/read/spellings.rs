@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use lamport_seq::__private::spelling::Standard;
 use lamport_seq::store::{Listed, Store, StoreError};
 use lamport_seq::{Key, SequenceName};
 
@@ -9,7 +10,6 @@ use super::sequences::PAGE_SIZE;
 use super::{Options, any_node};
 use crate::checks::spellings::{Group, Spellings};
 use crate::facts::{ReadResult, Unreadable};
-use crate::spelling::Standard;
 
 /// The number of groups held at a time. Each batch costs two scans of the store.
 const BATCH_SIZE: usize = 100_000;

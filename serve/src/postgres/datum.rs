@@ -6,8 +6,8 @@
 use std::sync::Arc;
 
 use chrono::{Datelike as _, NaiveDate};
+use lamport_seq::__private::spelling::{self, Timestamp, YEARS};
 use lamport_seq::__private::text::visible;
-use lamport_seq_doctor::spelling::{self, Timestamp, YEARS};
 use uuid::Uuid;
 
 use super::error::PgError;

@@ -3,8 +3,8 @@
 
 use std::borrow::Cow;
 
+use lamport_seq::__private::spelling::Timestamp;
 use lamport_seq::Key;
-use lamport_seq_doctor::spelling::Timestamp;
 
 use super::argument::Argument;
 use super::datum::{CHECK_SPELLINGS, Datum, Input, Kind, excerpt, unsupported};
