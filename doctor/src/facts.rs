@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::error::Error;
 use std::time::Duration;
 
+use lamport_seq::__private::Space;
 use lamport_seq::__private::server::{Distribution, Product, Server, Version};
 use lamport_seq::SequenceName;
 use lamport_seq::recovery::{KeyReport, Source};
 use lamport_seq::store::cql::scan::{Column, ScanSummary};
-use lamport_seq::store::{Listed, Row};
+use lamport_seq::store::{Listed, Row, WatermarkOrigin};
 use uuid::Uuid;
 
 use crate::checks::spellings::Spellings;
@@ -57,6 +58,8 @@ pub(crate) struct Facts {
     pub(crate) damage: Option<ReadResult<Vec<String>>>,
     /// `None` if the evidence has not been read.
     pub(crate) rollbacks: Option<ReadResult<Rollbacks>>,
+    /// The watermark directories, and the space on their volumes.
+    pub(crate) volumes: Vec<(WatermarkOrigin, ReadResult<Space>)>,
     pub(crate) scans: Vec<ColumnScan>,
     /// `None` unless the check was requested.
     pub(crate) spellings: Option<ReadResult<Spellings>>,
@@ -71,6 +74,7 @@ impl Facts {
             cluster: None,
             damage: None,
             rollbacks: None,
+            volumes: Vec::new(),
             scans: Vec::new(),
             spellings: None,
         }

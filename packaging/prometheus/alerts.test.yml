@@ -81,7 +81,7 @@ tests:
           - exp_labels: {severity: critical, job: lseq, sequence: orders}
             exp_annotations:
               summary: A server cannot reserve IDs of orders.
-              description: Requests fail once its buffer is empty. Run `lseq doctor` to check the store.
+              description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
 
   - name: a sequence is nearly full
     interval: 1m
@@ -95,3 +95,20 @@ tests:
             exp_annotations:
               summary: orders is 93% full.
               description: Widen its columns, then widen its bounds with `lseq alter`.
+
+  - name: a small volume fills, and a large disk still has room
+    interval: 1m
+    input_series:
+      - {series: 'lamport_seq_watermark_volume_free_bytes{job="lseq", instance="a"}', values: 314572800x9 209715200x9}
+      - {series: 'lamport_seq_watermark_volume_size_bytes{job="lseq", instance="a"}', values: 1073741824x20}
+      - {series: 'lamport_seq_watermark_volume_free_bytes{job="lseq", instance="b"}', values: 5000000000x20}
+      - {series: 'lamport_seq_watermark_volume_size_bytes{job="lseq", instance="b"}', values: 100000000000x20}
+    alert_rule_test:
+      - {alertname: LseqVolumeNearlyFull, eval_time: 9m, exp_alerts: []}
+      - alertname: LseqVolumeNearlyFull
+        eval_time: 15m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lseq, instance: a}
+            exp_annotations:
+              summary: The watermark volume of a has 200MiB free.
+              description: Enlarge the volume before it is full. Do not delete watermarks.

@@ -26,7 +26,7 @@ groups:
         labels: {severity: critical}
         annotations:
           summary: "A server cannot reserve IDs of {{ $labels.sequence }}."
-          description: Requests fail once its buffer is empty. Run `lseq doctor` to check the store.
+          description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
 
       - alert: LseqServerNotReady
         expr: lamport_seq_server_ready == 0 or up{job="lseq"} == 0
@@ -35,6 +35,17 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} is down or not ready."
           description: Check its log. A rollout with a wrong store URL stops at the first server.
+
+      - alert: LseqVolumeNearlyFull
+        # 1 GiB is room for millions of keys, so a large disk that has it free is not nearly full.
+        expr: >-
+          lamport_seq_watermark_volume_free_bytes < lamport_seq_watermark_volume_size_bytes / 5
+          and lamport_seq_watermark_volume_free_bytes < 2 ^ 30
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The watermark volume of {{ $labels.instance }} has {{ $value | humanize1024 }}B free."
+          description: Enlarge the volume before it is full. Do not delete watermarks.
 
       - alert: LseqSequenceNearlyFull
         expr: max without (instance) (lamport_seq_full_ratio) > 0.8

@@ -15,6 +15,7 @@ mod settings;
 pub(crate) mod spellings;
 #[cfg(test)]
 mod tests;
+mod volumes;
 
 use self::forwarding::READ_BALANCING;
 use self::paxos::PAXOS_STATE;
@@ -84,7 +85,7 @@ const fn advice(id: &'static str, evaluate: fn(&Facts) -> CheckResult) -> Check 
 }
 
 /// All checks, in report order within each level.
-pub(crate) const CHECKS: [Check; 47] = [
+pub(crate) const CHECKS: [Check; 48] = [
     danger(UNTESTED_SERVER, servers::untested_server),
     danger("two-histories", replicas::two_histories),
     danger("rolled-back", rollbacks::rolled_back),
@@ -110,6 +111,7 @@ pub(crate) const CHECKS: [Check; 47] = [
     outage("future-write", rows::future_write),
     outage("exhaustion", rows::exhaustion),
     outage("watermark-unavailable", rollbacks::watermark_unavailable),
+    outage("watermark-space", volumes::watermark_space),
     outage("node-away", nodes::node_away),
     outage("clocks", nodes::clocks),
     outage("two-replicas", keyspace::two_replicas),

@@ -12,6 +12,7 @@ mod replicas;
 mod sequences;
 mod spellings;
 mod tablets;
+mod volumes;
 
 use std::error::Error as _;
 use std::time::{Duration, SystemTime};
@@ -132,6 +133,7 @@ pub fn examine_with_data(
         };
         sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
         facts.rollbacks = Some(evidence::read(store, &mut facts, options).await);
+        facts.volumes = volumes::read(store, options).await;
         for (sequence, column) in columns {
             let result = data::read(store, &sequence, &column, options, &mut on_progress).await;
             facts.scans.push(ColumnScan { sequence, column, result });

@@ -140,7 +140,10 @@ fn kubernetes_container_starts_and_passes_its_probes() {
 #[test]
 fn kubernetes_container_exposes_the_alerted_metrics_without_a_password() {
     let env = TestEnv::with_sequence(&["orders"]).with("LSEQ_SERVE_PASSWORD", "secret");
+    // Unlike a cluster, a SQLite store has no watermark directory by default.
+    let env = env.with("LSEQ_WATERMARK_DIR", "volume");
     let served = Served::start_exactly(env.command(&[]), arguments(KUBERNETES).into_iter());
+    wait_until("the server is ready", || served.get("/readyz").contains(" 200 "));
     let allocate = "POST /v1/sequences/orders/ids";
     assert_eq!(Client::connect(served.http).http(allocate, "").0, 401);
     assert_eq!(Client::connect(served.http).http(allocate, "secret").0, 200);

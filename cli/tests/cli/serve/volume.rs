@@ -2,12 +2,15 @@
 
 use std::fs;
 
+use test_support::assert_contains;
+
 use super::{Client, Served};
 use crate::env::{TestEnv, wait_until};
 
 /// Starts a server with sequences that buffer nothing, and waits until it is ready.
 fn start(env: &TestEnv) -> Served {
-    env.ok(&["create", "strict", "--strict"]);
+    // An existing log would have room in its last block, even on a full disk.
+    env.ok(&["create", "strict", "--strict", "--watermark-dir=off"]);
     env.ok(&["create", "tickets", "--per-key"]);
     let served = Served::start(env, &[]);
     wait_for_readiness(&served, 200);
@@ -94,9 +97,10 @@ fn privileged_full_or_read_only_volume_is_reported_and_survived() {
     };
     assert_eq!(metric("size"), 1 << 20);
     assert!(metric("free") > 1 << 19);
+    assert_eq!(allocate(&served, "tickets:old").0, 200);
 
     let filler = volume.0.join("filler");
-    fs::write(&filler, vec![1; 900 << 10]).unwrap();
+    fs::write(&filler, vec![1; 780 << 10]).unwrap();
     assert_contains!(&env.run(&["doctor"]), "watermark-space", "of 1 MiB free");
     // A check of the server may hold some space for a moment.
     wait_until("the volume is full", || {

@@ -1,4 +1,11 @@
-//! Watermark grants and incomplete evidence.
+//! Watermark grants and volumes, and incomplete evidence.
+
+use std::sync::Arc;
+
+use lamport_seq::__private::Space;
+use lamport_seq::StoreHandle;
+use lamport_seq::store::{WatermarkDirectory, WatermarkOptions};
+use lamport_seq::testing::MemoryStore;
 
 use super::healthy;
 use crate::facts::{Facts, Permission, Rollbacks};
@@ -40,4 +47,25 @@ fn sequences_outside_the_batch_do_not_pass() {
     facts.replicas().skipped = vec!["orders".to_owned()];
     let finding = facts.findings().into_iter().find(|finding| finding.id == "rolled-back").unwrap();
     assert_eq!((finding.level, finding.sequences), (Level::Unseen, vec!["orders".to_owned()]));
+}
+
+#[test]
+fn a_volume_is_nearly_full_below_a_fifth_and_a_gibibyte() {
+    let directory = Arc::new(WatermarkDirectory::new("/var/lib/lseq"));
+    let options = WatermarkOptions::default().host(directory);
+    let store = StoreHandle::new(MemoryStore::new()).with_watermarks(options);
+    let origin = store.watermark_origins().pop().unwrap();
+    for (free, total, is_required, expected) in [
+        (205, 1024, true, None),
+        (204, 1024, true, Some(Level::Outage)),
+        (204, 1024, false, Some(Level::Advice)),
+        (1024, 100_000, true, None),
+        (1023, 100_000, true, Some(Level::Outage)),
+    ] {
+        let (mut origin, space) = (origin.clone(), Space { free: free << 20, total: total << 20 });
+        origin.is_required = is_required;
+        let facts = Facts { volumes: vec![(origin, Ok(space))], ..healthy() };
+        let level = facts.findings().first().map(|finding| finding.level);
+        assert_eq!(level, expected, "{free} of {total} MiB");
+    }
 }

@@ -1,0 +1,35 @@
+//! Checks that the watermark directories have room to grow.
+
+use lamport_seq::__private::Space;
+
+use super::{CheckResult, applicable};
+use crate::facts::Facts;
+use crate::finding::{Draft, Fix};
+
+const MIB: u64 = 1 << 20;
+/// Room for millions of keys. A large disk that has this much free is not nearly full.
+const AMPLE_BYTES: u64 = 1024 * MIB;
+
+/// Uses the thresholds of the alert in `packaging/prometheus/alerts.yml`.
+pub(super) fn watermark_space(facts: &Facts) -> CheckResult {
+    applicable(facts.volumes.first())?;
+    let found = facts.volumes.iter().filter_map(|(origin, space)| {
+        let Space { free, total } = match space {
+            Ok(space) => *space,
+            Err(cause) => return Some(Draft::unreadable(cause)),
+        };
+        let effect =
+            if origin.is_required { "allocation fails" } else { "clients may miss a rollback" };
+        let problem = format!(
+            "the volume of {} has {} of {} MiB free; when it is full, {effect}",
+            origin.location,
+            free / MIB,
+            total / MIB
+        );
+        let fix =
+            Fix::manual("enlarge the volume, or free space on it without deleting watermarks");
+        let is_nearly_full = free < AMPLE_BYTES.min(total / 5);
+        is_nearly_full.then(|| Draft::new(problem, fix).advice_if(!origin.is_required))
+    });
+    Ok(found.collect())
+}
