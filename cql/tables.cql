@@ -83,8 +83,8 @@ CREATE TABLE IF NOT EXISTS lseq.notices (
     AND default_time_to_live = 0
     AND gc_grace_seconds = 864000;
 
--- Reservation records for `lseq explain` and `lseq recover`. To keep them for ten years:
--- WITH default_time_to_live = 315360000 AND compaction = {..., 'compaction_window_size': 90}
+-- Reservation records for `lseq explain` and `lseq recover`. To keep them for three years:
+-- WITH default_time_to_live = 94608000 AND compaction = {..., 'compaction_window_size': 30}
 CREATE TABLE IF NOT EXISTS lseq.reservations (
     name text,
     day date,
