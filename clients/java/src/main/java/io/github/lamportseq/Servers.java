@@ -13,7 +13,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicReference;
 
 /** Sends the requests of the HTTP API, and fails over between servers. */
 final class Servers {
@@ -24,15 +23,10 @@ final class Servers {
     /** The pause after every server has failed once more. */
     private static final long PAUSE_NANOS = Duration.ofMillis(50).toNanos();
 
-    private static final String REPLAYED = "it answers an earlier request; turn off caching in"
-            + " the proxy";
-
     private final List<Pool> pools;
     private final String commonHeaders;
     private final Duration share;
-
-    /** The last allocation without a nonce, for replays that nothing else reveals. */
-    private final AtomicReference<String> unconfirmed = new AtomicReference<>();
+    private final Replays replays = new Replays();
 
     /** The index of the server to try first. It starts at random, to spread clients evenly. */
     private volatile int preferred;
@@ -51,12 +45,8 @@ final class Servers {
         String path = "/v1/sequences/" + encode(name) + "/ids?format=ranges&count=" + count
                 + (key == null ? "" : "&key=" + encode(key));
         return call("POST", path, "issued an ID of `" + name + "`", deadline, response -> {
-            String body = response.body();
-            Allocation allocation = Allocation.parse(body, count);
-            if (response.header("lseq-nonce").isEmpty()) {
-                String exchange = path + response.header("x-request-id") + body;
-                Response.require(!exchange.equals(unconfirmed.getAndSet(exchange)), REPLAYED);
-            }
+            Allocation allocation = Allocation.parse(response.body(), count);
+            replays.rejectRepetition(response, name, key, allocation.first());
             return allocation;
         });
     }
@@ -124,9 +114,10 @@ final class Servers {
     /** Returns a successful response to this very request. */
     private Response request(Pool pool, String method, String path, Deadline deadline)
             throws IOException, InterruptedException {
-        Nonce nonce = Nonce.random();
-        Response response = pool.send(method, path, commonHeaders + nonce.headers(), deadline);
-        Response.require(!nonce.contradicts(response), REPLAYED);
+        String nonce = Replays.nonce();
+        String headers = commonHeaders + Replays.headers(nonce);
+        Response response = pool.send(method, path, headers, deadline);
+        Replays.rejectWrongEcho(response, nonce);
         int status = response.status();
         if (status == 200) {
             return response;

@@ -16,6 +16,7 @@ import java.nio.file.Path;
 import java.security.KeyStore;
 import java.time.Duration;
 import java.time.LocalDate;
+import java.util.ArrayList;
 import java.util.Base64;
 import java.util.Collections;
 import java.util.HashSet;
@@ -204,6 +205,24 @@ class IdClientIT {
         long after = failover.nextId();
         assertNotEquals(before == 2, after == 2);
         assertNotEquals(before, after);
+    }
+
+    @Test
+    void aCallFailsOverWhenItsServersVolumeFails() throws IOException {
+        store.run("create", "volume", "--strict");
+        Path volume = Files.createDirectory(directory.resolve("volume"));
+        TestServer broken = store.serve("--watermark-dir", volume.toString());
+        assertEquals(1, patient(broken.url()).build().sequence("volume").nextId());
+        Files.move(volume, directory.resolve("unmounted"));
+        Files.createFile(volume);
+        // The client starts at a random URL, so give it the broken one many times.
+        var urls = new ArrayList<>(Collections.nCopies(9, broken.url()));
+        urls.add(server.url());
+        for (int client = 0; client < 5; client++) {
+            try (IdClient both = patient(urls.toArray(String[]::new)).build()) {
+                assertTrue(both.sequence("volume").nextId() > 1);
+            }
+        }
     }
 
     @Test

@@ -70,11 +70,13 @@ class ServersTest {
 
     @Test
     void aRepeatedResponseWithoutAnyEchoYieldsNoSecondId() throws IOException {
-        var responses = List.of(GOOD, GOOD, GOOD, BAD).iterator();
+        var responses = List.of(GOOD, BAD, GOOD, BAD, response(200, JSON, body(range(14, 14, 1))))
+                .iterator();
         try (var server = new StubServer(responses::next);
                 var ids = IdClient.builder(server.url()).timeout(PATIENT).build()) {
             assertEquals(7, ids.sequence("orders").nextId());
             assertEquals(13, ids.sequence("orders").nextId());
+            assertEquals(14, ids.sequence("orders").nextId());
         }
     }
 
