@@ -85,7 +85,8 @@ class CassandraIT extends WithServer {
         store.run("create", "parcels", "--start", Long.toString(largest));
         applicationWith().run(context -> {
             var cassandra = context.getBean(CassandraTemplate.class);
-            var refusal = assertThrows(RuntimeException.class, () -> cassandra.insert(new Parcel()));
+            var refusal =
+                    assertThrows(RuntimeException.class, () -> cassandra.insert(new Parcel()));
             assertTrue(refusal.getMessage().contains("stored ID " + largest), refusal::toString);
             session.execute("DELETE FROM parcels WHERE id = " + largest);
             assertEquals(largest, cassandra.insert(new Parcel()).id);

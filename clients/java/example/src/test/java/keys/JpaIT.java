@@ -9,6 +9,7 @@ import io.github.lamportseq.IdException;
 import io.github.lamportseq.annotation.LseqId;
 import jakarta.persistence.Entity;
 import jakarta.persistence.EntityManagerFactory;
+import jakarta.persistence.GeneratedValue;
 import jakarta.persistence.Id;
 import jakarta.persistence.Inheritance;
 import jakarta.persistence.InheritanceType;
@@ -64,7 +65,8 @@ class JpaIT extends WithServer {
 
     @Entity(name = "ticket")
     static class Ticket {
-        @Id @LseqId("hibernate_sequence") Integer id;
+        // The annotation also takes effect if the old one was left in place.
+        @Id @GeneratedValue @LseqId("hibernate_sequence") Integer id;
     }
 
     @Entity(name = "label")
@@ -118,8 +120,8 @@ class JpaIT extends WithServer {
         assertRefused(application, "is at 499, behind the stored ID 500");
         application.withPropertyValues("lseq.check=false")
                 .run(context -> assertNull(context.getStartupFailure()));
-        application.withPropertyValues("lseq.fake=true").run(context ->
-                assertEquals(501L, persist(context.getBean(EntityManagerFactory.class), new Note())));
+        application.withPropertyValues("lseq.fake=true").run(context -> assertEquals(
+                501L, persist(context.getBean(EntityManagerFactory.class), new Note())));
     }
 
     @Test

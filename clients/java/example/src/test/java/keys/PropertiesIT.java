@@ -61,7 +61,7 @@ class PropertiesIT extends WithServer {
 
     @Test
     void theHealthIndicatorCanBeDisabled() {
-        application().withPropertyValues("management.health.lseq.enabled=false")
-                .run(context -> assertTrue(context.getBeansOfType(HealthIndicator.class).isEmpty()));
+        application().withPropertyValues("management.health.lseq.enabled=false").run(context ->
+                assertTrue(context.getBeansOfType(HealthIndicator.class).isEmpty()));
     }
 }

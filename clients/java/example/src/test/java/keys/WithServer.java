@@ -38,6 +38,7 @@ abstract class WithServer {
     }
 
     static void assertRefused(ApplicationContextRunner application, String reason) {
-        application.run(context -> assertThat(context).getFailure().hasStackTraceContaining(reason));
+        application.run(context ->
+                assertThat(context).getFailure().hasStackTraceContaining(reason));
     }
 }

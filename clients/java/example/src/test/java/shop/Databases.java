@@ -40,6 +40,7 @@ public final class Databases implements BeforeAllCallback {
         driver("basic.request.default-idempotence", "true");
         driver("basic.load-balancing-policy.class", "DcInferringLoadBalancingPolicy");
         driver("advanced.request.warn-if-set-keyspace", "false");
+        driver("advanced.request.log-warnings", "false");
         driver("advanced.netty.daemon", "true");
         // Skip the driver's default pauses.
         driver("advanced.netty.io-group.shutdown.quiet-period", "0");

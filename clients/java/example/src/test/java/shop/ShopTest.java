@@ -33,7 +33,8 @@ class ShopTest {
     }
 
     @Test
-    void reportsHealth(@Autowired HealthIndicator lseqHealthIndicator, @Autowired FakeIdClient ids) {
+    void reportsHealth(@Autowired HealthIndicator lseqHealthIndicator,
+            @Autowired FakeIdClient ids) {
         ids.failWith(new IdException.Unavailable("no server"));
         assertEquals(Status.DOWN, lseqHealthIndicator.health().getStatus());
         ids.failWith(null);

@@ -9,7 +9,7 @@ import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.context.annotation.Bean;
 import org.springframework.context.annotation.Configuration;
 
-/** The {@code lseq} health indicator, whose interface moved to another package in Spring Boot 4. */
+/** The {@code lseq} health indicator, whose interface has another package in Spring Boot 4. */
 final class HealthIndicators {
     private HealthIndicators() {}
 
