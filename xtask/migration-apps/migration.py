@@ -40,6 +40,10 @@ class Migration(contextlib.ExitStack):
         self._environment["PGPASSWORD"] = password
         self._environment["LSEQ_SOURCE"] = self.source.replace(f":{password}@", "@")
         self.lseq("init")
+        self.serve()
+
+    def serve(self) -> None:
+        """Starts a server, which the releases use that start from now on."""
         command = [str(self._lseq), "-q", "--json", "serve", "--http=127.0.0.1:0", "--linger=0s"]
         server = subprocess.Popen(
             command,

@@ -1,0 +1,214 @@
+"""Takes an existing Django application through the Django section of the migration guide.
+
+The commands come from docs/migration.md, and the setting and the model from docs/python.md. The old
+and new releases write side by side, first up to a rollback and then up to a cutover. Fails on a
+duplicate ID or a failed write. Needs psql and the packages in requirements.txt:
+
+    export $(cargo xtask databases up)
+    python xtask/migration-apps/django_guide.py target/debug/lseq
+"""
+
+import argparse
+import difflib
+import json
+import os
+import re
+import secrets
+import shlex
+import shutil
+import subprocess
+import sys
+import tempfile
+from contextlib import closing
+from pathlib import Path
+from textwrap import dedent
+from urllib.parse import urlsplit
+
+import pymysql
+
+from application import TIMEOUT, Application, Failure, Release
+from migration import Migration
+
+HERE = Path(__file__).resolve().parent
+ROOT = HERE.parents[1]
+DATABASES = ["postgres", "mariadb", "mysql", "sqlite"]
+
+
+def blocks(page: str, heading: str, language: str) -> list[str]:
+    """Returns the code blocks between a heading and the next."""
+    section = (ROOT / "docs" / page).read_text().partition(f"\n{heading}\n")[2].partition("\n##")[0]
+    return [dedent(code) for code in re.findall(rf"```{language}\n(.*?) *```", section, re.DOTALL)]
+
+
+def build(directory: Path) -> Application:
+    """Writes the old release, and the new one, which differs from it by the manual's lines."""
+    setting, model = blocks("python.md", "## Django", "python")
+    old, new = directory / "old", directory / "new"
+    shutil.copytree(HERE / "existing", old)
+    (old / "shop/models.py").write_text(re.sub(r"(?m)^.*lseq_id.*\n", "", model))
+    manage(old, "sqlite::memory:", "makemigrations", "shop")
+    shutil.copytree(old, new)
+    (new / "shop/models.py").write_text(model)
+    with (new / "settings.py").open("a") as settings:
+        settings.write(setting.replace('"http://127.0.0.1:7080"', 'os.environ["LSEQ_URL"]'))
+    before, after = (
+        [line for file in sorted(each.rglob("*.py")) for line in file.read_text().splitlines()]
+        for each in (old, new)
+    )
+    changed = [line for line in difflib.ndiff(before, after) if re.match(r"[+-] [^#]", line)]
+    print("The new release changes:", *changed, sep="\n  ")
+    if len(changed) > 5 + 1:
+        raise Failure("that is more than five lines and one for the model")
+    return Application(
+        install_command=[sys.executable, str(old / "manage.py"), "migrate", "--verbosity=0"],
+        run_command=["sh", "-c", f'exec "$0" {directory}/"$1"/sell.py', sys.executable],
+        environment={"PYTHONPATH": str(ROOT / "clients/python/src")},
+        sequences=("shop_order", "shop_order"),
+        answers=[],
+        framework_tables=[],
+    )
+
+
+def manage(
+    release: Path,
+    database: str,
+    *arguments: str,
+    server: str = "http://127.0.0.1:1",
+    status: int = 0,
+) -> str:
+    """Runs `manage.py`, by default with the address of no server, and returns what it printed."""
+    print("  python manage.py", *arguments, flush=True)
+    path = str(ROOT / "clients/python/src")
+    result = subprocess.run(
+        [sys.executable, "manage.py", *arguments],
+        env={**os.environ, "PYTHONPATH": path, "DATABASE_URL": database, "LSEQ_URL": server},
+        cwd=release,
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=TIMEOUT,
+        check=False,
+    )
+    if result.returncode != status:
+        raise Failure(f"manage.py exited with {result.returncode}:\n{result.stdout}")
+    return result.stdout
+
+
+def mysql(url: str, statement: str) -> None:
+    """Runs a statement on a MySQL or MariaDB server."""
+    at = urlsplit(url)
+    connection = pymysql.connect(
+        host=at.hostname, port=at.port or 3306, user=at.username, password=at.password or ""
+    )
+    with closing(connection), connection.cursor() as cursor:
+        cursor.execute(statement)
+
+
+class DjangoMigration(Migration):
+    """A migration whose source may also be MySQL or MariaDB, and whose steps are the guide's."""
+
+    def __init__(self, lseq: Path, application: Application, url: str | None, new: Path) -> None:
+        self._mysql = url if url and url.startswith("mysql:") else None
+        super().__init__(lseq, application, None if self._mysql else url)
+        self._new = new
+
+    def new_database(self) -> str:
+        if self._mysql is None:
+            return super().new_database()
+        name, parts = f"lseq_shop_{secrets.token_hex(4)}", urlsplit(self._mysql)
+        mysql(self._mysql, f"CREATE DATABASE {name}")
+        self.callback(mysql, self._mysql, f"DROP DATABASE {name}")
+        self._environment["MYSQL_PWD"] = parts.password or ""
+        self.application.install(url := parts._replace(path=name).geturl())
+        return url
+
+    def manage(self, *arguments: str, status: int = 0) -> str:
+        """Runs the new release's `manage.py`."""
+        return manage(self._new, self.source, *arguments, server=self._server, status=status)
+
+    def follow(self, commands: str, *running: Release) -> None:
+        """Runs a block of commands, none of which may disturb the running releases."""
+        for command in commands.splitlines():
+            program, *arguments = shlex.split(command)
+            if program == "lseq":
+                self.lseq(*arguments)
+            else:
+                self.manage(*arguments[1:])
+            for release in running:
+                release.keeps_writing(10)
+
+    def run(self) -> None:
+        """Migrates up to a rollback, and then again up to a cutover."""
+        prepare, check, cut_over, roll_back = blocks("migration.md", "### Django", "sh")
+        if self._postgres is None:
+            cut_over = f"{cut_over.strip()} --in-use"
+        manage(self._new, self.source, "test")
+        old = self.start("old")
+        old.keeps_writing()
+        if "lseq.E002" not in self.manage("check", "--deploy", status=1):
+            raise Failure("the deployment check did not report the missing sequence")
+
+        def deploy() -> Release:
+            self.follow(prepare, old)
+            self.follow(check, old)
+            new = self.start("new")
+            new.keeps_writing()
+            old.keeps_writing()
+            return new
+
+        deploy().stop()
+        self.follow(roll_back, old)
+        (self._directory / "plan.toml").unlink()
+        self.serve()
+        new = deploy()
+        old.stop()
+        self.follow(cut_over, new)
+        self.check_closed(new)
+
+    def check_closed(self, new: Release) -> None:
+        """Checks that only the target issues IDs, and that fixtures and checks still work."""
+        fixture = self._directory / "fixture.json"
+        row = {"model": "shop.order", "pk": new.sales[0][0], "fields": {"item": "loaded"}}
+        fixture.write_text(json.dumps([row]))
+        self.manage("loaddata", str(fixture))
+        self.manage("check", "--deploy")
+        self.step("verify")
+        forgotten = self.start("old")
+        forgotten.wait_for_error()
+        forgotten.stop("reached maximum value of sequence", "lseq migrate")
+        new.keeps_writing()
+        new.stop()
+        if forgotten.sales or min(new.sales[-1]) <= 1_000_000:
+            raise Failure(f"the closed source issued {forgotten.sales or new.sales[-1]}")
+
+
+def main() -> None:
+    """Runs the migration on each selected database."""
+    parser = argparse.ArgumentParser(
+        description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter
+    )
+    parser.add_argument("lseq", type=Path, help="the lseq binary to test")
+    parser.add_argument("--database", action="append", choices=DATABASES, help="default: all")
+    arguments = parser.parse_args()
+    urls = {
+        name: os.environ.get(f"LSEQ_TEST_{name.upper()}")
+        for name in arguments.database or DATABASES
+    }
+    if missing := [name for name, url in urls.items() if not url and name != "sqlite"]:
+        parser.error(f"no URL for {missing[0]}; run `export $(cargo xtask databases up)`")
+    with tempfile.TemporaryDirectory() as directory:
+        application, new = build(Path(directory)), Path(directory, "new")
+        for name, url in urls.items():
+            print(f"{name}:", flush=True)
+            with DjangoMigration(arguments.lseq.resolve(), application, url, new) as migration:
+                migration.install()
+                migration.run()
+                print(f"  {migration.count_distinct_ids()} IDs, none of them stored twice")
+    print(f"{len(urls)} passed, 0 failed")
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except Failure as failure:
+        sys.exit(f"error: {failure}")
