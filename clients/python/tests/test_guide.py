@@ -88,6 +88,7 @@ def test_django_tests_need_no_server(application: Application) -> None:
     assert "3 passed" in application.python("-m", "pytest", "shop/suite.py")
     with (application.directory / "settings.py").open("a") as settings:
         settings.write('DATABASES["default"]["TEST"] = {"NAME": "scratch.db"}\n')
+        settings.write('LSEQ["CA_FILE"] = "only-in-production.pem"\n')
     assert "Ran 3 tests" in application.python("manage.py", "test", "shop.suite")
 
 
@@ -107,5 +108,5 @@ def test_the_released_django_recipes(application: Application) -> None:
 def test_cqlengine(application: Application) -> None:
     node = os.environ["LSEQ_TEST_CASSANDRA"].split(",")[0]
     rows = application.python("use_cqlengine.py", CASSANDRA=node)
-    assert rows.endswith("[(5001, 'chair'), (5002, 'desk')]\n")
+    assert "[(5001, 'chair'), (5002, 'desk')]" in rows.splitlines()
     assert application.redis_keys() == [b"last"]

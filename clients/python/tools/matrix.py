@@ -75,12 +75,21 @@ def warm_up():
 with ThreadPoolExecutor(1) as pool:
     pool.submit(warm_up).result()
 """
+# Django's own connections do not survive gevent's patching after `--preload`.
+GUNICORN_HOOK = """
+def post_worker_init(worker):
+    from asgiref.local import Local
+    from django.db import connections
+    connections._connections = Local(connections.thread_critical)
+"""
 NGINX = """
 daemon off; master_process off; pid nginx.pid; events {{}}
 http {{
   access_log off; client_body_temp_path t; proxy_temp_path t;
   fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
-  upstream lseq {{ server {0} fail_timeout=1h; server {1} backup; server {2} backup; }}
+  upstream lseq {{
+    server {0} fail_timeout=1h; server {1} backup max_fails=0; server {2} backup max_fails=0;
+  }}
   server {{
     listen 127.0.0.1:{port};
     location / {{
@@ -95,11 +104,13 @@ HAPROXY = """
 listen lseq
   mode tcp
   bind 127.0.0.1:{port}
+  retries 0
   timeout connect 2s
   timeout client 1h
   timeout server 1h
   option httpchk GET /readyz
-  default-server check inter 1s fall 2
+  default-server check inter 1s fastinter 100ms fall 2
+  timeout check 2s
   server a {0}
   server b {1} backup
   server c {2} backup
@@ -121,6 +132,7 @@ class Case(ExitStack):
         self.directory = directory
         self.project = directory / "application"
         self.log = directory / "log"
+        self.phase = "before any fault"
 
     def start(self, command: str, directory: Path, **environment: str) -> None:
         """Starts a command in its own process group, with its output in the log."""
@@ -155,6 +167,7 @@ class Case(ExitStack):
         """Starts the application. Returns a function that sends requests and does not wait."""
         build_application(self.project, *urls, timeout=TIMEOUT)
         (self.project / "entry.py").write_text(ENTRY)
+        (self.project / "gunicorn.conf.py").write_text(GUNICORN_HOOK)
         redis_url = self.enter_context(redis_server(self.directory))
         environment = {"DJANGO_SETTINGS_MODULE": "settings", "REDIS_URL": redis_url}
         migrate = [sys.executable, "manage.py", "migrate", "--run-syncdb", "--verbosity=0"]
@@ -190,12 +203,14 @@ class Case(ExitStack):
             lock.execute("BEGIN IMMEDIATE")
             replicas[0].process.send_signal(signal.SIGSTOP)
             os.waitpid(replicas[0].process.pid, os.WUNTRACED)
+        self.phase = "after a replica hung"
         if balancer == "haproxy":
             wait_until(lambda: "lseq/a is DOWN" in self.log.read_text())
         sales += [result() for result in send()]
 
         results = send()
         sales += [result() for result in results[:10]]
+        self.phase = "after a replica was killed"
         replicas[1].kill()
         sales += [result() for result in results[10:] + send()]
 
@@ -216,7 +231,7 @@ def post(port: int) -> Sale:
         return json.load(response)
 
 
-print(f"testing {Path(lamport_seq.__file__).parent}")
+print(f"testing {Path(lamport_seq.__file__).parent}", flush=True)
 outcomes = []
 for runner, balancer in product(RUNNERS, BALANCERS):
     name, start = f"{runner}, {balancer}", time.monotonic()
@@ -226,7 +241,7 @@ for runner, balancer in product(RUNNERS, BALANCERS):
         try:
             outcome = f"{case.run(runner, balancer):,} IDs, no duplicate and no failed request"
         except Exception as error:
-            outcome = f"FAILED: {error!r}\n{case.log.read_text()[-3000:]}"
+            outcome = f"FAILED {case.phase}: {error!r}\n{case.log.read_text()[-1000:]}"
     print(f"{name} ({time.monotonic() - start:.0f} s): {outcome}", flush=True)
     outcomes.append(not outcome.startswith("FAILED"))
 print(f"{sum(outcomes)} passed, {outcomes.count(False)} failed")

@@ -1,4 +1,4 @@
-"""System checks of the setting and, for `check --deploy`, of the sequences."""
+"""Compares the sequences with their tables, for `manage.py check --deploy`."""
 
 from collections.abc import Iterator, Sequence
 from shlex import quote
@@ -18,25 +18,14 @@ from ._settings import client
 _MANUAL = "https://github.com/lamport-seq/lamport-seq/blob/main/docs"
 
 
-def register() -> None:
-    """Registers the checks under the tag `lseq`."""
-    checks.register(_check_setting, "lseq")
-    checks.register(_check_sequences, "lseq", deploy=True)
-
-
-def _check_setting(**_: Any) -> list[checks.CheckMessage]:
+def check_sequences(
+    app_configs: Sequence[AppConfig] | None, databases: Sequence[str] | None = None, **_: Any
+) -> list[checks.CheckMessage]:
+    """Returns an error for each column whose sequence is unusable or could not be checked."""
     try:
         client()
     except ImproperlyConfigured as error:
         return [checks.Error(str(error), id="lseq.E001")]
-    return []
-
-
-def _check_sequences(
-    app_configs: Sequence[AppConfig] | None, databases: Sequence[str] | None = None, **_: Any
-) -> list[checks.CheckMessage]:
-    if _check_setting():
-        return []
     errors: list[checks.CheckMessage] = []
     for column in (column for table in COLUMNS.values() for column in table.values()):
         model = column.model
@@ -45,7 +34,7 @@ def _check_sequences(
         for alias in databases or [router.db_for_write(model)]:
             try:
                 errors += _check_column(column, alias)
-            except (IdError, DatabaseError, TypeError) as error:
+            except (DatabaseError, IdError, TypeError) as error:
                 message = f"cannot check the sequence {column.sequence!r}: {error}"
                 errors.append(checks.Error(message, obj=model, id="lseq.E004"))
     return errors
