@@ -27,7 +27,7 @@ const REMARKS: [&str; 9] = [
 ];
 
 /// The most choices of columns that a hint lists.
-const MAX_CHOICES: usize = 8;
+const MAX_CHOICES: usize = 4;
 
 /// The indexes of the columns that a list is read from.
 pub(super) struct Columns {
