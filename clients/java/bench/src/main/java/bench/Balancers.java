@@ -35,6 +35,7 @@ public final class Balancers {
               mode MODE
               bind 127.0.0.1:%d
               timeout connect 2s
+              timeout check 4s
               timeout client 1h
               timeout server 1h
               option httpchk GET /readyz
