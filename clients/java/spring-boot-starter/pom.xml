@@ -159,7 +159,7 @@
                 <!-- Puts the licenses and the README in the Javadoc JAR too. -->
                 <phase>prepare-package</phase>
                 <goals><goal>resources</goal></goals>
-                <configuration><outputDirectory>target/apidocs</outputDirectory></configuration>
+                <configuration><outputDirectory>target/reports/apidocs</outputDirectory></configuration>
               </execution>
             </executions>
           </plugin>
