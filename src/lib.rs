@@ -128,7 +128,10 @@ pub mod __private {
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]
     pub use crate::store::cql::{Login, missing_keyspace_hint};
+    pub use crate::store::durable::{Space, Volume};
     pub use crate::text;
+    #[cfg(feature = "__spelling")]
+    pub use crate::values::spelling;
 }
 
 #[cfg(doctest)]

@@ -4,8 +4,8 @@
 use std::borrow::Cow;
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::spelling::Timestamp;
 use lamport_seq::Key;
-use lamport_seq_doctor::spelling::Timestamp;
 
 use super::argument::Argument;
 use super::datum::{Datum, Input, Kind, check_spellings, excerpt, unsupported};
