@@ -11,7 +11,6 @@ use tokio::time::Instant;
 use super::position::CLONE_ADVICE;
 use super::{Protocol, Retry};
 use crate::error::{Error, Stop, StopCause};
-use crate::runtime::lock;
 use crate::store::{
     DurableWatermark, KeyWatermark, Row, SequenceState, StoreError, StoreErrorKind,
 };
@@ -36,7 +35,7 @@ pub(crate) fn escalated(stop: &Stop) -> Option<StopCause> {
 impl Protocol {
     /// Stops this per-key sequence because of the `stop` of one of its keys, and publishes both.
     /// Returns the error to report.
-    pub(super) async fn escalate(
+    pub(super) async fn stop_for_key(
         &self,
         key: &SequenceState,
         stop: Arc<Stop>,
@@ -44,14 +43,16 @@ impl Protocol {
     ) -> Error {
         let Some(cause) = escalated(&stop) else { return stop.into() };
         let may_be_clone = stop.advice.as_deref() == Some(CLONE_ADVICE);
-        let mut known = lock(&key.backlog).evidence.clone();
+        let mut known = key.watermarks.evidence();
         known.extend(key.row().map(|row| DurableWatermark::new(row, uuid::Uuid::nil())));
         let furthest = known.into_iter().max_by_key(DurableWatermark::position);
         if let Some(watermark) = furthest.filter(|_| cause.is_rollback() && !may_be_clone) {
-            self.remember_lost(KeyWatermark { name: key.sequence.clone(), watermark });
+            self.state
+                .watermarks
+                .remember_lost_key(KeyWatermark { name: key.sequence.clone(), watermark });
         }
         let error = Error::from(self.state.stop_with(cause, stop.advice.clone()));
-        drop(self.publishing::<()>(Err(error.clone()), deadline).await);
+        drop(self.publish_if_rolled_back::<()>(Err(error.clone()), deadline).await);
         error
     }
 
@@ -60,16 +61,9 @@ impl Protocol {
     pub(super) async fn check_recent_keys(&self, deadline: Instant) -> Result<(), Error> {
         let Some((key, stop)) = self.lost_recent_key(deadline).await? else { return Ok(()) };
         if stop.advice.is_none() {
-            self.remember_lost(key);
+            self.state.watermarks.remember_lost_key(key);
         }
         Err(self.state.stop_with(stop.cause.clone(), stop.advice.clone()).into())
-    }
-
-    fn remember_lost(&self, key: KeyWatermark) {
-        let lost = &mut lock(&self.state.backlog).lost_keys;
-        if !lost.contains(&key) {
-            lost.push(key);
-        }
     }
 
     /// Returns a rolled-back key among those that this client and its host raised last, and the

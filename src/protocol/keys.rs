@@ -98,7 +98,7 @@ impl Parent {
             // S4: only a serial read can stop the sequence or widen its bounds.
             if !self.is_unchanged(deadline).await {
                 let row = self.protocol.read_row(&mut retry).await;
-                self.protocol.publishing(row, deadline).await?;
+                self.protocol.publish_if_rolled_back(row, deadline).await?;
             }
             self.confirmed.fetch_max(number, Ordering::SeqCst);
         }
@@ -152,7 +152,7 @@ impl Protocol {
         self.check_stop()?;
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
         let row = self.read_key_unchecked(deadline).await?;
-        self.reporting(self.check_evidence(&evidence, Some(&row)), deadline).await?;
+        self.propagate_stop(self.check_evidence(&evidence, Some(&row)), deadline).await?;
         Ok((row, evidence))
     }
 
@@ -177,7 +177,7 @@ impl Protocol {
     }
 
     /// Returns `result`, after reporting a stop to the other keys (S23) or clients (S19).
-    pub(super) async fn reporting<T>(
+    pub(super) async fn propagate_stop<T>(
         &self,
         result: Result<T, Error>,
         deadline: Instant,
@@ -186,9 +186,9 @@ impl Protocol {
             (Some(parent), Err(Error::Stopped(stop))) => {
                 // If the whole table was lost, that is the cause to report and to recover from.
                 drop(self.check_parent(Retry::until(deadline)).await);
-                Err(Box::pin(parent.protocol.escalate(&self.state, stop, deadline)).await)
+                Err(Box::pin(parent.protocol.stop_for_key(&self.state, stop, deadline)).await)
             }
-            (_, result) => self.publishing(result, deadline).await,
+            (_, result) => self.publish_if_rolled_back(result, deadline).await,
         }
     }
 

@@ -38,7 +38,7 @@
 //! | S16 | An embedded store uses one transaction per change, and its file must not be replaced | `store/sqlite/` |
 //! | S17 | Durable watermarks are read before the row, and a row behind one is a stop | `rollback.rs`, `position.rs`, `store/durable/` |
 //! | S18 | A confirmed reservation raises the durable watermarks before its IDs are issued | `rollback.rs`, `store/durable/` |
-//! | S19 | A client that detects a rollback raises every durable watermark, and marks the parent row of a key | `rollback.rs`, `key_rollback.rs`, `store/durable/` |
+//! | S19 | A client that detects a rollback raises every durable watermark, and marks the parent row of a key | `publish.rs`, `key_rollback.rs` |
 //! | S20 | After a notice, a follower discards buffered IDs, and resumes only past everything it knew | `follow/`, `store/notice.rs` |
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | here, `keys.rs`, `store/key_row.rs` |
 //! | S22 | The parent row is checked after a key's write and before its IDs are issued | here, `keys.rs` |
@@ -47,12 +47,14 @@
 mod await_turn;
 mod confirm;
 mod create;
+mod flush;
 mod follow;
 mod key_rollback;
 mod keys;
 mod outage;
 mod pending;
 mod position;
+mod publish;
 mod request;
 mod retry;
 mod rollback;
@@ -89,7 +91,7 @@ impl Protocol {
         let plan = |row: &Row| request(row).plan(&self.state, row);
         self.raise_outstanding(deadline).await?;
         let moved = self.move_row(plan, Purpose::Reserve, deadline).await;
-        let (range, timestamp) = self.reporting(moved, deadline).await?;
+        let (range, timestamp) = self.propagate_stop(moved, deadline).await?;
         self.counts.reservations.fetch_add(1, Ordering::Relaxed);
         Ok(Reservation { range, node: timestamp.node })
     }
@@ -102,7 +104,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<(T, LamportTimestamp), Error> {
         let moved = self.move_row(plan, Purpose::Operator, deadline).await;
-        self.reporting(moved, deadline).await
+        self.propagate_stop(moved, deadline).await
     }
 
     /// Runs the six steps at the top of this file.

@@ -1,16 +1,10 @@
-//! Rollback protection: checks (S17), raises (S18) and publishes (S19) durable watermarks.
-
-use std::time::Duration;
+//! Rollback protection: checks (S17) and raises (S18) durable watermarks.
 
 use tokio::time::Instant;
 
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
-use crate::runtime::lock;
 use crate::store::{Row, StoreFuture, Urgency, WatermarkReport};
-
-/// The longest that publishing may delay the error for a stop.
-const PUBLISH_TIMEOUT: Duration = Duration::from_secs(2);
 
 /// Why a row is moved, which decides how it is protected against a rollback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +65,7 @@ impl<'a> Protection<'a> {
         let unresolved = self.evidence.contradiction(Some(row)).cloned();
         self.evidence = self.protocol.read_evidence(Urgency::Reservation, retry).await?;
         self.evidence.found.extend(unresolved);
-        lock(&self.protocol.state.backlog).remember(&self.evidence, Some(row));
+        self.protocol.state.watermarks.remember(&self.evidence, Some(row));
         Ok(())
     }
 
@@ -92,7 +86,7 @@ impl Protocol {
     /// Like [`find`](Self::find), but fails if the result contradicts a durable watermark.
     pub(crate) async fn find_checked(&self, deadline: Instant) -> Result<Option<Row>, Error> {
         let checked = self.find_unpublished(deadline).await;
-        self.publishing(checked, deadline).await
+        self.publish_if_rolled_back(checked, deadline).await
     }
 
     /// Like [`find_checked`](Self::find_checked), but the caller must publish a rollback (S19).
@@ -104,7 +98,7 @@ impl Protocol {
         let known = self.state.row();
         let evidence = self.attribute(evidence, known.as_ref(), is_open, deadline).await;
         if let Ok(evidence) = &evidence {
-            lock(&self.state.backlog).remember(evidence, known.as_ref());
+            self.state.watermarks.remember(evidence, known.as_ref());
         }
         let (row, evidence) = (found?, evidence?);
         self.check_evidence(&evidence, row.as_ref())?;
@@ -150,7 +144,7 @@ impl Protocol {
         row: Option<&Row>,
     ) -> Result<(), Error> {
         let Some(stop) = self.compare(evidence, row) else { return Ok(()) };
-        lock(&self.state.backlog).remember(evidence, row);
+        self.state.watermarks.remember(evidence, row);
         Err(Error::Stopped(match row {
             Some(_) => self.state.stop_with(stop.cause.clone(), stop.advice.clone()),
             // This handle has never seen the row, so it has no generator to stop.
@@ -176,7 +170,7 @@ impl Protocol {
         };
         let raised = self.retry_locations(&mut Retry::until(deadline), raise).await;
         if raised.is_err() {
-            lock(&self.state.backlog).unraised = Some(Box::new(*row));
+            self.state.watermarks.set_unraised(Some(*row));
         }
         raised.map_err(|error| match error {
             // These errors promise that nothing was changed, but the row has moved.
@@ -191,32 +185,12 @@ impl Protocol {
     /// Repeats the last failed watermark write. Reserving before it succeeds would burn one range
     /// after another.
     pub(super) async fn raise_outstanding(&self, deadline: Instant) -> Result<(), Error> {
-        let Some(row) = lock(&self.state.backlog).unraised.clone() else { return Ok(()) };
+        let Some(row) = self.state.watermarks.unraised() else { return Ok(()) };
         let raise =
             || Box::pin(self.locations.raise(&self.state, &row, Urgency::Immediate, deadline)) as _;
         self.retry_locations::<()>(&mut Retry::until(deadline), raise).await?;
-        lock(&self.state.backlog).unraised = None;
+        self.state.watermarks.set_unraised(None);
         Ok(())
-    }
-
-    /// Returns `result`. If it reports a rollback, first publishes what this client knows (S19).
-    pub(crate) async fn publishing<T>(
-        &self,
-        result: Result<T, Error>,
-        deadline: Instant,
-    ) -> Result<T, Error> {
-        if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_rollback()) {
-            let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
-            let publish = || Box::pin(self.locations.publish(&self.state, deadline)) as _;
-            if let Err(error) = self.retry_locations(&mut Retry::until(deadline), publish).await {
-                let sequence = self.name();
-                tracing::warn!(
-                    target: "lamport_seq::watermarks", %sequence,
-                    "cannot report the rollback to other clients: {error}"
-                );
-            }
-        }
-        result
     }
 
     /// Retries a request to the watermark locations. Unlike in [`retry_read`](Self::retry_read),

@@ -7,7 +7,6 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{self, Arc};
 use std::time::Duration;
 
-use futures_util::future::{join, join_all};
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
@@ -21,7 +20,7 @@ use super::{
     WatermarkOrigin, WatermarkReport,
 };
 use crate::error::Error;
-use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, TIMEOUT, deadline, lock};
+use crate::runtime::{Backoff, ClientRng, Clock, OsClock, OsEntropy, deadline, lock};
 use crate::values::SequenceName;
 
 /// A connection to a store, shared by every sequence that is opened through it. Cheap to clone.
@@ -131,26 +130,16 @@ impl StoreHandle {
         store.downcast_ref()
     }
 
-    /// Writes the queued reservation records and [watermarks](Self::flush_watermarks), waiting at
-    /// most `timeout`. Returns whether all of them have been written.
-    ///
-    /// Records are written in the background, so the last ones are lost when the process exits.
-    /// Call this at shutdown, after [`Sequence::close`](crate::Sequence::close), so that
-    /// `lseq explain` can report the unused IDs.
-    pub async fn flush_records(&self, timeout: Duration) -> bool {
-        let (records, watermarks) =
-            join(self.0.records.flush(timeout), self.flush_watermarks(timeout)).await;
-        records && watermarks
+    /// Writes the queued reservation records, and returns whether that succeeded within `timeout`.
+    pub(crate) async fn flush_record_queue(&self, timeout: Duration) -> bool {
+        self.0.records.flush(timeout).await
     }
 
-    /// Completes the background writes of durable watermarks, waiting at most `max_wait`. Returns
-    /// whether they succeeded. Call this before the process exits, even after an error.
-    pub async fn flush_watermarks(&self, max_wait: Duration) -> bool {
-        let deadline = Instant::now() + max_wait.min(TIMEOUT);
+    /// Returns the sequences and keys that may have watermarks to write.
+    pub(crate) fn states_to_flush(&self) -> Vec<Arc<SequenceState>> {
         let mut states = self.0.locations.scheduled_keys();
         states.extend(lock(&self.0.states).values().cloned());
-        let flushes = states.iter().map(|state| self.0.locations.flush(state, deadline));
-        timeout(max_wait, join_all(flushes)).await.is_ok_and(|all| all.iter().all(Result::is_ok))
+        states
     }
 
     /// Describes the locations in which this handle keeps durable watermarks.

@@ -6,7 +6,7 @@
 use std::sync::atomic::AtomicBool;
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock};
 
-use super::durable::Backlog;
+use super::durable::WatermarkState;
 use super::{Row, StoreError, StoreErrorKind};
 use crate::error::{Error, Stop, StopCause};
 use crate::recording::SharedRecording;
@@ -30,7 +30,7 @@ pub(crate) struct SequenceState {
     /// lock-free path checks it before issuing an ID.
     generation: CachePadded<AtomicU64>,
     pub(crate) recording: SharedRecording,
-    pub(crate) backlog: Mutex<Backlog>,
+    pub(crate) watermarks: WatermarkState,
 }
 
 #[derive(Debug, Default)]
@@ -59,7 +59,7 @@ impl SequenceState {
             is_per_key: AtomicBool::new(false),
             generation: CachePadded(AtomicU64::new(1)),
             recording: SharedRecording::default(),
-            backlog: Mutex::default(),
+            watermarks: WatermarkState::default(),
         }
     }
 
@@ -128,9 +128,11 @@ impl SequenceState {
 
     /// Returns the state that replaces this stopped one, starting from `row` (S20).
     pub(super) fn supersede(&self, row: Row) -> Self {
-        let successor = Self::new(self.sequence.clone(), self.location.clone());
+        let successor = Self {
+            watermarks: self.watermarks.successor(),
+            ..Self::new(self.sequence.clone(), self.location.clone())
+        };
         successor.raise(row);
-        *lock(&successor.backlog) = lock(&self.backlog).successor();
         successor.set_per_key(row.is_per_key());
         self.is_superseded.store(true, Ordering::Release);
         successor

@@ -10,7 +10,6 @@ use futures_util::{StreamExt as _, stream};
 use tokio::time::Instant;
 
 use super::{CONCURRENCY, POLL_TIMEOUT};
-use crate::runtime::lock;
 use crate::store::{DurableWatermark, Row, StoreErrorKind, StoreHandle};
 use crate::values::SequenceName;
 
@@ -62,7 +61,7 @@ async fn is_suspect(handle: &StoreHandle, name: &SequenceName) -> bool {
         return false;
     };
     // A parent row never moves, so its latest key stands in for it.
-    let last_key = lock(&state.backlog).last_key.clone();
+    let last_key = state.watermarks.last_key();
     let (name, known) = last_key.as_ref().map_or((name, row), |key| (&key.name, key.watermark.row));
     let (store, deadline) = (handle.store(), Instant::now() + POLL_TIMEOUT);
     let found = match store.peek(name, deadline) {

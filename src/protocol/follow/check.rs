@@ -7,7 +7,7 @@ use tokio::time::Instant;
 
 use crate::error::{Error, StopCause};
 use crate::protocol::{Protocol, Retry, Verify};
-use crate::runtime::{ClientRng, Entropy, lock};
+use crate::runtime::{ClientRng, Entropy};
 use crate::store::{DurableWatermark, Row, StoreHandle, Urgency, WatermarkReport};
 use crate::values::SequenceName;
 
@@ -58,7 +58,7 @@ pub(super) async fn check(
         }
     }
     // S19: publish even an old stop, because a restore may have erased its evidence.
-    match protocol.publishing(result, deadline).await {
+    match protocol.publish_if_rolled_back(result, deadline).await {
         Err(Error::Stopped(stop)) if stop.cause.is_rollback() => Outcome::RolledBack,
         Ok(()) | Err(Error::Stopped(_) | Error::NotAdopted { .. } | Error::IsKey { .. }) => {
             Outcome::Done
@@ -143,7 +143,7 @@ impl Protocol {
             StopCause::Gone(_) => false,
             _ => true,
         };
-        let mut known = lock(&self.state.backlog).evidence.clone();
+        let mut known = self.state.watermarks.evidence();
         known.extend(remembered.map(|old| DurableWatermark::new(old, evidence.instance)));
         let direction = |row: &Row| row.definition().increment_by().signum();
         let is_passed = |old: &DurableWatermark| {

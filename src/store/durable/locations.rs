@@ -1,24 +1,20 @@
 //! Reads and raises all watermark locations of a store handle concurrently.
 
 use std::sync::{Arc, Mutex};
-use std::time::Duration;
 
 use futures_util::future::{join, join_all};
 use tokio::time::{Instant, sleep_until};
 use uuid::Uuid;
 
-use super::backlog::{Instances, KeyWatermark};
 use super::entry::DurableWatermark;
 use super::location::Location;
 use super::options::WatermarkOptions;
 use super::report::{WatermarkKind, WatermarkOrigin, WatermarkReport};
+use super::state::{Instances, KeyWatermark, WriteTime};
 use super::{StoreIdentity, Upkeep};
 use crate::runtime::{self, TIMEOUT, lock};
 use crate::store::{Row, SequenceState, Store, StoreError};
 use crate::values::SequenceName;
-
-/// The shortest interval between requests for one sequence under [`Upkeep::Coalesced`].
-const COALESCING_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Whether a call may be coalesced with others.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -88,18 +84,28 @@ impl Locations {
         Ok(lock(&self.identity).insert(identity).clone())
     }
 
-    /// Returns the identity of the store in which a sequence was opened, and its instances.
-    pub(super) async fn identity_of(
+    /// Returns the identity of the store in which a sequence was opened.
+    pub(crate) async fn identity_of(
+        &self,
+        state: &SequenceState,
+        deadline: Instant,
+    ) -> Result<StoreIdentity, StoreError> {
+        Ok(self.instances_of(state, deadline).await?.0)
+    }
+
+    /// Like [`identity_of`](Self::identity_of), but also returns the sequence's instances.
+    async fn instances_of(
         &self,
         state: &SequenceState,
         deadline: Instant,
     ) -> Result<(StoreIdentity, Instances), StoreError> {
         let StoreIdentity { scope, instance } = self.identity(deadline).await?;
-        let known = lock(&state.parent.as_deref().unwrap_or(state).backlog).instances.clone();
-        let instances = known.map_or_else(
-            || Instances { current: instance, related: vec![instance], ancestors: Vec::new() },
-            |known| *known,
-        );
+        let known = state.parent.as_deref().unwrap_or(state).watermarks.instances();
+        let instances = known.unwrap_or_else(|| Instances {
+            current: instance,
+            related: vec![instance],
+            ancestors: Vec::new(),
+        });
         Ok((StoreIdentity { scope, instance: instances.current }, instances))
     }
 
@@ -110,7 +116,7 @@ impl Locations {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<WatermarkReport, StoreError> {
-        let (identity, instances) = &self.identity_of(state, deadline).await?;
+        let (identity, instances) = &self.instances_of(state, deadline).await?;
         let parent = state.parent_name();
         // A sequence has one scope for all instances, and a key has one for each.
         let scopes = if parent.is_some() { &instances.related[..] } else { &[identity.instance] };
@@ -127,14 +133,13 @@ impl Locations {
                 return read(location).await;
             }
             if urgency == Urgency::Reservation
-                && let Some((sent, watermarks)) = &lock(&state.backlog).last_read
-                && sent.elapsed() < COALESCING_INTERVAL
+                && let Some(watermarks) = state.watermarks.recent_read()
             {
-                return Ok(watermarks.clone());
+                return Ok(watermarks);
             }
             let sent = Instant::now();
             let watermarks = read(location).await?;
-            lock(&state.backlog).last_read = Some((sent, watermarks.clone()));
+            state.watermarks.note_read(sent, watermarks.clone());
             Ok(watermarks)
         });
         let (instance, ancestors) = (identity.instance, instances.ancestors.clone());
@@ -174,10 +179,9 @@ impl Locations {
         let own = report.found.iter().filter(|found| found.origin.kind == WatermarkKind::Store);
         report.ancestors = own.map(|found| found.watermark.instance).collect();
         let (related, ancestors) = (report.related_instances(row), report.ancestors.clone());
-        let mut backlog = lock(&state.backlog);
-        backlog.instances =
-            Some(Box::new(Instances { current: report.instance, related, ancestors }));
-        backlog.is_raised = row.is_some_and(|row| self.have_reached(report, row));
+        let instances = Instances { current: report.instance, related, ancestors };
+        let is_raised = row.is_some_and(|row| self.have_reached(report, row));
+        state.watermarks.attribute(instances, is_raised);
     }
 
     /// Returns the keys of `parent` that this handle and its host raised most recently, and for
@@ -187,9 +191,8 @@ impl Locations {
         parent: &SequenceState,
         deadline: Instant,
     ) -> Result<Vec<(KeyWatermark, bool)>, StoreError> {
-        let (identity, instances) = self.identity_of(parent, deadline).await?;
-        let last = lock(&parent.backlog).last_key.clone();
-        let mut keys = Vec::from_iter(last.map(|key| (*key, false)));
+        let (identity, instances) = self.instances_of(parent, deadline).await?;
+        let mut keys = Vec::from_iter(parent.watermarks.last_key().map(|key| (key, false)));
         for location in self.all.iter().filter(|at| at.origin.kind == WatermarkKind::Host) {
             for instance in &instances.related {
                 let may_be_clone =
@@ -214,7 +217,7 @@ impl Locations {
         urgency: Urgency,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let (identity, _) = &self.identity_of(state, deadline).await?;
+        let identity = &self.identity_of(state, deadline).await?;
         let (name, watermark) = (&state.sequence, DurableWatermark::new(*row, identity.instance));
         *lock(&self.last_raised) = Some(state.parent_name().unwrap_or(name).clone());
         // One failure does not cancel the other writes.
@@ -229,8 +232,7 @@ impl Locations {
             }
         }));
         let Some(parent) = &state.parent else { return writes.await.into_iter().collect() };
-        lock(&parent.backlog).last_key =
-            Some(Box::new(KeyWatermark { name: name.clone(), watermark }));
+        parent.watermarks.set_last_key(KeyWatermark { name: name.clone(), watermark });
         let (own, parent) = join(writes, self.raise_parent(identity, parent, deadline)).await;
         own.into_iter().chain([parent]).collect()
     }
@@ -243,16 +245,16 @@ impl Locations {
         parent: &SequenceState,
         deadline: Instant,
     ) -> Result<(), StoreError> {
-        let is_raised = lock(&parent.backlog).is_raised;
+        let is_raised = parent.watermarks.is_raised();
         let Some(row) = parent.row().filter(|_| !is_raised) else { return Ok(()) };
         let watermark = DurableWatermark::new(row, identity.instance);
         self.raise_everywhere(identity, None, &parent.sequence, watermark, deadline).await?;
-        lock(&parent.backlog).is_raised = true;
+        parent.watermarks.note_raised();
         Ok(())
     }
 
     /// Writes `watermark` to every location at once.
-    pub(super) async fn raise_everywhere(
+    pub(crate) async fn raise_everywhere(
         &self,
         identity: &StoreIdentity,
         parent: Option<&SequenceName>,
@@ -269,41 +271,37 @@ impl Locations {
     /// Schedules a background write if the previous write was recent. Returns `false` if the caller
     /// must write the watermark itself.
     fn defer(self: &Arc<Self>, state: &Arc<SequenceState>, watermark: DurableWatermark) -> bool {
-        let (now, mut backlog) = (Instant::now(), lock(&state.backlog));
-        let Some(last) = backlog.last_write.filter(|last| now < *last + COALESCING_INTERVAL) else {
-            backlog.last_write = Some(now);
-            return false;
+        let due = match state.watermarks.plan_write(watermark) {
+            WriteTime::Now => return false,
+            WriteTime::Scheduled => return true,
+            WriteTime::At(due) => due,
         };
-        watermark.merge_into(&mut backlog.deferred);
-        if last <= now {
-            let due = *backlog.last_write.insert(last + COALESCING_INTERVAL);
-            let (locations, state) = (self.clone(), state.clone());
-            lock(&self.scheduled).push(state.clone());
-            runtime::spawn(async move {
-                sleep_until(due).await;
-                // After a failure, the next reservation or flush covers the watermark.
-                drop(locations.write_deferred(&state, Instant::now() + TIMEOUT).await);
-                let mut scheduled = lock(&locations.scheduled);
-                if let Some(index) = scheduled.iter().position(|other| Arc::ptr_eq(other, &state)) {
-                    scheduled.swap_remove(index);
-                }
-            });
-        }
+        let (locations, state) = (self.clone(), state.clone());
+        lock(&self.scheduled).push(state.clone());
+        runtime::spawn(async move {
+            sleep_until(due).await;
+            // After a failure, the next reservation or flush covers the watermark.
+            drop(locations.write_deferred(&state, Instant::now() + TIMEOUT).await);
+            let mut scheduled = lock(&locations.scheduled);
+            if let Some(index) = scheduled.iter().position(|other| Arc::ptr_eq(other, &state)) {
+                scheduled.swap_remove(index);
+            }
+        });
         true
     }
 
-    pub(super) async fn write_deferred(
+    /// Writes the watermarks that are waiting for a background write.
+    pub(crate) async fn write_deferred(
         &self,
         state: &SequenceState,
         deadline: Instant,
     ) -> Result<(), StoreError> {
         let Some(own) = self.all.iter().find(|location| location.is_own()) else { return Ok(()) };
-        let deferred = lock(&state.backlog).deferred.clone();
-        for watermark in deferred {
+        for watermark in state.watermarks.deferred() {
             let identity = self.identity(deadline).await?.with_instance(watermark.instance);
             let scope = own.scope(&identity, state.parent_name());
             own.raise(&scope, &state.sequence, watermark, deadline).await?;
-            lock(&state.backlog).deferred.retain(|waiting| *waiting != watermark);
+            state.watermarks.note_written(watermark);
         }
         Ok(())
     }

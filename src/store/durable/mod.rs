@@ -1,8 +1,7 @@
 //! Durable watermarks: evidence of reserved IDs that outlives a process (S17 to S19).
 //!
-//! `protocol/rollback.rs` decides when to read and raise them. See `docs/rollback-protection.md`.
+//! `protocol/` decides when to read, raise and publish them. See `docs/rollback-protection.md`.
 
-mod backlog;
 mod directory;
 mod entry;
 mod inspect;
@@ -11,13 +10,12 @@ mod location;
 mod locations;
 mod log;
 mod options;
-mod publish;
 mod report;
+mod state;
 
 use tokio::time::Instant;
 use uuid::Uuid;
 
-pub(crate) use self::backlog::{Backlog, KeyWatermark};
 pub use self::directory::WatermarkDirectory;
 pub use self::entry::DurableWatermark;
 #[cfg(feature = "sqlite")]
@@ -29,6 +27,7 @@ pub use self::options::WatermarkOptions;
 pub use self::report::{
     FoundWatermark, WatermarkFailure, WatermarkKind, WatermarkOrigin, WatermarkReport,
 };
+pub(crate) use self::state::{KeyWatermark, WatermarkState};
 use super::StoreFuture;
 use crate::values::SequenceName;
 
