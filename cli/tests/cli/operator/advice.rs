@@ -7,7 +7,7 @@ use super::deployment::Host;
 use super::scenario::{INVOICES, ORDERS, Operator, TICKETS};
 
 /// How often the operator follows advice before one command must succeed.
-pub(super) const MAX_ROUNDS: usize = 4;
+pub(super) const MAX_ROUNDS: usize = 6;
 
 /// Returns the arguments of the `lseq` command that a message recommends.
 fn recommended_command(message: &str) -> Option<&str> {
@@ -66,6 +66,7 @@ impl Operator {
         sequence: &'static str,
         command: &str,
     ) -> Result<Result<String, String>> {
+        self.history.note_use(sequence);
         let output = self.deployment.lseq(host, command)?;
         if output.is_success {
             return Ok(Ok(output.stdout));
@@ -108,7 +109,7 @@ impl Operator {
         self.check_refusal(sequence, message)?;
         match self.rng.u8(..4) {
             0 => return Ok(false),
-            1 if self.damaged.contains(sequence) => self.recover_from_crash()?,
+            1 if self.damaged.contains(sequence) => self.follow_procedure()?,
             _ => self.follow(host, sequence, message)?,
         }
         Ok(true)
@@ -124,34 +125,28 @@ impl Operator {
         }
         let Some(command) = recommended_command(message) else {
             ensure!(self.damaged.contains(sequence), "dead end: the message has no command");
-            return self.recover_from_crash();
+            return self.follow_procedure();
         };
         self.events.push(Event::MessageFollowed);
         if command.starts_with("alter") {
-            self.max_order += 1000;
-            let command = command.replace(" N ", &format!(" {} ", self.max_order));
+            let command = command.replace(" N ", &format!(" {} ", self.raise_max_order()));
             self.insist(host, sequence, &command).map(drop)
         } else if command.starts_with("recover") {
-            self.recover(host, &command.replace(" --execute", ""))?;
-            self.oracle.publish(host, sequence);
-            // An independent store has the evidence of all hosts.
-            if self.deployment.has_independent_store && self.live.contains(sequence) {
-                self.confirm_service(sequence)?;
-            }
-            Ok(())
+            self.recover_as_advised(host, sequence, command)
         } else {
             let output = self.deployment.lseq(host, command)?;
             if output.is_success {
                 return Ok(());
             }
             ensure!(output.text.contains("follow docs/recovery.md"), "`lseq {command}` failed");
-            self.recover_from_crash()
+            self.follow_procedure()
         }
     }
 
     /// Raises the maximum of `orders`.
     pub(super) fn widen(&mut self, host: Host) -> Result<()> {
-        self.max_order += 1000;
-        self.deployment.succeed(host, &format!("alter {ORDERS} --max {}", self.max_order)).map(drop)
+        self.history.note_use(ORDERS);
+        let command = format!("alter {ORDERS} --max {}", self.raise_max_order());
+        self.deployment.succeed(host, &command).map(drop)
     }
 }

@@ -1,8 +1,8 @@
 //! Allocation through `lseq alloc` and `lseq serve`.
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
-use anyhow::{Context as _, Result, ensure};
+use anyhow::{Context as _, Result, bail, ensure};
 use serde_json::Value;
 
 use super::Event;
@@ -10,8 +10,8 @@ use super::deployment::Host;
 use super::oracle::{Client, Counter, sequence_of};
 use super::scenario::{Operator, REFUNDS, TICKETS, counters};
 
-/// Far more than the documented 5 s, so that a busy machine does not fail the test.
-const SERVER_DEADLINE: Duration = Duration::from_secs(60);
+/// The documented 5 s. Counting requests instead of time allows for a busy machine.
+const SERVER_POLLS: usize = 50;
 const POLL_INTERVAL: Duration = Duration::from_millis(100);
 
 impl Operator {
@@ -25,6 +25,17 @@ impl Operator {
         }
     }
 
+    /// Allocates on all hosts at once. Nothing may refuse.
+    pub(super) fn allocate_everywhere(&mut self, counter: Counter) -> Result<()> {
+        self.history.note_use(sequence_of(counter));
+        let command = format!("alloc {counter} --range --count 20");
+        for (host, output) in self.deployment.run_everywhere(&command)? {
+            ensure!(output.is_success, "false alarm: {counter} was refused on {host}");
+            self.record_range(host, counter, &output.stdout)?;
+        }
+        Ok(())
+    }
+
     /// Allocates one ID, following the advice of any refusal.
     pub(super) fn probe(&mut self, host: Host, counter: Counter) -> Result<i64> {
         let range = self.insist(host, sequence_of(counter), &format!("alloc {counter} --range"))?;
@@ -32,12 +43,16 @@ impl Operator {
     }
 
     /// Records the output of `lseq alloc --range`, and returns its last ID.
-    fn record_range(&mut self, host: Host, counter: Counter, range: &str) -> Result<i64> {
+    pub(super) fn record_range(
+        &mut self,
+        host: Host,
+        counter: Counter,
+        range: &str,
+    ) -> Result<i64> {
         let mut numbers = range.split_whitespace().map(str::parse::<i64>);
         let mut next = || anyhow::Ok(numbers.next().context("the range is incomplete")??);
         let (first, last) = (next()?, next()?);
-        let step = if counter == REFUNDS { 2 } else { 1 };
-        for id in (first.min(last)..=first.max(last)).step_by(step) {
+        for id in (first.min(last)..=first.max(last)).step_by(step(counter).try_into()?) {
             self.record(Client::Command(host), counter, id)?;
         }
         Ok(last)
@@ -64,11 +79,12 @@ impl Operator {
     }
 
     pub(super) fn allocate_from_server(&mut self, counter: Counter) -> Result<()> {
-        let host = self.rng.choice(self.deployment.serving()).unwrap();
+        let Some(host) = self.rng.choice(self.deployment.serving()) else { return Ok(()) };
         for _ in 0..self.rng.usize(1..8) {
-            match self.deployment.request(host, counter) {
+            match self.request(host, counter) {
                 Ok(id) => self.record(Client::Server(host), counter, id)?,
-                Err(reply) if reply.contains("timed out") => {}
+                // A server waits for a missing row to appear.
+                Err(reply) if reply.contains("timed out") && self.deployment.has_missing_rows => {}
                 Err(reply) => {
                     self.events.push(Event::ServerRefused);
                     return self.react(host, sequence_of(counter), &reply).map(drop);
@@ -82,32 +98,43 @@ impl Operator {
     pub(super) fn confirm_service(&mut self, sequence: &'static str) -> Result<()> {
         self.damaged.remove(sequence);
         for counter in counters(sequence) {
-            let host = self.any_host();
+            let (host, last) = (self.any_host(), self.oracle.last_id(counter));
             let id = self.probe(host, counter)?;
+            // An ID in a gap is no duplicate yet, but the sequence is heading for one.
+            ensure!(id.abs() > last.abs(), "{counter} resumed at {id}, behind the issued {last}");
+            if let Some(last) = self.history.take_gapless(counter) {
+                ensure!(
+                    (id - last).abs() == step(counter),
+                    "gap: {counter} went from {last} to {id}"
+                );
+            }
             for host in self.deployment.serving() {
-                self.wait_for_server(host, counter, id)?;
-                self.oracle.set_stale(host, sequence, false);
+                self.wait_for_server(host, counter)?;
             }
         }
         Ok(())
     }
 
-    /// Requests IDs until a server has resumed, and has used up or burned all IDs before `id`.
-    fn wait_for_server(&mut self, host: Host, counter: Counter, id: i64) -> Result<()> {
-        let deadline = Instant::now() + SERVER_DEADLINE;
-        loop {
-            match self.deployment.request(host, counter) {
-                Ok(issued) => {
-                    self.record(Client::Server(host), counter, issued)?;
-                    if issued.abs() > id.abs() {
-                        return Ok(());
-                    }
-                }
+    /// Requests IDs until a server has resumed.
+    fn wait_for_server(&mut self, host: Host, counter: Counter) -> Result<()> {
+        for _ in 0..SERVER_POLLS {
+            match self.request(host, counter) {
+                Ok(id) => return self.record(Client::Server(host), counter, id),
                 Err(reply) if reply.contains("is exhausted") => self.widen(host)?,
                 Err(_) => {}
             }
-            ensure!(Instant::now() < deadline, "the server on {host} did not resume {counter}");
             std::thread::sleep(POLL_INTERVAL);
         }
+        bail!("the server on {host} did not resume {counter}")
     }
+
+    fn request(&mut self, host: Host, counter: Counter) -> Result<i64, String> {
+        self.history.note_served(sequence_of(counter));
+        self.deployment.request(host, counter)
+    }
+}
+
+/// Returns the distance between consecutive IDs.
+fn step(counter: Counter) -> i64 {
+    if counter == REFUNDS { 2 } else { 1 }
 }

@@ -1,24 +1,38 @@
-//! The hosts, their servers and the SQLite files. Every action is recorded as a shell command.
+//! The hosts, their servers and their commands. Every action is recorded as a shell command.
 
 use std::collections::BTreeMap;
 use std::fs;
-use std::process::{Command, ExitStatus, Stdio};
+use std::path::PathBuf;
+use std::process::{Child, Command, ExitStatus, Stdio};
+use std::sync::LazyLock;
+use std::time::{Duration, Instant};
 
 use anyhow::{Result, ensure};
-use rusqlite::backup::Progress;
-use rusqlite::{Connection, MAIN_DB};
+use rusqlite::Connection;
 use rustix::process::Signal;
 
-use crate::env::{LSEQ, TestEnv};
+use crate::env::{LSEQ, TestEnv, lock_schema};
 use crate::serve::Served;
 
 /// A host's name, which is also the name of its watermark directory.
 pub(super) type Host = char;
 
 pub(super) const SOURCE: &str = "shop.db";
-const INDEPENDENT_STORE: &str = "sqlite:independent.db";
+pub(super) const INDEPENDENT_STORE: &str = "independent.db";
 const SERVE: &str = "serve --json --redis 127.0.0.1:0 --postgres 127.0.0.1:0 --http 127.0.0.1:0 \
     --block-size 10..100 --timeout 3s --wait 10s --linger 0s";
+
+/// Whether the binary has `backup`, `move` and the answers of `recover`, unlike earlier releases.
+pub(super) static IS_CURRENT: LazyLock<bool> = LazyLock::new(|| {
+    let help = binary().args(["recover", "--help"]).output().unwrap();
+    let is_current = String::from_utf8(help.stdout).unwrap().contains("--incomplete");
+    assert!(is_current || std::env::var_os("LSEQ_TEST_BINARY").is_some());
+    is_current
+});
+
+fn binary() -> Command {
+    Command::new(std::env::var_os("LSEQ_TEST_BINARY").unwrap_or_else(|| LSEQ.into()))
+}
 
 /// The result of a command.
 pub(super) struct Output {
@@ -31,29 +45,45 @@ pub(super) struct Output {
 pub(super) struct Deployment {
     pub(super) hosts: Vec<Host>,
     pub(super) has_independent_store: bool,
-    /// The file that holds the sequences.
+    /// The URL of the store that holds the sequences.
     pub(super) store: String,
     /// Whether rows were deleted since the last recovery procedure.
     pub(super) has_missing_rows: bool,
-    stores: usize,
+    /// How long the last command took.
+    pub(super) last_duration: Duration,
     servers: BTreeMap<Host, Served>,
     transcript: Vec<String>,
     env: TestEnv,
 }
 
 impl Deployment {
-    pub(super) fn new(hosts: Vec<Host>, has_independent_store: bool) -> Self {
-        let (store, has_missing_rows, stores, servers, transcript) = Default::default();
-        let env = TestEnv::bare();
+    pub(super) fn new(hosts: Vec<Host>, has_independent_store: bool, store: String) -> Self {
         Self {
             hosts,
             has_independent_store,
             store,
-            has_missing_rows,
-            stores,
-            servers,
-            transcript,
-            env,
+            has_missing_rows: false,
+            last_duration: Duration::ZERO,
+            servers: BTreeMap::new(),
+            transcript: Vec::new(),
+            env: TestEnv::bare(),
+        }
+    }
+
+    pub(super) fn path(&self, file: &str) -> PathBuf {
+        self.env.path(file)
+    }
+
+    pub(super) fn is_cluster(&self) -> bool {
+        !self.store.starts_with("sqlite:")
+    }
+
+    /// Returns the options with which a command creates a store.
+    pub(super) fn replication(&self) -> String {
+        if self.is_cluster() {
+            format!(" --rf {}", test_support::replicas())
+        } else {
+            String::new()
         }
     }
 
@@ -65,34 +95,37 @@ impl Deployment {
             fs::create_dir(self.env.path(&host.to_string()))?;
         }
         if self.has_independent_store {
-            self.write("a.toml", &format!("store = \"{INDEPENDENT_STORE}\"\n"));
+            self.write("a.toml", &format!("store = \"sqlite:{INDEPENDENT_STORE}\"\n"));
             self.succeed('a', "init")?;
         }
-        self.switch_to_new_store()
+        self.configure(self.store.clone());
+        self.initialize()
     }
 
-    /// Initializes an empty store, and configures every host to use it.
-    pub(super) fn switch_to_new_store(&mut self) -> Result<()> {
-        self.stores += 1;
-        self.store = format!("ids{}.db", self.stores);
+    pub(super) fn initialize(&mut self) -> Result<()> {
+        let _schema_lock = self.is_cluster().then(lock_schema);
+        self.succeed('a', &format!("init{}", self.replication())).map(drop)
+    }
+
+    /// Configures every host to use a store.
+    pub(super) fn configure(&mut self, store: String) {
+        self.store = store;
         for host in self.hosts.clone() {
             let mut lines = vec![
-                format!("store = \"sqlite:{}\"", self.store),
+                format!("store = \"{}\"", self.store),
                 format!("watermark_dir = \"{host}\""),
                 "timeout = \"1m\"".to_owned(),
                 "doctor.accept = [\"exhaustion\"]\n".to_owned(),
             ];
             if self.has_independent_store {
-                lines.insert(1, format!("watermark_store = \"{INDEPENDENT_STORE}\""));
+                lines.insert(1, format!("watermark_store = \"sqlite:{INDEPENDENT_STORE}\""));
             }
             self.write(&format!("{host}.toml"), &lines.join("\n"));
         }
-        self.succeed('a', "init").map(drop)
     }
 
     fn command(&self, host: Host, arguments: &str) -> Command {
-        let binary = std::env::var_os("LSEQ_TEST_BINARY").unwrap_or_else(|| LSEQ.into());
-        let mut command = self.env.isolate(Command::new(binary));
+        let mut command = self.env.isolate(binary());
         command.env("LSEQ_CONFIG", format!("{host}.toml"));
         command.env("LSEQ_SOURCE", format!("sqlite:{SOURCE}"));
         command.args(arguments.split_whitespace().map(|word| word.trim_matches('\'')));
@@ -114,8 +147,46 @@ impl Deployment {
     }
 
     fn run(&mut self, host: Host, arguments: &str) -> Result<(ExitStatus, Output)> {
+        let start = Instant::now();
         self.log(format!("{host} lseq {arguments}"));
-        let output = self.command(host, arguments).output()?;
+        let result = self.finish(self.spawn(host, arguments)?);
+        self.last_duration = start.elapsed();
+        result
+    }
+
+    /// Runs a command on every host at once.
+    pub(super) fn run_everywhere(&mut self, arguments: &str) -> Result<Vec<(Host, Output)>> {
+        let spawn = |&host| Ok((host, self.spawn(host, arguments)?));
+        let children: Vec<_> = self.hosts.iter().map(spawn).collect::<Result<_>>()?;
+        let mut outputs = Vec::new();
+        for (host, child) in children {
+            self.log(format!("{host} lseq {arguments}  # on all hosts at once"));
+            outputs.push((host, self.finish(child)?.1));
+        }
+        Ok(outputs)
+    }
+
+    /// Sends SIGKILL to a command after `delay`. Returns its result if it had already exited.
+    pub(super) fn kill(
+        &mut self,
+        host: Host,
+        arguments: &str,
+        delay: Duration,
+    ) -> Result<Option<Output>> {
+        self.log(format!("{host} timeout -s KILL {:.4} lseq {arguments}", delay.as_secs_f64()));
+        let mut child = self.spawn(host, arguments)?;
+        std::thread::sleep(delay);
+        child.kill()?;
+        let (exit, output) = self.finish(child)?;
+        Ok(exit.code().map(|_| output))
+    }
+
+    fn spawn(&self, host: Host, arguments: &str) -> Result<Child> {
+        Ok(self.command(host, arguments).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn()?)
+    }
+
+    fn finish(&mut self, child: Child) -> Result<(ExitStatus, Output)> {
+        let output = child.wait_with_output()?;
         let stdout = String::from_utf8(output.stdout)?;
         let text = format!("{stdout}{}", String::from_utf8(output.stderr)?);
         self.log_output(&text);
@@ -166,8 +237,7 @@ impl Deployment {
             "LSEQ_CONFIG={host}.toml lseq {} & pid[{host}]=$!; sleep 1",
             SERVE.replacen(":0", &format!(":{}", transcript_port(host)), 1)
         ));
-        let mut command = self.command(host, SERVE);
-        let child = command.stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let child = self.spawn(host, SERVE).unwrap();
         self.servers.insert(host, Served::attach(child));
     }
 
@@ -197,32 +267,6 @@ impl Deployment {
         let result: rusqlite::Result<Vec<i64>> = query.query_map([], |row| row.get(0))?.collect();
         self.log(format!("sqlite3 {file} \"{statement}\"  # {result:?}"));
         Ok(result?.first().copied())
-    }
-
-    pub(super) fn back_up(&mut self, backup: &str) -> Result<()> {
-        self.log(format!("sqlite3 {} '.backup {backup}'", self.store));
-        let store = Connection::open(self.env.path(&self.store))?;
-        Ok(store.backup(MAIN_DB, self.env.path(backup), None::<fn(Progress)>)?)
-    }
-
-    /// Restores a backup through SQLite's backup API, which is safe while servers run.
-    pub(super) fn restore_online(&mut self, backup: &str) -> Result<()> {
-        self.log(format!("sqlite3 {} '.restore {backup}'", self.store));
-        let mut store = Connection::open(self.env.path(&self.store))?;
-        Ok(store.restore(MAIN_DB, self.env.path(backup), None::<fn(Progress)>)?)
-    }
-
-    /// Replaces the store's file with a backup. No server may be running.
-    pub(super) fn replace_file(&mut self, backup: &str) -> Result<()> {
-        self.log(format!("rm {0}*; cp {backup} {0}", self.store));
-        for suffix in ["", "-wal", "-shm"] {
-            let path = self.env.path(&format!("{}{suffix}", self.store));
-            if path.try_exists()? {
-                fs::remove_file(path)?;
-            }
-        }
-        fs::copy(self.env.path(backup), self.env.path(&self.store))?;
-        Ok(())
     }
 
     pub(super) fn log(&mut self, line: String) {

@@ -7,7 +7,7 @@ use super::deployment::{Host, SOURCE};
 use super::oracle::Client;
 use super::scenario::{INVOICES, Operator};
 
-const HEADROOM: i64 = 100;
+pub(super) const HEADROOM: i64 = 100;
 const STORE_KEY: &str = "store = ";
 
 #[derive(Clone, Copy, Default, PartialEq)]
@@ -118,6 +118,10 @@ impl Operator {
     }
 
     fn roll_back(&mut self, host: Host) -> Result<()> {
+        // `docs/migration-reference.md`: other hosts may hold evidence that this one cannot see.
+        if self.damaged.contains(INVOICES) && !self.deployment.has_independent_store {
+            self.follow_procedure()?;
+        }
         self.insist(host, INVOICES, &self.migration.command("rollback"))?;
         self.events.push(Event::MigrationRolledBack);
         self.oracle.hand_over(INVOICES, Client::Command(host), Client::Source);

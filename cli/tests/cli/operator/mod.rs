@@ -1,8 +1,12 @@
 //! A seeded operator runs `lseq` and `lseq serve` on several hosts, loses data, and follows the
 //! error messages and `docs/recovery.md`.
 //!
-//! - No client issues an ID again while evidence of it survives where that client looks, and no
-//!   client does after the recovery procedure.
+//! The operator knows the hosts, the sequences and the application's data, and goes on whenever a
+//! command exits with 0.
+//!
+//! - No client issues an ID again after a finished recovery, or while evidence of it survives where
+//!   that client looks. Any other duplicate is excused, and counted.
+//! - A move, and a recovery of keys from complete evidence, leave no gap.
 //! - Following the advice restores service in a bounded number of steps.
 //! - Nothing stops unless data was lost.
 //!
@@ -13,8 +17,12 @@
 mod advice;
 mod clients;
 mod deployment;
+mod files;
+mod incidents;
+mod live;
 mod migration;
 mod oracle;
+mod recover;
 mod runbook;
 mod scenario;
 
@@ -25,12 +33,13 @@ use std::thread;
 
 use anyhow::anyhow;
 
+use self::oracle::Excuse;
 use self::scenario::Operator;
 use crate::seeds::{report, seeds};
 
-const DEFAULT_SEEDS: u64 = 10;
+const DEFAULT_SEEDS: u64 = 24;
 /// A seed spends most of its time waiting for servers to poll the store.
-const PARALLEL_SEEDS: usize = 24;
+const PARALLEL_SEEDS: usize = 48;
 
 /// Something that the default seeds must exercise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -44,6 +53,14 @@ enum Event {
     FileReplaced,
     PlannedRestore,
     RowLost,
+    StoreLost,
+    TablesReplaced,
+    HostLost,
+    BackupUsed,
+    AnsweredComplete,
+    AnsweredIncomplete,
+    RecoveryKilled,
+    MoveKilled,
     Move,
     Drop,
     Cutover,
@@ -55,6 +72,7 @@ const EVENT_KINDS: usize = Event::MigrationRolledBack as usize + 1;
 #[derive(Default)]
 struct Results {
     events: BTreeMap<Event, usize>,
+    excused: BTreeMap<Excuse, usize>,
     /// The transcript of each failed seed.
     failures: BTreeMap<u64, String>,
 }
@@ -66,6 +84,9 @@ fn run(seed: u64, results: &Mutex<Results>) {
     let mut results = results.lock().unwrap();
     for event in &operator.events {
         *results.events.entry(*event).or_default() += 1;
+    }
+    for (excuse, count) in &operator.oracle.excused {
+        *results.excused.entry(*excuse).or_default() += count;
     }
     if let Err(error) = outcome {
         report(&format!("seed {seed}: {error}"));
@@ -84,9 +105,12 @@ fn operator_who_follows_the_advice_never_duplicates_ids() {
             scope.spawn(|| std::iter::from_fn(next).for_each(|seed| run(seed, &results)));
         }
     });
-    let Results { events, failures } = results.into_inner().unwrap();
+    let Results { events, excused, failures } = results.into_inner().unwrap();
     report(&format!("{} of {total} seeds failed; {events:?}", failures.len()));
-    if let Some((seed, transcript)) = failures.iter().min_by_key(|(_, text)| text.len()) {
+    report(&format!("duplicates excused between a loss and its recovery: {excused:?}"));
+    // A duplicate is the most serious failure.
+    let rank = |text: &str| (!text.contains("\n# duplicate"), text.len());
+    if let Some((seed, transcript)) = failures.iter().min_by_key(|(_, text)| rank(text)) {
         panic!("LSEQ_TEST_SEED={seed} has the shortest transcript:\n{transcript}");
     }
     assert!(total < DEFAULT_SEEDS || events.len() == EVENT_KINDS, "an event never occurred");

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 
-use anyhow::{Result, bail};
+use anyhow::{Result, bail, ensure};
 
 use super::deployment::Host;
 
@@ -34,20 +34,35 @@ enum Place {
     Source,
 }
 
-/// The IDs of which a backup has evidence.
-#[derive(Clone)]
-pub(super) struct Snapshot(BTreeSet<(Counter, i64)>);
+/// Why a duplicate is a documented limit. Each applies only between a loss and its recovery.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum Excuse {
+    /// The evidence is on another host, which has not published it.
+    EvidenceOnAnotherHost,
+    /// The evidence was lost with a host.
+    EvidenceLost,
+    /// A server issued an ID that it had reserved before a restore.
+    BufferedBeforeRestore,
+}
+
+/// The IDs of which a snapshot of the store has evidence.
+#[derive(Clone, Default)]
+pub(super) struct Evidence(BTreeSet<(Counter, i64)>);
 
 pub(super) struct Oracle {
     has_independent_store: bool,
     issued: BTreeMap<(Counter, i64), BTreeSet<Place>>,
     /// Servers that may still buffer IDs of a sequence whose reservation the store has lost.
     stale_buffers: BTreeSet<(Host, &'static str)>,
+    /// Whether the store has lost data since the last finished recovery.
+    is_loss_unrecovered: bool,
+    pub(super) excused: BTreeMap<Excuse, usize>,
 }
 
 impl Oracle {
     pub(super) fn new(has_independent_store: bool) -> Self {
-        Self { has_independent_store, issued: BTreeMap::new(), stale_buffers: BTreeSet::new() }
+        let (issued, stale_buffers, is_loss_unrecovered, excused) = Default::default();
+        Self { has_independent_store, issued, stale_buffers, is_loss_unrecovered, excused }
     }
 
     /// Returns the places that a client checks before it issues an ID, and updates afterward.
@@ -62,14 +77,25 @@ impl Oracle {
         [Some(Place::Host(host)), store, independent].into_iter().flatten().collect()
     }
 
-    /// Records an ID. Fails if the client had evidence that it was already issued.
+    /// Records an ID. Fails if it is a duplicate without an excuse.
     pub(super) fn issue(&mut self, client: Client, counter: Counter, id: i64) -> Result<()> {
         let places = self.places(client, counter);
-        let evidence = self.issued.entry((counter, id)).or_default();
-        if let Some(place) = evidence.intersection(&places).next() {
-            bail!("duplicate: {client:?} reissued {counter} {id} despite evidence in {place:?}");
+        if let Some(evidence) = self.issued.get(&(counter, id)) {
+            let duplicate = format!("duplicate: {client:?} reissued {counter} {id}");
+            ensure!(self.is_loss_unrecovered, "{duplicate} although every loss was recovered");
+            ensure!(evidence.is_disjoint(&places), "{duplicate} despite evidence in {evidence:?}");
+            let is_excusable = !self.has_independent_store && client != Client::Source;
+            ensure!(is_excusable, "{duplicate}, which no loss explains");
+            let excuse = if evidence.contains(&Place::Store) {
+                Excuse::BufferedBeforeRestore
+            } else if evidence.is_empty() {
+                Excuse::EvidenceLost
+            } else {
+                Excuse::EvidenceOnAnotherHost
+            };
+            *self.excused.entry(excuse).or_default() += 1;
         }
-        evidence.extend(places);
+        self.issued.entry((counter, id)).or_default().extend(places);
         Ok(())
     }
 
@@ -121,14 +147,29 @@ impl Oracle {
         for evidence in self.issued.values_mut() {
             evidence.insert(Place::Store);
         }
+        self.stale_buffers.clear();
+        self.is_loss_unrecovered = false;
     }
 
-    pub(super) fn back_up(&self) -> Snapshot {
+    pub(super) fn lose_host(&mut self, host: Host) {
+        for evidence in self.issued.values_mut() {
+            evidence.remove(&Place::Host(host));
+        }
+    }
+
+    /// Returns whether a counter was first used in the period that the store has lost.
+    pub(super) fn is_unknown_to_store(&self, counter: Counter) -> bool {
+        let mut ids = self.issued.range((counter, i64::MIN)..=(counter, i64::MAX));
+        self.last_id(counter) != 0 && ids.all(|(_, evidence)| !evidence.contains(&Place::Store))
+    }
+
+    pub(super) fn stored(&self) -> Evidence {
         let stored = self.issued.iter().filter(|(_, evidence)| evidence.contains(&Place::Store));
-        Snapshot(stored.map(|(id, _)| *id).collect())
+        Evidence(stored.map(|(id, _)| *id).collect())
     }
 
-    pub(super) fn restore(&mut self, snapshot: &Snapshot) {
+    pub(super) fn restore(&mut self, snapshot: &Evidence) {
+        self.is_loss_unrecovered = true;
         for (id, evidence) in &mut self.issued {
             evidence.remove(&Place::Store);
             evidence.extend(snapshot.0.contains(id).then_some(Place::Store));

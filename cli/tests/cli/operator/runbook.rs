@@ -1,91 +1,144 @@
-//! The procedure of `docs/recovery.md`.
+//! The procedures of `docs/recovery.md`.
 
-use std::collections::BTreeSet;
+use std::collections::BTreeMap;
 
-use anyhow::{Context as _, Result, bail, ensure};
-use serde_json::{Value, from_str};
+use anyhow::{Context as _, Result, ensure};
+use serde_json::Value;
 
 use super::Event;
-use super::advice::MAX_ROUNDS;
-use super::deployment::Host;
-use super::scenario::{Operator, TICKETS, counters};
-
-const LIST: &str = "sequences.json";
-const KEY_LIST: &str = "tickets.csv";
+use super::deployment::{Host, IS_CURRENT};
+use super::recover::{Answer, Run};
+use super::scenario::{KEYS, ORDERS, Operator, REFUNDS, TICKETS, counters};
+use crate::env::lock_schema;
 
 impl Operator {
+    /// Writes a backup. That may be refused only after a loss.
+    pub(super) fn back_up(&mut self) -> Result<()> {
+        let (host, file) = (self.any_host(), format!("backup{}", self.history.number()));
+        let command = if *IS_CURRENT { format!("backup {file}") } else { "--json list".to_owned() };
+        let output = self.deployment.lseq(host, &command)?;
+        if !*IS_CURRENT {
+            self.deployment.redirect(&output, &file);
+        }
+        ensure!(output.is_success || !self.damaged.is_empty(), "false alarm: the backup failed");
+        self.history.backups.extend(output.is_success.then_some(file));
+        Ok(())
+    }
+
     /// Follows the procedure after an unplanned loss of data.
-    pub(super) fn recover_from_crash(&mut self) -> Result<()> {
-        self.deployment.log("# The procedure after a crash".to_owned());
+    pub(super) fn follow_procedure(&mut self) -> Result<()> {
+        self.deployment.log("# The recovery procedure".to_owned());
         let host = self.any_host();
+        let servers = if self.rng.bool() { self.stop_servers() } else { Vec::new() };
         self.drop_again(host)?;
-        // The evidence will be complete, so the margin must not be what prevents duplicates.
-        let options = if self.rng.bool() { " --margin 0" } else { "" };
-        self.publish()?;
-        self.recover(host, &format!("recover{options}"))?;
-        self.resume(host)
-    }
-
-    /// Follows the procedure for a planned restore.
-    pub(super) fn restore_as_planned(&mut self) -> Result<()> {
-        self.events.push(Event::PlannedRestore);
-        self.deployment.log("# The procedure for a planned restore".to_owned());
-        let (host, servers) = (self.any_host(), self.stop_servers());
-        let mut listed = self.save_lists(host)?;
-        if listed.is_none() {
-            ensure!(!self.damaged.is_empty(), "false alarm: the lists cannot be saved");
-            self.publish()?;
-            self.recover(host, "recover")?;
-            listed = self.save_lists(host)?;
+        if !self.deployment.has_independent_store {
+            for host in self.deployment.hosts.clone() {
+                self.publish(host)?;
+            }
         }
-        let listed = listed.context("dead end: the lists cannot be saved")?;
-        self.restore()?;
-        self.drop_again(host)?;
-        self.publish()?;
-        if listed.contains(TICKETS) {
-            self.recover(host, &format!("recover {TICKETS} --from {LIST} --keys {KEY_LIST}"))?;
+        let mut run = Run::new(host, self.answer(true));
+        if self.rng.u8(..4) > 0 {
+            run.backup = self.rng.choice(&self.history.backups).cloned();
         }
-        let options = if listed.is_empty() { String::new() } else { format!(" --from {LIST}") };
-        self.recover(host, &format!("recover{options}"))?;
+        // A lost host is a reason for `--incomplete` even if the command finds no loss.
+        run.is_answered = run.answer == Answer::Incomplete || self.rng.bool();
+        self.recover(&mut run)?;
+        self.conclude(&run)?;
         self.start_servers(&servers);
         self.resume(host)
     }
 
-    /// Follows the procedure for a move.
-    pub(super) fn move_store(&mut self) -> Result<()> {
+    /// Recovers from the latest backup, which was written after all clients had stopped.
+    pub(super) fn recover_from_final_backup(&mut self) -> Result<()> {
+        if !*IS_CURRENT {
+            return self.follow_procedure();
+        }
+        let mut run = Run::new(self.any_host(), Answer::Complete);
+        (run.backup, run.is_answered) = (self.history.backups.last().cloned(), true);
+        self.drop_again(run.host)?;
+        self.recover(&mut run)?;
+        self.conclude(&run)?;
+        self.resume(run.host)
+    }
+
+    /// Runs the `lseq recover` command that a refusal of `sequence` recommends. The other hosts have
+    /// not published.
+    pub(super) fn recover_as_advised(
+        &mut self,
+        host: Host,
+        sequence: &'static str,
+        command: &str,
+    ) -> Result<()> {
+        let mut run = Run::new(host, self.answer(false));
+        let arguments = command.split(' ').skip(1).filter(|word| *word != "--execute");
+        run.arguments = arguments.map(str::to_owned).collect();
+        self.recover(&mut run)?;
+        self.oracle.publish(host, sequence);
+        let is_whole = run.arguments.iter().all(|word| word.starts_with("--"));
+        if is_whole && (run.is_answered || self.deployment.has_independent_store) {
+            self.conclude(&run)?;
+            self.resume(host)?;
+        } else if self.deployment.has_independent_store && self.live.contains(sequence) {
+            self.confirm_service(sequence)?;
+        }
+        Ok(())
+    }
+
+    /// Returns a truthful answer to whether the evidence is complete.
+    fn answer(&self, have_hosts_published: bool) -> Answer {
+        let is_complete = have_hosts_published && !self.history.has_lost_host;
+        if is_complete || self.deployment.has_independent_store {
+            Answer::Complete
+        } else {
+            Answer::Incomplete
+        }
+    }
+
+    /// Recovers from any loss and stops all servers. Returns their hosts.
+    pub(super) fn prepare_planned_change(&mut self) -> Result<Vec<Host>> {
+        let hosts = self.stop_servers();
+        if !self.damaged.is_empty() {
+            self.follow_procedure()?;
+        }
+        Ok(hosts)
+    }
+
+    /// Uses a key, which must continue without a gap if the next recovery has complete evidence.
+    pub(super) fn expect_gapless_key(&mut self) -> Result<()> {
+        if *IS_CURRENT && self.damaged.is_empty() && self.live.contains(TICKETS) {
+            let (host, key) = (self.any_host(), self.rng.choice(KEYS).unwrap());
+            self.history.gapless = Some((key, self.probe(host, key)?));
+        }
+        Ok(())
+    }
+
+    /// Moves all sequences to the store `target`.
+    pub(super) fn move_store(&mut self, target: String) -> Result<()> {
         self.events.push(Event::Move);
-        self.deployment.log("# The procedure for a move".to_owned());
-        let (host, servers) = (self.any_host(), self.stop_servers());
-        self.drop_again(host)?;
-        self.publish()?;
-        self.recover(host, "recover")?;
-        for name in self.live.clone() {
-            self.deployment.succeed(host, &format!("drop {name} --yes"))?;
+        let (servers, host) = (self.prepare_planned_change()?, self.any_host());
+        let sequence = *self.rng.choice(&self.live).unwrap();
+        let counter = self.rng.choice(counters(sequence)).unwrap();
+        self.history.gapless = Some((counter, self.probe(host, counter)?));
+        let command = format!("move --to {target}{} --wait 0s", self.deployment.replication());
+        let schema_lock = self.deployment.is_cluster().then(lock_schema);
+        self.deployment.succeed(host, &command)?;
+        let command = format!("{command} --execute");
+        if !self.interrupt(host, &command, Event::MoveKilled)? {
+            self.deployment.succeed(host, &command)?;
         }
-        let listed = self.save_lists(host)?.context("dead end: the lists cannot be saved")?;
-        self.deployment.switch_to_new_store()?;
-        for name in listed {
-            let keys = if name == TICKETS { format!(" --keys {KEY_LIST}") } else { String::new() };
-            self.recover(host, &format!("recover {name} --from {LIST}{keys} --revive --margin 0"))?;
-        }
-        self.drop_again(host)?;
+        drop(schema_lock);
+        let other = self.any_host();
+        let output = self.deployment.lseq(other, &format!("alloc {counter}"))?;
+        ensure!(!output.is_success, "the old store still issues {counter}");
+        self.deployment.configure(target);
+        self.history.has_lost_host = false;
         self.migration.may_be_outdated = true;
+        // The other hosts' watermarks belong to the old store.
+        for other in self.deployment.hosts.clone().into_iter().filter(|other| *other != host) {
+            self.oracle.lose_host(other);
+        }
         self.start_servers(&servers);
         self.resume(host)
-    }
-
-    /// Saves the sequences and the keys, and returns the listed names unless a command refuses.
-    fn save_lists(&mut self, host: Host) -> Result<Option<BTreeSet<String>>> {
-        let list = self.deployment.lseq(host, "--json list")?;
-        self.deployment.redirect(&list, LIST);
-        let name = |line| Some(from_str::<Value>(line).ok()?["sequence"].as_str()?.to_owned());
-        let names: BTreeSet<_> = list.stdout.lines().filter_map(name).collect();
-        if list.is_success && names.contains(TICKETS) {
-            let keys = self.deployment.lseq(host, &format!("keys {TICKETS}"))?;
-            self.deployment.redirect(&keys, KEY_LIST);
-            return Ok(keys.is_success.then_some(names));
-        }
-        Ok(list.is_success.then_some(names))
     }
 
     /// Repeats each drop. This is refused if the drop has survived or the row is missing.
@@ -96,91 +149,50 @@ impl Operator {
         Ok(())
     }
 
-    fn publish(&mut self) -> Result<()> {
-        if !self.deployment.has_independent_store {
-            for host in self.deployment.hosts.clone() {
-                self.deployment.succeed(host, "recover --publish")?;
-            }
+    fn publish(&mut self, host: Host) -> Result<()> {
+        let output = self.deployment.lseq(host, "recover --publish")?;
+        if !output.is_success {
+            ensure!(output.text.contains("--all-watermarks"), "dead end: {host} cannot publish");
+            self.deployment.succeed(host, "recover --publish --all-watermarks")?;
         }
         Ok(())
     }
 
-    /// Runs `lseq recover` with `--execute`, and resolves what it reports until it succeeds.
-    pub(super) fn recover(&mut self, host: Host, command: &str) -> Result<()> {
-        let mut command = command.to_owned();
-        for _ in 0..MAX_ROUNDS {
-            // To save time, the operator usually skips the dry run.
-            if self.rng.u8(..4) == 0 {
-                self.deployment.lseq(host, &command)?;
-            }
-            let output = self.deployment.lseq(host, &format!("{command} --execute"))?;
-            // Step 4: a sequence that stays dropped is skipped unless a key is behind.
-            let is_skipped = output.stdout.starts_with(&format!("{TICKETS}: skipped"))
-                && command.contains(KEY_LIST)
-                && self.dropped.contains(TICKETS);
-            let mut is_done = output.is_success || is_skipped;
-            for (sequence, concern) in concerns(&output.stdout) {
-                // An old list still shows the drop of a sequence that has just been revived.
-                let is_intact = output.stdout.contains(&format!("{sequence}: no rollback found"));
-                if is_intact && concern.contains("saved list") && self.live.contains(sequence) {
-                    continue;
+    /// Compares the recovered sequences with those that the application has, and corrects them.
+    fn conclude(&mut self, run: &Run) -> Result<()> {
+        let mut is_dropped = BTreeMap::new();
+        for line in self.deployment.succeed(run.host, "--json list")?.lines() {
+            let row: Value = serde_json::from_str(line)?;
+            let name = row["sequence"].as_str().context("no name")?;
+            is_dropped.insert(name.to_owned(), row["retired"] == true);
+        }
+        for name in self.sequences() {
+            match is_dropped.get(name) {
+                None => {
+                    let arguments = self.describe(name);
+                    self.recover(&mut run.only(name, &arguments))?;
                 }
-                is_done &= !self.resolve(host, sequence, concern, &mut command)?;
-            }
-            if output.stdout.contains(&format!("{TICKETS}: ")) {
-                self.are_keys_stopped &= !is_done;
-            }
-            if is_done {
-                return Ok(());
+                Some(true) if self.live.contains(name) => {
+                    self.recover(&mut run.only(name, "--revive"))?;
+                }
+                Some(_) => {}
             }
         }
-        bail!("dead end: the advice does not make `lseq {command}` succeed")
+        self.drop_again(run.host)
     }
 
-    /// Does what a blocker or a warning says. Returns whether `command` must run again.
-    fn resolve(
-        &mut self,
-        host: Host,
-        sequence: &str,
-        concern: &str,
-        command: &mut String,
-    ) -> Result<bool> {
-        let is_blocker = concern.starts_with("blocker");
-        let is_named = command.split(' ').any(|word| word == sequence);
-        let flags = if concern.contains("`lseq alter`") {
-            self.widen(host)?;
-            return Ok(true);
-        } else if concern.contains("--revive") && self.live.contains(sequence) {
-            "--revive"
-        } else if concern.contains("`lseq drop`") && self.dropped.contains(sequence) {
-            // This is refused as long as a blocker keeps the row from being restored.
-            self.deployment.lseq(host, &format!("drop {sequence} --yes"))?;
-            return Ok(false);
-        } else if !is_blocker {
-            return Ok(false);
-        } else if concern.contains("--revive") {
-            self.deployment.succeed(host, &format!("drop {sequence} --yes"))?;
-            return Ok(true);
-        } else if concern.contains("--without-keys") && self.rng.bool() {
-            "--without-keys"
-        } else if concern.contains("--keys") {
-            self.write_keys("data.csv", 0);
-            "--keys data.csv"
-        } else if concern.contains("--yes") {
-            "--yes"
-        } else {
-            bail!("dead end: the operator cannot resolve `{concern}`");
+    /// Returns the options that restore a sequence that no source knows.
+    pub(super) fn describe(&mut self, sequence: &'static str) -> String {
+        let definition = match sequence {
+            TICKETS => return format!("--per-key {}", self.list_keys()),
+            ORDERS => format!("--max {}", self.max_order),
+            REFUNDS => "--increment -2".to_owned(),
+            _ => "--increment 1".to_owned(),
         };
-        if is_named || matches!(flags, "--without-keys" | "--yes") {
-            command.extend([" ", flags]);
-        } else {
-            let options = command.strip_prefix("recover").unwrap();
-            self.recover(host, &format!("recover {sequence}{options} {flags}"))?;
-        }
-        Ok(true)
+        format!("{definition} --above {}", self.stored_id(sequence))
     }
 
-    /// Checks the final conditions of the procedure, and that every client works again.
+    /// Checks the final conditions of a procedure, and that every client works again.
     fn resume(&mut self, host: Host) -> Result<()> {
         self.deployment.has_missing_rows = false;
         self.deployment.succeed(host, "list")?;
@@ -188,31 +200,13 @@ impl Operator {
             let output = self.deployment.lseq(host, &format!("alloc {}", counters(name)[0]))?;
             ensure!(!output.is_success, "{name} is in service although it was dropped");
         }
-        self.deployment.succeed(host, "doctor")?;
+        // On a cluster, `doctor` also judges the servers' settings.
+        if !self.deployment.is_cluster() {
+            self.deployment.succeed(host, "doctor")?;
+        }
         self.events.push(Event::ProcedureFollowed);
         self.oracle.complete_recovery();
-        // Step 6: until its next poll, a server may issue what it reserved from a rolled-back row.
-        for host in self.deployment.serving() {
-            for sequence in self.live.iter().filter(|name| **name != TICKETS) {
-                self.oracle.set_stale(host, sequence, true);
-            }
-        }
         self.damaged.clear();
         self.live.clone().into_iter().try_for_each(|sequence| self.confirm_service(sequence))
     }
-}
-
-/// Returns each blocker and warning in the output of `lseq recover`, with its sequence.
-fn concerns(output: &str) -> Vec<(&str, &str)> {
-    let (mut sequence, mut concerns) = ("", Vec::new());
-    for line in output.lines() {
-        match line.strip_prefix("  ") {
-            None => sequence = line.split(':').next().unwrap(),
-            Some(detail) if detail.starts_with("blocker") || detail.starts_with("warning") => {
-                concerns.push((sequence, detail));
-            }
-            Some(_) => {}
-        }
-    }
-    concerns
 }

@@ -7,9 +7,10 @@ use fastrand::Rng;
 use rustix::process::Signal;
 
 use super::Event;
-use super::deployment::{Deployment, Host};
+use super::deployment::{Deployment, Host, IS_CURRENT};
+use super::incidents::History;
 use super::migration::Migration;
-use super::oracle::{Counter, Oracle, Snapshot, sequence_of};
+use super::oracle::{Counter, Oracle, sequence_of};
 
 const STEPS: usize = 25;
 
@@ -25,12 +26,6 @@ pub(super) const KEYS: [Counter; 3] = ["tickets:acme", "tickets:globex", "ticket
 
 pub(super) fn counters(sequence: &'static str) -> Vec<Counter> {
     if sequence == TICKETS { KEYS.to_vec() } else { vec![sequence] }
-}
-
-#[derive(Clone)]
-struct Backup {
-    file: String,
-    evidence: Snapshot,
 }
 
 pub(super) struct Operator {
@@ -49,16 +44,22 @@ pub(super) struct Operator {
     pub(super) max_order: i64,
     pub(super) migration: Migration,
     pub(super) events: Vec<Event>,
-    backups: Vec<Backup>,
+    pub(super) history: History,
 }
 
 impl Operator {
     pub(super) fn new(seed: u64) -> Self {
         let mut rng = Rng::with_seed(seed);
-        let (hosts, has_independent_store) = (('a'..=rng.char('b'..='c')).collect(), rng.bool());
+        // The evidence can be incomplete only without an independent store.
+        let (hosts, has_independent_store) =
+            (('a'..=rng.char('b'..='c')).collect(), rng.u8(..3) == 0);
+        Self::of(Deployment::new(hosts, has_independent_store, "sqlite:ids.db".to_owned()), rng)
+    }
+
+    pub(super) fn of(deployment: Deployment, rng: Rng) -> Self {
         Self {
-            deployment: Deployment::new(hosts, has_independent_store),
-            oracle: Oracle::new(has_independent_store),
+            oracle: Oracle::new(deployment.has_independent_store),
+            deployment,
             rng,
             live: BTreeSet::new(),
             dropped: BTreeSet::new(),
@@ -67,7 +68,7 @@ impl Operator {
             max_order: 1000,
             migration: Migration::default(),
             events: Vec::new(),
-            backups: Vec::new(),
+            history: History::default(),
         }
     }
 
@@ -82,7 +83,7 @@ impl Operator {
         if self.rng.u8(..4) > 0 {
             self.create(TICKETS)?;
         }
-        self.back_up()?;
+        self.take_snapshot()?;
         self.restart_server();
         // A generator for each step keeps one server's timing from changing all later steps.
         for rng in std::iter::repeat_with(|| self.rng.fork()).take(STEPS).collect::<Vec<_>>() {
@@ -90,7 +91,7 @@ impl Operator {
             self.step(other)?;
         }
         if !self.damaged.is_empty() {
-            self.recover_from_crash()?;
+            self.follow_procedure()?;
         }
         Ok(())
     }
@@ -99,17 +100,18 @@ impl Operator {
         let sequence = if self.rng.bool() { TICKETS } else { other };
         let counter = self.rng.choice(counters(sequence)).unwrap();
         let is_live = self.live.contains(sequence);
-        match self.rng.u8(..100) {
-            0..7 if self.deployment.has_missing_rows => Ok(()),
-            0..7 => self.back_up(),
-            7..17 => self.restore(),
-            17..21 if self.live.is_empty() => Ok(()),
-            17..19 => self.restore_as_planned(),
-            19..21 => {
-                self.move_store()?;
-                self.backups.clear();
-                self.back_up()
-            }
+        match self.rng.u8(..114) {
+            0..6 if self.deployment.has_missing_rows => Ok(()),
+            0..6 => self.take_snapshot(),
+            6..15 => self.restore(),
+            15..21 | 100..109 if self.live.is_empty() => Ok(()),
+            15..17 => self.restore_as_planned(),
+            17..21 if !*IS_CURRENT => Ok(()),
+            17..19 => self.move_to_new_file(),
+            19..21 => self.replace_tables(),
+            100..103 => self.lose_store(),
+            103..109 => self.back_up(),
+            109..114 => self.lose_host(),
             21..27 => {
                 self.restart_server();
                 Ok(())
@@ -126,6 +128,9 @@ impl Operator {
             55..59 => self.lose_row(counter),
             59..78 => self.allocate_from_server(counter),
             78..82 => self.inspect(counter),
+            82..86 if self.damaged.is_empty() && sequence != ORDERS => {
+                self.allocate_everywhere(counter)
+            }
             _ => self.allocate(counter),
         }
     }
@@ -135,7 +140,7 @@ impl Operator {
     }
 
     /// Creates a sequence as a deployment script would, whether or not it exists.
-    fn create(&mut self, sequence: &'static str) -> Result<()> {
+    pub(super) fn create(&mut self, sequence: &'static str) -> Result<()> {
         let definition = if sequence == TICKETS { "--per-key" } else { "--increment -2" };
         self.live.insert(sequence);
         let host = self.any_host();
@@ -144,9 +149,14 @@ impl Operator {
     }
 
     fn alter(&mut self) -> Result<()> {
-        self.max_order += 1000;
-        let host = self.any_host();
-        self.attempt(host, ORDERS, &format!("alter {ORDERS} --max {}", self.max_order)).map(drop)
+        let (host, max) = (self.any_host(), self.raise_max_order());
+        self.attempt(host, ORDERS, &format!("alter {ORDERS} --max {max}")).map(drop)
+    }
+
+    /// Chooses a new maximum for `orders`, which leaves room for any margin.
+    pub(super) fn raise_max_order(&mut self) -> i64 {
+        self.max_order += 1000 + self.oracle.last_id(ORDERS);
+        self.max_order
     }
 
     fn advance(&mut self, counter: Counter) -> Result<()> {
@@ -166,7 +176,7 @@ impl Operator {
     fn import(&mut self) -> Result<()> {
         let (host, distance) = (self.any_host(), self.rng.i64(1..200));
         let last_ids = KEYS.map(|key| self.oracle.last_id(key));
-        self.write_keys("import.csv", distance);
+        self.write_keys("import.csv", KEYS.map(|key| (key, self.oracle.last_id(key) + distance)));
         if self.attempt(host, TICKETS, &format!("import {TICKETS} import.csv"))?.is_some() {
             for (key, last) in KEYS.into_iter().zip(last_ids) {
                 self.oracle.skip(key, last + 1..=last + distance);
@@ -175,13 +185,14 @@ impl Operator {
         Ok(())
     }
 
-    /// Writes a key list in which each key is `distance` past its last ID.
-    pub(super) fn write_keys(&mut self, file: &str, distance: i64) {
-        let line = |counter: Counter| {
-            let key = counter.split_once(':').unwrap().1;
-            format!("{key},{}\n", self.oracle.last_id(counter) + distance)
-        };
-        self.deployment.write(file, &KEYS.map(line).concat());
+    /// Writes a key list.
+    pub(super) fn write_keys(
+        &mut self,
+        file: &str,
+        keys: impl IntoIterator<Item = (Counter, i64)>,
+    ) {
+        let line = |(key, id): (Counter, i64)| format!("{},{id}\n", key.split_once(':').unwrap().1);
+        self.deployment.write(file, &keys.into_iter().map(line).collect::<String>());
     }
 
     fn drop_sequence(&mut self, sequence: &'static str) -> Result<()> {
@@ -198,7 +209,7 @@ impl Operator {
     fn revive(&mut self, sequence: &'static str) -> Result<()> {
         let (host, counter) = (self.any_host(), counters(sequence)[0]);
         if self.damaged.contains(sequence) {
-            // Step 2: a server that saw the drop does not accept a restore as its revival.
+            // A server that saw the drop does not accept a restore as its revival.
             self.deployment.lseq(host, &format!("drop {sequence} --yes"))?;
         }
         self.dropped.remove(sequence);
@@ -230,55 +241,5 @@ impl Operator {
             self.deployment.stop_server(host, Signal::TERM);
         }
         hosts
-    }
-
-    fn back_up(&mut self) -> Result<()> {
-        let file = format!("backup{}-{}", self.backups.len() + 1, self.deployment.store);
-        self.deployment.back_up(&file)?;
-        self.backups.push(Backup { file, evidence: self.oracle.back_up() });
-        Ok(())
-    }
-
-    /// Sets the store back to one of its backups.
-    pub(super) fn restore(&mut self) -> Result<()> {
-        let backup = self.rng.choice(&self.backups).unwrap().clone();
-        if self.rng.u8(..3) == 0 {
-            self.events.push(Event::FileReplaced);
-            let hosts = self.stop_servers();
-            self.deployment.replace_file(&backup.file)?;
-            self.start_servers(&hosts);
-        } else {
-            self.events.push(Event::OnlineRestore);
-            self.deployment.restore_online(&backup.file)?;
-            for host in self.deployment.serving() {
-                for sequence in [ORDERS, REFUNDS, INVOICES] {
-                    self.oracle.set_stale(host, sequence, true);
-                }
-            }
-        }
-        self.oracle.restore(&backup.evidence);
-        self.damaged.extend(self.live.union(&self.dropped));
-        self.are_keys_stopped = false;
-        self.migration.may_be_outdated = true;
-        Ok(())
-    }
-
-    /// Deletes the row of a sequence or a key, or all rows.
-    fn lose_row(&mut self, counter: Counter) -> Result<()> {
-        self.events.push(Event::RowLost);
-        let sequence = sequence_of(counter);
-        let condition = match self.rng.choice([Some(counter), Some(sequence), None]).unwrap() {
-            Some(name) => format!(" WHERE name = '{name}'"),
-            None => {
-                self.damaged.extend(self.live.union(&self.dropped));
-                String::new()
-            }
-        };
-        self.damaged.insert(sequence);
-        self.migration.may_be_outdated |= self.damaged.contains(INVOICES);
-        self.deployment.has_missing_rows = true;
-        let store = self.deployment.store.clone();
-        self.deployment.sql(&store, &format!("DELETE FROM counters{condition}"))?;
-        Ok(())
     }
 }

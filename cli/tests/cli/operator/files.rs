@@ -1,0 +1,113 @@
+//! Copies, restores and destroys the files of a deployment on SQLite.
+
+use std::fs;
+use std::path::Path;
+
+use anyhow::Result;
+use crc::{CRC_64_XZ, Crc};
+use rusqlite::backup::Progress;
+use rusqlite::{Connection, MAIN_DB};
+
+use super::deployment::{Deployment, Host, INDEPENDENT_STORE};
+
+/// The instance of every SQLite store.
+const NIL: &str = "00000000-0000-0000-0000-000000000000";
+
+impl Deployment {
+    pub(super) fn store_file(&self) -> String {
+        self.store.strip_prefix("sqlite:").unwrap().to_owned()
+    }
+
+    pub(super) fn copy_store(&mut self, snapshot: &str) -> Result<()> {
+        self.log(format!("sqlite3 {} '.backup {snapshot}'", self.store_file()));
+        let store = Connection::open(self.path(&self.store_file()))?;
+        Ok(store.backup(MAIN_DB, self.path(snapshot), None::<fn(Progress)>)?)
+    }
+
+    /// Restores a snapshot through SQLite's backup API, which is safe while servers run.
+    pub(super) fn restore_online(&mut self, snapshot: &str) -> Result<()> {
+        self.log(format!("sqlite3 {} '.restore {snapshot}'", self.store_file()));
+        let mut store = Connection::open(self.path(&self.store_file()))?;
+        Ok(store.restore(MAIN_DB, self.path(snapshot), None::<fn(Progress)>)?)
+    }
+
+    /// Replaces the store's file with a snapshot. No server may be running.
+    pub(super) fn replace_file(&mut self, snapshot: &str) -> Result<()> {
+        self.remove_store()?;
+        self.log(format!("cp {snapshot} {}", self.store_file()));
+        fs::copy(self.path(snapshot), self.path(&self.store_file()))?;
+        Ok(())
+    }
+
+    /// Deletes the store. No server may be running.
+    pub(super) fn remove_store(&mut self) -> Result<()> {
+        self.log(format!("rm {}*", self.store_file()));
+        for suffix in ["", "-wal", "-shm"] {
+            let path = self.path(&format!("{}{suffix}", self.store_file()));
+            if path.try_exists()? {
+                fs::remove_file(path)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Gives a host an empty watermark directory.
+    pub(super) fn replace_directory(&mut self, host: Host) -> Result<()> {
+        self.log(format!("rm -r {host}; mkdir {host}"));
+        let directory = self.path(&host.to_string());
+        fs::remove_dir_all(&directory)?;
+        Ok(fs::create_dir(directory)?)
+    }
+
+    /// Attributes all watermarks to another store instance. On a cluster, new tables have that
+    /// effect, but the instance of a SQLite store never changes. No server may be running.
+    pub(super) fn relabel_watermarks(&mut self, number: u32) -> Result<()> {
+        let old = format!("{number:08x}-1111-4111-8111-111111111111");
+        self.log(format!("# Change the instance of all watermarks from nil to {old}"));
+        for store in [&self.store_file(), INDEPENDENT_STORE].map(|file| self.path(file)) {
+            if store.try_exists()? {
+                relabel_database(&store, "watermarks", &old)?;
+            }
+        }
+        for host in &self.hosts {
+            for scope in fs::read_dir(self.path(&host.to_string()))? {
+                for file in fs::read_dir(scope?.path())? {
+                    let path = file?.path();
+                    if path.ends_with("keys.db") {
+                        relabel_database(&path, "scopes", &old)?;
+                    } else if path.extension().is_some_and(|extension| extension == "wm") {
+                        relabel_log(&path, &old)?;
+                    }
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Relabels the watermarks in a database, and the scopes of keys in the table `scopes`.
+fn relabel_database(path: &Path, scopes: &str, old: &str) -> Result<()> {
+    let database = Connection::open(path)?;
+    if !database.table_exists(None, "watermarks")? {
+        return Ok(());
+    }
+    database.execute_batch(&format!(
+        "UPDATE watermarks SET watermark = replace(watermark, ' {NIL} ', ' {old} ');
+         UPDATE {scopes} SET scope = replace(scope, '{NIL}', '{old}')"
+    ))?;
+    if database.column_exists(None, "watermarks", "lineage")? {
+        let lineage = format!("replace(lineage, '{NIL}/', '{old}/')");
+        database.execute(&format!("UPDATE watermarks SET lineage = {lineage}"), [])?;
+    }
+    Ok(())
+}
+
+fn relabel_log(path: &Path, old: &str) -> Result<()> {
+    let record = |(_, body): (&str, &str)| {
+        let body = body.replace(&format!(" {NIL} "), &format!(" {old} "));
+        format!("\n{:016x}\t{body}\n", Crc::<u64>::new(&CRC_64_XZ).checksum(body.as_bytes()))
+    };
+    let log = fs::read_to_string(path)?;
+    let records = log.lines().filter_map(|line| line.split_once('\t')).map(record);
+    Ok(fs::write(path, records.collect::<String>())?)
+}

@@ -1,0 +1,288 @@
+//! Runs `lseq recover`, and settles its blockers with what a person could know.
+
+use anyhow::{Context as _, Result, bail, ensure};
+use serde_json::Value;
+
+use super::Event;
+use super::advice::MAX_ROUNDS;
+use super::deployment::{Host, IS_CURRENT};
+use super::migration::HEADROOM;
+use super::oracle::Counter;
+use super::scenario::{INVOICES, KEYS, ORDERS, Operator, REFUNDS, TICKETS};
+
+/// The application's data lacks at most this many of a counter's last IDs.
+const MAX_UNSTORED: i64 = 40;
+const DEFAULT_MARGIN: i64 = 1_000_000;
+const DEFAULT_KEY_MARGIN: i64 = 100;
+const KEY_LIST: &str = "data.csv";
+
+/// Whether the evidence is complete.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Answer {
+    Complete,
+    Incomplete,
+}
+
+/// A `lseq recover` command, to which the operator adds options until it succeeds.
+#[derive(Clone)]
+pub(super) struct Run {
+    pub(super) host: Host,
+    pub(super) arguments: Vec<String>,
+    pub(super) backup: Option<String>,
+    /// The truth, which the command is told only if `is_answered`.
+    pub(super) answer: Answer,
+    pub(super) is_answered: bool,
+    /// Whether the command has asked for `--margin`.
+    needs_margin: bool,
+}
+
+impl Run {
+    pub(super) fn new(host: Host, answer: Answer) -> Self {
+        let (arguments, backup, is_answered, needs_margin) = Default::default();
+        Self { host, arguments, backup, answer, is_answered, needs_margin }
+    }
+
+    /// Returns this command for one sequence, with more options.
+    pub(super) fn only(&self, sequence: &str, options: &str) -> Self {
+        let mut run = self.clone();
+        if !self.has(sequence) {
+            run.arguments.insert(0, sequence.to_owned());
+        }
+        run.arguments.push(options.to_owned());
+        run
+    }
+
+    fn has(&self, argument: &str) -> bool {
+        self.arguments.iter().any(|given| given == argument)
+    }
+
+    fn add(&mut self, option: &str) {
+        if !self.has(option) {
+            self.arguments.push(option.to_owned());
+        }
+    }
+}
+
+struct Blocker {
+    sequence: &'static str,
+    id: String,
+    message: String,
+}
+
+/// How the operator settles a blocker.
+enum Remedy {
+    /// Runs the command again, since it or the store has changed.
+    Repeat,
+    /// Runs the command for the blocked sequence alone, with these options.
+    ByName(String),
+}
+
+impl Operator {
+    /// Runs `lseq recover` until it exits with 0 for every sequence.
+    pub(super) fn recover(&mut self, run: &mut Run) -> Result<()> {
+        for sequence in self.sequences() {
+            self.history.note_use(sequence);
+        }
+        // A dry run finds the blockers without waiting for servers.
+        let mut is_dry = self.wait() != "0s" || self.rng.bool();
+        for _ in 0..2 * MAX_ROUNDS {
+            let mut command = self.command(run);
+            if !is_dry {
+                command.push_str(" --execute");
+                self.note_execution(run);
+                if self.wait() == "0s"
+                    && self.interrupt(
+                        run.host,
+                        &format!("{command} --wait 0s"),
+                        Event::RecoveryKilled,
+                    )?
+                {
+                    self.note_recovered(run);
+                    return Ok(());
+                }
+                command = format!("{command} --wait {}", self.wait());
+            }
+            let output = self.deployment.lseq(run.host, &command)?;
+            let blockers = blockers(&output.stdout)?;
+            if output.is_success && !is_dry {
+                self.note_recovered(run);
+                return Ok(());
+            }
+            if !output.is_success && blockers.is_empty() {
+                // No source knows a sequence, or the named one is dropped.
+                let is_idle = output.text.contains("found no sequences")
+                    || output.stdout.contains(r#""action":"skip""#);
+                ensure!(is_idle, "dead end: `lseq {command}` fails without a blocker");
+                return Ok(());
+            }
+            let (mut is_repeated, mut by_name) = (false, Vec::new());
+            for blocker in blockers {
+                match self.settle(run, &blocker)? {
+                    Remedy::Repeat => is_repeated = true,
+                    Remedy::ByName(options) => by_name.push((blocker.sequence, options)),
+                }
+            }
+            by_name.dedup_by_key(|(sequence, _)| *sequence);
+            match &by_name[..] {
+                _ if is_repeated => {}
+                [(sequence, options)] if run.has(sequence) => run.add(options),
+                _ if is_dry => is_dry = false,
+                _ => {
+                    // The command has recovered the sequences that were not blocked.
+                    let mut runs = by_name.iter().map(|(name, options)| run.only(name, options));
+                    return runs.try_for_each(|mut run| self.recover(&mut run));
+                }
+            }
+        }
+        bail!("dead end: the advice does not make `lseq {}` succeed", self.command(run))
+    }
+
+    /// Sometimes starts a command and kills it at a random moment. Returns whether it succeeded
+    /// before that.
+    pub(super) fn interrupt(&mut self, host: Host, command: &str, event: Event) -> Result<bool> {
+        if self.rng.bool() || !*IS_CURRENT {
+            return Ok(false);
+        }
+        let delay = self.deployment.last_duration.mul_f64(0.3 + 1.5 * self.rng.f64());
+        let output = self.deployment.kill(host, command, delay)?;
+        self.events.extend(output.is_none().then_some(event));
+        Ok(output.is_some_and(|output| output.is_success))
+    }
+
+    /// Returns the time that running servers get, which is the default on a cluster.
+    fn wait(&self) -> &'static str {
+        let is_idle = self.deployment.has_independent_store || self.deployment.serving().is_empty();
+        if is_idle { "0s" } else { "5s" }
+    }
+
+    fn note_execution(&mut self, run: &Run) {
+        self.events.extend(run.backup.is_some().then_some(Event::BackupUsed));
+        self.events.extend(run.is_answered.then_some(match run.answer {
+            Answer::Complete => Event::AnsweredComplete,
+            Answer::Incomplete => Event::AnsweredIncomplete,
+        }));
+        if run.answer == Answer::Incomplete {
+            self.history.gapless = None;
+        }
+    }
+
+    fn note_recovered(&mut self, run: &Run) {
+        let is_other = [ORDERS, REFUNDS, INVOICES].iter().any(|name| run.has(name));
+        self.are_keys_stopped &= is_other && !run.is_answered;
+    }
+
+    fn command(&self, run: &Run) -> String {
+        let mut words = vec!["--json recover".to_owned()];
+        words.extend(run.arguments.iter().cloned());
+        words.extend(run.backup.iter().map(|file| format!("--from {file}")));
+        let margin = self.sufficient_margin(&[ORDERS, REFUNDS, INVOICES]) + HEADROOM;
+        let key_margin = self.sufficient_margin(&KEYS);
+        match (run.is_answered.then_some(run.answer), *IS_CURRENT) {
+            (None, _) => {}
+            (Some(Answer::Complete), true) => words.push("--complete".to_owned()),
+            (Some(Answer::Incomplete), true) => {
+                words.push("--incomplete".to_owned());
+                let has_margin = run.needs_margin || margin > DEFAULT_MARGIN;
+                words.extend(has_margin.then(|| format!("--margin {margin}")));
+                let has_key_margin = has_margin || key_margin > DEFAULT_KEY_MARGIN;
+                words.extend(has_key_margin.then(|| format!("--key-margin {key_margin}")));
+            }
+            (Some(Answer::Complete), false) => words.push("--margin 0".to_owned()),
+            (Some(Answer::Incomplete), false) => {
+                words.push(format!("--all-keys --margin {}", margin.max(key_margin)));
+            }
+        }
+        words.join(" ")
+    }
+
+    /// Does what a blocker says. Fails unless its message names that remedy.
+    fn settle(&mut self, run: &mut Run, blocker: &Blocker) -> Result<Remedy> {
+        let Blocker { sequence, id, message } = blocker;
+        let (named, remedy) = match id.as_str() {
+            "foreign-watermark" => {
+                run.add("--all-watermarks");
+                ("--all-watermarks", Remedy::Repeat)
+            }
+            "large-jump" => {
+                run.add("--yes");
+                ("--yes", Remedy::Repeat)
+            }
+            "unanswered" => {
+                run.is_answered = true;
+                ("--incomplete", Remedy::Repeat)
+            }
+            "small-margin" if !run.needs_margin => {
+                (run.is_answered, run.needs_margin) = (true, true);
+                ("--margin", Remedy::Repeat)
+            }
+            "out-of-bounds" | "exhausted" | "small-margin" if *sequence == ORDERS => {
+                if message.contains("--max") && !message.contains("lseq alter") {
+                    ("--max", Remedy::ByName(format!("--max {}", self.raise_max_order())))
+                } else {
+                    self.widen(run.host)?;
+                    ("lseq alter", Remedy::Repeat)
+                }
+            }
+            "dropped-in-list" if self.live.contains(sequence) => {
+                ("--revive", Remedy::ByName("--revive".to_owned()))
+            }
+            "dropped-in-list" => {
+                self.deployment.succeed(run.host, &format!("drop {sequence} --yes"))?;
+                ("", Remedy::Repeat)
+            }
+            "no-definition" | "no-evidence" => ("--", Remedy::ByName(self.describe(sequence))),
+            "no-key-evidence" => {
+                let has_new_keys = KEYS.iter().any(|key| self.oracle.is_unknown_to_store(key));
+                if (run.answer == Answer::Complete || !has_new_keys) && self.rng.bool() {
+                    ("--without-keys", Remedy::ByName("--without-keys".to_owned()))
+                } else {
+                    ("--keys", Remedy::ByName(self.list_keys()))
+                }
+            }
+            "keys-without-evidence" => {
+                ("--without-keys", Remedy::ByName("--without-keys".to_owned()))
+            }
+            _ => bail!("dead end: the operator cannot settle `{id}`"),
+        };
+        ensure!(message.contains(named), "the blocker `{id}` does not name {named}");
+        Ok(remedy)
+    }
+
+    /// Returns the last ID in the application's data, or zero. Later IDs are in queues or in
+    /// deleted rows.
+    pub(super) fn stored_id(&self, counter: Counter) -> i64 {
+        let last = self.oracle.last_id(counter);
+        // Keep the first ID, and an even distance for a sequence that counts in twos.
+        last - last.signum() * ((last.abs() - 1).max(0) % MAX_UNSTORED / 2 * 2)
+    }
+
+    /// Returns a margin that covers the counters even if they have lost everything.
+    fn sufficient_margin(&self, counters: &[Counter]) -> i64 {
+        counters.iter().map(|counter| self.stored_id(counter).abs()).max().unwrap() + MAX_UNSTORED
+    }
+
+    /// Exports the keys in the application's data, and returns the option that passes them.
+    pub(super) fn list_keys(&mut self) -> String {
+        let keys = KEYS.map(|key| (key, self.stored_id(key)));
+        if keys.iter().all(|(_, id)| *id == 0) {
+            return "--without-keys".to_owned();
+        }
+        self.write_keys(KEY_LIST, keys.into_iter().filter(|(_, id)| *id != 0));
+        format!("--keys {KEY_LIST}")
+    }
+}
+
+/// Returns the blockers in the output of `lseq --json recover`.
+fn blockers(output: &str) -> Result<Vec<Blocker>> {
+    let mut blockers = Vec::new();
+    for line in output.lines() {
+        let plan: Value = serde_json::from_str(line)?;
+        for blocker in plan["blockers"].as_array().into_iter().flatten() {
+            let mut names = [ORDERS, REFUNDS, TICKETS, INVOICES].into_iter();
+            let sequence = names.find(|name| plan["sequence"] == *name).context("unknown name")?;
+            let text = |key: &str| blocker[key].as_str().map(str::to_owned).context("no text");
+            blockers.push(Blocker { sequence, id: text("id")?, message: text("message")? });
+        }
+    }
+    Ok(blockers)
+}
