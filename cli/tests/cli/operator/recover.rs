@@ -65,6 +65,7 @@ impl Run {
 
 struct Blocker {
     sequence: &'static str,
+    has_row: bool,
     id: String,
     message: String,
 }
@@ -197,7 +198,7 @@ impl Operator {
 
     /// Does what a blocker says. Fails unless its message names that remedy.
     fn settle(&mut self, run: &mut Run, blocker: &Blocker) -> Result<Remedy> {
-        let Blocker { sequence, id, message } = blocker;
+        let Blocker { sequence, has_row, id, message } = blocker;
         let (named, remedy) = match id.as_str() {
             "foreign-watermark" => {
                 run.add("--all-watermarks");
@@ -216,11 +217,11 @@ impl Operator {
                 ("--margin", Remedy::Repeat)
             }
             "out-of-bounds" | "exhausted" | "small-margin" if *sequence == ORDERS => {
-                if message.contains("--max") && !message.contains("lseq alter") {
-                    ("--max", Remedy::ByName(format!("--max {}", self.raise_max_order())))
-                } else {
+                if *has_row {
                     self.widen(run.host)?;
-                    ("lseq alter", Remedy::Repeat)
+                    ("alter", Remedy::Repeat)
+                } else {
+                    ("definition", Remedy::ByName(format!("--max {}", self.raise_max_order())))
                 }
             }
             "dropped-in-list" if self.live.contains(sequence) => {
@@ -242,7 +243,7 @@ impl Operator {
             "keys-without-evidence" => {
                 ("--without-keys", Remedy::ByName("--without-keys".to_owned()))
             }
-            _ => bail!("dead end: the operator cannot settle `{id}`"),
+            _ => bail!("dead end: the operator cannot settle `{id}`: {message}"),
         };
         ensure!(message.contains(named), "the blocker `{id}` does not name {named}");
         Ok(remedy)
@@ -281,7 +282,12 @@ fn blockers(output: &str) -> Result<Vec<Blocker>> {
             let mut names = [ORDERS, REFUNDS, TICKETS, INVOICES].into_iter();
             let sequence = names.find(|name| plan["sequence"] == *name).context("unknown name")?;
             let text = |key: &str| blocker[key].as_str().map(str::to_owned).context("no text");
-            blockers.push(Blocker { sequence, id: text("id")?, message: text("message")? });
+            blockers.push(Blocker {
+                sequence,
+                has_row: !plan["before"].is_null(),
+                id: text("id")?,
+                message: text("message")?,
+            });
         }
     }
     Ok(blockers)

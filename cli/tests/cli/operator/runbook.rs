@@ -184,7 +184,7 @@ impl Operator {
     /// Returns the options that restore a sequence that no source knows.
     pub(super) fn describe(&mut self, sequence: &'static str) -> String {
         let definition = match sequence {
-            TICKETS => return format!("--per-key {}", self.list_keys()),
+            TICKETS => return format!("--per-key --increment 1 {}", self.list_keys()),
             ORDERS => format!("--max {}", self.max_order),
             REFUNDS => "--increment -2".to_owned(),
             _ => "--increment 1".to_owned(),
