@@ -9,7 +9,7 @@ use std::time::Duration;
 use crate::client::{Client, Runner};
 use crate::config::Config;
 use crate::failure::Failure;
-use crate::missing::Connection;
+use crate::lookup::Connection;
 use crate::printer::Printer;
 use crate::settings::{self, Settings};
 use crate::watermarks::WatermarkFlags;
@@ -28,6 +28,8 @@ pub(crate) struct Context {
     pub(crate) file: OnceCell<Config>,
     /// The first connection to the configured store.
     pub(crate) connection: OnceCell<Connection>,
+    /// The `--source` option of a migration step, which suggested steps repeat.
+    pub(crate) source: OnceCell<String>,
 }
 
 impl Context {
@@ -92,9 +94,21 @@ impl Context {
     /// Resolves the connection settings without printing a note, for worker processes.
     pub(crate) fn silent_settings(&self) -> Result<Settings, Failure> {
         let config = self.file()?;
-        let settings = Settings::new(self.store_url()?, config, self.timeout.or(config.timeout))?;
+        self.with_watermarks(Settings::new(
+            self.store_url()?,
+            config,
+            self.timeout.or(config.timeout),
+        )?)
+    }
+
+    /// Resolves the connection settings for the target of a move.
+    pub(crate) fn target_settings(&self, url: &str) -> Result<Settings, Failure> {
+        self.with_watermarks(Settings::other(url, "target", self.timeout.or(self.file()?.timeout))?)
+    }
+
+    fn with_watermarks(&self, settings: Settings) -> Result<Settings, Failure> {
         match &self.watermarks {
-            Some(flags) => flags.apply(config, settings),
+            Some(flags) => flags.apply(self.file()?, settings),
             None => Ok(settings),
         }
     }

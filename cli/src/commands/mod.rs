@@ -3,6 +3,7 @@
 mod advance;
 mod alloc;
 mod alter;
+mod backup;
 #[cfg(feature = "bench")]
 mod bench;
 mod check;
@@ -20,12 +21,14 @@ mod list;
 mod man;
 #[cfg(feature = "migrate")]
 mod migrate;
+mod move_store;
 mod recover;
 #[cfg(feature = "serve")]
 mod serve;
 mod status;
 
 use clap::Subcommand;
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{Catalog, Error, SequenceInfo, SequenceName};
 
 use crate::client::Client;
@@ -44,7 +47,9 @@ pub(crate) enum Command {
     Keys(keys::Args),
     Import(import::Args),
     Advance(advance::Args),
+    Backup(backup::Args),
     Recover(recover::Args),
+    Move(move_store::Args),
     Alter(alter::Args),
     Drop(drop::Args),
     Check(check::Args),
@@ -115,7 +120,9 @@ pub(crate) fn run(
         Command::Keys(args) => args.run(context),
         Command::Import(args) => args.run(context),
         Command::Advance(args) => args.run(context),
+        Command::Backup(args) => args.run(context),
         Command::Recover(args) => args.run(context),
+        Command::Move(args) => args.run(context),
         Command::Alter(args) => args.run(context),
         Command::Drop(args) => args.run(context),
         Command::Check(args) => args.run(context),
@@ -168,9 +175,8 @@ fn check_output(answer: Result<(), OutputError>, changed: bool) -> anyhow::Resul
         Err(error) if changed && !error.is_broken_pipe() => {
             let message = "the operation succeeded, but standard output cannot be written";
             let failure = Failure::new(Exit::Unknown, message).source(error);
-            Err(failure
-                .hint("run `lseq list` or `lseq status NAME` to see the current state")
-                .into())
+            let (list, status) = (Suggestion::List, Suggestion::Status("NAME"));
+            Err(failure.hint(format!("run {list} or {status} to see the current state")).into())
         }
         answer => Ok(answer?),
     }

@@ -22,8 +22,8 @@ fn sequences_start_beyond_the_source() {
     let env = planned(TABLES);
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: it was not seeded
-    error: orders: it was not seeded
+    error: items: it was not seeded: run `lseq migrate seed --execute plan.toml`
+    error: orders: it was not seeded: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem
@@ -46,8 +46,8 @@ fn sequences_start_beyond_the_source() {
     "#);
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: the source is not fenced, or only in part; run `lseq migrate fence`
-    error: orders: the source is not fenced, or only in part; run `lseq migrate fence`
+    error: items: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
+    error: orders: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem
@@ -71,8 +71,8 @@ fn failed_entry_is_reported_and_the_rest_are_seeded() {
     ");
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: the source is not fenced, or only in part; run `lseq migrate fence`
-    error: orders: it was not seeded
+    error: items: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
+    error: orders: it was not seeded: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem
@@ -88,8 +88,8 @@ fn a_sequence_that_is_behind_and_was_used_is_refused() {
     assert_eq!(env.ok(&["alloc", "orders"]), "1\n");
     assert_snapshot!(env.run(&VERIFY), @"
     --- exit 1
-    error: items: it was not seeded
-    error: orders: the sequence is at 1 but must start at 6001: run `lseq migrate seed`
+    error: items: it was not seeded: run `lseq migrate seed --execute plan.toml`
+    error: orders: the sequence is at 1 but must start at 6001: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
     hint: see docs/migration.md for how to resolve each problem
@@ -118,7 +118,7 @@ fn incompatible_existing_sequence_is_rejected() {
     env.ok(&["create", "items", "--increment", "-1"]);
     assert_snapshot!(env.run(&SEED), @"
     --- exit 1
-    error: items: sequence `items` is defined as start -1 increment -1 min -9223372036854775808 max -1, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N items` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
+    error: items: sequence `items` is defined as start -1 increment -1 min -9223372036854775808 max -1, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --min N items` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
     error: orders: sequence `orders` is defined as start 1 increment 1 min 1 max 9223372036854775807, not as start 42 increment 1 min 1 max 2147483647; a definition is immutable, but `lseq alter --max N orders` widens its bounds, provided no other system issues those IDs; otherwise use the stored definition
     error: seeding incomplete: 2 problems
 
