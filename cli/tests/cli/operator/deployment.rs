@@ -78,10 +78,10 @@ impl Deployment {
         !self.store.starts_with("sqlite:")
     }
 
-    /// Returns the options with which a command creates a store.
-    pub(super) fn replication(&self) -> String {
+    /// Returns the options with which a command creates a store. Schema changes can be slow.
+    pub(super) fn creation_options(&self) -> String {
         if self.is_cluster() {
-            format!(" --rf {}", test_support::replicas())
+            format!(" --rf {} --timeout 5m", test_support::replicas())
         } else {
             String::new()
         }
@@ -104,7 +104,7 @@ impl Deployment {
 
     pub(super) fn initialize(&mut self) -> Result<()> {
         let _schema_lock = self.is_cluster().then(lock_schema);
-        self.succeed('a', &format!("init{}", self.replication())).map(drop)
+        self.succeed('a', &format!("init{}", self.creation_options())).map(drop)
     }
 
     /// Configures every host to use a store.

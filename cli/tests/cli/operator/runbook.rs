@@ -119,7 +119,7 @@ impl Operator {
         let sequence = *self.rng.choice(&self.live).unwrap();
         let counter = self.rng.choice(counters(sequence)).unwrap();
         self.history.gapless = Some((counter, self.probe(host, counter)?));
-        let command = format!("move --to {target}{}", self.deployment.replication());
+        let command = format!("move --to {target}{}", self.deployment.creation_options());
         let schema_lock = self.deployment.is_cluster().then(lock_schema);
         self.deployment.succeed(host, &command)?;
         let command = format!("{command} --execute --wait 0s");
