@@ -1,12 +1,11 @@
 //! Carries out or publishes the plans of a recovery.
 
-use uuid::Uuid;
-
 use super::candidate::{Candidate, Proposal};
 use super::{Input, Recovery, Timeouts};
 use crate::catalog::Catalog;
 use crate::catalog::recovery::{Action, Concern, Plan};
 use crate::error::Error;
+use crate::store::StoreErrorKind;
 
 impl<I: Input> Recovery<I> {
     pub(super) async fn apply(&mut self) -> Result<(), Error> {
@@ -30,7 +29,7 @@ impl<I: Input> Recovery<I> {
             && self.catalog.store.store().notices().is_some()
             && !self.options.ignore_unreadable
         {
-            return Err(error.clone());
+            return Err(not_notified(error.clone()));
         }
         if self.has_loss() && self.omitted().next().is_none() {
             self.forget_hosts().await?;
@@ -45,8 +44,12 @@ impl<I: Input> Recovery<I> {
         let mut in_doubt: Vec<_> = in_doubt.collect();
         // An open entry makes a loss count as known, so the sequences that show one come last.
         in_doubt.sort_by_key(|candidate| candidate.shows_loss());
+        let tag = match self.unfinished_recovery().filter(|_| !self.has_new_loss) {
+            Some(tag) => tag,
+            None => self.catalog.begin().await?.0.creation()?,
+        };
         for candidate in in_doubt {
-            match self.margins.open(&candidate.name, Uuid::nil()).await {
+            match self.margins.open(&candidate.name, tag).await {
                 Err(Error::Refused { .. }) if self.options.ignore_unreadable => {}
                 result => result?,
             }
@@ -135,6 +138,12 @@ async fn stop(catalog: &Catalog, candidate: &Candidate) -> Result<(), Error> {
         catalog.stop_keys(plan).await?;
     }
     Ok(())
+}
+
+fn not_notified(error: Error) -> Error {
+    let Error::Refused { location, source } = error else { return error };
+    let context = "the rows are recovered, but running servers were not notified";
+    Error::Refused { location, source: source.context(StoreErrorKind::Refused, context) }
 }
 
 fn has_unsafe_keys(plan: &Plan) -> bool {
