@@ -25,13 +25,16 @@ use super::{WatermarkStore, log};
 use crate::store::StoreFuture;
 use crate::values::SequenceName;
 
+/// The file that holds the watermarks of keys, in the directory of their parent's scope.
+const KEY_DATABASE: &str = "keys.db";
+
 /// A [`WatermarkStore`] in a directory on a local disk, shared safely by the processes of a host.
 ///
 /// Every write is synced to disk before it is acknowledged. Reading creates nothing. What root
 /// creates in another user's directory belongs to that user.
 ///
 /// The watermarks of keys share one SQLite database if the `sqlite` feature is enabled. Without it,
-/// each key needs two files, and the database is not read.
+/// each key needs two files, and a database that `lseq` has written is not read, which is logged once.
 #[derive(Clone, Debug)]
 pub struct WatermarkDirectory {
     root: PathBuf,
@@ -65,6 +68,20 @@ impl WatermarkDirectory {
     }
 }
 
+/// Warns once if other clients keep watermarks in a database that this build cannot read.
+#[cfg(not(feature = "sqlite"))]
+fn warn_if_unread(database: Option<&std::path::Path>) {
+    static WARNED: std::sync::Once = std::sync::Once::new();
+    if let Some(path) = database.filter(|path| !WARNED.is_completed() && path.exists()) {
+        WARNED.call_once(|| {
+            tracing::warn!(
+                target: "lamport_seq::watermarks", hint = "enable the `sqlite` feature",
+                "cannot read {}, so the rollback of a key may go undetected", path.display()
+            );
+        });
+    }
+}
+
 impl WatermarkStore for WatermarkDirectory {
     fn watermark_location(&self) -> String {
         self.root.display().to_string()
@@ -87,7 +104,12 @@ impl WatermarkStore for WatermarkDirectory {
                     return Ok(found);
                 }
             }
+            #[cfg(not(feature = "sqlite"))]
+            let database =
+                parent_scope(scope).map(|parent| self.directory(parent).join(KEY_DATABASE));
             let read = blocking(path, deadline, move |path, _| {
+                #[cfg(not(feature = "sqlite"))]
+                warn_if_unread(database.as_deref());
                 Ok(log_file::read(path)?.remove(&logged).unwrap_or_default())
             });
             for watermark in read.await? {

@@ -35,7 +35,8 @@ pub(super) struct Databases(Arc<Mutex<HashMap<PathBuf, Arc<KeyDatabase>>>>);
 
 impl Databases {
     pub(super) fn get(&self, directory: PathBuf) -> Arc<KeyDatabase> {
-        let new = |directory: &PathBuf| Arc::new(KeyDatabase::new(directory.join("keys.db")));
+        let new =
+            |directory: &PathBuf| Arc::new(KeyDatabase::new(directory.join(super::KEY_DATABASE)));
         lock(&self.0).entry(directory).or_insert_with_key(new).clone()
     }
 }
