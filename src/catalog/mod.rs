@@ -226,6 +226,9 @@ impl Catalog {
         self.run(name, |mut operation| async move {
             if !advance.is_recovery {
                 operation.check_passes_evidence(advance).await?;
+                if advance.recreate.is_some() {
+                    catalog.check_not_moved(&operation).await?;
+                }
             }
             let advanced = if let Some(definition) = advance.recreate
                 && let Some(recreated) = operation.recreate(advance, definition).await?
@@ -243,6 +246,16 @@ impl Catalog {
             Ok(advanced)
         })
         .await
+    }
+
+    /// Fails if recreating a sequence would put it into service in two stores.
+    async fn check_not_moved(&self, operation: &Operation) -> Result<(), Error> {
+        let (name, (row, _)) = (operation.protocol.name(), operation.read_unchecked().await?);
+        if row.is_some_and(|row| row.retired) && self.was_moved(name).await? {
+            let reason = "it was moved, and the new store issues its IDs".to_owned();
+            return Err(Error::RecoveryBlocked { sequence: name.clone(), reason });
+        }
+        Ok(())
     }
 
     /// Widens a sequence's bounds and returns the new definition. `None` keeps the current bound.

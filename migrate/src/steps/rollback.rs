@@ -166,6 +166,11 @@ async fn check_evidence(
 ) -> Result<(), Problem> {
     let evidence = sequences.catalog().evidence(name).await;
     let evidence = evidence.map_err(|error| Problem::from_store(name, &error))?;
+    if evidence.was_moved {
+        let problem = "the sequence was moved to another store, which has issued its IDs since; use \
+            that store, and set `store` under [seeded] to its URL";
+        return Err(Problem::new(name, problem));
+    }
     let Some(Observation { source, value, .. }) = evidence.contradictions().next() else {
         return Ok(());
     };

@@ -46,6 +46,12 @@ pub enum Concern {
     /// The sequence was dropped.
     #[error("the sequence was dropped; if no other system issues its IDs, --revive brings it back")]
     Dropped,
+    /// The sequence was moved to another store.
+    #[error(
+        "the sequence was moved, so give its clients the URL of the new store; to bring it back, \
+         drop it there and pass a later backup of that store with --from"
+    )]
+    Moved,
     /// A saved list shows a drop that the store lacks.
     #[error(
         "the sequence is dropped in a saved list, but not in this store; drop it, or name it and \
@@ -129,6 +135,7 @@ impl Concern {
             Self::LargeJump(_) => "large-jump",
             Self::Exhausted | Self::MarginPastEnd | Self::KeysExhausted(_) => "exhausted",
             Self::Dropped => "dropped",
+            Self::Moved => "moved",
             Self::DroppedInList => "dropped-in-list",
             Self::MayBeDropped => "may-be-dropped",
             Self::ForeignWatermark(_) => "foreign-watermark",

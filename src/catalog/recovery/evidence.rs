@@ -14,6 +14,7 @@ use crate::values::{Definition, InvalidName, SequenceName};
 /// A sequence's row, and everything else that shows how far the sequence has advanced.
 #[derive(Clone, Debug)]
 #[non_exhaustive]
+#[expect(clippy::struct_excessive_bools, reason = "independent findings")]
 pub struct Evidence {
     /// The sequence's name.
     pub name: SequenceName,
@@ -38,6 +39,9 @@ pub struct Evidence {
     /// The number of key watermarks that were read from each location.
     #[doc(hidden)]
     pub key_watermarks: Vec<(WatermarkOrigin, u64)>,
+    /// Whether the sequence is dropped because another store has taken it over.
+    #[doc(hidden)]
+    pub was_moved: bool,
     /// Whether the caller has supplied the last IDs of keys.
     pub(super) has_key_values: bool,
     /// Whether a backup has supplied the keys, as they were at that time.
@@ -145,6 +149,11 @@ impl Catalog {
         // S17: read the row last, or a concurrent reservation would look like a rollback.
         let (row, creation) = self.read_row(&name).await?;
         let (applicable, definition) = identify(row.as_ref(), &watermarks, options);
+        // If the watermarks are unreadable, the plan has that as a blocker.
+        let is_readable =
+            watermarks.failures.iter().all(|it| it.origin.kind != WatermarkKind::Store);
+        let was_moved =
+            row.is_some_and(|row| row.retired) && is_readable && self.was_moved(&name).await?;
         let observations = applicable
             .iter()
             .map(|found| {
@@ -165,6 +174,7 @@ impl Catalog {
             unreadable,
             creation,
             key_watermarks: Vec::new(),
+            was_moved,
             has_key_values: false,
             has_saved_keys: false,
             are_keys_independent: false,

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
+use super::Plan;
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::runtime::{Clock as _, OsClock};
@@ -18,7 +19,8 @@ use crate::values::{LamportTimestamp, SequenceName};
 pub(super) const MARGINS: &str = "journal/margins";
 /// The hosts that have published their evidence since the last recovery.
 pub(super) const HOSTS: &str = "journal/hosts";
-/// The sequences that a move has yet to put into service in its target.
+/// The sequences that a move has yet to put into service in its target. The tag identifies the
+/// target, and is nil once the sequence has returned.
 pub(super) const MOVES: &str = "journal/moves";
 
 #[derive(Clone, Copy, Debug)]
@@ -54,18 +56,25 @@ impl Journal {
     }
 
     pub(super) async fn read(&mut self) -> Result<(), Error> {
-        let Self { catalog, scope, entries } = self;
+        let Self { catalog, scope, .. } = self;
         let Some(table) = catalog.store.store().watermarks() else { return Ok(()) };
         let (rng, deadline) = catalog.begin().await?;
         let list = || table.list_watermarks(scope, deadline);
         for name in catalog.store.retry_read(&rng, deadline, list).await? {
-            let (rng, deadline) = catalog.begin().await?;
-            let read = || table.read_watermarks(scope, &name, deadline);
-            if let Some(found) = catalog.store.retry_read(&rng, deadline, read).await?.first() {
-                entries.insert(name, Entry(found.row.timestamp));
-            }
+            self.read_one(&name).await?;
         }
         Ok(())
+    }
+
+    async fn read_one(&mut self, name: &SequenceName) -> Result<Option<Entry>, Error> {
+        let Self { catalog, scope, entries } = self;
+        let Some(table) = catalog.store.store().watermarks() else { return Ok(None) };
+        let (rng, deadline) = catalog.begin().await?;
+        let read = || table.read_watermarks(scope, name, deadline);
+        let found = catalog.store.retry_read(&rng, deadline, read).await?;
+        let entry = found.first().map(|watermark| Entry(watermark.row.timestamp));
+        entries.extend(entry.map(|entry| (name.clone(), entry)));
+        Ok(entry)
     }
 
     pub(super) fn is_open(&self, name: &SequenceName) -> bool {
@@ -98,6 +107,34 @@ impl Journal {
         let raise = || table.raise_watermark(scope, name, watermark, deadline);
         catalog.store.retry_read(&rng, deadline, raise).await?;
         entries.insert(name.clone(), Entry(timestamp));
+        Ok(())
+    }
+}
+
+impl Catalog {
+    /// Returns whether a move has dropped this sequence, so that another store issues its IDs.
+    pub(in crate::catalog) async fn was_moved(&self, name: &SequenceName) -> Result<bool, Error> {
+        match Journal::new(self, MOVES).read_one(name).await {
+            Ok(entry) => Ok(entry.is_some_and(|entry| !entry.tag().is_nil())),
+            // A move needs the table of watermarks, which older installations lack.
+            Err(error @ Error::Refused { .. }) => {
+                let (table, (_, deadline)) = (self.store.store().watermarks(), self.begin().await?);
+                match table {
+                    Some(table) if matches!(table.exists(deadline).await, Ok(false)) => Ok(false),
+                    _ => Err(error),
+                }
+            }
+            Err(error) => Err(error),
+        }
+    }
+
+    /// Notes that a moved sequence is back in service in this store.
+    pub(super) async fn forget_move(&self, plan: &Plan) -> Result<(), Error> {
+        if plan.evidence.was_moved {
+            let mut moves = Journal::new(self, MOVES);
+            moves.read_one(&plan.evidence.name).await?;
+            moves.write(&plan.evidence.name, false, Uuid::nil()).await?;
+        }
         Ok(())
     }
 }

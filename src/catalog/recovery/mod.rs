@@ -7,7 +7,7 @@ mod concern;
 mod dropped;
 mod evidence;
 mod inventory;
-#[cfg(feature = "sqlite")]
+#[cfg_attr(not(feature = "sqlite"), expect(dead_code, reason = "no recovery writes it"))]
 mod journal;
 mod key_report;
 #[cfg(feature = "sqlite")]
@@ -126,6 +126,7 @@ impl Catalog {
             // A dropped sequence cannot be altered, so it returns with its stored bounds.
             let value = if stored.is_beyond(value, stored.end()) { stored.end() } else { value };
             catalog.advance(name, above(value).recreate(definition)).await?;
+            catalog.forget_move(plan).await?;
         }
         if !definition.widens_to(&stored) {
             catalog.alter(name, Some(definition.min_value()), Some(definition.max_value())).await?;

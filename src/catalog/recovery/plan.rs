@@ -179,6 +179,14 @@ impl Plan {
             return Err(Concern::NoEvidence);
         }
         self.compare_definitions(definition, options)?;
+        // Only the other store's final state shows which IDs it has issued.
+        let is_final = |saved: &SavedSequence| {
+            saved.is_dropped && saved.created.is_some() && saved.created != creation
+        };
+        let is_undone = options.saved.iter().any(is_final) || options.ignore_unreadable;
+        if options.revive && self.evidence.was_moved && !is_undone {
+            return Err(Concern::Moved);
+        }
         let stays_dropped = !options.revive && self.stays_dropped(definition, options)?;
         // A dropped row still moves past its evidence, because a list or a revival relies on it.
         // A lost one returns as dropped, because its watermarks would report the loss forever.
@@ -258,6 +266,7 @@ impl Plan {
         let drops = options.saved.iter().filter(|saved| saved.is_dropped);
         let mut standing = drops.filter(|saved| !self.was_revived(saved, definition));
         let (fact, is_dropped) = match (self.evidence.row, standing.next()) {
+            (Some(_), _) if self.evidence.was_moved => (Concern::Moved, true),
             (Some(row), _) if row.retired => (Concern::Dropped, true),
             (Some(_), None) => return Ok(false),
             (Some(_), Some(_)) => return Err(Concern::DroppedInList),

@@ -123,7 +123,12 @@ impl<I: Input> Transfer<I> {
         self.sequences.clear();
         for (name, row, creation) in rows.collect::<Vec<_>>() {
             let (Some(row), Some(creation)) = (row, creation) else { continue };
-            let entry = self.journal.entries.get(&name).copied().filter(|_| row.retired);
+            let entry = self
+                .journal
+                .entries
+                .get(&name)
+                .copied()
+                .filter(|it| row.retired && !it.tag().is_nil());
             let is_moving = entry.is_some_and(|entry| Some(entry.tag()) == tag);
             if !is_moving && entry.is_some() {
                 return Err(blocked(&name, "it was moved, or is being moved, to another store"));

@@ -133,6 +133,7 @@ fn sequence_recovered_after_a_rollback_can_be_dropped_again() {
 fn plan_follows_a_move_to_another_store() {
     let env = migrating();
     run(&env, "lseq move --to sqlite:new.db --execute");
+    env.fails(1, "was moved", &arguments("lseq migrate rollback --execute plan.toml"));
     let env = env.with("LSEQ_STORE", "sqlite:new.db");
     let advice = "set `store = \"sqlite:[FOLDER]/new.db\"` under [seeded]";
     assert_every_step_fails(&env, advice);

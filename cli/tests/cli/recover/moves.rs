@@ -98,3 +98,25 @@ fn finished_move_never_revives_a_sequence_again() {
     std::fs::remove_file(env.path("new.db")).unwrap();
     env.fails(1, "the target has lost it", &on("off", MOVE));
 }
+
+#[test]
+fn moved_sequence_returns_only_past_the_ids_of_the_new_store() {
+    for (create, name) in [("alloc x --create", "x"), ("alloc x --key k --create", "x:k")] {
+        let env = TestEnv::embedded();
+        env.ok(&on("off", create));
+        env.ok(&on("off", MOVE));
+        env.ok(&["backup", "old.jsonl"]);
+        env.ok(&["alloc", name, "--count=40", "--store=sqlite:new.db"]);
+        let revive = "recover x --revive --complete --execute";
+        env.fails(1, "was moved", &on("off", revive));
+        env.fails(1, "was moved", &on("off", &format!("{revive} --from old.jsonl")));
+        let refusal = if name == "x" { "was moved" } else { "per-key" };
+        env.fails(1, refusal, &on("off", "advance x --recreate --above 1"));
+        env.ok(&["drop", "x", "--yes", "--store=sqlite:new.db"]);
+        env.ok(&["backup", "new.jsonl", "--store=sqlite:new.db"]);
+        env.ok(&on("off", &format!("{revive} --from new.jsonl")));
+        assert!(env.ok(&["alloc", name]).trim().parse::<i64>().unwrap() > 41);
+        env.ok(&["drop", "x", "--yes"]);
+        env.ok(&on("off", revive));
+    }
+}
