@@ -71,15 +71,15 @@ class CassandraIT extends WithServer {
     @Test
     void theNextIdsAreLookedUpInALargeTableBeforeTheFirstInsert() throws IOException {
         session.execute("CREATE TABLE parcels (id bigint PRIMARY KEY)");
-        for (int first = 0; first < 10_500; first += 100) {
-            session.execute(IntStream.range(first, first + 100)
+        for (int first = 0; first < 1100; first += 10) {
+            session.execute(IntStream.range(first, first + 10)
                     .mapToObj(id -> "INSERT INTO parcels (id) VALUES (" + id + ");")
                     .collect(Collectors.joining("", "BEGIN UNLOGGED BATCH ", " APPLY BATCH")));
         }
         // Keep as the largest ID one that comes after the sampled rows in token order.
         long largest = session.execute("SELECT id FROM parcels").all().stream()
-                .skip(10_200).mapToLong(row -> row.getLong(0)).max().orElseThrow();
-        for (long id = largest + 1; id < 10_500; id++) {
+                .skip(1050).mapToLong(row -> row.getLong(0)).max().orElseThrow();
+        for (long id = largest + 1; id < 1100; id++) {
             session.execute("DELETE FROM parcels WHERE id = " + id);
         }
         store.run("create", "parcels", "--start", Long.toString(largest));

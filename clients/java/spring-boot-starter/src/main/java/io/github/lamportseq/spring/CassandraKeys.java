@@ -33,7 +33,7 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, SmartInitial
             PersistentPropertyPath<CassandraPersistentProperty> path,
             Key key) {}
 
-    private static final int SAMPLED_ROWS = 10_000;
+    private static final int SAMPLED_ROWS = 1000;
     /** Some clusters allow no more partition keys in one query. */
     private static final int PROBED_IDS = 20;
 
