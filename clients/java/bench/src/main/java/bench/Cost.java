@@ -5,6 +5,7 @@ import io.github.lamportseq.Sequence;
 import io.github.lamportseq.testing.TestServer;
 import io.github.lamportseq.testing.TestStore;
 import java.io.IOException;
+import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import me.ahoo.cosid.segment.SegmentChainId;
 import me.ahoo.cosid.spring.redis.SpringRedisIdSegmentDistributor;
@@ -43,7 +44,8 @@ public class Cost {
         public void start() throws IOException {
             store = Load.store();
             String url = store.serve("--ids-per-call", idsPerCall).url();
-            orders = IdClient.create(url).bufferedSequence("orders");
+            IdClient ids = IdClient.builder(url).timeout(Duration.ofMinutes(1)).build();
+            orders = ids.bufferedSequence("orders");
         }
 
         @TearDown
