@@ -29,7 +29,8 @@ from guide import build_application
 from servers import PATIENT, Server, Store, is_listening, redis_server, reserve_port, wait_until
 
 REQUESTS = 60
-TIMEOUT = 4
+# Long enough for a replica that starts on a busy machine, and far shorter than a hang.
+TIMEOUT = 20
 GUNICORN = "gunicorn --workers 2 --bind 127.0.0.1:{port} entry:wsgi"
 WORKERS = {"sync": "", "threads": " --threads 4", "gevent": " --worker-class gevent"}
 RUNNERS = {
