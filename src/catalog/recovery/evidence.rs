@@ -8,7 +8,9 @@ use super::source::{Observation, Source, Unreadable};
 use crate::catalog::Catalog;
 use crate::error::{Error, StopCause};
 use crate::runtime::deadline;
-use crate::store::{FoundWatermark, Record, Row, WatermarkKind, WatermarkOrigin, WatermarkReport};
+use crate::store::{
+    DurableWatermark, FoundWatermark, Record, Row, WatermarkKind, WatermarkOrigin, WatermarkReport,
+};
 use crate::values::{Definition, InvalidName, SequenceName};
 
 /// A sequence's row, and everything else that shows how far the sequence has advanced.
@@ -84,7 +86,8 @@ impl Evidence {
     pub fn may_be_incomplete(&self) -> bool {
         let independent =
             self.applicable.iter().filter(|found| found.origin.kind == WatermarkKind::Independent);
-        let furthest = independent.map(|found| found.watermark).max_by_key(|it| it.position());
+        let furthest =
+            independent.map(|found| found.watermark).max_by_key(DurableWatermark::position);
         let Some(Row { timestamp, .. }) = furthest.map(|it| it.row) else { return true };
         let has_all = if self.is_per_key {
             self.are_keys_independent

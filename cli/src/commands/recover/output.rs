@@ -37,7 +37,9 @@ pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String
             concerns.iter().filter(|it| label != "note" || !matches!(it, Concern::Unanswered))
         {
             add(label, concern.to_string());
-            remedy(plan, concern).into_iter().for_each(|remedy| add("hint", remedy));
+            if let Some(remedy) = remedy(plan, concern) {
+                add("hint", remedy);
+            }
         }
     }
     lines.join("\n")
@@ -98,7 +100,7 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
         match counts.find(|(origin, _)| matches!(source, Source::Watermark(at) if at == origin)) {
             Some((_, 0)) => add("evidence", format!("none from {source}")),
             Some((_, count)) => {
-                add("evidence", format!("{} from {source}", key_report::counted(*count, "key")))
+                add("evidence", format!("{} from {source}", key_report::counted(*count, "key")));
             }
             None => add("evidence", format!("from {source}")),
         }

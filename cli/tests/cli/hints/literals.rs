@@ -32,7 +32,7 @@ fn literals(code: TokenStream) -> Vec<String> {
                 is_skipped |= attribute == "[cfg(test)]" || attribute.starts_with("[cfg(all(test,");
             }
             TokenTree::Group(group) if is_skipped => {
-                is_skipped = group.delimiter() != Delimiter::Brace
+                is_skipped = group.delimiter() != Delimiter::Brace;
             }
             TokenTree::Group(group) => found.extend(literals(group.stream())),
             TokenTree::Ident(name) => is_skipped |= name == "AFTER_HELP",

@@ -185,7 +185,7 @@ impl KeyValues {
             for (key, row) in page {
                 match row {
                     Ok(row) => {
-                        self.merge(&key, Entry { value: row.timestamp.value, ..Entry::default() })?
+                        self.merge(&key, Entry { value: row.timestamp.value, ..Entry::default() })?;
                     }
                     Err(problem) => corrupt = corrupt.or(Some(format!("key `{key}`: {problem}"))),
                 }

@@ -1,6 +1,6 @@
 //! One sequence's part in a recovery.
 
-use super::input::{self, Input};
+use super::input::Input;
 use crate::catalog::Catalog;
 use crate::catalog::recovery::{Concern, KeyRecovery, KeyValues, Plan, RecoveryOptions, Source};
 use crate::error::Error;
@@ -38,8 +38,7 @@ impl Proposal {
             return Ok(Ok(Self::Row(Box::new(plan))));
         };
         let mut values = KeyValues::new(definition)?;
-        let found = input.keys(name, &mut values)?;
-        input::add(found, (&mut evidence.observations, &mut evidence.unreadable));
+        evidence.add(input.keys(name, &mut values)?);
         let keys = KeyRecovery::new(catalog.clone(), plan, options, values, input.progress()).await;
         Ok(keys.map(|keys| Self::Keys(Box::new(keys))))
     }
@@ -65,7 +64,7 @@ impl Proposal {
             return Ok(plan);
         }
         let mut evidence = plan.evidence;
-        input::add(found, (&mut evidence.observations, &mut evidence.unreadable));
+        evidence.add(found);
         // S17: read the row last, or a concurrent reservation would look like a rollback.
         (evidence.row, evidence.creation) = catalog.read_row(name).await?;
         Ok(Plan::new(evidence, None, options))

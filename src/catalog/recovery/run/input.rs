@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use crate::catalog::recovery::{KeyValues, Observation, RecoveryOptions, Source, Unreadable};
+use crate::catalog::recovery::{
+    Evidence, KeyValues, Observation, RecoveryOptions, Source, Unreadable,
+};
 use crate::error::Error;
 use crate::store::StoreError;
 use crate::values::{Definition, SequenceName};
@@ -45,12 +47,14 @@ impl Input for () {}
 /// A source, and its furthest ID or the reason why it could not be read.
 type Found = (Source, Result<i64, StoreError>);
 
-/// Adds what an input has found to the observations and the unreadable sources.
-pub(super) fn add(found: Vec<Found>, to: (&mut Vec<Observation>, &mut Vec<Unreadable>)) {
-    for (source, result) in found {
-        match result {
-            Ok(value) => to.0.push(Observation { source, value }),
-            Err(error) => to.1.push(Unreadable { source, error }),
+impl Evidence {
+    /// Adds what an input has found.
+    pub(super) fn add(&mut self, found: Vec<Found>) {
+        for (source, result) in found {
+            match result {
+                Ok(value) => self.observations.push(Observation { source, value }),
+                Err(error) => self.unreadable.push(Unreadable { source, error }),
+            }
         }
     }
 }
