@@ -43,8 +43,9 @@ final class Pool {
     }
 
     /**
-     * Sends a request. If a reused connection fails, or is silent for half of the client's timeout,
-     * the request is repeated on a new one, which a load balancer can give to another server.
+     * Sends a request. If a reused connection fails, or any is silent for half of the client's
+     * timeout, the request is repeated on a new one, which a load balancer can give to another
+     * server.
      */
     Response send(String method, String path, String headers, Deadline deadline)
             throws IOException, InterruptedException {
@@ -56,21 +57,19 @@ final class Pool {
         boolean twoPermits = false;
         try {
             Connection reused = takeIdle();
-            if (reused != null) {
-                try {
-                    request.start(reused);
-                    return request.await(deadline.within(settings.timeout().dividedBy(2)));
-                } catch (IOException failure) {
-                    if (deadline.nanosLeft() <= 0) {
-                        throw failure;
-                    }
-                    closeIdle();
+            try {
+                request.start(reused == null ? new Connection(server, settings, index) : reused);
+                return request.await(deadline.within(settings.timeout().dividedBy(2)));
+            } catch (IOException failure) {
+                if (deadline.nanosLeft() <= 0 || reused == null && request.pending.isEmpty()) {
+                    throw failure;
                 }
-                // The server may only be slow, so keep waiting for it too if the bound allows.
-                twoPermits = !request.pending.isEmpty() && permits.tryAcquire();
-                if (!twoPermits) {
-                    request.abandon();
-                }
+                closeIdle();
+            }
+            // The server may only be slow, so keep waiting for it too if the bound allows.
+            twoPermits = !request.pending.isEmpty() && permits.tryAcquire();
+            if (!twoPermits) {
+                request.abandon();
             }
             request.start(new Connection(server, settings, index));
             return request.await(deadline);
