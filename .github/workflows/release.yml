@@ -76,10 +76,12 @@ jobs:
         run: |
           pipx run build --outdir packages clients/python
           test -f "packages/lamport_seq-${GITHUB_REF_NAME#v}-py3-none-any.whl"
-      - name: Build the Java client
+      - name: Build the Java client and the Spring Boot starter
         run: |
-          mvn --batch-mode --file clients/java/pom.xml -DskipTests package
-          cp clients/java/target/*-"${GITHUB_REF_NAME#v}.jar" packages
+          for module in clients/java clients/java/spring-boot-starter; do
+            mvn --batch-mode --file "$module" -DskipTests install
+            cp "$module"/target/*-"${GITHUB_REF_NAME#v}.jar" packages
+          done
       - uses: actions/upload-artifact@v7
         with:
           name: clients
