@@ -226,8 +226,10 @@ impl Catalog {
         self.run(name, |mut operation| async move {
             if !advance.is_recovery {
                 operation.check_passes_evidence(advance).await?;
-                if advance.recreate.is_some() {
-                    catalog.check_not_moved(&operation).await?;
+                if advance.recreate.is_some()
+                    && operation.read_unchecked().await?.0.is_some_and(|row| row.retired)
+                {
+                    catalog.check_not_moved(operation.protocol.name()).await?;
                 }
             }
             let advanced = if let Some(definition) = advance.recreate
@@ -246,16 +248,6 @@ impl Catalog {
             Ok(advanced)
         })
         .await
-    }
-
-    /// Fails if recreating a sequence would put it into service in two stores.
-    async fn check_not_moved(&self, operation: &Operation) -> Result<(), Error> {
-        let (name, (row, _)) = (operation.protocol.name(), operation.read_unchecked().await?);
-        if row.is_some_and(|row| row.retired) && self.was_moved(name).await? {
-            let reason = "it was moved, and the new store issues its IDs".to_owned();
-            return Err(Error::RecoveryBlocked { sequence: name.clone(), reason });
-        }
-        Ok(())
     }
 
     /// Widens a sequence's bounds and returns the new definition. `None` keeps the current bound.

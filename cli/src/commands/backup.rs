@@ -5,7 +5,7 @@ use std::path::PathBuf;
 
 use anyhow::Context as _;
 use lamport_seq::__private::text::atomic_write;
-use lamport_seq::recovery::{Action, Input as _, Recovery, RecoveryOptions};
+use lamport_seq::recovery::{Action, Concern, Input as _, Recovery, RecoveryOptions};
 use lamport_seq::{Error, SequenceInfo};
 use serde_json::json;
 
@@ -66,7 +66,13 @@ fn healthy_sequences(client: &Client, console: Console) -> anyhow::Result<Vec<Se
     client.wait(recovery.plan())?;
     recovery.check_healthy(|_| false).map_err(|error| rollback::refusal("back up", error))?;
     let plans = recovery.plans().flat_map(|(_, plan)| plan);
-    let stored = plans.filter(|plan| plan.evidence.row.is_some() || plan.action != Action::Skip);
+    let plans: Vec<_> = plans.collect();
+    if let Some(plan) = plans.iter().find(|plan| plan.evidence.is_moving) {
+        let message = format!("cannot back up sequence `{}`", plan.evidence.name);
+        return Err(Failure::refused(message).hint(Concern::Moving.to_string()).into());
+    }
+    let stored =
+        plans.iter().filter(|plan| plan.evidence.row.is_some() || plan.action != Action::Skip);
     let sequences = stored.map(|plan| client.wait(catalog.get(&plan.evidence.name)));
     let sequences: Vec<_> = sequences.collect::<Result<_, Error>>()?;
     if sequences.is_empty() {

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use lamport_seq::__private::text::visible_name;
 use lamport_seq::Error;
 use lamport_seq::recovery::{RecoveryOptions, Transfer, Transferred};
-use lamport_seq::store::cql::Schema;
+use lamport_seq::store::cql::{CqlOptions, Schema};
 use serde_json::json;
 
 use super::init::{self, ReplicationArgs};
@@ -17,7 +17,7 @@ use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::key_report::{Console, counted};
 use crate::printer::OutputError;
-use crate::settings::Settings;
+use crate::settings::{self, Settings};
 use crate::{duration, rollback};
 
 /// Move all sequences and keys to another store
@@ -74,7 +74,8 @@ impl Args {
         let printed = transfer.sequences().iter().try_for_each(|it| self.print(context, it));
         super::check_output(printed, self.execute)?;
         context.printer.note(if self.execute {
-            "the old store issues no more IDs; restart all clients with the URL of the new one"
+            "the sequences are dropped in the old store; restart all clients with the URL of the new \
+             one, and back it up, because no client host has evidence for it yet"
         } else {
             "nothing was changed: this was a dry run; pass --execute to apply it"
         });
@@ -87,6 +88,10 @@ impl Args {
         let is_initialized = match settings.url.strip_prefix("sqlite:") {
             Some(path) => self.replication.check_absent().map(|()| Path::new(path).exists())?,
             None => {
+                if let Err(error) = CqlOptions::from_url(&settings.url) {
+                    let failure = Failure::usage(format!("--to: {error}"));
+                    return Err(failure.hint(settings::URL_HINT).into());
+                }
                 let runner = context.runner(settings.timeout.unwrap_or(init::TIMEOUT))?;
                 let store = client::cluster(&runner, &settings)?;
                 let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;

@@ -52,9 +52,12 @@ pub enum Concern {
          drop it there and pass a later backup of that store with --from"
     )]
     Moved,
+    /// A move of the sequence to or from another store is unfinished.
+    #[error("the move of the sequence is unfinished; run the same `move` command again")]
+    Moving,
     /// A saved list shows a drop that the store lacks.
     #[error(
-        "the sequence is dropped in a saved list, but not in this store; drop it, or name it and \
+        "the sequence is dropped in a backup or saved list, but not in this store; drop it, or name it and \
          pass --revive if no other system issues its IDs"
     )]
     DroppedInList,
@@ -93,8 +96,8 @@ pub enum Concern {
     KeysWithoutEvidence(u64),
     /// The operator's keys lack this many known ones, so they may also lack unknown ones.
     #[error(
-        "the given keys lack {0} that other sources know, so they are outdated or misspelled; pass \
-         the application's current keys, or add --without-keys if they are"
+        "the given keys lack {0} that other sources know, so they may be outdated or misspelled; \
+         pass the application's current keys, and add --without-keys only if those lack them too"
     )]
     KeyListPartial(u64),
     /// This many keys cannot be compared or advanced.
@@ -135,7 +138,7 @@ impl Concern {
             Self::LargeJump(_) => "large-jump",
             Self::Exhausted | Self::MarginPastEnd | Self::KeysExhausted(_) => "exhausted",
             Self::Dropped => "dropped",
-            Self::Moved => "moved",
+            Self::Moved | Self::Moving => "moved",
             Self::DroppedInList => "dropped-in-list",
             Self::MayBeDropped => "may-be-dropped",
             Self::ForeignWatermark(_) => "foreign-watermark",

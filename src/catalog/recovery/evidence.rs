@@ -2,6 +2,7 @@
 
 use uuid::Uuid;
 
+use super::journal::Entry;
 use super::options::RecoveryOptions;
 use super::records::RecordSearch;
 use super::source::{Observation, Source, Unreadable};
@@ -41,9 +42,12 @@ pub struct Evidence {
     /// The number of key watermarks that were read from each location.
     #[doc(hidden)]
     pub key_watermarks: Vec<(WatermarkOrigin, u64)>,
-    /// Whether the sequence is dropped because another store has taken it over.
+    /// Whether the sequence is dropped because of a move to or from another store.
     #[doc(hidden)]
     pub was_moved: bool,
+    /// Whether that move is unfinished.
+    #[doc(hidden)]
+    pub is_moving: bool,
     /// Whether the caller has supplied the last IDs of keys.
     pub(super) has_key_values: bool,
     /// Whether a backup has supplied the keys, as they were at that time.
@@ -155,8 +159,8 @@ impl Catalog {
         // If the watermarks are unreadable, the plan has that as a blocker.
         let is_readable =
             watermarks.failures.iter().all(|it| it.origin.kind != WatermarkKind::Store);
-        let was_moved =
-            row.is_some_and(|row| row.retired) && is_readable && self.was_moved(&name).await?;
+        let is_dropped = row.is_some_and(|row| row.retired);
+        let entry = if is_dropped && is_readable { self.read_move(&name).await? } else { None };
         let observations = applicable
             .iter()
             .map(|found| {
@@ -177,7 +181,8 @@ impl Catalog {
             unreadable,
             creation,
             key_watermarks: Vec::new(),
-            was_moved,
+            was_moved: entry.is_some(),
+            is_moving: entry.is_some_and(Entry::is_open),
             has_key_values: false,
             has_saved_keys: false,
             are_keys_independent: false,

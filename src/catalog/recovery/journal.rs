@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use uuid::Uuid;
 
-use super::Plan;
+use super::Concern;
 use crate::catalog::Catalog;
 use crate::error::Error;
 use crate::runtime::{Clock as _, OsClock};
@@ -19,8 +19,8 @@ use crate::values::{LamportTimestamp, SequenceName};
 pub(super) const MARGINS: &str = "journal/margins";
 /// The hosts that have published their evidence since the last recovery.
 pub(super) const HOSTS: &str = "journal/hosts";
-/// The sequences that a move has yet to put into service in its target. The tag identifies the
-/// target, and is nil once the sequence has returned.
+/// The sequences that a move has yet to hand over, in both stores. The tag identifies the target,
+/// and is nil once the sequence may be in service in this store.
 pub(super) const MOVES: &str = "journal/moves";
 
 #[derive(Clone, Copy, Debug)]
@@ -112,15 +112,16 @@ impl Journal {
 }
 
 impl Catalog {
-    /// Returns whether a move has dropped this sequence, so that another store issues its IDs.
-    pub(in crate::catalog) async fn was_moved(&self, name: &SequenceName) -> Result<bool, Error> {
+    /// Returns the entry of a move that keeps this sequence dropped, because another store issues
+    /// its IDs or has yet to hand them over.
+    pub(super) async fn read_move(&self, name: &SequenceName) -> Result<Option<Entry>, Error> {
         match Journal::new(self, MOVES).read_one(name).await {
-            Ok(entry) => Ok(entry.is_some_and(|entry| !entry.tag().is_nil())),
+            Ok(entry) => Ok(entry.filter(|entry| !entry.tag().is_nil())),
             // A move needs the table of watermarks, which older installations lack.
             Err(error @ Error::Refused { .. }) => {
                 let (table, (_, deadline)) = (self.store.store().watermarks(), self.begin().await?);
                 match table {
-                    Some(table) if matches!(table.exists(deadline).await, Ok(false)) => Ok(false),
+                    Some(table) if matches!(table.exists(deadline).await, Ok(false)) => Ok(None),
                     _ => Err(error),
                 }
             }
@@ -128,14 +129,21 @@ impl Catalog {
         }
     }
 
-    /// Notes that a moved sequence is back in service in this store.
-    pub(super) async fn forget_move(&self, plan: &Plan) -> Result<(), Error> {
-        if plan.evidence.was_moved {
-            let mut moves = Journal::new(self, MOVES);
-            moves.read_one(&plan.evidence.name).await?;
-            moves.write(&plan.evidence.name, false, Uuid::nil()).await?;
-        }
-        Ok(())
+    /// Fails if recreating this dropped sequence would put it into service in two stores.
+    pub(in crate::catalog) async fn check_not_moved(
+        &self,
+        name: &SequenceName,
+    ) -> Result<(), Error> {
+        let Some(entry) = self.read_move(name).await? else { return Ok(()) };
+        let reason = if entry.is_open() { Concern::Moving } else { Concern::Moved };
+        Err(Error::RecoveryBlocked { sequence: name.clone(), reason: reason.to_string() })
+    }
+
+    /// Notes that a move no longer keeps a sequence dropped.
+    pub(super) async fn forget_move(&self, name: &SequenceName) -> Result<(), Error> {
+        let mut moves = Journal::new(self, MOVES);
+        moves.read_one(name).await?;
+        moves.write(name, false, Uuid::nil()).await
     }
 }
 

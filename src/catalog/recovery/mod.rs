@@ -126,7 +126,9 @@ impl Catalog {
             // A dropped sequence cannot be altered, so it returns with its stored bounds.
             let value = if stored.is_beyond(value, stored.end()) { stored.end() } else { value };
             catalog.advance(name, above(value).recreate(definition)).await?;
-            catalog.forget_move(plan).await?;
+            if plan.evidence.was_moved {
+                catalog.forget_move(name).await?;
+            }
         }
         if !definition.widens_to(&stored) {
             catalog.alter(name, Some(definition.min_value()), Some(definition.max_value())).await?;

@@ -82,7 +82,9 @@ impl Catalog {
         self.link_instances(plan).await?;
         if is_renewed {
             keys.restore().await?;
-            self.forget_move(plan).await?;
+            if plan.evidence.was_moved {
+                self.forget_move(name).await?;
+            }
         }
         if let Some(row) = row.filter(|row| !definition.widens_to(&row.definition())) {
             if row.retired && !is_renewed {

@@ -185,7 +185,7 @@ impl Plan {
         };
         let is_undone = options.saved.iter().any(is_final) || options.ignore_unreadable;
         if options.revive && self.evidence.was_moved && !is_undone {
-            return Err(Concern::Moved);
+            return Err(self.move_state());
         }
         let stays_dropped = !options.revive && self.stays_dropped(definition, options)?;
         // A dropped row still moves past its evidence, because a list or a revival relies on it.
@@ -266,7 +266,7 @@ impl Plan {
         let drops = options.saved.iter().filter(|saved| saved.is_dropped);
         let mut standing = drops.filter(|saved| !self.was_revived(saved, definition));
         let (fact, is_dropped) = match (self.evidence.row, standing.next()) {
-            (Some(_), _) if self.evidence.was_moved => (Concern::Moved, true),
+            (Some(_), _) if self.evidence.was_moved => (self.move_state(), true),
             (Some(row), _) if row.retired => (Concern::Dropped, true),
             (Some(_), None) => return Ok(false),
             (Some(_), Some(_)) => return Err(Concern::DroppedInList),
@@ -275,6 +275,10 @@ impl Plan {
         };
         self.warnings.push(fact);
         Ok(is_dropped)
+    }
+
+    fn move_state(&self) -> Concern {
+        if self.evidence.is_moving { Concern::Moving } else { Concern::Moved }
     }
 
     /// Returns whether the row has replaced the one that was saved as dropped. The store's own

@@ -3,7 +3,8 @@
 //! A sequence is never in service in both stores. Each step can be repeated:
 //!
 //! 1. Note in the source which sequences are in service.
-//! 2. Create each sequence in the target as dropped, so that no client creates it from its start.
+//! 2. Create each sequence in the target as dropped, so that no client creates it from its start,
+//!    and note there that it must not be revived yet.
 //! 3. Drop the sequences in the source, which makes their values final.
 //! 4. Copy each final value and all keys.
 //! 5. Revive the noted sequences in the target, and close their notes.
@@ -81,7 +82,10 @@ impl<I: Input> Transfer<I> {
         for sequence in sequences.iter().filter(|it| !it.row.retired) {
             self.journal.open(&sequence.name, tag).await?;
         }
+        let mut arrivals = Journal::new(target, journal::MOVES);
+        arrivals.read().await?;
         for sequence in sequences.iter().filter(|it| !it.is_done) {
+            arrivals.open(&sequence.name, tag).await?;
             reserve_name(target, sequence).await?;
         }
         for sequence in sequences.iter().filter(|it| it.is_live) {
@@ -145,10 +149,13 @@ impl<I: Input> Transfer<I> {
         let is_done =
             |name: &SequenceName| self.sequences.iter().any(|it| it.is_done && it.name == *name);
         self.recovery.check_healthy(is_done)?;
-        for index in 0..self.sequences.len() {
-            if self.sequences[index].row.is_per_key() {
-                let sequence = self.sequences[index].clone();
-                self.sequences[index].keys = self.read_keys(&sequence).await?.total();
+        for (index, sequence) in self.sequences.clone().iter().enumerate() {
+            let mut values = None;
+            if sequence.row.is_per_key() {
+                self.sequences[index].keys = values.insert(self.read_keys(sequence).await?).total();
+            }
+            if let Some(target) = target.filter(|_| sequence.is_done) {
+                check_caught_up(target, sequence, values).await?;
             }
         }
         Ok(())
@@ -225,9 +232,10 @@ impl<I: Input> Transfer<I> {
                 return Err(blocked(name, problem));
             }
             sequence.keys = report.total;
-            if sequence.is_live {
-                keys.restore().await?;
-            }
+        }
+        target.forget_move(name).await?;
+        if sequence.is_live && row.is_per_key() {
+            target.keys_unchecked(name, definition).await?.restore().await?;
         } else if sequence.is_live {
             let revive =
                 Advance { is_recovery: true, ..Advance::above(value).recreate(definition) };
@@ -235,6 +243,32 @@ impl<I: Input> Transfer<I> {
         }
         Ok(())
     }
+}
+
+/// Fails if the target is behind the source, which a recovery may have advanced since the move.
+async fn check_caught_up(
+    target: &Catalog,
+    Transferred { name, row, .. }: &Transferred,
+    values: Option<KeyValues>,
+) -> Result<(), Error> {
+    let is_behind = match values {
+        Some(mut values) => {
+            let keys = target.keys_unchecked(name, row.definition()).await?;
+            let options = KeyAdvance::default().max_jump(u64::MAX);
+            values.check(&keys, options, |_, _| ()).await?.outdated() > 0
+        }
+        None => target.read_row(name).await?.0.is_none_or(|found| {
+            row.definition().is_beyond(row.timestamp.value, found.timestamp.value)
+        }),
+    };
+    if is_behind { Err(behind_source(name)) } else { Ok(()) }
+}
+
+/// Returns the error for a sequence whose old store knows of IDs that the new one may lack.
+pub(super) fn behind_source(name: &SequenceName) -> Error {
+    let reason = "it was moved before this store knew all its IDs; back up this store, and recover \
+        the new one with --from and that backup";
+    blocked(name, reason)
 }
 
 /// Creates a sequence in the target as a dropped copy of its row, unless it is there.

@@ -44,13 +44,13 @@ pub(crate) struct Args {
     ])]
     pub(super) publish: bool,
     /// Every client host has published, or the backup was written after all clients had stopped;
-    /// adds no margin
+    /// keys continue without a gap
     #[arg(long, conflicts_with = "incomplete")]
     pub(super) complete: bool,
     /// Some evidence may be lost; moves every sequence and key by the margin
     #[arg(long)]
     pub(super) incomplete: bool,
-    /// Use a file from `lseq backup` or `lseq --json list` as evidence; can be repeated
+    /// Use a backup, or the saved output of `lseq --json list`, as evidence; can be repeated
     #[arg(long, value_name = "FILE")]
     pub(super) from: Vec<PathBuf>,
     /// Use a CSV file of keys and their last IDs as evidence for a per-key sequence; `-` reads

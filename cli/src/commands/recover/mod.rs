@@ -9,6 +9,7 @@ use std::collections::BTreeSet;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::recovery::{Action, Evidence, Plan, Recovery, Source};
+use lamport_seq::store::StoreError;
 use lamport_seq::{Error, Key, SequenceName};
 
 pub(crate) use self::args::Args;
@@ -18,7 +19,7 @@ use crate::context::Context;
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::printer::OutputError;
-use crate::report;
+use crate::{report, rollback};
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
@@ -83,13 +84,29 @@ impl Run<'_> {
                 let failure = Failure::new(exit, "the recovery stopped").source(error);
                 return Err(failure.hint(summary::RETRY).into());
             }
-            if failures == 0 {
-                return Err(error.into());
+            match error {
+                _ if failures > 0 => {}
+                Error::Refused { source, .. } => return Err(self.refusal(source).into()),
+                error => return Err(rollback::refusal("finish recovering", error)),
             }
         }
         self.finish(failures, exit)?;
         super::check_output(printed, self.args.execute)?;
         Ok(Exit::Done)
+    }
+
+    fn refusal(&self, error: StoreError) -> Failure {
+        let hint = match error.hint() {
+            _ if self.recovery.plans().next().is_none() && !self.recovery.unlisted().is_empty() => {
+                "nothing was changed; fix the source, or pass --ignore-unreadable at the risk of \
+                 reissuing IDs"
+            }
+            hint => hint.unwrap_or(summary::RETRY),
+        };
+        let verb = if self.args.publish { "publish to" } else { "recover" };
+        Failure::refused(format!("cannot {verb} {}", self.client.store.location()))
+            .hint(hint)
+            .source(error)
     }
 
     /// Returns the exit code for an error that shows the store to be unavailable.

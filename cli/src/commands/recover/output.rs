@@ -59,6 +59,10 @@ fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
             }
             _ => format!("to widen them, run {}", Suggestion::Widen { name, is_ascending }),
         }),
+        Concern::NoKeyEvidence => Some(format!(
+            "for a key list, run {} with the same options",
+            Suggestion::RecoverKeys(name)
+        )),
         Concern::DroppedInList => Some(format!("to drop it, run {}", Suggestion::Drop(name))),
         _ => None,
     }

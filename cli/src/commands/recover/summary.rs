@@ -13,7 +13,7 @@ use crate::report::on_the_same_store;
 pub(super) const RETRY: &str =
     "resolve the problem and run the command again; it continues where this run has stopped";
 
-const QUESTION: &str = "pass --complete if every host that runs a client has published, or if the \
+const QUESTION: &str = "pass --complete if every host that has used the store has published, or if the \
     backup was written after all clients had stopped; otherwise pass --incomplete, which moves \
     every sequence and key by the margin";
 
@@ -53,7 +53,8 @@ impl Run<'_> {
                 ),
                 None => {
                     "this host has no watermarks, so it does not count as having published; if \
-                    it has run a client, the evidence is incomplete"
+                    it has run a client, check --watermark-dir and --watermark-scope, or recover with \
+                    --incomplete"
                         .to_owned()
                 }
             });
@@ -125,8 +126,7 @@ impl Run<'_> {
         }
         if self.any(|plan| plan.action.is_change()) {
             self.note(if args.execute {
-                "running servers resume within 5 s; restart clients that do not follow the store, \
-                 including older releases"
+                "running servers resume within 5 s; restart all other clients"
             } else {
                 "nothing was changed: this was a dry run; pass --execute to apply it"
             });

@@ -99,6 +99,14 @@ fn incomplete_evidence_needs_all_keys_and_moves_each_once() {
     env.write("keys.csv", "acme,35\nnew,7\n");
     env.fails(1, "pass the application's keys", &on("a", "recover --execute --incomplete"));
     env.fails(1, "has stopped", &on("off", "alloc tickets:new"));
+    // The other answer is no way around the blocker.
+    for answer in ["--complete", "--margin 0"] {
+        env.fails(
+            1,
+            "recover --keys FILE tickets",
+            &on("a", &format!("recover --execute {answer}")),
+        );
+    }
     let command = "recover tickets --execute --incomplete --key-margin 20 --keys";
     env.fails(1, "the given keys lack 1", &on("a", &format!("{command} partial.csv")));
     env.ok(&on("a", &format!("{command} keys.csv")));
@@ -110,7 +118,9 @@ fn incomplete_evidence_needs_all_keys_and_moves_each_once() {
 #[test]
 fn plan_shows_the_hosts_that_have_published_since_the_last_recovery() {
     let env = restored(&[("a", "alloc orders"), ("b", "alloc tickets:acme")]);
-    assert!(env.run(&on("off", "recover --publish")).contains("does not count"));
+    env.fails(1, "no watermarks to publish", &on("off", "recover --publish"));
+    std::fs::create_dir(env.path("empty")).unwrap();
+    assert!(env.run(&on("empty", "recover --publish")).contains("does not count"));
     env.ok(&on("a", "recover --publish"));
     let plan = env.run(&on("off", "recover"));
     assert!(plan.contains("[FOLDER]/a): ") && !plan.contains("[FOLDER]/b): "), "{plan}");

@@ -120,3 +120,43 @@ fn moved_sequence_returns_only_past_the_ids_of_the_new_store() {
         env.ok(&on("off", revive));
     }
 }
+
+#[test]
+fn partly_copied_sequence_cannot_be_revived_or_backed_up() {
+    let env = populated();
+    env.ok(&["init", "--store", "sqlite:new.db"]);
+    let target = rusqlite::Connection::open(env.path("new.db")).unwrap();
+    let trigger = "CREATE TRIGGER fail BEFORE INSERT ON counters WHEN NEW.name = 'tickets:acme'
+        BEGIN SELECT RAISE(ABORT, 'injected failure'); END";
+    target.execute_batch(trigger).unwrap();
+    assert!(env.run(&on("a", &format!("{MOVE} --timeout 2s"))).contains("injected failure"));
+    target.execute_batch("DROP TRIGGER fail").unwrap();
+    for store in ["ids.db", "new.db"] {
+        for command in ["recover tickets --revive --without-keys --execute", "backup ids.jsonl"] {
+            env.fails(1, "is unfinished", &on("a", &format!("{command} --store sqlite:{store}")));
+        }
+    }
+    env.ok(&on("a", MOVE));
+    assert_moved(env);
+}
+
+#[test]
+fn loss_that_is_found_after_a_move_must_reach_the_new_store() {
+    for (create, name) in [("alloc x --create", "x"), ("alloc x --key k --create", "x:k")] {
+        let env = TestEnv::embedded();
+        env.ok(&on("a", create));
+        std::fs::copy(env.path("ids.db"), env.path("old.db")).unwrap();
+        env.ok(&on("b", &format!("alloc {name} --count 9")));
+        std::fs::copy(env.path("old.db"), env.path("ids.db")).unwrap();
+        env.ok(&on("a", MOVE));
+        for command in ["recover --execute --complete", MOVE] {
+            env.fails(1, "recover the new one with --from", &on("b", command));
+        }
+        env.ok(&["backup", "ids.jsonl"]);
+        env.ok(&on("a", "recover --from ids.jsonl --execute --complete --store sqlite:new.db"));
+        env.ok(&on("b", MOVE));
+        assert!(
+            env.ok(&["alloc", name, "--store=sqlite:new.db"]).trim().parse::<i64>().unwrap() > 10
+        );
+    }
+}

@@ -3,7 +3,7 @@
 use super::candidate::{Candidate, Proposal};
 use super::{Input, Recovery, Timeouts};
 use crate::catalog::Catalog;
-use crate::catalog::recovery::{Action, Concern, Plan};
+use crate::catalog::recovery::{Action, Concern, Plan, transfer};
 use crate::error::Error;
 use crate::store::StoreErrorKind;
 
@@ -25,6 +25,10 @@ impl<I: Input> Recovery<I> {
             self.wait_for_servers().await;
         }
         self.check_plans()?;
+        let is_outdated = |plan: &&Plan| plan.evidence.was_moved && plan.action == Action::Advance;
+        if let Some(plan) = self.plans().flat_map(|(_, plan)| plan).find(is_outdated) {
+            return Err(transfer::behind_source(&plan.evidence.name));
+        }
         if let Some(error) = self.catalog.notice_error()
             && self.catalog.store.store().notices().is_some()
             && !self.options.ignore_unreadable

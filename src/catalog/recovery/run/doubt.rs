@@ -43,7 +43,9 @@ impl<I: Input> Recovery<I> {
                 candidate.options.is_in_doubt = is_in_doubt;
             }
             if candidate.options.is_in_doubt {
+                // An unfinished recovery keeps its answer.
                 candidate.options.is_complete = Some(false);
+                candidate.options.margin.take_if(|margin| *margin == 0);
             } else if candidate.plan().is_ok_and(is_strict) && !candidate.may_be_incomplete() {
                 candidate.options.is_complete = Some(true);
             }
@@ -77,7 +79,7 @@ impl<I: Input> Recovery<I> {
     /// Returns whether the operator or an earlier run has put a sequence in doubt.
     pub(super) fn is_declared_in_doubt(&self, name: &SequenceName, is_selected: bool) -> bool {
         if self.margins.is_open(name) {
-            return !(is_selected && self.options.answer() == Some(true));
+            return true;
         }
         // A run that continues another must not move the finished sequences again.
         let tag = self.margins.entries.get(name).map(|entry| entry.tag());
@@ -108,7 +110,7 @@ impl Candidate {
     fn would_gain_gaps(&self) -> bool {
         let Ok(plan) = self.plan() else { return false };
         let is_chosen = self.options.margin.is_some() && plan.is_behind();
-        let is_in_service = plan.target.is_some() && !plan.stays_dropped;
+        let is_in_service = plan.action != Action::Skip && !plan.stays_dropped;
         is_in_service && (plan.evidence.is_per_key || (is_strict(plan) && !is_chosen))
     }
 }

@@ -26,11 +26,15 @@ impl<I: Input> Recovery<I> {
             // A server may have published a sequence that no other source knows.
             inventory = self.catalog.inventory().await?;
         }
-        self.read_margins(&inventory).await?;
         let mut selected = self.names.clone();
         if self.names.is_empty() {
             selected.extend(inventory.names.iter().cloned().chain(self.input.names()));
         }
+        self.read_margins(&inventory).await?;
+        // A mistyped name would otherwise stay unfinished forever.
+        let is_known =
+            |name: &SequenceName| inventory.names.contains(name) || selected.contains(name);
+        self.margins.entries.retain(|name, entry| is_known(name) || !entry.is_open());
         let unfinished = inventory.names.iter().filter(|name| self.margins.is_open(name));
         let first: BTreeSet<_> = unfinished.chain(&selected).cloned().collect();
         self.examine(&first, &selected, &inventory).await?;
@@ -55,20 +59,13 @@ impl<I: Input> Recovery<I> {
             && self.names.is_empty()
             && !self.options.ignore_unreadable
         {
-            let error = StoreError::new(StoreErrorKind::Refused, unreadable.to_string()).with_hint(
-                "nothing was changed; fix the source, or pass --ignore-unreadable at the risk of \
-                 reissuing IDs",
-            );
+            let error = StoreError::new(StoreErrorKind::Refused, unreadable.to_string());
             return Err(self.catalog.store.refused(error));
         }
         match self.margins.read().await {
-            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => {}
-            result => result?,
+            Err(Error::Refused { .. }) if !self.unlisted.is_empty() => Ok(()),
+            result => result,
         }
-        // A name that the store does not know would otherwise stay unfinished forever.
-        let known = &inventory.names;
-        self.margins.entries.retain(|name, entry| known.contains(name) || !entry.is_open());
-        Ok(())
     }
 
     async fn examine(

@@ -9,7 +9,7 @@ use super::{Input, Recovery};
 use crate::catalog::recovery::journal::{self, Journal};
 use crate::error::Error;
 use crate::runtime::process;
-use crate::store::{FoundWatermark, RecordPage, WatermarkKind, day};
+use crate::store::{FoundWatermark, RecordPage, StoreError, StoreErrorKind, WatermarkKind, day};
 use crate::values::SequenceName;
 
 /// How many of a sequence's latest records are searched for hosts, on each of two days.
@@ -59,7 +59,22 @@ impl<I: Input> Recovery<I> {
     }
 
     pub(super) async fn record_host(&self) -> Result<(), Error> {
-        let Some(name) = self.this_host() else { return Ok(()) };
+        let Some(name) = self.this_host() else {
+            // Only a directory that the operator has chosen is known to be the clients'.
+            let origins = self.catalog.store.watermark_origins();
+            if origins.iter().any(|at| at.kind != WatermarkKind::Store && at.is_required) {
+                return Ok(());
+            }
+            let error = StoreError::new(
+                StoreErrorKind::Refused,
+                "this host has no watermarks to publish",
+            )
+            .with_hint(
+                "pass the clients' --watermark-dir and --watermark-scope; if their directory is \
+                     lost, skip this host and recover with --incomplete",
+            );
+            return Err(self.catalog.store.refused(error));
+        };
         // Unlike the watermarks, this write fails if the store's table cannot be written.
         self.read_hosts().await?.open(&name, Uuid::nil()).await
     }

@@ -199,6 +199,9 @@ impl<I: Input> Recovery<I> {
                     plan.blocked(format_args!("it has lost writes; run {}", Suggestion::Recover))
                 );
             }
+            if let Some(unreadable) = plan.evidence.unreadable.first() {
+                return Err(plan.blocked(unreadable));
+            }
             // The doubt that another sequence causes is not a problem of this one.
             if !plan.is_in_doubt {
                 plan.approved_target()?;
