@@ -123,9 +123,12 @@ impl Run<'_> {
             if !is_named && plan.blockers.is_empty() && !plan.shows_lost_writes() {
                 return Ok(());
             }
-            output::published(plan, &sources)
+            output::published(plan, &sources, self.context)
         } else {
-            (output::text(plan, &sources, execute), output::object(plan, &sources, execute))
+            (
+                output::text(plan, &sources, execute),
+                output::object(plan, &sources, execute, self.context),
+            )
         };
         self.context.printer.answer(report::on_the_same_store(&text, self.context), &object)
     }

@@ -5,6 +5,8 @@ use lamport_seq::__private::text::{one_line, visible_name};
 use lamport_seq::recovery::{Action, Concern, Plan, Source};
 use serde_json::{Value, json};
 
+use crate::context::Context;
+use crate::report::on_the_same_store;
 use crate::{definition, key_report};
 
 pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String {
@@ -126,7 +128,12 @@ fn describe_keys(plan: &Plan, sources: &[Source], add: &mut impl FnMut(&str, Str
     }
 }
 
-pub(super) fn object(plan: &Plan, sources: &[Source], is_executed: bool) -> Value {
+pub(super) fn object(
+    plan: &Plan,
+    sources: &[Source],
+    is_executed: bool,
+    context: &Context,
+) -> Value {
     let Plan { evidence, action, target, .. } = plan;
     let observations = evidence.observations.iter().map(|observation| {
         json!({
@@ -149,8 +156,8 @@ pub(super) fn object(plan: &Plan, sources: &[Source], is_executed: bool) -> Valu
         "may_be_incomplete": evidence.may_be_incomplete(),
         "sources": names(sources),
         "evidence": observations.collect::<Value>(),
-        "blockers": concerns(&plan.blockers),
-        "warnings": concerns(&plan.warnings),
+        "blockers": concerns(plan, &plan.blockers, context),
+        "warnings": concerns(plan, &plan.warnings, context),
     });
     if !evidence.is_per_key {
         return object;
@@ -164,7 +171,7 @@ pub(super) fn object(plan: &Plan, sources: &[Source], is_executed: bool) -> Valu
 }
 
 /// Returns the text and the JSON for a sequence whose evidence was published.
-pub(super) fn published(plan: &Plan, sources: &[Source]) -> (String, Value) {
+pub(super) fn published(plan: &Plan, sources: &[Source], context: &Context) -> (String, Value) {
     let (name, is_published) = (plan.evidence.name.as_str(), plan.shows_lost_writes());
     let verdict = match (plan.blockers.is_empty(), is_published) {
         (false, _) => "blocked",
@@ -181,7 +188,7 @@ pub(super) fn published(plan: &Plan, sources: &[Source]) -> (String, Value) {
         .collect();
     let object = json!({
         "sequence": name, "published": is_published, "sources": names(sources),
-        "blockers": concerns(&plan.blockers),
+        "blockers": concerns(plan, &plan.blockers, context),
     });
     (lines.join("\n"), object)
 }
@@ -194,7 +201,10 @@ fn names(sources: &[Source]) -> Value {
     sources.iter().map(ToString::to_string).collect()
 }
 
-fn concerns(concerns: &[Concern]) -> Value {
-    let object = |concern: &Concern| json!({ "id": concern.id(), "message": concern.to_string() });
+fn concerns(plan: &Plan, concerns: &[Concern], context: &Context) -> Value {
+    let object = |concern: &Concern| {
+        let remedy = remedy(plan, concern).map(|remedy| format!("; {remedy}")).unwrap_or_default();
+        json!({ "id": concern.id(), "message": on_the_same_store(&format!("{concern}{remedy}"), context) })
+    };
     concerns.iter().map(object).collect()
 }

@@ -39,7 +39,7 @@ use crate::seeds::{report, seeds};
 
 const DEFAULT_SEEDS: u64 = 24;
 /// A seed spends most of its time waiting for servers to poll the store.
-const PARALLEL_SEEDS: usize = 48;
+const PARALLEL_SEEDS: usize = 96;
 
 /// Something that the default seeds must exercise.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
