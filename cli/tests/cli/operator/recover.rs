@@ -46,6 +46,8 @@ impl Run {
     pub(super) fn only(&self, sequence: &str, options: &str) -> Self {
         let mut run = self.clone();
         if !self.has(sequence) {
+            // The other arguments describe another sequence.
+            run.arguments.retain(|given| ["--all-watermarks", "--yes"].contains(&given.as_str()));
             run.arguments.insert(0, sequence.to_owned());
         }
         run.arguments.push(options.to_owned());
