@@ -16,6 +16,7 @@ import jakarta.persistence.InheritanceType;
 import jakarta.persistence.MappedSuperclass;
 import jakarta.persistence.Table;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.UUID;
@@ -24,6 +25,7 @@ import org.hibernate.SessionFactory;
 import org.hibernate.annotations.SQLRestriction;
 import org.hibernate.cfg.Configuration;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 import org.springframework.boot.test.context.runner.ApplicationContextRunner;
 import org.springframework.jdbc.core.JdbcTemplate;
 import org.springframework.jdbc.datasource.DriverManagerDataSource;
@@ -121,6 +123,17 @@ class JpaIT extends WithServer {
         application.withPropertyValues("lseq.check=false")
                 .run(context -> assertNull(context.getStartupFailure()));
         application.withPropertyValues("lseq.fake=true").run(context -> assertEquals(
+                501L, persist(context.getBean(EntityManagerFactory.class), new Note())));
+    }
+
+    @Test
+    void theFakeIsRefusedInADatabaseThatKeepsItsRows(@TempDir Path directory) {
+        database.setUrl("jdbc:h2:file:" + directory.resolve("shop"));
+        var application = applicationWith(Note.class).withPropertyValues("lseq.fake=true");
+        assertRefused(application, "fake client cannot fill table `note`");
+        sql.update("INSERT INTO note (id) VALUES (500)");
+        assertRefused(application.withPropertyValues("lseq.check=false"), "fake client cannot");
+        application.withPropertyValues("lseq.disposable-database=true").run(context -> assertEquals(
                 501L, persist(context.getBean(EntityManagerFactory.class), new Note())));
     }
 

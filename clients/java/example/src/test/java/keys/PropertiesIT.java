@@ -2,6 +2,7 @@ package keys;
 
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
+import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
@@ -15,6 +16,9 @@ import org.junit.jupiter.params.provider.CsvSource;
 import org.springframework.boot.health.contributor.HealthIndicator;
 import org.springframework.boot.health.contributor.Status;
 import org.springframework.boot.test.context.FilteredClassLoader;
+import org.springframework.data.cassandra.core.CassandraTemplate;
+import org.springframework.data.cassandra.core.convert.MappingCassandraConverter;
+import org.springframework.data.cassandra.core.cql.CqlTemplate;
 
 /** Tests the client bean. */
 class PropertiesIT extends WithServer {
@@ -57,6 +61,17 @@ class PropertiesIT extends WithServer {
         assertRefused(
                 application().withClassLoader(production).withPropertyValues("lseq.fake=true"),
                 "lseq.fake is set outside a test");
+    }
+
+    @Test
+    void theFakeFillsCassandraTablesOnlyIfTheyAreDisposable() {
+        var converter = new MappingCassandraConverter();
+        converter.getMappingContext().getRequiredPersistentEntity(CassandraIT.Parcel.class);
+        var application = application().withPropertyValues("lseq.fake=true").withBean(
+                CassandraTemplate.class, () -> new CassandraTemplate(new CqlTemplate(), converter));
+        assertRefused(application, "fake client cannot fill table `parcels`");
+        application.withPropertyValues("lseq.disposable-database=true")
+                .run(context -> assertNull(context.getStartupFailure()));
     }
 
     @Test

@@ -10,7 +10,7 @@ import org.springframework.test.annotation.DirtiesContext;
 
 /** A Cassandra slice, which needs no ID server. */
 @ExtendWith(Databases.class)
-@DataCassandraTest
+@DataCassandraTest(properties = "lseq.disposable-database=true")
 @DirtiesContext
 class OrdersTest {
     @Test

@@ -15,7 +15,7 @@ import org.springframework.test.annotation.DirtiesContext;
 
 /** The whole application, which needs its databases but no ID server. */
 @ExtendWith(Databases.class)
-@SpringBootTest
+@SpringBootTest(properties = "lseq.disposable-database=true")
 @DirtiesContext
 class ShopTest {
     @Test

@@ -33,6 +33,14 @@ public record Key(String table, String sequence, Class<?> type) {
         return (int) id;
     }
 
+    /** Returns the error for a fake client whose IDs would be kept in this table. */
+    public IllegalStateException fakeRefused() {
+        return new IllegalStateException("the fake client cannot fill table `" + table + "`, which"
+                + " is not in an in-memory database, because the sequence `" + sequence + "` would"
+                + " issue the same IDs again; give the test an in-memory datasource or, if its"
+                + " database never gets real IDs, set lseq.disposable-database=true for that test");
+    }
+
     /**
      * Runs the deployment check.
      *

@@ -19,7 +19,7 @@ final class CassandraConfiguration {
             ObjectProvider<IdClient> ids,
             ObjectProvider<CassandraOperations> templates,
             LseqProperties properties) {
-        return new CassandraKeys(ids, templates, properties.check());
+        return new CassandraKeys(ids, templates, properties);
     }
 
     @Configuration(proxyBeanMethods = false)

@@ -42,16 +42,16 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, SmartInitial
 
     private final ObjectProvider<IdClient> ids;
     private final ObjectProvider<CassandraOperations> templates;
-    private final boolean check;
+    private final LseqProperties settings;
     private final Map<Class<?>, List<Column>> columns = new ConcurrentHashMap<>();
 
     CassandraKeys(
             ObjectProvider<IdClient> ids,
             ObjectProvider<CassandraOperations> templates,
-            boolean check) {
+            LseqProperties settings) {
         this.ids = ids;
         this.templates = templates;
-        this.check = check;
+        this.settings = settings;
     }
 
     @Override
@@ -100,7 +100,10 @@ final class CassandraKeys implements BeforeConvertCallback<Object>, SmartInitial
                 CassandraPersistentProperty property = path.getLeafProperty();
                 LseqId annotation = property.getRequiredAnnotation(LseqId.class);
                 Key key = Key.of(annotation, table, property.getType());
-                if (check) {
+                if (settings.needsInMemoryDatabase(ids.getObject())) {
+                    throw key.fakeRefused();
+                }
+                if (settings.check()) {
                     key.check(ids.getObject(), last -> storedIds(template, entity, property, last));
                 }
                 found.add(new Column(entity, path, key));

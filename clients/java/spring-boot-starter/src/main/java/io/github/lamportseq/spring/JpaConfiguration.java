@@ -7,6 +7,8 @@ import jakarta.persistence.EntityManager;
 import jakarta.persistence.EntityManagerFactory;
 import java.util.Arrays;
 import java.util.Objects;
+import java.util.regex.Pattern;
+import org.hibernate.Session;
 import org.hibernate.engine.spi.SessionFactoryImplementor;
 import org.hibernate.metamodel.mapping.BasicValuedModelPart;
 import org.hibernate.persister.entity.EntityPersister;
@@ -22,6 +24,9 @@ import org.springframework.orm.jpa.AbstractEntityManagerFactoryBean;
 @Configuration(proxyBeanMethods = false)
 @ConditionalOnClass({SessionFactoryImplementor.class, AbstractEntityManagerFactoryBean.class})
 final class JpaConfiguration {
+    private static final Pattern IN_MEMORY =
+            Pattern.compile("jdbc:(h2:mem|hsqldb:mem|derby:memory|sqlite::memory):");
+
     /** Unlike Spring Boot's customizer, this also reaches factories that the application builds. */
     @Bean
     static BeanPostProcessor lseqHibernateClient(ObjectProvider<IdClient> ids) {
@@ -50,9 +55,20 @@ final class JpaConfiguration {
                 && entity.getGenerator() instanceof HibernateGenerator generator) {
             Key key = generator.key(entity);
             Object client = entity.getFactory().getProperties().get(HibernateGenerator.CLIENT);
+            if (properties.needsInMemoryDatabase(client) && !isInMemory(entity.getFactory())) {
+                throw key.fakeRefused();
+            }
             if (properties.check() && client instanceof IdClient ids) {
                 key.check(ids, last -> extremes(entity));
             }
+        }
+    }
+
+    private static boolean isInMemory(EntityManagerFactory factory) {
+        try (EntityManager entities = factory.createEntityManager()) {
+            String url = entities.unwrap(Session.class)
+                    .doReturningWork(connection -> connection.getMetaData().getURL());
+            return url != null && IN_MEMORY.matcher(url).lookingAt();
         }
     }
 

@@ -1,5 +1,6 @@
 package io.github.lamportseq.spring;
 
+import io.github.lamportseq.FakeIdClient;
 import io.github.lamportseq.IdClient;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -21,6 +22,7 @@ import org.springframework.boot.context.properties.bind.DefaultValue;
  * @param buffering Whether IDs may be kept in memory.
  * @param check Whether to compare each sequence with its table at startup.
  * @param fake Whether to issue IDs without a server. Allowed only in tests.
+ * @param disposableDatabase Whether the fake may fill a database that is not in memory.
  */
 @ConfigurationProperties(prefix = "lseq")
 record LseqProperties(
@@ -33,7 +35,13 @@ record LseqProperties(
         Integer maxConnections,
         Boolean buffering,
         @DefaultValue("true") boolean check,
-        boolean fake) {
+        boolean fake,
+        boolean disposableDatabase) {
+
+    /** Returns whether the client may fill only in-memory databases. */
+    boolean needsInMemoryDatabase(Object client) {
+        return client instanceof FakeIdClient && !disposableDatabase;
+    }
 
     IdClient client() {
         if (urls.isEmpty()) {
