@@ -1,6 +1,7 @@
 """Every example in docs/python.md stores a row, and so does code from the released recipes."""
 
 import os
+import re
 import shutil
 import sqlite3
 import subprocess
@@ -12,8 +13,19 @@ from pathlib import Path
 import pytest
 import redis
 
-from guide import TESTS, blocks, build_application
+from guide import PAGE, TESTS, blocks, build_application
 from servers import Store, redis_server
+
+RENAME = """
+from django.db import migrations
+
+class Migration(migrations.Migration):
+    dependencies = [("shop", "0001_initial")]
+    operations = [
+        migrations.RenameModel("Order", "Sale"),
+        migrations.AlterModelTable("Invoice", "bills"),
+    ]
+"""
 
 
 class Application:
@@ -30,7 +42,7 @@ class Application:
         self.examples = build_application(self.directory, self.server.url)
         self.redis_url = redis_url
 
-    def python(self, *arguments: str, **environment: str) -> str:
+    def python(self, *arguments: str, status: int = 0, **environment: str) -> str:
         environment |= {
             "DJANGO_SETTINGS_MODULE": "settings",
             "LSEQ_BINARY": self.store.binary,
@@ -45,8 +57,16 @@ class Application:
             stderr=subprocess.STDOUT,
             text=True,
         )
-        assert result.returncode == 0, result.stdout
+        assert result.returncode == status, result.stdout
         return result.stdout
+
+    def manage(self, *arguments: str, status: int = 0) -> str:
+        return self.python("manage.py", *arguments, status=status)
+
+    def edit(self, name: str, old: str, new: str) -> None:
+        file = self.directory / name
+        assert old in file.read_text()
+        file.write_text(file.read_text().replace(old, new))
 
     def rows(self, query: str) -> list[tuple[object, ...]]:
         with closing(sqlite3.connect(self.directory / "shop.db")) as db:
@@ -78,6 +98,62 @@ def test_first_row(application: Application) -> None:
 
 def test_django(application: Application) -> None:
     application.python("-m", "pytest", "-p", "no:django", "--tb=short", "use_django.py")
+
+
+def test_the_django_check_follows_renames(application: Application) -> None:
+    def check(status: int) -> str:
+        return application.manage("check", "--deploy", "--tag=lseq", status=status)
+
+    application.manage("makemigrations", "shop")
+    application.manage("migrate", "shop")
+    rows = "Order.objects.create(); Invoice.objects.create(tenant=Tenant.objects.create())"
+    application.manage("shell", "--command", rows)
+    meta = '\n    class Meta:\n        db_table = "bills"\n'
+    application.edit("shop/invoices.py", '"tenant")\n', f'"tenant")\n{meta}')
+    application.edit("shop/models.py", "class Order(", "class Sale(")
+    application.edit("shop/invoices.py", "number = ", "serial = ")
+    application.edit("settings.py", '"shop.urls"', "None")
+    application.store.lseq("create", "shop_sale")
+    report = check(1)
+    assert '`@lseq_id("shop_order")`' in report
+    assert '`sequence="shop_invoice_number"`' in report
+    assert "lseq create" not in report
+
+    # The migration is now written, and other sequences are named instead of the old ones.
+    (application.directory / "shop/migrations/0002_rename.py").write_text(RENAME)
+    application.edit("shop/models.py", "@lseq_id\n", '@lseq_id("shop_sale")\n')
+    application.edit("shop/invoices.py", '"tenant")', '"tenant", sequence="bills")')
+    report = check(1)
+    assert "'shop_sale' is behind shop_order" in report
+    assert "Run `lseq create bills --per-key`. For a table that has ever had rows" in report
+    application.store.lseq("create", "bills", "--per-key")
+    assert "'bills' is behind shop_invoice" in check(1)
+
+    application.edit("shop/models.py", '"shop_sale"', '"shop_order"')
+    application.edit("shop/invoices.py", 'sequence="bills"', 'sequence="shop_invoice_number"')
+    check(0)
+
+
+def test_existing_invoice_numbers_continue(application: Application) -> None:
+    fields = ("models.IntegerField()", 'NumberField(per="tenant")')
+    application.edit("shop/invoices.py", *reversed(fields))
+    application.manage("makemigrations", "shop")
+    application.manage("migrate", "shop")
+    application.manage(
+        "shell", "-c", "Invoice.objects.create(tenant=Tenant.objects.create(), number=41)"
+    )
+    application.edit("shop/invoices.py", *fields)
+    application.manage("makemigrations", "shop")
+    assert "lseq.E003" in application.manage("check", "--deploy", status=1)
+    [export] = re.findall(r"`(SELECT .*?)`", PAGE)
+    [(key, last)] = application.rows(export)
+    numbers = application.directory / "numbers.csv"
+    numbers.write_text(f"tenant_id,max\n{key},{last}\n")
+    application.store.lseq("import", "shop_invoice_number", str(numbers))
+    application.manage("migrate", "shop")
+    application.manage("check", "--deploy")
+    application.manage("shell", "-c", "Invoice.objects.create(tenant_id=1)")
+    assert application.rows("SELECT number FROM shop_invoice") == [(41,), (42,)]
 
 
 def test_django_tests_need_no_server(application: Application) -> None:

@@ -6,13 +6,14 @@ from typing import Any
 
 from django.apps import AppConfig
 from django.core import checks
-from django.core.exceptions import ImproperlyConfigured
+from django.core.exceptions import FieldError, ImproperlyConfigured
 from django.db import DatabaseError, connections, router
 from django.db.models import Max, Min, Model, QuerySet
 
 from .._errors import IdError, NotFound
 from .._protocol import State
 from ._declarations import COLUMNS, Column
+from ._renames import as_migrated
 from ._settings import client
 
 _MANUAL = "https://github.com/lamport-seq/lamport-seq/blob/main/docs"
@@ -34,7 +35,7 @@ def check_sequences(
         for alias in databases or [router.db_for_write(model)]:
             try:
                 errors += _check_column(column, alias)
-            except (DatabaseError, IdError, TypeError) as error:
+            except (DatabaseError, FieldError, IdError, TypeError) as error:
                 message = f"cannot check the sequence {column.sequence!r}: {error}"
                 errors.append(checks.Error(message, obj=model, id="lseq.E004"))
     return errors
@@ -46,7 +47,18 @@ def _check_column(column: Column, alias: str) -> Iterator[checks.Error]:
         state = client().sequence(name)._state()
     except NotFound:
         state = None
-    if state is None or state.dropped:
+    stored = _find(column, alias)
+    if stored and stored.sequence != name:
+        old = stored.sequence
+        keep = f'sequence="{old}"' if column.per else f'@lseq_id("{old}")'
+        yield checks.Error(
+            f"a rename changes the sequence of {stored.model._meta.db_table} "
+            f"from {old!r} to {name!r}, which would issue its values again",
+            hint=f"Keep the old sequence with `{keep}`.",
+            obj=model,
+            id="lseq.E005",
+        )
+    elif state is None or state.dropped:
         yield checks.Error(
             f"the sequence {name!r} {'was dropped' if state else 'does not exist'}",
             hint=_how_to_create(column, is_dropped=state is not None),
@@ -60,12 +72,12 @@ def _check_column(column: Column, alias: str) -> Iterator[checks.Error]:
             obj=model,
             id="lseq.E002",
         )
-    elif _exists(column, alias):
-        rows: QuerySet[Model] = QuerySet(model, using=alias).order_by()
-        if evidence := (_key_behind if column.per else _behind)(column, state, rows):
+    elif stored:
+        rows: QuerySet[Model] = QuerySet(stored.model, using=alias).order_by()
+        if evidence := (_key_behind if column.per else _behind)(stored, state, rows):
             page = "import" if column.per else "migration"
             yield checks.Error(
-                f"the sequence {name!r} is behind {model._meta.db_table}: {evidence}",
+                f"the sequence {name!r} is behind {stored.model._meta.db_table}: {evidence}",
                 hint=f"Do not deploy. If the store has lost data, follow {_MANUAL}/recovery.md. "
                 "Otherwise move the sequence beyond every value ever issued, including those of "
                 f"deleted rows: {_MANUAL}/{page}.md",
@@ -80,7 +92,17 @@ def _how_to_create(column: Column, is_dropped: bool) -> str:
     if is_dropped:
         return hint
     command = f"lseq create {quote(column.sequence)}{' --per-key' if column.per else ''}"
+    if column.per:
+        return f"Run `{command}`. {hint} before you deploy."
     return f"{hint}. Only for a new table, run `{command}`."
+
+
+def _find(column: Column, alias: str) -> Column | None:
+    """Returns the column under the names that it has in the database, or None if it is new."""
+    if _exists(column, alias):
+        return column
+    migrated = as_migrated(column, alias)
+    return migrated if migrated and _exists(migrated, alias) else None
 
 
 def _exists(column: Column, alias: str) -> bool:

@@ -3,6 +3,7 @@
 import unicodedata
 from collections.abc import Callable
 from dataclasses import dataclass
+from functools import cached_property
 from typing import TYPE_CHECKING, Any, TypeVar, overload
 
 from django.core.exceptions import ImproperlyConfigured
@@ -26,9 +27,17 @@ class Column:
 
     model: type[models.Model]
     name: str
-    sequence: str
+    declared_sequence: str | None
     buffered: bool = False
     per: str | None = None
+
+    @cached_property
+    def sequence(self) -> str:
+        """The declared name of the sequence, or else the default one."""
+        if self.declared_sequence is not None:
+            return self.declared_sequence
+        field: Any = self.model._meta.get_field(self.name)
+        return _table_name(self.model) + (f"_{field.column}" if self.per else "")
 
 
 # The columns by table and field name. Looking them up by table also finds them for proxy models,
@@ -63,7 +72,7 @@ def lseq_id(sequence: _M | str | None = None, *, buffered: bool = True) -> _M | 
                 f"`@lseq_id` needs an integer primary key without a default, which {meta.label} "
                 "does not have; if the model inherits its key, decorate its parent instead"
             )
-        name = sequence if isinstance(sequence, str) else _table_name(model)
+        name = sequence if isinstance(sequence, str) else None
         _add(Column(model, key.name, name, buffered))
         return model
 
@@ -99,13 +108,12 @@ class NumberField(_BigIntegerField):
         meta = cls._meta
         if meta.abstract:
             return
-        default = f"{_table_name(cls)}_{self.column}"
-        _add(Column(cls, name, self._sequence or default, per=self._per))
+        _add(Column(cls, name, self._sequence or None, per=self._per))
         unique = [*meta.unique_together, *(each.fields for each in meta.total_unique_constraints)]
         # `total_unique_constraints` is cached, and is about to change.
         vars(meta).pop("total_unique_constraints", None)
         if {self._per, name} not in map(set, unique):
-            label = truncate_name(f"{default}_unique", _MAX_NAME)
+            label = truncate_name(f"{_table_name(cls)}_{self.column}_unique", _MAX_NAME)
             constraint = models.UniqueConstraint(fields=[self._per, name], name=label)
             # `makemigrations` reads only the options that are in `original_attrs`.
             meta.constraints = meta.original_attrs["constraints"] = [*meta.constraints, constraint]
