@@ -23,15 +23,13 @@ CLIENTS = HERE.parents[1] / "clients"
 
 
 def build_hibernate(directory: str) -> Application:
-    """Compiles the application, the client and the manual's recipe into `directory`."""
+    """Compiles the application and the client into `directory`."""
     copy = "org.apache.maven.plugins:maven-dependency-plugin:3.8.1:copy-dependencies"
     options = ["--quiet", "--batch-mode", "-DincludeScope=runtime"]
     maven = ["mvn", *options, copy, f"-DoutputDirectory={directory}"]
     subprocess.run(maven, cwd=HERE / "hibernate", check=True)
     classes = ["--class-path", os.pathsep.join([directory, f"{directory}/*"])]
-    sources = os.pathsep.join(
-        str(CLIENTS / at / "src/main/java") for at in ("java", "java/example")
-    )
+    sources = CLIENTS / "java/src/main/java"
     javac = ["javac", "-Xlint:all,-path", "-Werror", "-proc:none", *classes, "-d", directory]
     subprocess.run([*javac, "--source-path", sources, HERE / "hibernate/Shop.java"], check=True)
     java = ["java", "-XX:TieredStopAtLevel=1", *classes, "Shop"]

@@ -22,7 +22,7 @@ from textwrap import dedent
 from urllib.parse import urlsplit
 
 from application import Application, Failure, Release
-from migration import Migration
+from migration import Migration, psql
 
 HERE = Path(__file__).resolve().parent
 JAVA = HERE.parents[1] / "clients/java"
@@ -136,11 +136,17 @@ class SpringMigration(Migration):
         """Migrates up to a rollback, and then again up to a cutover."""
         guide = section("migration.md", "### Hibernate")
         discover, prepare, cut_over, roll_back = code(guide)
+        (flyway,) = re.findall(r"With Flyway, add `(.*?)`", guide)
+        without_flyway = self.new_database()
+        psql(without_flyway, "CREATE TABLE note (id bigint PRIMARY KEY); CREATE SEQUENCE note_seq")
+        source = re.sub(r":[^:/]*@", "@", without_flyway)
+        self.lseq(*shlex.split(discover)[1:], "--source", source)
+        (self._directory / "plan.toml").unlink()
         old = self.start("old")
         old.keeps_writing()
 
         def deploy() -> Release:
-            self.follow(discover, old)
+            self.follow(f"{discover.strip()} {flyway}", old)
             self.edit_plan(*re.findall(r'`((?:fence|accepted) = ".*?")`', guide))
             self.follow(prepare, old)
             new = self.start("new")
