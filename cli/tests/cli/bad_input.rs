@@ -31,7 +31,7 @@ fn misspelled_arguments() {
     --- exit 2
     error: there is no subcommand `aloc`
 
-    hint: available subcommands: init, create, alloc, status, list, keys, import, advance, recover, alter, drop, check, explain, doctor, lease, bench, migrate, serve, completions, man
+    hint: available subcommands: init, create, alloc, status, list, keys, import, advance, backup, recover, move, alter, drop, check, explain, doctor, lease, bench, migrate, serve, completions, man
     ");
     assert_snapshot!(env.run(&["alloc", "orders", "--json", "--cout", "3"]), @r#"
     --- exit 2
