@@ -1,10 +1,13 @@
 package shop;
 
 import com.datastax.oss.driver.api.core.CqlSession;
+import com.datastax.oss.driver.api.core.cql.SimpleStatement;
 import com.datastax.oss.driver.api.core.metadata.Node;
 import io.github.lamportseq.testing.TestStore;
 import java.net.InetSocketAddress;
+import java.time.Instant;
 import java.util.UUID;
+import java.util.concurrent.locks.LockSupport;
 import org.junit.jupiter.api.extension.BeforeAllCallback;
 import org.junit.jupiter.api.extension.ExtensionContext;
 
@@ -56,6 +59,7 @@ public final class Databases implements BeforeAllCallback {
         session.execute("CREATE KEYSPACE IF NOT EXISTS " + KEYSPACE
                 + " WITH replication = {'class': 'NetworkTopologyStrategy',"
                 + " 'replication_factor': 1}");
+        nodes.forEach(Databases::awaitKeyspace);
         session.execute("USE " + KEYSPACE);
         System.setProperty("spring.cassandra.contact-points", node());
         System.setProperty("spring.cassandra.local-datacenter", datacenter);
@@ -64,6 +68,20 @@ public final class Databases implements BeforeAllCallback {
             session.execute("DROP KEYSPACE IF EXISTS " + KEYSPACE);
             session.close();
         }));
+    }
+
+    /** Waits until a node has the keyspace, which the driver's schema agreement does not ensure. */
+    private static void awaitKeyspace(Node node) {
+        var query = SimpleStatement.newInstance(
+                "SELECT keyspace_name FROM system_schema.keyspaces WHERE keyspace_name = ?",
+                KEYSPACE);
+        Instant deadline = Instant.now().plusSeconds(120);
+        while (session.execute(query.setNode(node)).one() == null) {
+            if (Instant.now().isAfter(deadline)) {
+                throw new IllegalStateException(node + " has not learned of " + KEYSPACE);
+            }
+            LockSupport.parkNanos(50_000_000);
+        }
     }
 
     private static void driver(String option, String value) {
