@@ -70,6 +70,7 @@ impl Protocol {
     /// Creates a sequence that had no creation record when last read. Returns its row, or `None` if
     /// it now exists.
     pub(crate) async fn create(&self, row: Row, deadline: Instant) -> Result<Option<Row>, Error> {
+        self.check_store_not_moved(deadline).await?;
         // S17: a watermark means that the sequence was either lost or created concurrently.
         let evidence = self.read_evidence(Urgency::Immediate, &mut Retry::until(deadline)).await?;
         let evidence = self.attribute(evidence, Some(&row), false, deadline).await?;

@@ -51,6 +51,7 @@ mod flush;
 mod follow;
 mod key_rollback;
 mod keys;
+pub(crate) mod moved;
 mod outage;
 mod pending;
 mod position;

@@ -1,7 +1,7 @@
 //! The progress of a recovery or a move, kept in the store so that another run can continue it.
 //!
-//! Entries are watermarks in scopes of their own, which clients never read. An entry's value is
-//! twice the Unix time of its last change, plus 1 while it is open, so it only moves forward.
+//! Entries are watermarks in scopes of their own. An entry's value is twice the Unix time of its
+//! last change, plus 1 while it is open, so it only moves forward.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -11,6 +11,7 @@ use uuid::Uuid;
 use super::Concern;
 use crate::catalog::Catalog;
 use crate::error::Error;
+use crate::protocol::moved;
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::{DurableWatermark, Row, StoreError, StoreErrorKind};
 use crate::values::{LamportTimestamp, SequenceName};
@@ -139,11 +140,22 @@ impl Catalog {
         Err(Error::RecoveryBlocked { sequence: name.clone(), reason: reason.to_string() })
     }
 
-    /// Notes that a move no longer keeps a sequence dropped.
+    /// Notes that a move no longer keeps a sequence dropped, so this store is in service.
     pub(super) async fn forget_move(&self, name: &SequenceName) -> Result<(), Error> {
         let mut moves = Journal::new(self, MOVES);
         moves.read_one(name).await?;
-        moves.write(name, false, Uuid::nil()).await
+        moves.write(name, false, Uuid::nil()).await?;
+        self.set_moved(false).await
+    }
+
+    /// Notes whether another store has replaced this one, in which case clients create no sequences.
+    pub(super) async fn set_moved(&self, is_moved: bool) -> Result<(), Error> {
+        let (mut journal, name) = (Journal::new(self, moved::SCOPE), moved::entry_name()?);
+        journal.read_one(&name).await?;
+        if journal.is_open(&name) != is_moved {
+            journal.write(&name, is_moved, Uuid::nil()).await?;
+        }
+        Ok(())
     }
 }
 

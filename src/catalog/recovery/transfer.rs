@@ -5,7 +5,7 @@
 //! 1. Note in the source which sequences are in service.
 //! 2. Create each sequence in the target as dropped, so that no client creates it from its start,
 //!    and note there that it must not be revived yet.
-//! 3. Drop the sequences in the source, which makes their values final.
+//! 3. Drop the sequences in the source, which makes their values final, and forbid new ones.
 //! 4. Copy each final value and all keys.
 //! 5. Revive the noted sequences in the target, and close their notes.
 
@@ -93,6 +93,9 @@ impl<I: Input> Transfer<I> {
                 Err(Error::Stopped(stop)) if stop.cause == StopCause::Retired => {}
                 result => drop(result?),
             }
+        }
+        if sequences.iter().any(|it| !it.is_done) {
+            self.source.set_moved(true).await?;
         }
         // Ordinary sequences come first, so that they do not wait for the keys.
         sequences.sort_by_key(|sequence| sequence.row.is_per_key());

@@ -12,12 +12,15 @@ fn assert_moved(env: TestEnv) {
     for name in ["orders", "tickets:acme", "tickets:new"] {
         env.fails(1, "dropped", &["alloc", name]);
     }
+    for create in ["create late", "alloc late --create", "alloc late --key acme --create"] {
+        env.fails(1, "moved to another store", &on("off", create));
+    }
     let env = env.with("LSEQ_STORE", "sqlite:new.db");
     assert_continued(&env, "a");
     env.fails(1, "dropped", &on("a", "alloc old --create"));
     env.fails(1, "dropped", &on("a", "alloc gone --key acme --create"));
     assert_eq!(env.ok(&["keys", "gone"]), "key,value\nacme,9\n");
-    env.ok(&on("a", "list"));
+    env.ok(&on("a", "create late"));
     let env = env.with("LSEQ_STORE", "sqlite:ids.db");
     assert!(env.ok(&on("a", MOVE)).contains("orders: already in the target"));
 }
@@ -118,6 +121,7 @@ fn moved_sequence_returns_only_past_the_ids_of_the_new_store() {
         assert!(env.ok(&["alloc", name]).trim().parse::<i64>().unwrap() > 41);
         env.ok(&["drop", "x", "--yes"]);
         env.ok(&on("off", revive));
+        env.ok(&on("off", "create y"));
     }
 }
 
