@@ -43,7 +43,7 @@ pub(crate) struct Args {
         "revive", "yes", "complete", "incomplete",
     ])]
     pub(super) publish: bool,
-    /// Every client host has published, or the backup was written after all clients had stopped;
+    /// Every client host has published, or no client has run since the backup was started;
     /// keys continue without a gap
     #[arg(long, conflicts_with = "incomplete")]
     pub(super) complete: bool,
