@@ -29,6 +29,23 @@ jobs:
       - run: apt-get update && apt-get install --yes python3-pip openjdk-17-jdk-headless
       - run: .ci/run
 
+  # The suites that the gate leaves out.
+  long:
+    runs-on: ubuntu-24.04
+    strategy:
+      fail-fast: false
+      matrix:
+        suite: [optimized, crashes, compat, long]
+    container:
+      image: rust:1.95.0-bookworm
+      options: --init
+    timeout-minutes: 90
+    steps:
+      - uses: actions/checkout@v6
+      - uses: mamba-org/setup-micromamba@v2
+      - run: git config --global --add safe.directory "$PWD"
+      - run: cargo xtask test ${{ matrix.suite }}
+
   msrv:
     runs-on: ubuntu-24.04
     steps:

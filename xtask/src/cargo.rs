@@ -9,8 +9,10 @@ use crate::{exec, paths};
 /// Allows for a cold build on two cores.
 pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// The optimized profile that xtask tests.
-pub(crate) const PROFILE: &str = "ci";
+/// The directory of the build that `cargo test` makes, which the live tests share.
+pub(crate) const PROFILE: &str = "debug";
+/// The profile with release optimizations and a shorter build.
+pub(crate) const OPTIMIZED: &str = "ci";
 
 /// Returns a Cargo command that runs in the workspace root.
 pub(crate) fn command(arguments: &[&str]) -> Command {
@@ -22,7 +24,7 @@ pub(crate) fn command(arguments: &[&str]) -> Command {
 /// Returns `cargo test` for the whole workspace. Selecting single packages would change the
 /// features of shared dependencies and rebuild them.
 pub(crate) fn test() -> Command {
-    command(&["test", "--workspace", "--locked", "--no-fail-fast", "--profile", PROFILE])
+    command(&["test", "--workspace", "--locked", "--no-fail-fast"])
 }
 
 /// Builds the tests, and the binaries and examples that they run.

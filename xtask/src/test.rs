@@ -24,13 +24,13 @@ Servers are started and stopped as needed. To use your own, set LSEQ_TEST_CASSAN
 comma-separated list of contact points, or set the variables that `cargo xtask databases up`
 prints. Suites that need a local cluster are skipped on an external cluster.")]
 pub(crate) struct Options {
-    /// Suites to run [default: all except `long`]
+    /// Suites to run [default: all except those of --long]
     #[arg(value_enum, value_name = "SUITE")]
     suites: Vec<Suite>,
     /// Skip the suites that need Cassandra or a SQL server
     #[arg(long)]
     no_cluster: bool,
-    /// Also run the `long` suite
+    /// Also run the `optimized`, `crashes`, `compat` and `long` suites
     #[arg(long, conflicts_with = "no_cluster")]
     long: bool,
     /// Leave the last cluster running for debugging
@@ -45,9 +45,9 @@ pub(crate) struct Options {
 enum Suite {
     /// Clippy, rustdoc, feature combinations and packaging
     Lints,
-    /// The workspace tests on optimized code
+    /// The workspace tests on optimized code, which needs a second build of everything
     Optimized,
-    /// Deterministic simulation with fixed and new seeds
+    /// The model checker, and deterministic simulation with fixed and new seeds, on optimized code
     Simulation,
     /// Tests that need programs such as psql and redis-cli
     Tools,
@@ -57,13 +57,15 @@ enum Suite {
     Sources,
     /// Tests on a cluster with authentication and TLS
     Secured,
-    /// Crashes and restores of nodes with default durability settings
+    /// Crashes and restores of one node with default durability settings
     Stock,
+    /// A pause of one of three such nodes, and crashes of all three until one loses writes
+    Crashes,
     /// Basic tests on one Cassandra 4.1 node with default durability settings
     Compat,
     /// Tests that kill and pause nodes
     Nodes,
-    /// Slow tests that rebuild nodes or check documented timings (ten minutes)
+    /// Slow tests that rebuild nodes, check documented timings or run whole recoveries
     Long,
     /// Two minutes of fault injection
     Soak,
@@ -78,9 +80,13 @@ impl Suite {
     fn skip_reason(self, options: &Options) -> Option<&'static str> {
         match self {
             _ if options.no_cluster && self >= Self::Sources => Some("--no-cluster"),
-            Self::Long if options.suites.is_empty() && !options.long => Some("needs --long"),
+            Self::Optimized | Self::Crashes | Self::Compat | Self::Long
+                if options.suites.is_empty() && !options.long =>
+            {
+                Some("needs --long")
+            }
             Self::Privileged if !rustix::process::geteuid().is_root() => Some("needs root"),
-            Self::Secured | Self::Stock | Self::Compat | Self::Nodes | Self::Long | Self::Soak => {
+            _ if (Self::Secured..=Self::Soak).contains(&self) => {
                 cluster::external().map(|_| "external cluster")
             }
             _ => None,
@@ -125,7 +131,9 @@ fn run_suite(
 ) -> anyhow::Result<usize> {
     match suite {
         Suite::Lints => lints::run(),
-        Suite::Optimized => step::run_tests(cargo::test().arg("--tests")),
+        Suite::Optimized => {
+            step::run_tests(cargo::test().args(["--tests", "--profile", cargo::OPTIMIZED]))
+        }
         Suite::Simulation => simulate(),
         Suite::Tools => {
             tools::require(&[
@@ -143,7 +151,8 @@ fn run_suite(
             step::run_tests(cargo::ignored_tests("::sources_", 4).envs(databases.variables.clone()))
         }
         Suite::Secured => live::secured(cluster),
-        Suite::Stock => live::stock(cluster),
+        Suite::Stock => live::stock(cluster, 1, &["::stock_"]),
+        Suite::Crashes => live::stock(cluster, 3, &["_s13_quorum_reads", "::stock_files_crash"]),
         Suite::Compat => matrix::single_node(cluster),
         Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
         Suite::Long => live::with_node_faults(cluster, "live_long", skipped),
@@ -158,13 +167,19 @@ fn run_suite(
     }
 }
 
-/// Simulates fixed seeds, then seeds that differ on every run. Returns the number of seeds.
+/// Checks the model, and simulates fixed seeds and then seeds that differ on every run. Returns the
+/// number of seeds.
 fn simulate() -> anyhow::Result<usize> {
+    // This also builds the simulator. Neither package needs a database driver.
+    let mut tests = cargo::command(&["test", "--locked", "--tests", "--profile", cargo::OPTIMIZED]);
+    step::run_tests(tests.args(["--package=lamport-seq-model", "--package=lamport-seq-simulate"]))?;
     let fresh = SystemTime::now().duration_since(UNIX_EPOCH)?.as_secs() * 1_000_000;
     let mut total = 0;
-    for (from, seeds) in [(0, 10_000), (fresh, 2_000)] {
-        let mut command = Command::new(cargo::program(cargo::PROFILE, "lamport-seq-simulate"));
-        command.args(["--from", &from.to_string(), "--seeds", &seeds.to_string()]);
+    for (scenario, from, seeds) in
+        [(None, 0, 10_000), (None, fresh, 2_000), (Some("--leases"), 0, 100)]
+    {
+        let mut command = Command::new(cargo::program(cargo::OPTIMIZED, "lamport-seq-simulate"));
+        command.args(scenario).args(["--from", &from.to_string(), "--seeds", &seeds.to_string()]);
         step::run(&mut command)?;
         total += seeds;
     }

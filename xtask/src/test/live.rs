@@ -1,5 +1,6 @@
 //! The test suites that need a Cassandra cluster.
 
+use std::collections::BTreeSet;
 use std::process::Command;
 
 use anyhow::ensure;
@@ -7,26 +8,38 @@ use anyhow::ensure;
 use crate::cluster::{self, BackendKind, CONTACT_POINTS, ClusterSpec, Guard};
 use crate::databases::Databases;
 use crate::soak::Soak;
-use crate::{cargo, paths, step};
+use crate::{cargo, exec, paths, step};
 
 /// The path of xtask, through which tests kill, pause and restart nodes.
 pub(crate) const XTASK: &str = "LSEQ_TEST_XTASK";
 /// Name fragments of the live tests that need more than a healthy, unsecured cluster.
 pub(crate) const OTHER_LIVE_SUITES: [&str; 4] = ["live_nodes", "live_long", "sources_", "secured"];
+/// Each test creates tables, and a schema change takes longer with every table in the cluster. After
+/// about this many tests, starting a new cluster is faster than going on.
+const TESTS_PER_CLUSTER: usize = 25;
 
 /// Runs the tests that need a healthy cluster.
 pub(super) fn healthy(cluster: &mut Guard, skipped: &mut Vec<String>) -> anyhow::Result<usize> {
     let databases = Databases::find()?;
-    let mut command = tests(cluster, "live", 4, skipped)?;
-    for other_suite in OTHER_LIVE_SUITES {
-        command.args(["--skip", other_suite]);
+    let mut list = tests(cluster, "live", 1, skipped)?;
+    list.args(OTHER_LIVE_SUITES.iter().flat_map(|suite| ["--skip", suite])).arg("--list");
+    let list = exec::capture(&mut list, cargo::BUILD_TIMEOUT)?;
+    let names: BTreeSet<_> = list.lines().filter_map(|line| line.strip_suffix(": test")).collect();
+    ensure!(!names.is_empty(), "no tests were found");
+    let mut passed = 0;
+    for batch in Vec::from_iter(names).chunks(TESTS_PER_CLUSTER) {
+        let mut command = cargo::ignored_tests("--exact", 4);
+        command.args(batch).env(XTASK, std::env::current_exe()?).envs(databases.variables.clone());
+        if let Some(hosts) = cluster::external() {
+            // The cluster outlives the run, so the tests must drop their keyspaces.
+            command.env(CONTACT_POINTS, hosts).env("LSEQ_TEST_TIDY", "1");
+        } else {
+            cluster::down()?;
+            command.env(CONTACT_POINTS, cluster.up_without_faults()?.contact_points());
+        }
+        passed += step::run_tests(&mut command)?;
     }
-    match cluster::external() {
-        // The cluster outlives the run, so the tests must drop their keyspaces.
-        Some(hosts) => command.env(CONTACT_POINTS, hosts).env("LSEQ_TEST_TIDY", "1"),
-        None => command.env(CONTACT_POINTS, cluster.up_without_faults()?.contact_points()),
-    };
-    step::run_tests(command.envs(databases.variables.clone()))
+    Ok(passed)
 }
 
 /// Runs tests that kill or pause nodes, one at a time.
@@ -45,12 +58,12 @@ pub(super) fn with_node_faults(
     Ok(passed)
 }
 
-/// Runs the rollback tests on one node with default settings, and a pause and a crash test on three.
-pub(super) fn stock(cluster: &mut Guard) -> anyhow::Result<usize> {
+/// Runs tests on `nodes` nodes with default durability settings, one at a time.
+pub(super) fn stock(cluster: &mut Guard, nodes: u8, filters: &[&str]) -> anyhow::Result<usize> {
+    // The tests access the nodes' processes and files, which containers hide.
+    let spec = ClusterSpec { kind: BackendKind::Maven, nodes, stock: true, ..cluster.plain };
     let mut passed = 0;
-    for (nodes, filter) in [(1, "::stock_"), (3, "_s13_quorum_reads"), (3, "::stock_files_crash")] {
-        // The tests access the nodes' processes and files, which containers hide.
-        let spec = ClusterSpec { kind: BackendKind::Maven, nodes, stock: true, ..cluster.plain };
+    for filter in filters {
         cluster.up(&spec)?;
         let mut command = cargo::ignored_tests(filter, 1);
         command.env(XTASK, std::env::current_exe()?);

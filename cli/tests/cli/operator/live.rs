@@ -109,7 +109,7 @@ impl Cluster {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_operator_recovers_from_a_crash_a_restore_and_a_lost_host() {
+fn live_long_operator_recovers_from_a_crash_a_restore_and_a_lost_host() {
     run(false, |cluster| {
         // A crash loses the last writes to the rows.
         let (whole, rows) = (cluster.snapshot(&TABLES), cluster.snapshot(&["counters"]));
@@ -134,19 +134,19 @@ fn live_operator_recovers_from_a_crash_a_restore_and_a_lost_host() {
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_operator_recovers_new_tables_from_the_hosts() {
+fn live_long_operator_recovers_new_tables_from_the_hosts() {
     run(false, |cluster| cluster.replace_tables().and_then(|()| cluster.lose_store()));
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_operator_recovers_new_tables_from_an_independent_store() {
+fn live_long_operator_recovers_new_tables_from_an_independent_store() {
     run(true, |cluster| cluster.replace_tables().and_then(|()| cluster.lose_store()));
 }
 
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
-fn live_operator_moves_to_another_keyspace() {
+fn live_long_operator_moves_to_another_keyspace() {
     let target = Live::new();
     run(false, |cluster| {
         cluster.work()?;
