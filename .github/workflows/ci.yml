@@ -29,13 +29,13 @@ jobs:
       - run: apt-get update && apt-get install --yes python3-pip openjdk-17-jdk-headless
       - run: .ci/run
 
-  # The suites that the gate leaves out.
+  # The tests that the gate leaves out.
   long:
     runs-on: ubuntu-24.04
     strategy:
       fail-fast: false
       matrix:
-        suite: [optimized, crashes, compat, long]
+        suite: [optimized, secured, crashes, compat, long, soak]
     container:
       image: rust:1.95.0-bookworm
       options: --init

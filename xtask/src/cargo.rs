@@ -9,8 +9,6 @@ use crate::{exec, paths};
 /// Allows for a cold build on two cores.
 pub(crate) const BUILD_TIMEOUT: Duration = Duration::from_secs(30 * 60);
 
-/// The directory of the build that `cargo test` makes, which the live tests share.
-pub(crate) const PROFILE: &str = "debug";
 /// The profile with release optimizations and a shorter build.
 pub(crate) const OPTIMIZED: &str = "ci";
 
@@ -30,6 +28,18 @@ pub(crate) fn test() -> Command {
 /// Builds the tests, and the binaries and examples that they run.
 pub(crate) fn build_tests() -> anyhow::Result<()> {
     exec::run(test().arg("--no-run"), BUILD_TIMEOUT)
+}
+
+/// Builds `lseq` with `profile` and returns its path.
+pub(crate) fn build_lseq(profile: &str) -> anyhow::Result<PathBuf> {
+    let mut build =
+        command(&["build", "--locked", "--package=lamport-seq-cli", "--profile", profile]);
+    exec::run(&mut build, BUILD_TIMEOUT).map(|()| program(profile, "lseq"))
+}
+
+/// Returns the path of the `lseq` that [`build_tests`] builds.
+pub(crate) fn tested_lseq() -> PathBuf {
+    program("debug", "lseq")
 }
 
 /// Returns the path of the binary `name` in a build with `profile`.

@@ -68,7 +68,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     if options.binary.is_none() {
         cargo::build_tests()?;
     }
-    let lseq = options.binary.clone().unwrap_or_else(|| cargo::program(cargo::PROFILE, "lseq"));
+    let lseq = options.binary.clone().unwrap_or_else(cargo::tested_lseq);
     let only: Vec<&str> = options.only.iter().map(String::as_str).collect();
     run_clients(&only, &lseq, &mut Guard::new(&options.cluster, false)?)?;
     Ok(())

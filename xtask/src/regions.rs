@@ -57,7 +57,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
         bail!("partitions require `--backend maven`");
     }
     Partition::prepare(network)?;
-    cargo::build_tests()?;
+    cargo::build_lseq(cargo::OPTIMIZED)?;
     cluster::down()?;
     let spec = ClusterSpec { datacenters: 2, ..ClusterSpec::plain(kind, network, 2) };
     let mut cluster = cluster::Guard::new(&options.cluster, false)?;

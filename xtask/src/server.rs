@@ -8,7 +8,7 @@ use std::process::{ChildStdout, Command, Stdio};
 use anyhow::Context as _;
 use serde_json::Value;
 
-use crate::cargo::{PROFILE, program};
+use crate::cargo::{OPTIMIZED, program};
 use crate::exec::Group;
 
 /// A running `lseq serve`, which is stopped on drop.
@@ -19,9 +19,9 @@ pub(crate) struct Server {
     _stdout: BufReader<ChildStdout>,
 }
 
-/// Returns a command for the test build of `lseq`, isolated from the user's environment.
+/// Returns a command for the optimized build of `lseq`, isolated from the user's environment.
 pub(crate) fn lseq(store: &str) -> Command {
-    let mut command = Command::new(program(PROFILE, "lseq"));
+    let mut command = Command::new(program(OPTIMIZED, "lseq"));
     command.env_clear().args(["--store", store]);
     command
 }

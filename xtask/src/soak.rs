@@ -72,7 +72,7 @@ pub(crate) struct Options {
     /// Seed for the fault schedule and the workload [default: the current time]
     #[arg(long, value_name = "N")]
     seed: Option<u64>,
-    /// Use the test build instead of a release build
+    /// Use the `ci` profile, which builds faster than a release
     #[arg(long)]
     as_tested: bool,
     /// Use this `lseq` binary instead of building one
@@ -132,9 +132,6 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     };
     if (1..soak.sequences).contains(&soak.reserving()) {
         bail!("{} clients are too few for {} sequences", soak.reserving(), soak.sequences);
-    }
-    if !soak.release {
-        cargo::build_tests()?;
     }
     let (spec, _cluster) = start_cluster(&options.cluster, soak.version, &soak.nemesis)?;
     let outcome = soak.execute(&spec)?;
@@ -272,7 +269,8 @@ impl Soak {
 
     fn execute(&self, spec: &ClusterSpec) -> anyhow::Result<Outcome> {
         out::result(format_args!("\n==> soak\n    {}", self.command_line()));
-        let program = self.binary.clone().map_or_else(|| Lseq::build(self.release), Ok)?;
+        let profile = if self.release { "release" } else { cargo::OPTIMIZED };
+        let program = self.binary.clone().map_or_else(|| cargo::build_lseq(profile), Ok)?;
         let lseq = Lseq::new(program, spec, self.dir.join("state"));
         let (reserves, holds) = (self.reserving() > 0, self.leases > 0);
         let sequences = if reserves { self.sequences } else { 0 };

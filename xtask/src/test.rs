@@ -30,7 +30,7 @@ pub(crate) struct Options {
     /// Skip the suites that need Cassandra or a SQL server
     #[arg(long)]
     no_cluster: bool,
-    /// Also run the `optimized`, `crashes`, `compat` and `long` suites
+    /// Also run the `optimized`, `crashes`, `compat`, `long` and `soak` suites, and all of `secured`
     #[arg(long, conflicts_with = "no_cluster")]
     long: bool,
     /// Leave the last cluster running for debugging
@@ -38,6 +38,13 @@ pub(crate) struct Options {
     keep: bool,
     #[command(flatten)]
     cluster: BackendOptions,
+}
+
+impl Options {
+    /// Returns whether to leave out the slow tests, as the gate does.
+    fn is_short(&self) -> bool {
+        self.suites.is_empty() && !self.long
+    }
 }
 
 /// The suites in execution order. `Sources` and all later suites need servers.
@@ -67,7 +74,7 @@ enum Suite {
     Nodes,
     /// Slow tests that rebuild nodes, check documented timings or run whole recoveries
     Long,
-    /// Two minutes of fault injection
+    /// Two minutes of fault injection, on optimized code
     Soak,
     /// Tests on a healthy cluster
     Live,
@@ -80,8 +87,8 @@ impl Suite {
     fn skip_reason(self, options: &Options) -> Option<&'static str> {
         match self {
             _ if options.no_cluster && self >= Self::Sources => Some("--no-cluster"),
-            Self::Optimized | Self::Crashes | Self::Compat | Self::Long
-                if options.suites.is_empty() && !options.long =>
+            Self::Optimized | Self::Crashes | Self::Compat | Self::Long | Self::Soak
+                if options.is_short() =>
             {
                 Some("needs --long")
             }
@@ -114,7 +121,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
             report.skipped.push(format!("{name} ({reason})"));
             continue;
         }
-        let count = run_suite(suite, &mut cluster, &mut report.skipped)
+        let count = run_suite(suite, options, &mut cluster, &mut report.skipped)
             .map_err(|error| error.context(format!("`cargo xtask test {name}` failed")))?;
         report.passed.push(format!("{name} ({count})"));
     }
@@ -126,6 +133,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
 /// Runs one suite and returns the number of checks that passed.
 fn run_suite(
     suite: Suite,
+    options: &Options,
     cluster: &mut cluster::Guard,
     skipped: &mut Vec<String>,
 ) -> anyhow::Result<usize> {
@@ -150,7 +158,11 @@ fn run_suite(
             let databases = Databases::find()?;
             step::run_tests(cargo::ignored_tests("::sources_", 4).envs(databases.variables.clone()))
         }
-        Suite::Secured => live::secured(cluster),
+        Suite::Secured if options.is_short() => {
+            skipped.push("slow secured tests (need --long)".to_owned());
+            live::secured(cluster, &["doctor::privileges::", "serve::rotation::"])
+        }
+        Suite::Secured => live::secured(cluster, &[]),
         Suite::Stock => live::stock(cluster, 1, &["::stock_"]),
         Suite::Crashes => live::stock(cluster, 3, &["_s13_quorum_reads", "::stock_files_crash"]),
         Suite::Compat => matrix::single_node(cluster),
@@ -159,8 +171,7 @@ fn run_suite(
         Suite::Soak => live::soak(cluster).map(|()| 1),
         Suite::Live => live::healthy(cluster, skipped),
         Suite::Clients => {
-            let lseq = cargo::program(cargo::PROFILE, "lseq");
-            let summary = clients::run_clients(&LANGUAGES, &lseq, cluster)?;
+            let summary = clients::run_clients(&LANGUAGES, &cargo::tested_lseq(), cluster)?;
             skipped.extend(summary.skipped);
             Ok(summary.passed)
         }

@@ -19,7 +19,7 @@ pub(crate) struct Options {
     /// Versions to test [default: all]
     #[arg(value_enum, value_name = "VERSION")]
     versions: Vec<Version>,
-    /// Run the soak with this `lseq` binary instead of the test build
+    /// Run the soak with this `lseq` binary instead of building one
     #[arg(long, value_name = "FILE", value_parser = paths::existing_file)]
     binary: Option<PathBuf>,
     #[command(flatten)]

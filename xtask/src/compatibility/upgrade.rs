@@ -50,7 +50,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
     let binary = match &options.binary {
         Some(binary) => binary.clone(),
-        None => cargo::build_tests().map(|()| cargo::program(cargo::PROFILE, "lseq"))?,
+        None => cargo::build_lseq(cargo::OPTIMIZED)?,
     };
     let mut cluster = Guard::new(&options.cluster, false)?;
     let spec = ClusterSpec { stock: options.stock, ..cluster.plain }.with_version(FROM);

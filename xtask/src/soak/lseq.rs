@@ -7,7 +7,6 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use serde_json::Value;
 
-use crate::cargo::{self, PROFILE};
 use crate::cluster::ClusterSpec;
 use crate::exec::{self, Group};
 
@@ -29,20 +28,6 @@ pub(super) struct Lseq {
 }
 
 impl Lseq {
-    /// Builds the release binary, or locates the test build.
-    pub(super) fn build(release: bool) -> anyhow::Result<PathBuf> {
-        if release {
-            let mut build =
-                cargo::command(&["build", "--release", "--package", "lamport-seq-cli", "--locked"]);
-            exec::run(&mut build, cargo::BUILD_TIMEOUT)?;
-        }
-        let program = cargo::program(if release { "release" } else { PROFILE }, "lseq");
-        if !program.is_file() {
-            bail!("the build did not produce {}", program.display());
-        }
-        Ok(program)
-    }
-
     pub(super) fn new(program: PathBuf, spec: &ClusterSpec, state: PathBuf) -> Self {
         let store = format!("cassandra://{}/{KEYSPACE}", spec.contact_points());
         Self { program, state, store }

@@ -79,12 +79,14 @@ pub(super) fn soak(cluster: &mut Guard) -> anyhow::Result<()> {
     Soak::brief()?.run_on(&spec)
 }
 
-/// Runs the tests that need authentication, TLS and client certificates.
-pub(super) fn secured(cluster: &mut Guard) -> anyhow::Result<usize> {
+/// Runs the tests that need authentication, TLS and client certificates, except those whose names
+/// contain one of `skips`.
+pub(super) fn secured(cluster: &mut Guard, skips: &[&str]) -> anyhow::Result<usize> {
     let spec = ClusterSpec::secured(cluster.plain.kind, cluster.plain.network);
     cluster.up(&spec)?;
     step::run_tests(
         cargo::ignored_tests("secured", 1)
+            .args(skips.iter().flat_map(|name| ["--skip", name]))
             .env("LSEQ_TEST_SECURED", spec.address(1).to_string())
             .env("LSEQ_TEST_TLS_DIR", paths::tls_dir())
             .env(XTASK, std::env::current_exe()?),

@@ -36,35 +36,41 @@ fn dry_run_changes_nothing_and_the_move_leaves_no_gap() {
     assert_moved(env);
 }
 
+/// Makes a move fail once the rows of `store` have been written `allowed` times, and repeats it.
+fn fail_and_repeat(store: &str, allowed: u32) {
+    let env = populated();
+    env.ok(&["init", "--store", "sqlite:new.db"]);
+    let file = rusqlite::Connection::open(env.path(store)).unwrap();
+    let triggers = ["INSERT", "UPDATE"].map(|event| {
+        format!(
+            "CREATE TRIGGER on_{event} BEFORE {event} ON counters BEGIN
+             UPDATE writes SET n = n + 1;
+             SELECT RAISE(ABORT, 'injected failure') FROM writes WHERE n > {allowed}; END;"
+        )
+    });
+    let setup = "CREATE TABLE writes (n); INSERT INTO writes VALUES (0);";
+    file.execute_batch(&format!("{setup}{}", triggers.concat())).unwrap();
+    let output = env.run(&on("a", &format!("{MOVE} --timeout 3s")));
+    assert!(output.contains("injected failure"), "{store} {allowed}: {output}");
+    let in_service = |store| env.json(&["status", "orders", store])["retired"] == false;
+    assert!(
+        !in_service("--store=sqlite:ids.db")
+            || !env.output(&["alloc", "orders", "--store=sqlite:new.db"]).status.success()
+    );
+    file.execute_batch("DROP TRIGGER on_INSERT; DROP TRIGGER on_UPDATE").unwrap();
+    env.ok(&on("a", MOVE));
+    assert_moved(env);
+}
+
 #[test]
 fn move_continues_after_a_failure_at_any_write() {
-    // Each trigger fails once the rows of its store have been written this many times.
-    for (store, writes) in [("ids.db", 0..5), ("new.db", 0..16)] {
-        for allowed in writes {
-            let env = populated();
-            env.ok(&["init", "--store", "sqlite:new.db"]);
-            let file = rusqlite::Connection::open(env.path(store)).unwrap();
-            let triggers = ["INSERT", "UPDATE"].map(|event| {
-                format!(
-                    "CREATE TRIGGER on_{event} BEFORE {event} ON counters BEGIN
-                     UPDATE writes SET n = n + 1;
-                     SELECT RAISE(ABORT, 'injected failure') FROM writes WHERE n > {allowed}; END;"
-                )
-            });
-            let setup = "CREATE TABLE writes (n); INSERT INTO writes VALUES (0);";
-            file.execute_batch(&format!("{setup}{}", triggers.concat())).unwrap();
-            let output = env.run(&on("a", &format!("{MOVE} --timeout 3s")));
-            assert!(output.contains("injected failure"), "{store} {allowed}: {output}");
-            let in_service = |store| env.json(&["status", "orders", store])["retired"] == false;
-            assert!(
-                !in_service("--store=sqlite:ids.db")
-                    || !env.output(&["alloc", "orders", "--store=sqlite:new.db"]).status.success()
-            );
-            file.execute_batch("DROP TRIGGER on_INSERT; DROP TRIGGER on_UPDATE").unwrap();
-            env.ok(&on("a", MOVE));
-            assert_moved(env);
+    let cases = (0..5).map(|n| ("ids.db", n)).chain((0..16).map(|n| ("new.db", n)));
+    // A case spends most of its time waiting for servers, so several run at once.
+    std::thread::scope(|scope| {
+        for cases in cases.collect::<Vec<_>>().chunks(7).map(<[_]>::to_vec) {
+            scope.spawn(|| cases.into_iter().for_each(|(store, n)| fail_and_repeat(store, n)));
         }
-    }
+    });
 }
 
 #[test]

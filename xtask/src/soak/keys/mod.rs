@@ -15,7 +15,7 @@ use self::phases::KeySoak;
 use super::lseq::Lseq;
 use super::{FaultKind, duration, history_dir, seed_from_clock, start_cluster};
 use crate::cluster::{self, BackendOptions, Version};
-use crate::{interrupt, out, paths};
+use crate::{cargo, interrupt, out, paths};
 
 #[derive(clap::Args)]
 #[command(after_help = "\
@@ -67,7 +67,7 @@ pub(crate) struct Options {
 pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     interrupt::install()?;
     let dir = history_dir(options.keep.as_deref())?;
-    let program = options.binary.clone().map_or_else(|| Lseq::build(true), Ok)?;
+    let program = options.binary.clone().map_or_else(|| cargo::build_lseq("release"), Ok)?;
     let (spec, _cluster) = start_cluster(&options.cluster, options.version, &options.nemesis)?;
     cluster::verified_settings(&spec)?;
     let lseq = Lseq::new(program, &spec, dir.join("state"));
