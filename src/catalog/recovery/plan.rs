@@ -189,8 +189,12 @@ impl Plan {
         }
         let stays_dropped = !options.revive && self.stays_dropped(definition, options)?;
         // A dropped row still moves past its evidence, because a list or a revival relies on it.
-        // A lost one returns as dropped, because its watermarks would report the loss forever.
-        let is_lost = row.is_none() && (creation.is_some() || !self.evidence.applicable.is_empty());
+        // A lost one returns as dropped. Otherwise its watermarks would report the loss forever, and
+        // a client without them could create it from its start.
+        let has_existed = creation.is_some()
+            || !self.evidence.applicable.is_empty()
+            || options.saved.iter().any(|saved| saved.created.is_some());
+        let is_lost = row.is_none() && has_existed;
         if stays_dropped && !is_lost && !(self.evidence.is_dropped() && self.is_behind()) {
             return Ok(Action::Skip);
         }

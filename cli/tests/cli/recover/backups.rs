@@ -49,7 +49,9 @@ fn one_run_restores_every_sequence_and_key() {
     env.fails(1, "no sequence was advanced", &on("off", "recover --from ids.jsonl --execute"));
     env.ok(&on("off", "recover --from ids.jsonl --execute --complete"));
     assert_continued(&env, "off");
-    env.fails(1, "does not exist", &["alloc", "old"]);
+    env.fails(1, "dropped", &on("off", "alloc old --create"));
+    env.fails(1, "dropped", &on("off", "alloc gone --key acme --create"));
+    assert_eq!(env.ok(&["keys", "gone"]), "key,value\nacme,9\n");
 }
 
 #[test]
