@@ -68,7 +68,10 @@ impl Operator {
     ) -> Result<Result<String, String>> {
         self.history.note_use(sequence);
         let output = self.deployment.lseq(host, command)?;
-        if output.is_success {
+        // A recovery since the first attempt may have raised the maximum even further.
+        let is_wider = output.text.contains("can only be widened")
+            && output.text.contains(&format!(" max {}", self.max_order));
+        if output.is_success || is_wider {
             return Ok(Ok(output.stdout));
         }
         self.events.push(Event::CommandRefused);

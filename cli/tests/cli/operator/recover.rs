@@ -50,7 +50,7 @@ impl Run {
             run.arguments.retain(|given| ["--all-watermarks", "--yes"].contains(&given.as_str()));
             run.arguments.insert(0, sequence.to_owned());
         }
-        run.arguments.push(options.to_owned());
+        run.arguments.extend((!options.is_empty()).then(|| options.to_owned()));
         run
     }
 
@@ -218,7 +218,16 @@ impl Operator {
                 (run.is_answered, run.needs_margin) = (true, true);
                 ("--margin", Remedy::Repeat)
             }
-            "out-of-bounds" | "exhausted" | "small-margin" if *sequence == ORDERS => {
+            // The margin applies only to the sequences that the command names.
+            "small-margin" if !run.has(sequence) => {
+                ("name the sequence", Remedy::ByName(String::new()))
+            }
+            // A recovery that has begun with the margin keeps it, whatever the later answer.
+            "small-margin" => {
+                let margin = self.sufficient_margin(&[sequence]) + HEADROOM;
+                ("--margin", Remedy::ByName(format!("--margin {margin}")))
+            }
+            "out-of-bounds" | "exhausted" if *sequence == ORDERS => {
                 if *has_row {
                     self.widen(run.host)?;
                     ("alter", Remedy::Repeat)

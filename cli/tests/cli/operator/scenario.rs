@@ -163,6 +163,9 @@ impl Operator {
         let (host, last) = (self.any_host(), self.oracle.last_id(counter));
         let distance = self.rng.i64(1..200);
         let above = if counter == REFUNDS { last - distance } else { last + distance };
+        if counter == ORDERS && above > self.max_order {
+            return self.alter();
+        }
         let command = format!("advance {counter} --above {above}");
         let is_advanced = self.attempt(host, sequence_of(counter), &command)?.is_some();
         // A server issues buffered IDs until it notices the change.
