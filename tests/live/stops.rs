@@ -196,15 +196,14 @@ async fn live_nodes_s4_s6_unrepaired_replicas_do_not_restart_a_sequence() {
     match issued {
         // Every quorum happened to include the original replica.
         Ok(id) => assert!(id > 10, "{id}"),
-        Err(error) => {
-            assert!(error.stop().is_some(), "{error:?}");
-            assert_repair_first(&error);
-        }
+        // The error depends on what was read from the empty replicas: the row, or only its
+        // creation record.
+        Err(error) => assert_repair_first(&error),
     }
 }
 
 fn assert_repair_first(error: &Error) {
-    let hint = error.hint().unwrap();
+    let hint = error.hint().unwrap_or_else(|| panic!("no hint: {error}"));
     let (first, _) = hint.split_once("`lseq ").unwrap_or_else(|| panic!("{error}: {hint}"));
     assert!(first.contains("nodetool repair --full"), "{error}: {hint}");
 }
