@@ -89,7 +89,10 @@ impl Operator {
     fn seed_and_fence(&mut self, host: Host) -> Result<()> {
         self.migration.plans += 1;
         self.discover(host)?;
-        self.insist(host, INVOICES, &self.migration.command("seed"))?;
+        let seeded = self.insist(host, INVOICES, &self.migration.command("seed"))?;
+        let (_, start) = seeded.split_once("starts at ").context("no start is named")?;
+        let start: i64 = start.split(';').next().unwrap().parse()?;
+        self.oracle.leave_to_source(host, INVOICES, start - HEADROOM..start);
         self.oracle.hand_over(INVOICES, Client::Source, Client::Command(host));
         self.dropped.remove(INVOICES);
         self.live.insert(INVOICES);

@@ -90,8 +90,11 @@ fn run(seed: u64, results: &Mutex<Results>) {
         *results.excused.entry(*excuse).or_default() += count;
     }
     if let Err(error) = outcome {
-        report(&format!("seed {seed}: {error}"));
-        results.failures.insert(seed, format!("{}# {error}", operator.deployment.transcript()));
+        let file = format!("{}/operator-{seed}.sh", env!("CARGO_TARGET_TMPDIR"));
+        let transcript = format!("{}# {error}", operator.deployment.transcript());
+        std::fs::write(&file, &transcript).unwrap();
+        report(&format!("seed {seed}: {error}; see {file}"));
+        results.failures.insert(seed, transcript);
     }
 }
 

@@ -4,7 +4,7 @@
 //! the clients answered, and never reads a row or a watermark.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::ops::RangeInclusive;
+use std::ops::{Range, RangeInclusive};
 
 use anyhow::{Result, bail, ensure};
 
@@ -52,6 +52,9 @@ pub(super) struct Evidence(BTreeSet<(Counter, i64)>);
 pub(super) struct Oracle {
     has_independent_store: bool,
     issued: BTreeMap<(Counter, i64), BTreeSet<Place>>,
+    /// The IDs that a migration has left to the source, and that it has yet to use. They count as
+    /// issued, so the target causes the duplicate whichever side uses one first.
+    headroom: BTreeSet<(Counter, i64)>,
     /// Servers that may still buffer IDs of a sequence whose reservation the store has lost.
     stale_buffers: BTreeSet<(Host, &'static str)>,
     /// Whether the store has lost data since the last finished recovery.
@@ -61,8 +64,15 @@ pub(super) struct Oracle {
 
 impl Oracle {
     pub(super) fn new(has_independent_store: bool) -> Self {
-        let (issued, stale_buffers, is_loss_unrecovered, excused) = Default::default();
-        Self { has_independent_store, issued, stale_buffers, is_loss_unrecovered, excused }
+        let (issued, headroom, stale_buffers, is_loss_unrecovered, excused) = Default::default();
+        Self {
+            has_independent_store,
+            issued,
+            headroom,
+            stale_buffers,
+            is_loss_unrecovered,
+            excused,
+        }
     }
 
     /// Returns the places that a client checks before it issues an ID, and updates afterward.
@@ -80,7 +90,8 @@ impl Oracle {
     /// Records an ID. Fails if it is a duplicate without an excuse.
     pub(super) fn issue(&mut self, client: Client, counter: Counter, id: i64) -> Result<()> {
         let places = self.places(client, counter);
-        if let Some(evidence) = self.issued.get(&(counter, id)) {
+        let is_headroom = client == Client::Source && self.headroom.remove(&(counter, id));
+        if let Some(evidence) = self.issued.get(&(counter, id)).filter(|_| !is_headroom) {
             let duplicate = format!("duplicate: {client:?} reissued {counter} {id}");
             ensure!(self.is_loss_unrecovered, "{duplicate} although every loss was recovered");
             ensure!(evidence.is_disjoint(&places), "{duplicate} despite evidence in {evidence:?}");
@@ -106,9 +117,21 @@ impl Oracle {
         self.issued.extend(ids.map(|id| ((counter, id), places.clone())));
     }
 
+    /// Records that a migration, seeded on `host`, has left `ids` to the source.
+    pub(super) fn leave_to_source(&mut self, host: Host, counter: Counter, ids: Range<i64>) {
+        let places = self.places(Client::Command(host), counter);
+        for id in ids.map(|id| (counter, id)) {
+            if !self.issued.contains_key(&id) || self.headroom.contains(&id) {
+                self.issued.entry(id).or_default().extend(&places);
+                self.headroom.insert(id);
+            }
+        }
+    }
+
     /// Returns the issued ID that is furthest from zero, or zero.
     pub(super) fn last_id(&self, counter: Counter) -> i64 {
         let ids = self.issued.range((counter, i64::MIN)..=(counter, i64::MAX));
+        let ids = ids.filter(|(id, _)| !self.headroom.contains(id));
         ids.map(|((_, id), _)| *id).max_by_key(|id| id.abs()).unwrap_or(0)
     }
 

@@ -67,7 +67,6 @@ impl Run {
 
 struct Blocker {
     sequence: &'static str,
-    has_row: bool,
     id: String,
     message: String,
 }
@@ -200,7 +199,7 @@ impl Operator {
 
     /// Does what a blocker says. Fails unless its message names that remedy.
     fn settle(&mut self, run: &mut Run, blocker: &Blocker) -> Result<Remedy> {
-        let Blocker { sequence, has_row, id, message } = blocker;
+        let Blocker { sequence, id, message } = blocker;
         let (named, remedy) = match id.as_str() {
             "foreign-watermark" => {
                 run.add("--all-watermarks");
@@ -228,7 +227,7 @@ impl Operator {
                 ("--margin", Remedy::ByName(format!("--margin {margin}")))
             }
             "out-of-bounds" | "exhausted" if *sequence == ORDERS => {
-                if *has_row {
+                if message.contains("`lseq alter") {
                     self.widen(run.host)?;
                     ("alter", Remedy::Repeat)
                 } else {
@@ -293,12 +292,7 @@ fn blockers(output: &str) -> Result<Vec<Blocker>> {
             let mut names = [ORDERS, REFUNDS, TICKETS, INVOICES].into_iter();
             let sequence = names.find(|name| plan["sequence"] == *name).context("unknown name")?;
             let text = |key: &str| blocker[key].as_str().map(str::to_owned).context("no text");
-            blockers.push(Blocker {
-                sequence,
-                has_row: !plan["before"].is_null(),
-                id: text("id")?,
-                message: text("message")?,
-            });
+            blockers.push(Blocker { sequence, id: text("id")?, message: text("message")? });
         }
     }
     Ok(blockers)

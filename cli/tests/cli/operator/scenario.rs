@@ -13,6 +13,7 @@ use super::migration::Migration;
 use super::oracle::{Counter, Oracle, sequence_of};
 
 const STEPS: usize = 25;
+const FIRST_MAX_ORDER: i64 = 1000;
 
 /// Bounded, so that it is exhausted and altered.
 pub(super) const ORDERS: &str = "orders";
@@ -65,7 +66,7 @@ impl Operator {
             dropped: BTreeSet::new(),
             damaged: BTreeSet::new(),
             are_keys_stopped: false,
-            max_order: 1000,
+            max_order: FIRST_MAX_ORDER,
             migration: Migration::default(),
             events: Vec::new(),
             history: History::default(),
@@ -163,7 +164,9 @@ impl Operator {
         let (host, last) = (self.any_host(), self.oracle.last_id(counter));
         let distance = self.rng.i64(1..200);
         let above = if counter == REFUNDS { last - distance } else { last + distance };
-        if counter == ORDERS && above > self.max_order {
+        // A loss may have undone a widening.
+        let max = if self.damaged.contains(ORDERS) { FIRST_MAX_ORDER } else { self.max_order };
+        if counter == ORDERS && above > max {
             return self.alter();
         }
         let command = format!("advance {counter} --above {above}");
