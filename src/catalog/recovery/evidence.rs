@@ -230,7 +230,12 @@ fn identify(
     // Only the same sequence can prove a widening. Adjacent IDs may belong to another one.
     let rows = watermarks.iter().map(|found| found.watermark.row);
     let own = rows.filter(|seen| seen.created == row.created).filter_map(|seen| seen.definition);
-    let definition = own.fold(stored, widen);
+    let saved = options.saved.iter().filter(|it| it.created.is_some() && it.created == row.created);
+    let own = own.chain(saved.map(|saved| saved.definition));
+    // A dropped sequence cannot be altered, so only the operator's definition can widen it.
+    let given = options.definition.filter(|_| row.retired);
+    let given = given.map(|given| if row.is_per_key() { given.to_strict() } else { given });
+    let definition = own.chain(given).fold(stored, widen);
     (watermarks, Some(definition))
 }
 

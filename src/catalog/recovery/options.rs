@@ -78,7 +78,8 @@ impl RecoveryOptions {
         self
     }
 
-    /// Sets the definition to restore if no row, watermark or saved list has one.
+    /// Sets the definition to restore if no row, watermark or saved list has one. It can also widen
+    /// the bounds of a missing or dropped sequence.
     pub fn definition(mut self, definition: Definition) -> Self {
         self.definition = Some(definition);
         self

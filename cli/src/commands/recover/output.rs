@@ -51,15 +51,16 @@ pub(super) fn text(plan: &Plan, sources: &[Source], is_executed: bool) -> String
 fn remedy(plan: &Plan, concern: &Concern) -> Option<String> {
     let name = plan.evidence.name.as_str();
     let is_ascending = plan.evidence.definition?.increment_by() > 0;
+    let can_be_altered = plan.evidence.row.is_some_and(|row| !row.retired)
+        || matches!(plan.action, Action::Restore | Action::Revive);
     match concern {
         Concern::OutOfBounds(_)
         | Concern::Exhausted
         | Concern::MarginPastEnd
-        | Concern::KeysExhausted(_) => Some(match plan.evidence.row {
-            None if plan.action == Action::Blocked => {
-                "to widen them, name the sequence and pass its whole definition".to_owned()
-            }
-            _ => format!("to widen them, run {}", Suggestion::Widen { name, is_ascending }),
+        | Concern::KeysExhausted(_) => Some(if can_be_altered {
+            format!("to widen them, run {}", Suggestion::Widen { name, is_ascending })
+        } else {
+            "to widen them, name the sequence and pass its whole definition".to_owned()
         }),
         Concern::NoKeyEvidence => Some(format!(
             "for a key list, run {} with the same options",

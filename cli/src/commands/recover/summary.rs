@@ -98,7 +98,11 @@ impl Run<'_> {
                 "--revive",
                 "dropped",
             ),
-            (args.definition.is_given() && !has_missing, "the definition", "missing"),
+            (
+                args.definition.is_given() && !has_missing && !has_dropped,
+                "the definition",
+                "missing or dropped",
+            ),
         ] {
             if is_unused && failures == 0 {
                 self.note(&format!("{option} was not used: no selected sequence is {reason}"));
@@ -109,7 +113,8 @@ impl Run<'_> {
         } else if recovery.is_in_doubt() && !args.incomplete {
             self.note(
                 "the evidence may be incomplete, so sequences move by the margin even if no source \
-                 shows them to be behind; --complete avoids these gaps",
+                 shows them to be behind; --complete avoids these gaps, unless the recovery has \
+                 already begun",
             );
         }
         if !recovery.has_loss() && !args.complete && failures == 0 && self.any(may_lack_evidence) {

@@ -235,6 +235,28 @@ fn margin_for_a_named_sequence_only_enlarges_that_of_the_others() {
 }
 
 #[test]
+fn backup_restores_a_lost_widening() {
+    let env = TestEnv::with_sequence(&["orders", "--max", "10"]);
+    std::fs::copy(env.path("ids.db"), env.path("backup.db")).unwrap();
+    env.ok(&on("a", "alloc orders --count 10"));
+    env.ok(&on("a", "alter orders --max 1000"));
+    env.ok(&on("a", "backup ids.jsonl"));
+    std::fs::copy(env.path("backup.db"), env.path("ids.db")).unwrap();
+    env.ok(&on("off", "recover --from ids.jsonl --execute --complete"));
+    assert_eq!(env.ok(&on("a", "alloc orders")), "12\n");
+}
+
+#[test]
+fn dropped_row_takes_a_wider_definition() {
+    let env = TestEnv::with_sequence(&["orders", "--max", "10"]);
+    env.ok(&["drop", "orders", "--yes"]);
+    let revive = "recover orders --revive --above 60 --execute --complete";
+    env.fails(1, "whole definition", &on("off", revive));
+    env.ok(&on("off", &format!("{revive} --max 1000")));
+    assert_eq!(next(&env, "orders"), 62);
+}
+
+#[test]
 fn lost_row_takes_a_wider_definition() {
     let env = TestEnv::with_sequence(&["orders", "--max", "10"]);
     env.execute("DELETE FROM counters");

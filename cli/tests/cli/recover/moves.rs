@@ -17,6 +17,7 @@ fn assert_moved(env: TestEnv) {
     }
     let env = env.with("LSEQ_STORE", "sqlite:new.db");
     assert_continued(&env, "a");
+    env.ok(&on("a", "list"));
     env.fails(1, "dropped", &on("a", "alloc old --create"));
     env.fails(1, "dropped", &on("a", "alloc gone --key acme --create"));
     assert_eq!(env.ok(&["keys", "gone"]), "key,value\nacme,9\n");
@@ -65,7 +66,7 @@ fn fail_and_repeat(store: &str, allowed: u32) {
 #[test]
 fn move_continues_after_a_failure_at_any_write() {
     let cases = (0..5).map(|n| ("ids.db", n)).chain((0..16).map(|n| ("new.db", n)));
-    // A case spends most of its time waiting for servers, so several run at once.
+    // A case spends most of its time retrying the failed write, so several run at once.
     std::thread::scope(|scope| {
         for cases in cases.collect::<Vec<_>>().chunks(7).map(<[_]>::to_vec) {
             scope.spawn(|| cases.into_iter().for_each(|(store, n)| fail_and_repeat(store, n)));
