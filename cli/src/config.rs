@@ -44,7 +44,6 @@ pub(crate) struct Config {
     pub(crate) watermark_dir: Option<String>,
     pub(crate) watermark_store: Option<String>,
     pub(crate) watermark_scope: Option<String>,
-    #[allow(dead_code, reason = "unused without the `serve` feature")]
     pub(crate) serve: Vec<Setting>,
     pub(crate) doctor: Vec<Setting>,
     /// The application columns that store the IDs of each sequence.
@@ -105,6 +104,12 @@ impl Config {
             return Err((0, "both `password` and `password_file` are set".to_owned()));
         }
         Ok(config)
+    }
+
+    /// Returns whether `[serve]` turns automatic recovery on.
+    pub(crate) fn auto_recover(&self) -> bool {
+        let settings = self.serve.iter().filter(|setting| setting.name == "auto_recover");
+        settings.flat_map(|setting| &setting.values).last().is_some_and(|value| value == "true")
     }
 }
 

@@ -63,6 +63,9 @@ pub(crate) struct Facts {
     pub(crate) scans: Vec<ColumnScan>,
     /// `None` unless the check was requested.
     pub(crate) spellings: Option<ReadResult<Spellings>>,
+    /// Whether the operator says that the servers recover automatically.
+    pub(crate) auto_recover: bool,
+    pub(crate) has_independent_store: bool,
 }
 
 impl Facts {
@@ -77,6 +80,8 @@ impl Facts {
             volumes: Vec::new(),
             scans: Vec::new(),
             spellings: None,
+            auto_recover: false,
+            has_independent_store: false,
         }
     }
 

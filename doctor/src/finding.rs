@@ -121,6 +121,17 @@ impl Draft {
         self
     }
 
+    /// States the `assumption` that the finding rests on, and puts `step` before its fix. A `grant`
+    /// would settle the question, so it becomes the only machine-readable fix.
+    pub(crate) fn assuming(mut self, assumption: &str, grant: Option<&str>, step: &str) -> Self {
+        self.problem = format!("{assumption}: {}", self.problem);
+        self.fix = self.fix.after(step);
+        if let Some(grant) = grant {
+            self.fix = Fix::run([grant.to_owned()]).and(&self.fix.how);
+        }
+        self
+    }
+
     /// Raises the level to danger.
     pub(crate) fn danger(mut self) -> Self {
         self.level = Some(Level::Danger);

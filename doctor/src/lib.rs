@@ -4,8 +4,9 @@
 //! that risk in the node settings, the keyspace and the data on each replica. `lseq doctor` prints
 //! the findings, and `docs/doctor.md` explains them.
 //!
-//! All checks are read-only and independent. A check that cannot read its input is reported as
-//! [`Level::Unseen`], never as passed.
+//! All checks are read-only and independent. A check that cannot read its input never passes. It is
+//! reported as [`Level::Unseen`], except that an unread commit log mode or Paxos variant counts as
+//! the server's default.
 //!
 //! ```no_run
 //! use lamport_seq::StoreHandle;

@@ -1,5 +1,6 @@
 //! The checks: pure functions from [`Facts`] to findings.
 
+mod commit_log;
 mod forwarding;
 mod key_data;
 mod keyspace;
@@ -17,11 +18,13 @@ pub(crate) mod spellings;
 mod tests;
 mod volumes;
 
+use self::commit_log::COMMITLOG_PERIODIC;
 use self::forwarding::READ_BALANCING;
 use self::paxos::PAXOS_STATE;
 pub(crate) use self::replicas::lagging_replicas;
 pub(crate) use self::rollbacks::DATA_AHEAD;
 pub(crate) use self::servers::UNTESTED_SERVER;
+use self::settings::PAXOS_V1;
 pub(crate) use self::settings::{READ as SETTINGS, TABLETS_MODE};
 use crate::facts::{Cluster, Facts, Unreadable};
 use crate::finding::{Draft, Finding, Level};
@@ -93,9 +96,9 @@ pub(crate) const CHECKS: [Check; 48] = [
     danger("replica-behind", replicas::replica_behind),
     danger("plain-write", replicas::plain_write),
     danger("local-serial", replicas::local_serial),
-    danger("commitlog-periodic", settings::commitlog_periodic),
+    danger(COMMITLOG_PERIODIC, commit_log::commitlog_periodic),
     danger("disk-errors-ignored", settings::disk_errors_ignored),
-    danger("paxos-v1", settings::paxos_v1),
+    danger(PAXOS_V1, settings::paxos_v1),
     danger("paxos-lax-reads", settings::paxos_lax_reads),
     danger("paxos-repair-off", settings::paxos_repair_off),
     danger("one-replica", keyspace::one_replica),
@@ -145,8 +148,8 @@ pub(crate) const PREREQUISITES: [(&str, &str); 3] = [
 
 /// The checks that apply to a cluster that has no sequences yet.
 pub(crate) const BEFORE_USE: [&str; 9] = [
-    "commitlog-periodic",
-    "paxos-v1",
+    COMMITLOG_PERIODIC,
+    PAXOS_V1,
     "paxos-lax-reads",
     "one-replica",
     "two-replicas",

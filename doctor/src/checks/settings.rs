@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::server::settings::{
     CACHE_READ_BALANCING, COMMIT_LOG, DYNAMIC_SNITCH, PAXOS, PROXIMITY, SNITCH, Settings,
-    batch_commit_log, has_nonlinearizable_reads, has_periodic_commit_log, uses_paxos_v1,
+    has_nonlinearizable_reads, uses_paxos_v1,
 };
 use lamport_seq::__private::server::{Product, Server};
 
@@ -38,6 +39,7 @@ pub(crate) const READ: [&str; 18] = [
 
 /// Determines whether a new ScyllaDB keyspace uses tablets.
 pub(crate) const TABLETS_MODE: &str = "tablets_mode_for_new_keyspaces";
+pub(super) const PAXOS_V1: &str = "paxos-v1";
 const SKIP_REPAIR: &str = "skip_paxos_repair_on_topology_change";
 const SKIP_KEYSPACES: &str = "skip_paxos_repair_on_topology_change_keyspaces";
 
@@ -100,7 +102,7 @@ fn required<'a>(settings: &'a Settings, name: &str) -> ReadResult<&'a str> {
 }
 
 /// Parses a setting such as `10000ms` or `10s`, or its legacy `_in_ms` form.
-fn duration(settings: &Settings, name: &str) -> Option<Duration> {
+pub(super) fn duration(settings: &Settings, name: &str) -> Option<Duration> {
     let text = settings.get(name).or_else(|| settings.get(&format!("{name}_in_ms")))?;
     text.parse()
         .map(Duration::from_millis)
@@ -108,50 +110,36 @@ fn duration(settings: &Settings, name: &str) -> Option<Duration> {
         .ok()
 }
 
-pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
-    // On vnodes, ScyllaDB syncs every step of a transaction in any mode.
-    let cluster = cluster_if(facts, |cluster| {
-        cluster.product.is_cassandra_based() || cluster.keyspace.has_tablets()
-    })?;
-    // The period is `None` if the node does not expose its settings.
-    let detect = |node: &Node| {
-        let server = node.server()?;
-        let edit = batch_commit_log(server);
-        if server.settings_table().is_none() {
-            return Ok(Some((None, edit)));
-        }
-        let settings = node.settings()?;
-        let period = duration(settings, "commitlog_sync_period").filter(|period| !period.is_zero());
-        let period = period.unwrap_or(Duration::from_secs(10));
-        Ok(has_periodic_commit_log(settings).then_some((Some(period), edit)))
-    };
-    Ok(by_node(cluster, detect, |(period, edit), nodes| {
-        let fix = Fix::settings(cluster.product, nodes, edit.set, edit.remove);
-        let (names, acknowledge) = (join_names(nodes), verb(nodes, "acknowledges", "acknowledge"));
-        match period.map(format_duration) {
-            None => {
-                let problem = format!(
-                    "`commitlog_sync` cannot be read from {names}; with the default, `periodic`, a \
-                     process crash or a power failure can cause duplicate IDs"
-                );
-                Draft::new(problem, fix).unseen()
-            }
-            Some(period) if cluster.keyspace.has_tablets() => {
-                let problem = format!(
-                    "on tablets, {names} {acknowledge} Paxos promises up to {period} before they \
-                     are on disk; committed rows are synced, but a crash is not proven safe"
-                );
-                Draft::new(problem, fix).advice_if(true)
-            }
-            Some(period) => {
-                let problem = format!(
-                    "{names} {acknowledge} writes up to {period} before they are on disk; a \
-                     process crash or a power failure can cause duplicate IDs"
-                );
-                Draft::new(problem, fix)
-            }
-        }
-    }))
+/// Returns a node's server and settings, for a check that assumes the default of an unread setting.
+///
+/// Fails for an unreachable node: `node-away` reports that, and a restart must not raise a danger.
+/// A reachable node that does not report its version is assumed to run that of another node.
+pub(super) fn read_settings<'a>(
+    cluster: &'a Cluster,
+    node: &'a Node,
+) -> ReadResult<(&'a Server, ReadResult<&'a Settings>)> {
+    let mut others = cluster.nodes.iter().flat_map(|other| &other.server);
+    match node.server() {
+        Ok(server) => Ok((server, node.settings())),
+        Err(error) if node.is_connected => Ok((others.next().ok_or(error.clone())?, Err(error))),
+        Err(error) => Err(error),
+    }
+}
+
+/// If `setting` was `unread`, adds the reason to the finding, and how to correct the assumption.
+pub(super) fn assume_default(
+    found: Draft,
+    id: &str,
+    setting: &str,
+    unread: Option<&Unreadable>,
+) -> Draft {
+    let Some(Unreadable { reason, grant }) = unread else { return found };
+    let assumption = format!("`{setting}` could not be read ({reason}), so the default is assumed");
+    let accept = format!(
+        "if you have verified that the setting is safe, pass `--accept {id}` to {}; otherwise:",
+        Suggestion::Doctor
+    );
+    found.assuming(&assumption, grant.as_deref(), &accept)
 }
 
 pub(super) fn disk_errors_ignored(facts: &Facts) -> CheckResult {
@@ -174,12 +162,17 @@ pub(super) fn disk_errors_ignored(facts: &Facts) -> CheckResult {
 
 pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
     let cluster = cassandra_only(facts)?;
+    // The fault is the reason why the variant is unknown, if it is.
     let is_v1 = |node: &Node| {
-        Ok((!node.server()?.has_paxos_v2() || uses_paxos_v1(node.settings()?)).then_some(()))
+        Ok(match read_settings(cluster, node)? {
+            (server, _) if !server.has_paxos_v2() => Some(None),
+            (_, Ok(settings)) => uses_paxos_v1(settings).then_some(None),
+            (_, Err(unread)) => Some(Some(unread)),
+        })
     };
     // Paxos v2 must not be enabled until every node supports it.
     let has_v2 = cluster.nodes.iter().flat_map(|node| &node.server).all(Server::has_paxos_v2);
-    Ok(by_node(cluster, is_v1, |(), nodes| {
+    Ok(by_node(cluster, is_v1, |unread, nodes| {
         let problem = format!(
             "{} {} Paxos v1: adding, removing or replacing a node can cause duplicate IDs, and \
              each reservation takes two extra round trips",
@@ -194,7 +187,7 @@ pub(super) fn paxos_v1(facts: &Facts) -> CheckResult {
                  Cassandra 4.1 or later and set `paxos_variant: v2`",
             )
         };
-        Draft::new(problem, fix)
+        assume_default(Draft::new(problem, fix), PAXOS_V1, PAXOS, unread.as_ref())
     }))
 }
 

@@ -22,7 +22,7 @@ use lamport_seq::store::cql::scan::{Column, ScanOptions, ScanProgress};
 use lamport_seq::store::cql::scylla::deserialize::row::DeserializeRow;
 use lamport_seq::store::cql::{CqlStore, Replication};
 use lamport_seq::store::sqlite::SqliteStore;
-use lamport_seq::store::{StoreError, StoreErrorKind};
+use lamport_seq::store::{StoreError, StoreErrorKind, WatermarkKind};
 use lamport_seq::{Error, SequenceName, StoreHandle};
 use tokio::time::Instant;
 use uuid::Uuid;
@@ -41,6 +41,7 @@ pub struct Options {
     timeout: Duration,
     all: bool,
     key_spellings: bool,
+    auto_recover: bool,
     scan: ScanOptions,
 }
 
@@ -51,6 +52,7 @@ impl Default for Options {
             timeout: Duration::from_secs(10),
             all: false,
             key_spellings: false,
+            auto_recover: false,
             scan: ScanOptions::default(),
         }
     }
@@ -73,6 +75,13 @@ impl Options {
     #[doc(hidden)]
     pub fn key_spellings(mut self) -> Self {
         self.key_spellings = true;
+        self
+    }
+
+    /// States whether every client recovers automatically after a crash,
+    /// which lowers the risk of a periodic commit log. The default is `false`.
+    pub fn auto_recover(mut self, enabled: bool) -> Self {
+        self.auto_recover = enabled;
         self
     }
 
@@ -134,6 +143,11 @@ pub fn examine_with_data(
         sequences::ignore_records_of_keys(&**store.store(), &mut facts, options).await;
         facts.rollbacks = Some(evidence::read(store, &mut facts, options).await);
         facts.volumes = volumes::read(store, options).await;
+        facts.auto_recover = options.auto_recover;
+        facts.has_independent_store = store
+            .watermark_origins()
+            .iter()
+            .any(|origin| origin.kind == WatermarkKind::Independent);
         for (sequence, column) in columns {
             let result = data::read(store, &sequence, &column, options, &mut on_progress).await;
             facts.scans.push(ColumnScan { sequence, column, result });

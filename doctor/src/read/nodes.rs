@@ -119,7 +119,7 @@ impl Peer {
 
     async fn settings(&self, server: &Server) -> ReadResult<BTreeMap<String, String>> {
         let Some(table) = server.settings_table() else {
-            let reason = "the settings of this server version can only be checked manually";
+            let reason = "this server version does not expose its settings";
             return Err(Unreadable::new(reason));
         };
         let names = SETTINGS.map(|name| format!("'{name}'")).join(", ");

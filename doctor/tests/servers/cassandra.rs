@@ -33,7 +33,8 @@ async fn version_3_11_gets_warnings_without_a_settings_table() {
         ["commitlog-periodic", "disk-errors-ignored", "paxos-v1", "read-balancing", "slow-server"];
     assert_eq!(ids(&report), expected);
     assert_contains!(finding(&report, "paxos-v1", Danger).how, "upgrade to Cassandra 4.1");
-    let commit_log = finding(&report, "commitlog-periodic", Unseen);
+    let commit_log = finding(&report, "commitlog-periodic", Danger);
+    assert_contains!(commit_log.problem, "`commitlog_sync` could not be read");
     assert_eq!(commit_log.mend, ["commitlog_sync: batch", "commitlog_sync_batch_window_in_ms: 2"]);
     assert_eq!(commit_log.remove, ["commitlog_sync_period_in_ms"]);
 }

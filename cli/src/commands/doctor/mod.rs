@@ -41,6 +41,10 @@ pub(crate) struct Args {
     /// configuration file
     #[arg(long, value_name = "ID", value_delimiter = ',')]
     accept: Vec<String>,
+    /// Assume that every server runs with --auto-recover; `auto_recover = true` under `[serve]` in
+    /// the configuration file does the same
+    #[arg(long)]
+    auto_recover: bool,
     /// Write the findings to this file in the Prometheus text format
     #[arg(long, value_name = "FILE")]
     metrics: Option<PathBuf>,
@@ -107,6 +111,7 @@ impl Args {
         let options = Options::default().timeout(client.timeout()).scan(self.scan.options(&client));
         let options = if self.all { options.all() } else { options };
         let options = if self.key_spellings { options.key_spellings() } else { options };
+        let options = options.auto_recover(self.auto_recover || context.file()?.auto_recover());
         let progress = progress_bar(context.printer);
         let report = client.wait(examine_with_data(&client.store, options, columns, progress))?;
         Ok((client.store.location().to_owned(), report))

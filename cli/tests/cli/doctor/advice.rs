@@ -49,13 +49,13 @@ fn ids<'a>(found: &'a [Value], levels: &[&str]) -> BTreeSet<&'a str> {
 fn check_cassandra(found: &[Value], stock: bool) {
     let version = topology().version;
     let (reports_settings, has_paxos_v2) = (version >= [4, 0], version >= [4, 1]);
-    let (periodic, paxos_v1) = (stock && reports_settings, stock || !has_paxos_v2);
+    let (periodic, paxos_v1) = (stock || !reports_settings, stock || !has_paxos_v2);
     let dangers = [periodic.then_some("commitlog-periodic"), paxos_v1.then_some("paxos-v1")];
     assert_eq!(ids(found, &["danger"]), dangers.into_iter().flatten().collect(), "{found:#?}");
     assert!(ids(found, &["outage", "advice"]).is_empty(), "{found:#?}");
 
     let finding = |id| with_id(found, id).remove(0);
-    if periodic {
+    if periodic && reports_settings {
         let fix = finding("commitlog-periodic");
         assert_eq!(texts(&fix["mend"]), ["commitlog_sync: batch"]);
         let period =
@@ -74,7 +74,7 @@ fn check_cassandra(found: &[Value], stock: bool) {
         assert_eq!(ids(found, &["unseen"]), BTreeSet::from_iter(unseen), "{found:#?}");
     } else {
         let unread = finding("commitlog-periodic");
-        assert_eq!(unread["level"], "unseen");
+        assert_contains!(unread["problem"], "could not be read");
         assert_contains!(unread, "commitlog_sync: batch", "commitlog_sync_batch_window_in_ms");
     }
 }

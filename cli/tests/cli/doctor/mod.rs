@@ -3,6 +3,7 @@
 mod advice;
 mod cassandra_6;
 mod creation_records;
+mod defaults;
 mod file;
 mod fixes;
 mod live;

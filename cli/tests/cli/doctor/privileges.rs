@@ -3,7 +3,7 @@
 use std::io::{BufRead as _, BufReader, Read as _};
 
 use serde_json::Value;
-use test_support::nodetool;
+use test_support::{assert_contains, nodetool};
 
 use super::fixes::{findings, texts, with_id};
 use super::node::Node;
@@ -66,7 +66,8 @@ fn secured_files_doctor_suggests_the_missing_grants() {
     let client = env("lseq_client", "change me");
     let found = findings(&client);
     let periodic = with_id(&found, "commitlog-periodic");
-    assert_eq!(periodic[0]["level"], "unseen", "{found:#?}");
+    assert_eq!(periodic[0]["level"], "danger", "{found:#?}");
+    assert_contains!(periodic[0]["problem"], "could not be read");
     let verdict = client.output(&["doctor", "--json"]).stdout;
     let verdict = String::from_utf8(verdict).unwrap();
     assert!(!verdict.contains("healthy"), "{verdict}");
@@ -83,6 +84,7 @@ fn secured_files_doctor_suggests_the_missing_grants() {
     let found = findings(&client);
     let periodic = with_id(&found, "commitlog-periodic");
     assert_eq!(periodic[0]["level"], "danger", "{found:#?}");
+    assert_eq!(periodic[0]["mend"], serde_json::json!(["commitlog_sync: batch"]));
     assert_eq!(with_id(&found, "superuser"), Vec::<Value>::new());
 
     administer(&[format!("REVOKE MODIFY ON {KEYSPACE}.watermarks FROM lseq_client")]);

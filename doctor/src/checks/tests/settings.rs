@@ -1,7 +1,13 @@
 //! Tests of the node setting checks.
 
+use std::time::Duration;
+
+use lamport_seq::testing::MemoryStore;
+use lamport_seq::{Catalog, Definition, StoreHandle};
+use tokio::time::Instant;
+
 use super::{denied, healthy};
-use crate::facts::Unreadable;
+use crate::facts::{Facts, Unreadable};
 use crate::finding::Level::{Advice, Danger, Outage, Unseen};
 use crate::report::Report;
 
@@ -21,13 +27,54 @@ fn periodic_commit_log() {
     assert_eq!(
         finding.how,
         "in cassandra.yaml of 10.0.0.3: `commitlog_sync: batch`, and delete the line \
-         `commitlog_sync_period` or `commitlog_sync_period_in_ms`; then restart it"
+         `commitlog_sync_period` or `commitlog_sync_period_in_ms`; then restart it\n\
+         or run every server with `--auto-recover`, as in docs/production.md#automatic-recovery, \
+         and pass the same option to `lseq doctor`"
     );
     assert_eq!(finding.mend, ["commitlog_sync: batch"]);
     assert_eq!(finding.remove, ["commitlog_sync_period", "commitlog_sync_period_in_ms"]);
     assert_eq!(finding.nodes, ["10.0.0.3"]);
     facts.set(3, "commitlog_sync", "group");
     assert_eq!(facts.findings(), []);
+}
+
+#[test]
+fn automatic_recovery_lowers_the_risk_of_a_periodic_commit_log() {
+    const ID: &str = "commitlog-periodic";
+    let mut facts = healthy();
+    facts.auto_recover = true;
+    facts.sequence("orders", Definition::default(), 100);
+    assert_eq!(facts.findings(), []);
+    facts.set(1, "commitlog_sync", "periodic");
+    facts.assert_finding(ID, Advice, "skip a million IDs", "for a guarantee without conditions");
+    assert_eq!(facts.only_finding().mend, ["commitlog_sync: batch"]);
+    facts.has_independent_store = true;
+    facts.assert_finding(ID, Advice, "sequences and keys continue", "`commitlog_sync: batch`");
+    facts.auto_recover = false;
+    facts.assert_finding(ID, Danger, "can cause duplicate IDs", "`--auto-recover`");
+}
+
+#[tokio::test]
+async fn automatic_recovery_protects_keys_only_with_an_independent_store() {
+    let store = StoreHandle::new(MemoryStore::new());
+    let catalog = Catalog::new(&store);
+    for name in ["tickets", "dropped"] {
+        catalog.create_per_key(name, Definition::default()).await.unwrap();
+    }
+    catalog.drop("dropped").await.unwrap();
+    let rows = store.store().list_sequences(None, 10, Instant::now() + Duration::from_secs(60));
+    let mut facts = Facts { auto_recover: true, rows: Ok(rows.await.unwrap()), ..healthy() };
+    facts.set(1, "commitlog_sync", "periodic");
+    let found = |facts: &Facts| {
+        facts.findings().into_iter().find(|found| found.id == "commitlog-periodic").unwrap()
+    };
+    let keys = found(&facts);
+    assert_eq!((keys.level, keys.sequences), (Danger, vec!["tickets".to_owned()]));
+    assert!(keys.problem.ends_with("duplicate IDs in tickets"), "{}", keys.problem);
+    assert!(keys.how.contains("`--watermark-store`"), "{}", keys.how);
+    let unlisted = Facts { rows: Err(Unreadable::new("timed out")), ..facts.clone() };
+    assert_eq!(found(&unlisted).level, Danger);
+    assert_eq!(found(&Facts { has_independent_store: true, ..facts }).level, Advice);
 }
 
 #[test]
@@ -158,28 +205,41 @@ fn server_timeout_exceeds_client_timeout() {
 }
 
 #[test]
-fn unreadable_settings_never_pass() {
+fn unread_settings_count_as_the_defaults() {
     let mut facts = healthy();
     for node in &mut facts.cluster().nodes {
         node.settings = Err(denied("the settings", "SELECT ON system_views.settings"));
     }
-    let report = Report::of(&facts);
-    assert_eq!(report.verdict().verdict, "unseen");
+    let mut report = Report::of(&facts);
     let grant = "GRANT SELECT ON system_views.settings TO shop;";
     for finding in &report.findings {
-        assert_eq!((finding.level, &*finding.how), (Unseen, grant));
+        assert_eq!(finding.mend, [grant]);
+        assert!(finding.remove.is_empty() && finding.how.starts_with(grant), "{finding:#?}");
         assert_eq!(finding.nodes.len(), 3);
     }
-    let actual = report.verdict().to_string();
-    assert_eq!(actual, "nothing found, but 8 of 36 checks could not run");
+    for (finding, id) in report.findings.iter().zip(["commitlog-periodic", "paxos-v1"]) {
+        assert_eq!((finding.id, finding.level), (id, Danger));
+        assert!(finding.problem.contains("could not be read (this role lacks"), "{finding:#?}");
+        assert!(finding.how.contains(&format!("`--accept {id}`")), "{finding:#?}");
+    }
+    assert_eq!(report.verdict().to_string(), "2 dangers; 6 of 36 checks could not run");
+    report.accept(&["commitlog-periodic", "paxos-v1"]);
+    assert_eq!(report.verdict().verdict, "unseen");
 }
 
 #[test]
-fn unresponsive_node_does_not_hide_other_findings() {
+fn only_a_reachable_node_is_assumed_to_have_the_defaults() {
+    let levels = |facts: &Facts, id| {
+        let found = facts.findings().into_iter().filter(|found| found.id == id);
+        found.map(|found| found.level).collect::<Vec<_>>()
+    };
     let mut facts = healthy();
+    facts.cluster().nodes[1].server = Err(Unreadable::new("no response within 3s"));
+    for (is_connected, level) in [(true, Danger), (false, Unseen)] {
+        facts.cluster().nodes[1].is_connected = is_connected;
+        assert_eq!(levels(&facts, "commitlog-periodic"), [level]);
+        assert_eq!(levels(&facts, "paxos-v1"), [level]);
+    }
     facts.set(1, "commitlog_sync", "periodic");
-    facts.cluster().nodes[1].settings = Err(Unreadable::new("no response within 3s"));
-    let findings = facts.findings();
-    let of = |level| findings.iter().filter(|found| found.level == level).count();
-    assert_eq!((of(Danger), of(Unseen)), (1, 8));
+    assert_eq!(levels(&facts, "commitlog-periodic"), [Danger, Unseen]);
 }

@@ -11,6 +11,8 @@ use crate::finding::Level;
 use crate::report::Report;
 
 const REPLICA_CHECKS: &str = "two-histories replica-behind plain-write expiring-row paxos-state";
+/// The checks that report a finding about the default of an unread setting.
+const ASSUME_DEFAULTS: [&str; 2] = ["commitlog-periodic", "paxos-v1"];
 
 fn lost() -> Unreadable {
     denied("the input", "SELECT")
@@ -28,12 +30,14 @@ fn scylladb() -> Facts {
     facts
 }
 
-/// Asserts that `damage` stops exactly the `expected` checks from passing, and raises no alarm.
+/// Asserts that `damage` stops exactly the `expected` checks from passing, and raises no alarm
+/// except where a default setting is assumed.
 #[track_caller]
 fn assert_blocks(mut facts: Facts, damage: impl FnOnce(&mut Facts), expected: &str) {
     let before: BTreeSet<_> = Report::of(&facts).passed().collect();
     damage(&mut facts);
     let mut report = Report::of(&facts);
+    report.accept(&ASSUME_DEFAULTS);
     assert!(report.findings.iter().all(|found| found.level == Level::Unseen), "{report:#?}");
     assert_eq!(report.verdict().verdict, "unseen");
     report.accept(&crate::ids().collect::<Vec<_>>());
@@ -41,7 +45,8 @@ fn assert_blocks(mut facts: Facts, damage: impl FnOnce(&mut Facts), expected: &s
     assert_eq!(blocked, expected.split_whitespace().collect());
     let metrics = report.metrics(SystemTime::UNIX_EPOCH);
     for sample in metrics.lines().filter(|sample| sample.ends_with("} 0")) {
-        assert!(blocked.iter().all(|id| !sample.contains(&format!("\"{id}\""))), "{sample}");
+        let mut unseen = blocked.iter().filter(|id| !ASSUME_DEFAULTS.contains(id));
+        assert!(unseen.all(|id| !sample.contains(&format!("\"{id}\""))), "{sample}");
     }
 }
 

@@ -1,0 +1,89 @@
+//! What a crash can do to a cluster that syncs its commit log periodically.
+
+use std::time::Duration;
+
+use lamport_seq::__private::Suggestion;
+use lamport_seq::__private::server::settings::{
+    COMMIT_LOG, batch_commit_log, has_periodic_commit_log,
+};
+use lamport_seq::store::Row;
+
+use super::replicas::visible;
+use super::settings::{assume_default, by_node, duration, read_settings};
+use super::{CheckResult, cluster_if};
+use crate::facts::{Facts, Node};
+use crate::finding::{Draft, Fix};
+use crate::format::{format_duration, join_names, verb};
+
+pub(super) const COMMITLOG_PERIODIC: &str = "commitlog-periodic";
+
+const DEFAULT_PERIOD: Duration = Duration::from_secs(10);
+
+pub(super) fn commitlog_periodic(facts: &Facts) -> CheckResult {
+    // On vnodes, ScyllaDB syncs every step of a transaction in any mode.
+    let cluster = cluster_if(facts, |cluster| {
+        cluster.product.is_cassandra_based() || cluster.keyspace.has_tablets()
+    })?;
+    let detect = |node: &Node| {
+        let (server, settings) = read_settings(cluster, node)?;
+        let period = settings.as_ref().ok().and_then(|all| duration(all, "commitlog_sync_period"));
+        let period = period.filter(|period| !period.is_zero()).unwrap_or(DEFAULT_PERIOD);
+        let is_periodic = settings.clone().map_or(true, has_periodic_commit_log);
+        Ok(is_periodic.then(|| (period, batch_commit_log(server), settings.err())))
+    };
+    Ok(by_node(cluster, detect, |(period, edit, unread), nodes| {
+        let fix = Fix::settings(cluster.product, nodes, edit.set, edit.remove);
+        let (names, acknowledge) = (join_names(nodes), verb(nodes, "acknowledges", "acknowledge"));
+        let period = format_duration(*period);
+        let found = if cluster.keyspace.has_tablets() {
+            let problem = format!(
+                "on tablets, {names} {acknowledge} Paxos promises up to {period} before they are \
+                 on disk; committed rows are synced, but a crash is not proven safe"
+            );
+            Draft::new(problem, fix).advice_if(true)
+        } else {
+            let cause =
+                format!("{names} {acknowledge} writes up to {period} before they are on disk");
+            after_a_crash(facts, &cause, fix)
+        };
+        assume_default(found, COMMITLOG_PERIODIC, COMMIT_LOG, unread.as_ref())
+    }))
+}
+
+/// Describes the effect of lost writes on this deployment. `retune` prevents the loss.
+fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
+    const DUPLICATES: &str = "a process crash or a power failure can cause duplicate IDs";
+    if !facts.auto_recover {
+        let option = format!(
+            "or run every server with `--auto-recover`, as in \
+             docs/production.md#automatic-recovery, and pass the same option to {}",
+            Suggestion::Doctor
+        );
+        return Draft::new(format!("{cause}; {DUPLICATES}"), retune.and(&option));
+    }
+    let has_keys = |row: &Row| row.is_per_key() && !row.retired;
+    let per_key =
+        facts.rows.iter().flatten().filter(|listed| listed.row.as_ref().is_ok_and(has_keys));
+    let per_key: Vec<_> = per_key.map(|listed| listed.name.as_str()).collect();
+    let outcome = if facts.has_independent_store {
+        "sequences and keys continue after a crash, provided that the independent store keeps its \
+         writes and every client uses it"
+    } else if facts.rows.is_ok() && per_key.is_empty() {
+        "sequences skip a million IDs after a crash, which is safe if fewer were reserved in that \
+         time and every client is a server with `--auto-recover`"
+    } else {
+        let affected = match facts.rows {
+            Ok(_) => join_names(&visible(&per_key)),
+            Err(_) => "any per-key sequence (the sequences could not be listed)".to_owned(),
+        };
+        let problem = format!(
+            "{cause}; `--auto-recover` protects keys only with an independent store, so \
+             {DUPLICATES} in {affected}"
+        );
+        let fix =
+            retune.after("give every client an independent store with `--watermark-store`, or:");
+        return Draft::new(problem, fix).sequences(&per_key);
+    };
+    let fix = retune.after("for a guarantee without conditions:");
+    Draft::new(format!("{cause}; {outcome}"), fix).advice_if(true)
+}
