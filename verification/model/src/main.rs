@@ -7,7 +7,7 @@ use std::process::ExitCode;
 use clap::Parser;
 use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Scenario, Suite};
-use lamport_seq_model::{document, keys, lease, rollback, sequence};
+use lamport_seq_model::{crash, document, keys, lease, rollback, sequence};
 
 /// Model-check the protocol under its rules, then with each rule broken in turn
 #[derive(Parser)]
@@ -23,6 +23,9 @@ struct Args {
     /// Check only per-key sequences
     #[arg(long, conflicts_with = "leases")]
     keys: bool,
+    /// Check only automatic recovery
+    #[arg(long, conflicts_with_all = ["leases", "keys"])]
+    crashes: bool,
     /// Use smaller setups that finish in under a minute
     #[arg(long, group = "mode")]
     quick: bool,
@@ -43,11 +46,18 @@ fn main() -> ExitCode {
         vec![print_document()]
     } else if args.keys {
         run(&keys::SUITE, &args)
+    } else if args.crashes {
+        run(&crash::SUITE, &args)
     } else if args.leases {
         [run(&lease::SUITE, &args), run(&lease::quorum::SUITE, &args)].concat()
     } else {
-        [run(&sequence::SUITE, &args), run(&rollback::SUITE, &args), run(&keys::SUITE, &args)]
-            .concat()
+        [
+            run(&sequence::SUITE, &args),
+            run(&rollback::SUITE, &args),
+            run(&keys::SUITE, &args),
+            run(&crash::SUITE, &args),
+        ]
+        .concat()
     };
     if let Some(name) = args.rule.filter(|_| results.is_empty()) {
         eprintln!("error: unknown case `{name}`; use --list to see all cases");
@@ -60,7 +70,7 @@ fn main() -> ExitCode {
 fn run<S: Scenario>(suite: &Suite<S>, args: &Args) -> Vec<bool> {
     if args.list {
         for Case { name, rule, description, .. } in suite.cases() {
-            println!("{name:28} {rule:18} {description}");
+            println!("{name:34} {rule:18} {description}");
         }
         return Vec::new();
     }

@@ -7,7 +7,7 @@ use lamport_seq_model::checker::report::{check_case, check_setup};
 use lamport_seq_model::checker::suite::{Case, Outcome, Scenario, Suite};
 use lamport_seq_model::lease::{self, quorum};
 use lamport_seq_model::sequence::setup::Setup;
-use lamport_seq_model::{document, keys, rollback, sequence};
+use lamport_seq_model::{crash, document, keys, rollback, sequence};
 
 fn assert_passes((report, passed): (String, bool)) {
     assert!(passed, "{report}");
@@ -73,6 +73,19 @@ fn per_key_counterexamples_disappear_under_the_unmodified_rules() {
 }
 
 #[test]
+fn crash_properties_hold() {
+    assert_holds(&crash::SUITE);
+}
+
+#[test]
+#[cfg_attr(debug_assertions, ignore = "slow without optimization")]
+fn crash_counterexamples_disappear_under_the_unmodified_rules() {
+    for case in crash::SUITE.cases().filter(|case| case.rules.is_some()) {
+        assert!(case.setup.exhaust(None).violations.is_empty(), "{}", case.name);
+    }
+}
+
+#[test]
 fn a_vacuous_setup_fails() {
     let (report, passed) = check_setup(&Setup::processes(1, 1));
     assert!(!passed, "{report}");
@@ -118,6 +131,7 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
         names(&quorum::SUITE),
         names(&rollback::SUITE),
         names(&keys::SUITE),
+        names(&crash::SUITE),
     ]
     .into_iter()
     .unzip();
@@ -140,7 +154,10 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
             "key-legacy-client",
             "burned-by-stop",
             "key-recovered-early",
-            "key-name-reused"
+            "key-name-reused",
+            "loss-exceeds-margin",
+            "first-record-lost",
+            "drop-lost"
         ]
     );
 }
@@ -148,8 +165,13 @@ fn case_names_are_unique_and_only_known_limitations_use_unmodified_rules() {
 #[test]
 fn the_design_links_to_every_case() {
     let design = std::fs::read_to_string("../../docs/design.md").unwrap();
-    for name in
-        [names(&sequence::SUITE).0, names(&rollback::SUITE).0, names(&keys::SUITE).0].concat()
+    for name in [
+        names(&sequence::SUITE).0,
+        names(&rollback::SUITE).0,
+        names(&keys::SUITE).0,
+        names(&crash::SUITE).0,
+    ]
+    .concat()
     {
         let target = format!("\n[{name}]: ../verification/counterexamples.md#{name}\n");
         let mentioned = design.matches(&format!("[{name}]")).count() > 1;

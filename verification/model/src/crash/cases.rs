@@ -1,0 +1,155 @@
+//! Counterexamples for S24 to S26, and the windows that those rules leave open.
+
+use super::property::{NO_LASTING_STOP, NO_NEEDLESS_SKIP, NO_REVIVAL, UNIQUE};
+use super::setup::{Flaw, MARGIN, Setup};
+use crate::checker::suite::{Case, Outcome, Section};
+
+pub(super) const SECTIONS: [Section<Setup>; 2] = [
+    ("Automatic recovery: required rules", &REQUIRED),
+    ("Automatic recovery: known limitations", &LIMITATIONS),
+];
+
+const TWO_CRASHES: Setup = Setup { crashes: 2, ..Setup::BASE };
+const INDEPENDENT: Setup = Setup { independent: true, ..Setup::BASE };
+
+const REQUIRED: [Case<Setup>; 14] = [
+    Case {
+        name: "unchecked-after-write",
+        rule: "S24",
+        description: "a server does not check the nodes after its write",
+        rules: Some(Flaw::UncheckedAfterWrite),
+        setup: Setup::BASE,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "unchecked-after-write-independent",
+        rule: "S24, S26",
+        description: "a server with an independent store does not check the nodes after its write",
+        rules: Some(Flaw::UncheckedAfterWrite),
+        setup: INDEPENDENT,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "checked-before-raising",
+        rule: "S24, S26",
+        description: "a server checks the nodes before it raises the watermarks",
+        rules: Some(Flaw::CheckedBeforeRaising),
+        setup: INDEPENDENT,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "unchecked-before-write",
+        rule: "S24",
+        description: "an attempt that began before a crash writes on top of the skip",
+        rules: Some(Flaw::UncheckedBeforeWrite),
+        setup: Setup { reservations: 3, ..TWO_CRASHES },
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "start-times-in-memory",
+        rule: "S24",
+        description: "a new process accepts the start times that it finds",
+        rules: Some(Flaw::StartTimesInMemory),
+        setup: Setup { restarts: 1, ..Setup::BASE },
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "skip-on-start",
+        rule: "S24",
+        description: "a new process assumes a loss instead of reading the recorded start times",
+        rules: Some(Flaw::SkipOnStart),
+        setup: Setup { restarts: 1, ..Setup::BASE },
+        outcome: Outcome::Violates(NO_NEEDLESS_SKIP),
+    },
+    Case {
+        name: "reserved-before-skip",
+        rule: "S25",
+        description: "a server reserves after a restart without waiting for the skip",
+        rules: Some(Flaw::ReservedBeforeSkip),
+        setup: Setup::BASE,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "skip-unsynced",
+        rule: "S25",
+        description: "a server resumes before the skip is on disk",
+        rules: Some(Flaw::SkipUnsynced),
+        setup: TWO_CRASHES,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "recorded-before-skip",
+        rule: "S25",
+        description: "a server records the start times before it skips",
+        rules: Some(Flaw::RecordedBeforeSkip),
+        setup: Setup::BASE,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "second-crash-recorded",
+        rule: "S25",
+        description: "a server records the start times of a crash that occurred during its recovery",
+        rules: Some(Flaw::LatestStartTimesRecorded),
+        setup: TWO_CRASHES,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "old-skip-accepted",
+        rule: "S25",
+        description: "a skip for an earlier restart counts as the skip for this one",
+        rules: Some(Flaw::OldSkipAccepted),
+        setup: TWO_CRASHES,
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "start-times-read-first",
+        rule: "S25",
+        description: "a server reads the recorded start times before the row, and skips a second time",
+        rules: Some(Flaw::StartTimesReadFirst),
+        setup: Setup { reservations: 3, ..TWO_CRASHES },
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "skip-raises-watermarks",
+        rule: "S25",
+        description: "a skip that is not yet on disk raises the watermarks",
+        rules: Some(Flaw::SkipRaisesWatermarks),
+        setup: TWO_CRASHES,
+        outcome: Outcome::Violates(NO_LASTING_STOP),
+    },
+    Case {
+        name: "drop-record-ignored",
+        rule: "S26",
+        description: "automatic recovery ignores the record of a drop",
+        rules: Some(Flaw::DropRecordIgnored),
+        setup: Setup { drop: true, ..INDEPENDENT },
+        outcome: Outcome::Violates(NO_REVIVAL),
+    },
+];
+
+const LIMITATIONS: [Case<Setup>; 3] = [
+    Case {
+        name: "loss-exceeds-margin",
+        rule: "S25",
+        description: "a crash loses more IDs than the margin",
+        rules: None,
+        setup: Setup { reservations: MARGIN + 2, lost_ids: MARGIN + 1, ..Setup::BASE },
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "first-record-lost",
+        rule: "S24",
+        description: "a crash loses the first record of the start times, and a server has none of its own",
+        rules: None,
+        setup: Setup { first_use: true, ..Setup::BASE },
+        outcome: Outcome::Violates(UNIQUE),
+    },
+    Case {
+        name: "drop-lost",
+        rule: "S25",
+        description: "a crash loses a drop, and there is no independent store to record it",
+        rules: None,
+        setup: Setup { drop: true, ..Setup::BASE },
+        outcome: Outcome::Violates(NO_REVIVAL),
+    },
+];

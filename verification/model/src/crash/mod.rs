@@ -1,0 +1,40 @@
+//! The crash model: automatic recovery after the store loses its latest writes (S24 to S26).
+
+mod cases;
+mod model;
+mod property;
+mod recovery;
+mod server;
+pub mod setup;
+mod state;
+mod trace;
+
+use self::model::CrashModel;
+use self::setup::{Flaw, Setup};
+use crate::checker::suite::{Scenario, Suite};
+use crate::checker::trace::Trace;
+
+/// All checks of automatic recovery.
+pub const SUITE: Suite<Setup> =
+    Suite { exhaustive: &setups(3, 2), quick: &setups(2, 1), sections: &cases::SECTIONS };
+
+const fn setups(reservations: u8, restarts: u8) -> [Setup; 4] {
+    let base = Setup { reservations, restarts, ..Setup::BASE };
+    let twice = Setup { crashes: 2, restarts: restarts - 1, ..base };
+    let independent = Setup { independent: true, lost_ids: reservations, ..base };
+    [base, twice, Setup { crashes: 2, ..independent }, Setup { drop: true, ..independent }]
+}
+
+impl Scenario for Setup {
+    type Rules = Option<Flaw>;
+
+    const DESIGN: Option<Flaw> = None;
+
+    fn model(self, flaw: Option<Flaw>) -> impl Trace {
+        CrashModel::new(self, flaw)
+    }
+
+    fn smaller(self) -> Self {
+        Self { reservations: self.reservations.min(2), ..self }
+    }
+}

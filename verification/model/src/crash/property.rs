@@ -1,0 +1,49 @@
+//! Properties of the crash model.
+
+use stateright::Property;
+
+use super::model::CrashModel;
+use super::setup::Setup;
+use super::state::Violation;
+
+pub(super) const UNIQUE: &str = "no ID is issued twice";
+pub(super) const NO_NEEDLESS_SKIP: &str = "no server skips without a crash";
+pub(super) const NO_LASTING_STOP: &str = "no stop needs an operator";
+pub(super) const NO_REVIVAL: &str = "no recovery revives a dropped sequence";
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Event {
+    Resumed,
+    Burned,
+    SkipShared,
+}
+
+impl From<Event> for u16 {
+    fn from(event: Event) -> Self {
+        event as Self
+    }
+}
+
+pub(super) fn all(setup: Setup) -> Vec<Property<CrashModel>> {
+    let (always, sometimes) = (Property::<CrashModel>::always, Property::<CrashModel>::sometimes);
+    let mut all = vec![
+        always(UNIQUE, |_, state| state.violation != Some(Violation::Duplicate)),
+        always(NO_REVIVAL, |_, state| state.violation != Some(Violation::Revival)),
+        sometimes("a server issues an ID from a recovered row", |model, _| {
+            model.coverage.contains(Event::Resumed)
+        }),
+        sometimes("a crash burns a confirmed ID", |model, _| {
+            model.coverage.contains(Event::Burned)
+        }),
+    ];
+    if !setup.independent {
+        all.extend([
+            always(NO_NEEDLESS_SKIP, |_, state| state.violation != Some(Violation::NeedlessSkip)),
+            always(NO_LASTING_STOP, |_, state| state.violation != Some(Violation::LastingStop)),
+            sometimes("a server resumes after the other's skip", |model, _| {
+                model.coverage.contains(Event::SkipShared)
+            }),
+        ]);
+    }
+    all
+}
