@@ -128,6 +128,7 @@ pub mod __private {
     pub use crate::store::address;
     #[cfg(feature = "cassandra")]
     pub use crate::store::cql::{Login, missing_keyspace_hint};
+    pub use crate::store::crash::AutoRecovered;
     pub use crate::store::durable::{Space, Volume};
     pub use crate::text;
     #[cfg(feature = "__spelling")]

@@ -25,7 +25,7 @@ use self::operation::Operation;
 use crate::error::{Error, StopCause};
 use crate::protocol::{Protocol, Verify};
 use crate::recording::MaybeRecorder;
-use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, deadline};
+use crate::runtime::{self, ClientRng, Entropy, OsEntropy, TIMEOUT, Tag, deadline};
 use crate::store::{Listed, Notice, NoticeKind, Row, StoreHandle};
 use crate::values::{Definition, InvalidName, SequenceName};
 
@@ -62,6 +62,8 @@ pub struct Catalog {
     recorder: MaybeRecorder,
     entropy: Arc<dyn Entropy>,
     notice_error: Arc<OnceLock<Error>>,
+    /// The tag of an automatic recovery, which notifies followers only when it is done.
+    automatic: Option<Tag>,
 }
 
 impl Catalog {
@@ -74,6 +76,7 @@ impl Catalog {
             recorder: MaybeRecorder::default(),
             entropy,
             notice_error: Arc::default(),
+            automatic: None,
         }
     }
 
@@ -310,6 +313,9 @@ impl Catalog {
 
     /// Tells followers that an operation has changed its sequence (S20).
     async fn notify(&self, protocol: &Protocol, deadline: Instant) {
+        if self.automatic.is_some() {
+            return;
+        }
         let (store, name) = (&*protocol.store, protocol.name());
         let post = || Box::pin(Notice::post(store, NoticeKind::Change, name, deadline)) as _;
         if let Err(error) = self.store.retry_read(&protocol.rng, deadline, post).await {
@@ -333,7 +339,7 @@ impl Catalog {
 
     async fn begin(&self) -> Result<(ClientRng, Instant), Error> {
         let deadline = deadline(self.timeout)?;
-        let rng = ClientRng::draw(self.entropy.clone())?;
+        let rng = ClientRng::draw(self.entropy.clone())?.retag(self.automatic);
         self.store.check(&rng, deadline).await?;
         Ok((rng, deadline))
     }

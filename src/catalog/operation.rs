@@ -252,6 +252,10 @@ impl Operation {
         if won {
             self.protocol.raise_watermarks(&new, self.deadline).await?;
         }
+        if won && row.is_some_and(|row| row.retired) {
+            // An outdated note only keeps the sequence from being recovered automatically.
+            drop(self.protocol.note_drop(false, self.deadline).await);
+        }
         Ok(won)
     }
 
@@ -302,6 +306,7 @@ impl Operation {
         loop {
             let Position { rollback, .. } = self.protocol.position(self.deadline).await?;
             let row = self.existing().await?;
+            self.protocol.note_drop(true, self.deadline).await?;
             if self.try_change(&row, Change::Retire).await? {
                 let (name, retired) = (self.protocol.name().clone(), row.changed(Change::Retire));
                 return Ok(SequenceInfo::compared(name, &retired, rollback.as_deref()));

@@ -43,6 +43,9 @@
 //! | S21 | A key's first reservation inserts its row, in the table of ordinary sequences | here, `keys.rs`, `store/key_row.rs` |
 //! | S22 | The parent row is checked after a key's write and before its IDs are issued | here, `keys.rs` |
 //! | S23 | Evicting a key loses no IDs and no stop | `keys.rs`, `sequence/per_key/` |
+//! | S24 | With automatic recovery, a reservation that overlaps a possible loss is burned | `rollback.rs`, `store/crash/` |
+//! | S25 | After a possible loss, an ordinary sequence skips ahead before its next reservation | `catalog/recovery/run/automatic/` |
+//! | S26 | With an independent store, a rolled-back sequence continues unless it was dropped | `catalog/recovery/run/automatic/` |
 
 mod await_turn;
 mod confirm;
@@ -69,6 +72,8 @@ use tokio::time::Instant;
 
 pub(crate) use self::create::creation_grace;
 pub use self::follow::Follower;
+#[cfg(feature = "sqlite")]
+pub(crate) use self::follow::resume_recovered;
 pub(crate) use self::key_rollback::escalated;
 pub(crate) use self::keys::Parent;
 use self::pending::Pending;

@@ -22,6 +22,7 @@ impl Protocol {
         deadline: Instant,
     ) -> Result<T, Error> {
         if matches!(&result, Err(Error::Stopped(stop)) if stop.cause.is_rollback()) {
+            self.guard.report_stop(self.name());
             let deadline = deadline.min(Instant::now() + PUBLISH_TIMEOUT);
             let request =
                 || Box::pin(publish(&*self.store, &self.locations, &self.state, deadline)) as _;

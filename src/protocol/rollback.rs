@@ -4,7 +4,9 @@ use tokio::time::Instant;
 
 use super::{Protocol, Retry, Start, hinted};
 use crate::error::Error;
-use crate::store::{Row, StoreFuture, Urgency, WatermarkReport};
+use crate::runtime::{Clock as _, OsClock};
+use crate::store::crash::Ticket;
+use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture, Urgency, WatermarkReport};
 
 /// Why a row is moved, which decides how it is protected against a rollback.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -20,11 +22,13 @@ pub(super) struct Protection<'a> {
     protocol: &'a Protocol,
     purpose: Purpose,
     evidence: WatermarkReport,
+    /// The state of the cluster before the latest attempt, if the client watches it (S24).
+    ticket: Option<Ticket>,
 }
 
 impl<'a> Protection<'a> {
     pub(super) fn new(protocol: &'a Protocol, purpose: Purpose) -> Self {
-        Self { protocol, purpose, evidence: WatermarkReport::default() }
+        Self { protocol, purpose, evidence: WatermarkReport::default(), ticket: None }
     }
 
     /// Returns the row to write from, which is behind neither the client's own watermark (S4) nor,
@@ -36,6 +40,8 @@ impl<'a> Protection<'a> {
     ) -> Result<Start, Error> {
         let protocol = self.protocol;
         if self.purpose == Purpose::Reserve {
+            self.ticket =
+                protocol.ask_guard(retry, || protocol.guard.admit(&protocol.state)).await?;
             // S17: read before every attempt, because the retries can span a crash.
             self.refresh_evidence(&start.row, retry).await?;
         }
@@ -56,7 +62,17 @@ impl<'a> Protection<'a> {
             Purpose::Reserve => Urgency::Reservation,
             Purpose::Operator => Urgency::Immediate,
         };
-        self.protocol.raise_at(urgency, row, deadline).await
+        let protocol = self.protocol;
+        protocol.raise_at(urgency, row, deadline).await?;
+        let Some(ticket) = self.ticket else { return Ok(()) };
+        // S24: check last, because a crash until now may have let another client take the range.
+        let (mut retry, confirm) = (Retry::until(deadline), || protocol.guard.confirm(ticket));
+        if matches!(protocol.ask_guard(&mut retry, confirm).await, Ok(true)) {
+            return Ok(());
+        }
+        let reason = "the cluster may have crashed during the reservation, so its IDs were burned";
+        let source = StoreError::new(StoreErrorKind::Unknown, reason);
+        Err(Error::Unknown { location: protocol.state.location.clone(), source })
     }
 
     /// Reads the watermarks again. An earlier one that contradicts `row` is kept, because its
@@ -191,6 +207,30 @@ impl Protocol {
         self.retry_locations::<()>(&mut Retry::until(deadline), raise).await?;
         self.state.watermarks.set_unraised(None);
         Ok(())
+    }
+
+    /// Notes a drop or a revival where a rollback cannot undo it (S26).
+    pub(crate) async fn note_drop(&self, is_dropped: bool, deadline: Instant) -> Result<(), Error> {
+        let (name, now) = (self.name(), OsClock.time_of_day());
+        let note = || Box::pin(self.locations.note_drop(name, is_dropped, now, deadline)) as _;
+        self.retry_locations(&mut Retry::until(deadline), note).await
+    }
+
+    /// Repeats a question until the guard can answer it. Only a failure counts as an outage.
+    async fn ask_guard<T>(
+        &self,
+        retry: &mut Retry,
+        ask: impl Fn() -> Result<T, StoreError>,
+    ) -> Result<T, Error> {
+        loop {
+            let error = match ask() {
+                Ok(answer) => return Ok(answer),
+                Err(error) => error,
+            };
+            retry.note_read(error.clone(), &self.state)?;
+            let waited = retry.wait(&self.rng, &self.state).await;
+            waited.inspect_err(|_| self.outage.failed(&error, &self.state))?;
+        }
     }
 
     /// Retries a request to the watermark locations. Unlike in [`retry_read`](Self::retry_read),

@@ -9,6 +9,7 @@ use super::turns::Turns;
 use crate::error::Error;
 use crate::recording::{MaybeRecorder, Recording};
 use crate::runtime::ClientRng;
+use crate::store::crash::Guard;
 use crate::store::{Locations, RecordWriter, Row, SequenceState, Store, StoreHandle};
 use crate::values::{Key, SequenceName};
 
@@ -18,6 +19,7 @@ pub(crate) struct Protocol {
     pub(crate) store: Arc<dyn Store>,
     pub(crate) state: Arc<SequenceState>,
     pub(crate) locations: Arc<Locations>,
+    pub(super) guard: Arc<Guard>,
     pub(crate) rng: ClientRng,
     pub(super) verify: Verify,
     /// Shared by the keys of a sequence, so that an outage is logged once.
@@ -61,6 +63,7 @@ impl Protocol {
             store: store.store().clone(),
             state,
             locations: store.locations().clone(),
+            guard: store.guard().clone(),
             rng,
             verify,
             outage: Arc::default(),
@@ -84,6 +87,7 @@ impl Protocol {
             records: RecordWriter::disabled(state.clone()),
             state,
             locations: shared.locations.clone(),
+            guard: shared.guard.clone(),
             rng: shared.rng.clone(),
             verify: Verify::Always,
             outage: shared.outage.clone(),

@@ -25,3 +25,8 @@ pub(crate) fn client() -> &'static str {
     });
     &CLIENT
 }
+
+/// Like [`client`], for the writes of an automatic recovery.
+pub(crate) fn recovering_client() -> String {
+    format!("{}, automatic recovery)", client().trim_end_matches(')'))
+}

@@ -37,11 +37,27 @@ pub(crate) struct ClientRng {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Tag([u8; 6]);
 
+/// The first bytes of the tag of an automatic recovery. No random tag has them.
+const RECOVERY_PREFIX: [u8; 2] = [0xa0, 0x70];
+
 impl Tag {
     /// Extracts the tag from an attempt UUID.
     pub(crate) fn of(node: Uuid) -> Self {
         let [tag @ .., _, _, _, _, _, _, _, _, _, _] = node.into_bytes();
         Self(tag)
+    }
+
+    /// Returns the tag of an automatic recovery from a loss before this Unix time (S25).
+    #[cfg(feature = "sqlite")]
+    pub(crate) fn of_recovery(time: i64) -> Self {
+        let ([a, b], [.., c, d, e, f]) = (RECOVERY_PREFIX, time.to_be_bytes());
+        Self([a, b, c, d, e, f])
+    }
+
+    /// Returns the time in the tag of an automatic recovery.
+    pub(crate) fn recovery_time(self) -> Option<i64> {
+        let [a, b, time @ ..] = self.0;
+        ([a, b] == RECOVERY_PREFIX).then(|| u32::from_be_bytes(time).into())
     }
 }
 
@@ -50,7 +66,13 @@ impl ClientRng {
     pub(crate) fn draw(entropy: Arc<dyn Entropy>) -> Result<Self, Error> {
         let mut tag = [0; 6];
         fill(&*entropy, &mut tag)?;
+        tag[0] ^= u8::from(tag.starts_with(&RECOVERY_PREFIX));
         Ok(Self::with_tag(tag, entropy))
+    }
+
+    /// Replaces the random tag, if another is given.
+    pub(crate) fn retag(self, tag: Option<Tag>) -> Self {
+        Self { tag: tag.unwrap_or(self.tag), ..self }
     }
 
     pub(crate) fn with_tag(tag: [u8; 6], entropy: Arc<dyn Entropy>) -> Self {

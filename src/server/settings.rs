@@ -1,6 +1,7 @@
 //! Node settings: their names, their unsafe values and how to change them.
 
 use std::collections::BTreeMap;
+use std::time::Duration;
 
 use super::{Product, Server};
 
@@ -9,6 +10,9 @@ pub type Settings = BTreeMap<String, String>;
 
 /// Every server has this setting, so a response without it is incomplete.
 pub const COMMIT_LOG: &str = "commitlog_sync";
+
+/// How long a periodic commit log stays unsynced.
+pub const SYNC_PERIOD: &str = "commitlog_sync_period";
 
 /// Added in Cassandra 4.1, together with Paxos v2.
 pub const PAXOS: &str = "paxos_variant";
@@ -93,6 +97,12 @@ pub fn batch_commit_log(server: &Server) -> Edit {
         [4, 0, _] => Edit { set: &[BATCH], remove: &[PERIOD_IN_MS] },
         _ => Edit { set: &[BATCH], remove: &["commitlog_sync_period", PERIOD_IN_MS] },
     }
+}
+
+/// Parses a setting such as `10000ms` or `10s`, or its legacy `_in_ms` form.
+pub fn duration(settings: &Settings, name: &str) -> Option<Duration> {
+    let text = settings.get(name).or_else(|| settings.get(&format!("{name}_in_ms")))?;
+    text.parse().map(Duration::from_millis).or_else(|_| crate::text::duration(text)).ok()
 }
 
 /// Returns whether the node acknowledges writes before syncing them to disk.

@@ -10,6 +10,7 @@ use std::time::Duration;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, timeout};
 
+use super::crash::{AutoRecovered, Guard};
 use super::lease_watch::Watch;
 use super::name_map::NameMap;
 use super::record_queue::RecordQueue;
@@ -42,6 +43,7 @@ struct Inner {
     watches: sync::Mutex<NameMap<Watch>>,
     records: Arc<RecordQueue>,
     locations: Arc<Locations>,
+    guard: Arc<Guard>,
     clock: Arc<dyn Clock>,
 }
 
@@ -106,6 +108,7 @@ impl StoreHandle {
             watches: sync::Mutex::default(),
             records,
             locations,
+            guard: Arc::new(Guard::new(clock.clone())),
             clock,
         }))
     }
@@ -207,6 +210,22 @@ impl StoreHandle {
 
     pub(crate) fn locations(&self) -> &Arc<Locations> {
         &self.0.locations
+    }
+
+    pub(crate) fn guard(&self) -> &Arc<Guard> {
+        &self.0.guard
+    }
+
+    /// Returns the latest automatic recovery of each sequence, sorted by name.
+    #[doc(hidden)]
+    pub fn auto_recoveries(&self) -> Vec<AutoRecovered> {
+        self.0.guard.recovered()
+    }
+
+    /// Returns whether a stopped sequence is about to be recovered automatically.
+    #[doc(hidden)]
+    pub fn is_recovering(&self, name: &SequenceName) -> bool {
+        self.0.guard.is_recovering(name)
     }
 
     async fn begin(&self, timeout: Duration) -> Result<(ClientRng, Instant), Error> {

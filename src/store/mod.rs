@@ -7,6 +7,7 @@ mod address;
 mod connect;
 #[cfg(feature = "cassandra")]
 pub mod cql;
+pub(crate) mod crash;
 pub(crate) mod durable;
 mod handle;
 mod key_row;
@@ -33,6 +34,8 @@ use uuid::Uuid;
 #[doc(hidden)]
 pub use self::address::address;
 pub use self::connect::Connect;
+#[doc(hidden)]
+pub use self::crash::{NodeStatus, Nodes};
 #[cfg(feature = "sqlite")]
 pub(crate) use self::durable::KeySource;
 #[cfg(fuzzing)]
@@ -52,6 +55,7 @@ pub use self::record::{Record, RecordKind, RecordPage, Records};
 pub(crate) use self::record_writer::{RecordFields, RecordWriter};
 pub(crate) use self::sequence_state::SequenceState;
 pub use crate::error::{StoreError, StoreErrorKind};
+use crate::runtime::BoxFuture;
 use crate::values::{Definition, LamportTimestamp, SequenceName};
 
 /// The future returned by [`Store`] methods. It is boxed so that a store can be a trait object.
@@ -247,6 +251,14 @@ pub trait Store: Any + Send + Sync {
     fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
         let _ = deadline;
         Box::pin(std::future::ready(Ok(StoreIdentity::new(self.location(), Uuid::nil()))))
+    }
+
+    /// Asks each node for its status, or returns `None` if the store has no nodes that could lose
+    /// writes in a crash (S24). `previous` is the result of the last call.
+    #[doc(hidden)]
+    fn nodes<'a>(&'a self, previous: &'a Nodes, deadline: Instant) -> Option<BoxFuture<'a, Nodes>> {
+        let _ = (previous, deadline);
+        None
     }
 
     /// Returns the storage for notices, or `None` if this store cannot notify running clients.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::record_queue::RecordQueue;
 use super::{Record, RecordKind, SequenceState};
-use crate::runtime::process;
+use crate::runtime::{Tag, process};
 use crate::values::{LamportTimestamp, Reservation};
 
 /// Writes records about one sequence. Cheap to clone.
@@ -51,7 +51,10 @@ impl RecordWriter {
             attempt: after.node,
             before,
             given,
-            client: process::client().to_owned(),
+            client: match Tag::of(after.node).recovery_time() {
+                Some(_) => process::recovering_client(),
+                None => process::client().to_owned(),
+            },
             at: queue.now(),
         })
     }

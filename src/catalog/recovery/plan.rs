@@ -6,7 +6,7 @@ use super::key_report::KeyReport;
 use super::options::{RecoveryOptions, SavedSequence};
 use super::source::{Observation, Source};
 use crate::error::Error;
-use crate::store::{RecordKind, Row, WatermarkKind};
+use crate::store::{Record, RecordKind, Row, WatermarkKind};
 use crate::values::Definition;
 
 pub(super) const MARGIN_IDS: u64 = 1_000_000;
@@ -330,7 +330,7 @@ impl Plan {
         let remaining = definition.remaining(furthest);
         // S17: clients refuse a row that has a watermark's value but another node.
         let minimum = u64::from(evidence.row.is_some() || !evidence.applicable.is_empty());
-        let (usual, limit) = (self.usual_margin(definition), remaining / 100);
+        let (usual, limit) = (margin_for(evidence.record.as_slice(), definition), remaining / 100);
         let is_complete = options.answer() == Some(true);
         let may_lack_ids = !is_complete && (self.is_in_doubt || evidence.may_be_incomplete());
         // A row that stays dropped issues no IDs, so even a small margin is no reason to block it.
@@ -364,13 +364,12 @@ impl Plan {
             self.warnings.push(concern);
         }
     }
+}
 
-    fn usual_margin(&self, definition: Definition) -> u64 {
-        let step = definition.increment_by().unsigned_abs();
-        let record = self.evidence.record.as_ref();
-        let block = record
-            .filter(|record| record.kind != RecordKind::Advanced)
-            .map_or(0, |record| (record.last.abs_diff(record.first) / step).saturating_add(1));
-        block.saturating_mul(MARGIN_BLOCKS).max(MARGIN_IDS)
-    }
+/// Returns the default margin, which covers ten times the largest block in `records`.
+pub(super) fn margin_for(records: &[Record], definition: Definition) -> u64 {
+    let step = definition.increment_by().unsigned_abs();
+    let blocks = records.iter().filter(|record| record.kind != RecordKind::Advanced);
+    let blocks = blocks.map(|record| (record.last.abs_diff(record.first) / step).saturating_add(1));
+    blocks.max().unwrap_or(0).saturating_mul(MARGIN_BLOCKS).max(MARGIN_IDS)
 }

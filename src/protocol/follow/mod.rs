@@ -13,11 +13,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
+use tokio::sync::oneshot;
 use tokio::time::sleep;
 
 use self::audit::Audit;
 use self::check::{Outcome, Reason, check};
 use self::inbox::Inbox;
+#[cfg(feature = "sqlite")]
+use crate::catalog::recovery::Automatic;
 use crate::runtime::{Entropy, OsEntropy};
 use crate::store::StoreHandle;
 use crate::values::SequenceName;
@@ -64,6 +67,8 @@ pub struct Follower {
     audit: Audit,
     /// The sequences to check. An entry stays until its check succeeds.
     pending: BTreeMap<SequenceName, Reason>,
+    /// Dropping this ends the automatic recovery.
+    recovery: Option<oneshot::Sender<()>>,
 }
 
 impl Follower {
@@ -80,10 +85,33 @@ impl Follower {
 
     /// Like [`new`](Self::new), but draws retry delays from `entropy`.
     pub(crate) async fn with_entropy(store: &StoreHandle, entropy: Arc<dyn Entropy>) -> Self {
-        let (inbox, audit, pending) = Default::default();
-        let mut follower = Self { store: store.clone(), entropy, inbox, audit, pending };
+        let (inbox, audit, pending, recovery) = Default::default();
+        let mut follower = Self { store: store.clone(), entropy, inbox, audit, pending, recovery };
         follower.poll().await;
         follower
+    }
+
+    /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
+    ///
+    /// With an [independent store](crate::store::WatermarkOptions::independent), sequences and keys
+    /// continue from its watermarks. Without one, every ordinary sequence of the store skips at
+    /// least a million IDs whenever the cluster may have lost writes. A generator that has stopped
+    /// in the meantime [can be reopened](crate::Sequence::can_reopen). See `docs/production.md` for
+    /// the conditions.
+    ///
+    /// Call this before opening sequences. The recovery runs in a task of its own until the
+    /// follower is dropped, and reservations through this handle can fail after that. Requires the
+    /// `sqlite` feature.
+    #[cfg(feature = "sqlite")]
+    pub fn auto_recover(mut self) -> Self {
+        if let Some(recovery) = Automatic::enable(&self.store, self.entropy.clone()) {
+            let (sender, dropped) = oneshot::channel();
+            self.recovery = Some(sender);
+            crate::runtime::spawn(async {
+                futures_util::future::select(Box::pin(recovery.run()), dropped).await;
+            });
+        }
+        self
     }
 
     /// Polls until the future is dropped.
@@ -107,6 +135,10 @@ impl Follower {
             self.enqueue(name, reason);
         }
         let mut changed = self.check_pending().await;
+        // S25: the skip repairs the rows that a crash has set back, so they need not stop.
+        if self.store.guard().may_skip_soon() {
+            return changed;
+        }
         let suspects = self.audit.suspects(&self.store).await;
         if !suspects.is_empty() {
             for name in suspects {
@@ -139,6 +171,19 @@ impl Follower {
             }
         }
         changed
+    }
+}
+
+/// Lets a sequence that has stopped on `store` be reopened, if its recovery covers everything that
+/// the handle knows (S20).
+#[cfg(feature = "sqlite")]
+pub(crate) async fn resume_recovered(
+    store: &StoreHandle,
+    name: &SequenceName,
+    entropy: Arc<dyn Entropy>,
+) {
+    if store.tracked(name).is_some_and(|state| state.check().is_err()) {
+        check(store, name, Reason::Change, entropy).await;
     }
 }
 

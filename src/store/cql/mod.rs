@@ -11,6 +11,7 @@ mod failure;
 mod identify;
 mod introspection;
 mod list;
+mod nodes;
 mod notices;
 mod records;
 mod routing;
@@ -44,10 +45,11 @@ pub use self::schema::{Replication, Schema, SchemaPlan};
 use self::statements::Action;
 use self::tables::Tables;
 use super::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Records, Row, Store, StoreError,
-    StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Row, Store,
+    StoreError, StoreErrorKind, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use crate::error::Error;
+use crate::runtime::BoxFuture;
 use crate::store::lease::corrupt;
 use crate::values::{LamportTimestamp, SequenceName};
 
@@ -362,6 +364,10 @@ impl Store for CqlStore {
 
     fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
         Box::pin(self.read_identity(deadline))
+    }
+
+    fn nodes<'a>(&'a self, previous: &'a Nodes, deadline: Instant) -> Option<BoxFuture<'a, Nodes>> {
+        Some(Box::pin(self.read_nodes(previous, deadline)))
     }
 
     fn notices(&self) -> Option<&dyn Notices> {

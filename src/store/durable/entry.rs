@@ -61,15 +61,16 @@ impl DurableWatermark {
     }
 
     /// Returns a number that grows as the sequence advances in either direction.
-    pub(crate) fn position(&self) -> i64 {
+    #[doc(hidden)]
+    pub fn position(&self) -> i64 {
         let value = self.row.timestamp.value;
         // Unlike negation, the complement cannot overflow.
         if is_ascending(&self.row) { value } else { !value }
     }
 
     /// Returns the store instance and sequence identity as a table key.
-    #[cfg(any(feature = "cassandra", feature = "sqlite"))]
-    pub(crate) fn lineage(&self) -> String {
+    #[doc(hidden)]
+    pub fn lineage(&self) -> String {
         format!("{}/{}", self.instance, self.row.created.unwrap_or_default())
     }
 }

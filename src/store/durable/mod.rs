@@ -9,6 +9,7 @@ pub(crate) mod key_scope;
 mod location;
 mod locations;
 mod log;
+mod notes;
 mod options;
 mod report;
 mod state;

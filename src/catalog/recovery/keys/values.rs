@@ -32,6 +32,8 @@ pub struct KeyValues {
     findings: KeyReport,
     /// Whether `check` has found the furthest evidence of every key in the independent store.
     pub(super) is_independent: bool,
+    /// The same, for only the keys that are behind.
+    pub(super) is_loss_independent: bool,
 }
 
 impl KeyValues {
@@ -46,6 +48,7 @@ impl KeyValues {
             current: 0,
             findings: KeyReport::default(),
             is_independent: false,
+            is_loss_independent: false,
         })
     }
 
@@ -169,6 +172,7 @@ impl KeyValues {
         let (not_supplied, lost_not_independent) = self.table.count_lacking()?;
         self.findings.unlisted = unlisted + not_supplied;
         self.is_independent = not_independent + lost_not_independent == 0;
+        self.is_loss_independent = lost_not_independent == 0;
         Ok(())
     }
 

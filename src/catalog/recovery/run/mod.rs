@@ -1,6 +1,7 @@
 //! One whole recovery: it gathers the evidence for all sequences, plans, and applies.
 
 mod apply;
+mod automatic;
 mod candidate;
 mod doubt;
 mod gather;
@@ -10,6 +11,7 @@ mod input;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+pub(crate) use self::automatic::Automatic;
 use self::candidate::Candidate;
 pub use self::hosts::Host;
 pub use self::input::Input;

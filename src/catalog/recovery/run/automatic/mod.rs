@@ -1,0 +1,293 @@
+//! Recovers the sequences of a store handle without an operator (S24 to S26).
+//!
+//! `watch.rs` finds possible losses, `skip.rs` and `evidence.rs` plan and apply the recovery of one
+//! sequence, and this file decides when.
+
+mod evidence;
+mod skip;
+mod watch;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join;
+use futures_util::{StreamExt as _, stream};
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use crate::catalog::Catalog;
+use crate::catalog::recovery::Plan;
+use crate::error::{Error, Suggestion};
+use crate::protocol::resume_recovered;
+use crate::runtime::{Entropy, Tag};
+use crate::store::crash::{Guard, Losses, Method};
+use crate::store::{NodeStatus, Nodes, Notice, NoticeKind, StoreHandle, WatermarkKind};
+use crate::values::SequenceName;
+
+/// The pause between two looks at the guard.
+const TICK: Duration = Duration::from_millis(200);
+/// How many sequences are recovered at a time.
+const CONCURRENCY: usize = 8;
+/// How often a recovery is tried, since that of another client can interfere with it.
+const ATTEMPTS: u32 = 4;
+
+/// What the recovery of one sequence has done.
+enum Outcome {
+    /// Nothing had to move.
+    Kept,
+    /// The method does not apply to the sequence.
+    Ignored,
+    /// The sequence has moved past its evidence, by this margin.
+    Moved(u64),
+    /// The sequence is left to an operator, for this reason.
+    Refused(String),
+}
+
+/// The automatic recovery of one store handle.
+pub(crate) struct Automatic {
+    store: StoreHandle,
+    entropy: Arc<dyn Entropy>,
+    method: Method,
+}
+
+impl Automatic {
+    /// Makes the handle's reservations wait for [`run`](Self::run). Returns `None` if they already
+    /// wait for another.
+    pub(crate) fn enable(store: &StoreHandle, entropy: Arc<dyn Entropy>) -> Option<Self> {
+        let mut origins = store.watermark_origins().into_iter();
+        let is_independent = origins.any(|origin| origin.kind == WatermarkKind::Independent);
+        let method = if is_independent { Method::Evidence } else { Method::Skip };
+        let has_nodes = store.store().nodes(&Nodes::default(), Instant::now()).is_some();
+        store.guard().enable(method, has_nodes).then(|| Self {
+            store: store.clone(),
+            entropy,
+            method,
+        })
+    }
+
+    /// Runs until the future is dropped.
+    pub(crate) async fn run(self) {
+        join(self.watch(), self.work()).await;
+    }
+
+    fn guard(&self) -> &Guard {
+        self.store.guard()
+    }
+
+    async fn work(&self) {
+        let mut saved = BTreeMap::new();
+        loop {
+            if let Some(losses) = self.guard().losses() {
+                let result = match self.method {
+                    Method::Skip => self.skip_if_due(&losses, &mut saved).await,
+                    Method::Evidence => self.continue_if_due(&losses).await,
+                };
+                if let Err(error) = result {
+                    tracing::warn!(%error, hint = error.hint(), "automatic recovery will be retried");
+                    sleep(5 * TICK).await;
+                }
+            }
+            sleep(TICK).await;
+        }
+    }
+
+    /// S25: skips after a possible loss, and then records the nodes unless they are `saved`.
+    async fn skip_if_due(
+        &self,
+        losses: &Losses,
+        saved: &mut BTreeMap<Uuid, i64>,
+    ) -> Result<(), Error> {
+        if losses.count == 0 {
+            self.save_nodes(losses, saved).await?;
+            self.guard().release(losses, &[], true);
+        } else if !self.guard().is_settled(losses) {
+            self.skip_all(losses).await?;
+        }
+        if self.guard().is_settled(losses) {
+            self.save_nodes(losses, saved).await?;
+            // No crash explains these stops, so the margin may not cover their cause.
+            for name in self.guard().stopped().iter().filter(|_| !self.guard().may_skip_soon()) {
+                self.guard().finish(name, false);
+            }
+        }
+        Ok(())
+    }
+
+    async fn skip_all(&self, losses: &Losses) -> Result<(), Error> {
+        let is_done = self.was_recovered_elsewhere(losses).await?;
+        let (mut names, listed) = self.names().await;
+        names.retain(|name| !self.guard().is_released(name));
+        let newest = losses.nodes.values().map(|node| node.started).fold(losses.at, i64::max);
+        let catalog = &self.catalog(newest);
+        let skip = |name| async move { skip::skip(catalog, &name, losses, is_done).await };
+        let (outcomes, result) = self.recover_each(names, skip).await;
+        // The skip may be another client's, and just as recent as one of this client.
+        let may_be_unsynced = |outcome: &Outcome| match outcome {
+            Outcome::Moved(_) => true,
+            Outcome::Kept => !is_done,
+            Outcome::Ignored | Outcome::Refused(_) => false,
+        };
+        if outcomes.values().any(may_be_unsynced) {
+            self.wait_for_sync(losses).await;
+        }
+        let (names, result) = (Vec::from_iter(outcomes.keys().cloned()), listed.and(result));
+        // S25: a crash during the wait may not have been seen yet, but a reservation waits for that.
+        if self.guard().release(losses, &names, result.is_ok()) {
+            self.conclude(outcomes, true).await;
+        }
+        result
+    }
+
+    /// Waits until a skip is on disk, or a further loss has made that pointless. Cassandra stops
+    /// acknowledging writes if a sync is late by half of its period.
+    async fn wait_for_sync(&self, losses: &Losses) {
+        let period = losses.nodes.values().map(|node| node.sync_period).max();
+        let period = period.unwrap_or(NodeStatus::DEFAULT_SYNC_PERIOD);
+        let end = Instant::now() + period * 3 / 2;
+        while Instant::now() < end
+            && self.guard().losses().is_none_or(|latest| latest.count == losses.count)
+        {
+            sleep(TICK).await;
+        }
+    }
+
+    /// S26: recovers the stopped sequences. After any loss, also examines the others.
+    async fn continue_if_due(&self, losses: &Losses) -> Result<(), Error> {
+        let catalog = &self.catalog(0);
+        let recover = |name| async move { evidence::recover(catalog, &name).await };
+        let stopped = self.guard().stopped();
+        let (outcomes, result) = self.recover_each(stopped.clone(), recover).await;
+        let has_loss = outcomes.values().any(|outcome| matches!(outcome, Outcome::Moved(_)))
+            || (losses.count > 0 && !self.guard().is_settled(losses));
+        self.conclude(outcomes, true).await;
+        if !has_loss {
+            return result;
+        }
+        let (names, listed) = self.names().await;
+        let (outcomes, swept) = self.recover_each(&names - &stopped, recover).await;
+        self.conclude(outcomes, false).await;
+        result.and(listed).and(swept)?;
+        self.guard().release(losses, &[], true);
+        Ok(())
+    }
+
+    /// Returns a catalog whose writes show that they belong to an automatic recovery at `time`.
+    fn catalog(&self, time: i64) -> Catalog {
+        let (entropy, automatic) = (self.entropy.clone(), Some(Tag::of_recovery(time)));
+        Catalog { entropy, automatic, ..Catalog::new(&self.store) }
+    }
+
+    /// Returns all sequences or, with an error, those that this handle uses.
+    async fn names(&self) -> (BTreeSet<SequenceName>, Result<(), Error>) {
+        let mut names = BTreeSet::from_iter(self.store.tracked_names());
+        let listed = self.catalog(0).on_fresh_handle().inventory().await;
+        let listed = listed.map(|inventory| names.extend(inventory.names));
+        (names, listed)
+    }
+
+    /// Recovers sequences concurrently. Omits those that the store was unavailable for, and returns
+    /// that error too.
+    async fn recover_each<F: Future<Output = Result<Outcome, Error>>>(
+        &self,
+        names: BTreeSet<SequenceName>,
+        recover: impl Fn(SequenceName) -> F,
+    ) -> (BTreeMap<SequenceName, Outcome>, Result<(), Error>) {
+        let recover = &recover;
+        let recoveries = stream::iter(names).map(|name| async move {
+            let mut attempts = 1;
+            loop {
+                match recover(name.clone()).await {
+                    Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
+                    Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
+                    Err(error) => return Ok((name, Outcome::Refused(error.to_string()))),
+                    Ok(outcome) => return Ok((name, outcome)),
+                }
+                attempts += 1;
+            }
+        });
+        let mut recoveries = recoveries.buffer_unordered(CONCURRENCY);
+        let (mut outcomes, mut failures) = (BTreeMap::new(), Vec::new());
+        // Further sequences would only wait as long for the store.
+        while failures.len() < 2 * CONCURRENCY
+            && let Some(result) = recoveries.next().await
+        {
+            match result {
+                Ok((name, outcome)) => {
+                    self.report(&name, &outcome);
+                    outcomes.insert(name, outcome);
+                }
+                Err(error) => failures.push(error),
+            }
+        }
+        (outcomes, failures.pop().map_or(Ok(()), Err))
+    }
+
+    fn report(&self, sequence: &SequenceName, outcome: &Outcome) {
+        match outcome {
+            Outcome::Kept | Outcome::Ignored => {}
+            Outcome::Moved(skipped) => {
+                self.guard().note_recovered(sequence, *skipped);
+                tracing::warn!(%sequence, skipped, "recovered the sequence automatically");
+            }
+            Outcome::Refused(reason) => tracing::warn!(
+                %sequence,
+                hint = format!("run {} to review the evidence", Suggestion::Recover),
+                "the sequence was not recovered automatically: {reason}"
+            ),
+        }
+    }
+
+    /// Notifies the followers of the sequences that have moved (S20). Those that were stopped here
+    /// before their recovery `may_resume` even if another client has done the work.
+    async fn conclude(&self, outcomes: BTreeMap<SequenceName, Outcome>, may_resume: bool) {
+        let conclusions = stream::iter(outcomes).map(|(name, outcome)| async move {
+            let is_recovered = match outcome {
+                Outcome::Moved(_) => true,
+                Outcome::Kept if !may_resume => return,
+                Outcome::Kept => self.guard().is_recovering(&name),
+                Outcome::Ignored => false,
+                Outcome::Refused(_) => return self.guard().finish(&name, true),
+            };
+            if is_recovered {
+                resume_recovered(&self.store, &name, self.entropy.clone()).await;
+                // Without the notice, a client that has not opted in stays stopped.
+                drop(self.notify(&name).await);
+            }
+            self.guard().finish(&name, false);
+        });
+        conclusions.buffer_unordered(CONCURRENCY).collect::<()>().await;
+    }
+
+    async fn notify(&self, name: &SequenceName) -> Result<(), Error> {
+        let (store, (rng, deadline)) = (&**self.store.store(), self.catalog(0).begin().await?);
+        let post = || Box::pin(Notice::post(store, NoticeKind::Change, name, deadline)) as _;
+        self.store.retry_read(&rng, deadline, post).await
+    }
+}
+
+impl Catalog {
+    /// S5: the sequence may have stopped on this catalog's handle.
+    fn on_fresh_handle(&self) -> Self {
+        Self { store: self.store.fresh(), ..self.clone() }
+    }
+
+    /// Returns why a plan must not be applied without an operator, if there is such a reason.
+    async fn objection(&self, plan: &Plan) -> Result<Option<Outcome>, Error> {
+        let mut unreadable = plan.evidence.unreadable.iter();
+        if let Some(source) = unreadable.find(|source| source.error.is_transient()) {
+            let (location, source) =
+                (self.store.location_arc().clone(), Some(source.error.clone()));
+            return Err(Error::Unavailable { location, waited: self.timeout, source });
+        }
+        let (name, (rng, deadline)) = (&plan.evidence.name, self.begin().await?);
+        let read = || Box::pin(self.store.locations().has_drop(name, deadline)) as _;
+        // S26: another system may have issued its IDs since the drop.
+        if self.store.retry_read(&rng, deadline, read).await? {
+            let reason =
+                format!("the store has lost its drop; repeat {}", Suggestion::Drop(name.as_str()));
+            return Ok(Some(Outcome::Refused(reason)));
+        }
+        Ok(plan.blockers.first().map(|blocker| Outcome::Refused(blocker.to_string())))
+    }
+}
