@@ -21,7 +21,8 @@ const AFTER_HELP: &str = r#"Stores:
 Watermarks:
   A watermark records the last reserved ID, so that a database crash or restore is detected before
   IDs are reissued. Each store keeps its own. For a cluster, this host also keeps a copy in
-  lseq/watermarks in the user's state directory.
+  lseq/watermarks in the user's state directory. --watermark-store accepts another store,
+  postgres://USER@HOST/DATABASE or mysql://USER@HOST/DATABASE (also MariaDB).
 
 Environment (flags override the environment, which overrides the configuration file):
   LSEQ_STORE                         Store URL
@@ -103,7 +104,10 @@ impl Global {
             store: self.store,
             config: self.config,
             timeout: self.timeout,
-            watermarks: command.uses_watermarks().then_some(self.watermarks),
+            watermarks: match command {
+                Command::Init(_) => Some(self.watermarks.for_init()),
+                _ => command.uses_watermarks().then_some(self.watermarks),
+            },
             verbose: self.verbose,
             file: OnceCell::new(),
             connection: OnceCell::new(),

@@ -14,7 +14,7 @@ use tokio::runtime::{Builder, Runtime};
 use crate::exit::Exit;
 use crate::failure::Failure;
 use crate::lookup::Connection;
-use crate::settings::{self, Settings};
+use crate::settings::{self, Independent, Settings};
 
 /// The range of connect timeouts that the driver accepts.
 const CONNECT_TIMEOUT_RANGE: (Duration, Duration) =
@@ -149,7 +149,11 @@ pub(crate) fn store(
              watermarks and a rollback may go undetected"
         );
     }
-    if let Some(independent) = &settings.watermarks.independent {
+    #[cfg(feature = "migrate")]
+    if let Some(Independent::Sql(database)) = &settings.watermarks.independent {
+        options = options.independent(database.clone());
+    }
+    if let Some(Independent::Store(independent)) = &settings.watermarks.independent {
         // A missing file is never created, because an empty one would hide the loss of evidence.
         let independent = connect(runner, independent, false).map_err(|error| {
             let path = independent.url.strip_prefix("sqlite:");

@@ -36,9 +36,18 @@ pub(crate) struct Settings {
 pub(crate) struct WatermarkSettings {
     /// The host location and the scope.
     pub(crate) options: WatermarkOptions,
-    pub(crate) independent: Option<Box<Settings>>,
+    pub(crate) independent: Option<Independent>,
     /// Whether the default host location applies, but the user has no state directory.
     pub(crate) lacks_state_dir: bool,
+}
+
+/// The store that `--watermark-store` selects.
+pub(crate) enum Independent {
+    /// A cluster or a SQLite file.
+    Store(Box<Settings>),
+    /// PostgreSQL, MySQL or MariaDB.
+    #[cfg(feature = "migrate")]
+    Sql(std::sync::Arc<lamport_seq_migrate::__private::SqlWatermarks>),
 }
 
 impl Settings {

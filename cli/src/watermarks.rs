@@ -2,18 +2,19 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use lamport_seq::__private::text;
 use lamport_seq::store::{WatermarkDirectory, WatermarkOptions};
 
 use crate::config::Config;
 use crate::failure::Failure;
-use crate::input::variable;
-use crate::settings::{Settings, dir_variable};
+use crate::input::{environment_password, password_variable, path_variable, variable};
+use crate::secret;
+use crate::settings::{Independent, Settings, dir_variable};
 
 /// The global flags that select watermark locations.
 #[expect(clippy::doc_markdown, reason = "doc comments are help text")]
-#[expect(clippy::struct_field_names, reason = "the fields name the flags")]
 #[derive(clap::Args, Debug)]
 pub(crate) struct WatermarkFlags {
     /// Directory for this host's watermarks, or `off` [env: LSEQ_WATERMARK_DIR]
@@ -25,15 +26,30 @@ pub(crate) struct WatermarkFlags {
     /// Name under which the store's watermarks are kept [env: LSEQ_WATERMARK_SCOPE]
     #[arg(long, value_name = "NAME", global = true, hide_short_help = true)]
     watermark_scope: Option<String>,
+    #[arg(skip)]
+    is_for_init: bool,
 }
 
 impl WatermarkFlags {
+    /// Makes [`apply`](Self::apply) ignore every location but a SQL database, whose table
+    /// `lseq init` creates. The others may not exist yet.
+    pub(crate) fn for_init(self) -> Self {
+        Self { is_for_init: true, ..self }
+    }
+
     /// Adds the watermark locations from the flags, environment and `config` to `settings`.
     pub(crate) fn apply(
         &self,
         config: &Config,
         mut settings: Settings,
     ) -> Result<Settings, Failure> {
+        let url = resolve("store", self.watermark_store.as_ref(), config.watermark_store.as_ref());
+        if self.is_for_init {
+            if let Ok(Some(url)) = url {
+                settings.watermarks.independent = sql_database(&url, settings.timeout())?;
+            }
+            return Ok(settings);
+        }
         let mut options = WatermarkOptions::default();
         let directory = |path| Arc::new(WatermarkDirectory::new(path));
         match resolve("dir", self.watermark_dir.as_ref(), config.watermark_dir.as_ref())? {
@@ -52,11 +68,14 @@ impl WatermarkFlags {
         let scope =
             resolve("scope", self.watermark_scope.as_ref(), config.watermark_scope.as_ref())?;
         settings.watermarks.options = options.scope(scope.unwrap_or_default());
-        if let Some(url) =
-            resolve("store", self.watermark_store.as_ref(), config.watermark_store.as_ref())?
-        {
-            let independent = Settings::other(&url, "watermark", settings.timeout)?;
-            settings.watermarks.independent = Some(Box::new(independent));
+        if let Some(url) = url? {
+            let independent = if let Some(database) = sql_database(&url, settings.timeout())? {
+                database
+            } else {
+                let store = Settings::other(&url, "watermark", settings.timeout)?;
+                Independent::Store(Box::new(store))
+            };
+            settings.watermarks.independent = Some(independent);
         }
         Ok(settings)
     }
@@ -71,6 +90,45 @@ impl WatermarkFlags {
         .into_iter()
         .filter_map(|(option, value)| Some(format!("--watermark-{option}={}", value.as_ref()?)))
     }
+}
+
+/// Returns the SQL database that `url` names, without connecting, or `None` for another scheme.
+fn sql_database(url: &str, timeout: Duration) -> Result<Option<Independent>, Failure> {
+    let scheme = url.split_once(':').unwrap_or_default().0.to_ascii_lowercase();
+    // The PostgreSQL driver reads its own variables.
+    let fallback = match scheme.as_str() {
+        "postgres" | "postgresql" => None,
+        "mysql" | "mariadb" => Some("MYSQL_PWD"),
+        _ => return Ok(None),
+    };
+    if secret::credentials(url).is_some() || url.to_ascii_lowercase().contains("password=") {
+        return Err(Failure::usage("the watermark store URL contains a password")
+            .hint("set LSEQ_WATERMARK_PASSWORD or LSEQ_WATERMARK_PASSWORD_FILE instead"));
+    }
+    let password = match (environment_password("LSEQ_WATERMARK_PASSWORD", timeout)?, fallback) {
+        (None, Some(name)) => password_variable(name)?,
+        (password, _) => password,
+    };
+    open_sql(url, password, path_variable("LSEQ_WATERMARK_PASSWORD_FILE")?).map(Some)
+}
+
+#[cfg(feature = "migrate")]
+fn open_sql(
+    url: &str,
+    password: Option<String>,
+    file: Option<PathBuf>,
+) -> Result<Independent, Failure> {
+    match lamport_seq_migrate::__private::SqlWatermarks::new(url, password, file) {
+        Ok(database) => Ok(Independent::Sql(Arc::new(database))),
+        Err(error) => Err(Failure::usage(error.to_string())
+            .hint("use postgres://USER@HOST/DATABASE or mysql://USER@HOST/DATABASE")),
+    }
+}
+
+#[cfg(not(feature = "migrate"))]
+fn open_sql(_: &str, _: Option<String>, _: Option<PathBuf>) -> Result<Independent, Failure> {
+    Err(Failure::usage("this build cannot keep watermarks in PostgreSQL, MySQL or MariaDB")
+        .hint("use a build with the `migrate` feature, which includes their drivers"))
 }
 
 /// Returns the value of `--watermark-{option}` from the flag, the environment or the file.

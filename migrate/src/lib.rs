@@ -41,6 +41,7 @@ mod sequences;
 mod source;
 mod steps;
 mod supply;
+mod watermarks;
 
 pub use self::error::{Error, ErrorKind};
 pub use self::plan::{Plan, Planned, Scope};
@@ -58,6 +59,7 @@ pub use self::supply::{ColumnPath, CounterPath, Fence, Supply};
 pub mod __private {
     pub use crate::rules::{Decisions, assumptions, is_enforced, other_generators, tables};
     pub use crate::steps::{discover_with, extend_with};
+    pub use crate::watermarks::SqlWatermarks;
 }
 
 /// Parser entry points for the fuzz targets in `verification/fuzz/`.

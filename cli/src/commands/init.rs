@@ -1,5 +1,8 @@
 //! `lseq init`
 
+#[cfg(feature = "migrate")]
+mod watermarks;
+
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
@@ -30,6 +33,9 @@ const FIRST_SEQUENCE_NOTE: &str = if cfg!(feature = "migrate") {
 ///
 /// Prints a summary; -v also prints each CQL statement. Safe to repeat: existing objects are left
 /// unchanged. A step that times out is retried until --timeout, which is two minutes by default.
+///
+/// If --watermark-store names a PostgreSQL, MySQL or MariaDB database, also creates the table
+/// `lseq_watermarks` there, and reports that on standard error.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json:
   {"statement":"CQL","dry_run":..} for each statement.
@@ -76,15 +82,32 @@ impl ReplicationArgs {
 
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
-        let settings = context.settings()?;
+        let mut settings = context.settings()?;
+        // The store is initialized without its watermark store, which may not be ready yet.
+        #[cfg_attr(not(feature = "migrate"), expect(unused_variables, reason = "never SQL"))]
+        let independent = settings.watermarks.independent.take();
+        #[cfg(feature = "migrate")]
+        if let Some(crate::settings::Independent::Sql(database)) = independent {
+            let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
+            // Checked first, so that an unsuitable database is refused before anything changes.
+            let table = watermarks::Table::inspect(database, runner)?;
+            self.store(context, settings, !table.exists)?;
+            table.create(context.printer, self.dry_run)?;
+            return Ok(Exit::Done);
+        }
+        self.store(context, settings, false)?;
+        Ok(Exit::Done)
+    }
+
+    /// Initializes the store. `has_more` says that a change to the watermark store follows.
+    fn store(&self, context: &Context, settings: Settings, has_more: bool) -> anyhow::Result<()> {
         match settings.url.strip_prefix("sqlite:") {
             Some(path) => {
                 let path = PathBuf::from(path);
-                self.file(context, settings, &path)?;
+                self.file(context, settings, &path)
             }
-            None => self.tables(context, &settings)?,
+            None => self.tables(context, &settings, has_more),
         }
-        Ok(Exit::Done)
     }
 
     fn file(&self, context: &Context, settings: Settings, path: &Path) -> anyhow::Result<()> {
@@ -114,7 +137,7 @@ impl Args {
         Ok(())
     }
 
-    fn tables(self, context: &Context, settings: &Settings) -> anyhow::Result<()> {
+    fn tables(&self, context: &Context, settings: &Settings, has_more: bool) -> anyhow::Result<()> {
         let runner = context.runner(settings.timeout.unwrap_or(TIMEOUT))?;
         let store = client::cluster(&runner, settings)?;
         let schema = runner.wait(Schema::inspect(&store, runner.remaining()))?;
@@ -132,7 +155,7 @@ impl Args {
         for warning in warnings(&runner, &store, replication, &plan)? {
             context.printer.warning(&on_the_same_store(&warning, context));
         }
-        self.apply(context, &runner, &schema, &plan)
+        self.apply(context, &runner, &schema, &plan, has_more)
     }
 
     fn apply(
@@ -141,6 +164,7 @@ impl Args {
         runner: &Runner,
         schema: &Schema,
         plan: &SchemaPlan,
+        has_more: bool,
     ) -> anyhow::Result<()> {
         let printer = context.printer;
         plan.notes().iter().for_each(|note| printer.note(note));
@@ -167,7 +191,9 @@ impl Args {
             }
         }
         super::check_output(outcome, !self.dry_run)?;
-        if is_empty {
+        if is_empty && has_more {
+            printer.note("the schema is up to date");
+        } else if is_empty {
             printer.note("the schema is up to date; nothing was changed");
         } else if self.dry_run {
             printer.note("nothing was changed: this was a dry run");

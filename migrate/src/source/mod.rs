@@ -7,7 +7,7 @@ mod fence;
 mod file;
 mod mysql;
 mod options;
-mod pgpass;
+pub(crate) mod pgpass;
 mod postgres;
 mod sqlite;
 mod survey;
@@ -32,6 +32,7 @@ pub use self::options::{Progress, SourceOptions};
 use self::postgres::Postgres;
 use self::sqlite::Sqlite;
 pub(crate) use self::survey::{Feed, Found, Reading, Survey};
+pub(crate) use self::url::server_url;
 use crate::error::Error;
 use crate::supply::{ColumnPath, Fence, Supply};
 

@@ -10,7 +10,7 @@ use lamport_seq::__private::text::shell_word;
 
 /// Explains why the driver ignored `PGPASSFILE` or `~/.pgpass`. The driver itself only logs the
 /// reason.
-pub(super) fn problem() -> Option<String> {
+pub(crate) fn problem() -> Option<String> {
     if env::var_os("PGPASSWORD").is_some() {
         return None;
     }

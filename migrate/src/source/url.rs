@@ -101,7 +101,7 @@ fn split(input: &str) -> Result<(String, &str), Error> {
 }
 
 /// Rebuilds a server URL without the trailing slash that many tools add to the path.
-fn server_url(kind: &str, rest: &str) -> String {
+pub(crate) fn server_url(kind: &str, rest: &str) -> String {
     match rest.split_once('?') {
         Some((path, options)) => format!("{kind}:{}?{options}", path.trim_end_matches('/')),
         None => format!("{kind}:{}", rest.trim_end_matches('/')),

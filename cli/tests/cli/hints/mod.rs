@@ -37,7 +37,8 @@ macro_rules! cases {
 }
 
 cases! {
-    Init => sequences::missing_file;
+    Init => sequences::missing_file,
+        #[ignore = "sources: needs PostgreSQL"] recovery::sources_missing_watermark_table;
     CreateKeyspace => cluster::too_many_replicas,
         #[ignore = "live: needs a Cassandra cluster"] cluster::live_missing_keyspace;
     Adopt => recovery::lost_creation_record;
@@ -146,6 +147,7 @@ fn without_databases(command: &str) -> String {
     while let Some(word) = words.next() {
         match word {
             "--store" | "--source" => drop(words.next()),
+            _ if word.trim_start_matches('\'').starts_with("--watermark-store=") => {}
             _ => kept.push(word),
         }
     }

@@ -5,6 +5,7 @@ use lamport_seq::{Definition, Sequence, StoreHandle};
 
 use super::{Case, NAME, fail, next, succeed, used};
 use crate::env::TestEnv;
+use crate::migrate::server::Database;
 use crate::serve::Served;
 
 const ALLOC: &str = r#"lseq alloc -- "$NAME""#;
@@ -16,6 +17,14 @@ pub(super) fn lost_creation_record(case: &Case) {
         case.follow(&env, &fail(&env, command), Suggestion::Adopt, &[]);
         assert_eq!(next(&env, NAME), 6);
     }
+}
+
+pub(super) fn sources_missing_watermark_table(case: &Case) {
+    let database = Database::postgres();
+    let (env, alloc) = (&database.env, r#"lseq alloc orders --watermark-store "$LSEQ_SOURCE""#);
+    succeed(env, "lseq alloc orders --create");
+    case.follow(env, &fail(env, alloc), Suggestion::Init, &[]);
+    assert_eq!(succeed(env, alloc), "2\n");
 }
 
 /// The suggestion also recovers the sequence that the failed command did not name.

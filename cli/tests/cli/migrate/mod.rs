@@ -33,6 +33,7 @@ mod timeouts;
 mod triggers;
 mod walkthrough;
 mod watch;
+mod watermark_store;
 
 use std::collections::BTreeMap;
 

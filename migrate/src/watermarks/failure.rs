@@ -1,0 +1,86 @@
+//! Classifies and explains the failures of a SQL watermark store.
+
+use lamport_seq::__private::Suggestion;
+use lamport_seq::store::{StoreError, StoreErrorKind};
+use sqlx::mysql::MySqlDatabaseError;
+
+use crate::source::pgpass;
+
+/// Fails unless `state`, which the server returns with every request, is `ok`.
+pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
+    let (message, hint) = match state {
+        "ok" => return Ok(()),
+        "missing" => return Err(missing()),
+        "replica" => (
+            "the watermark store is a replica or is read-only, so its watermarks may be out of date",
+            "connect to the primary server",
+        ),
+        "unlogged" => (
+            "the table `lseq_watermarks` is unlogged, so a crash would empty it",
+            "in that database, run `ALTER TABLE lseq_watermarks SET LOGGED`",
+        ),
+        "engine" => (
+            "the table `lseq_watermarks` does not use InnoDB, so a crash could lose watermarks",
+            "in that database, run `ALTER TABLE lseq_watermarks ENGINE = InnoDB`",
+        ),
+        "unflushed" => (
+            "the watermark store does not flush each commit, so a crash could lose watermarks",
+            "set innodb_flush_log_at_trx_commit = 1 and sync_binlog = 1 on that server",
+        ),
+        _ => ("the watermark store sent an unexpected response", "check its URL"),
+    };
+    Err(refused(message).with_hint(hint))
+}
+
+pub(super) fn missing() -> StoreError {
+    refused("the watermark store has no table `lseq_watermarks`").with_hint(format!(
+        "check the database in its URL. A new table holds no evidence; to create it, run {}",
+        Suggestion::Init
+    ))
+}
+
+pub(super) fn invalid_url(why: impl std::fmt::Display) -> StoreError {
+    refused(format!("invalid watermark store: {why}"))
+}
+
+/// Returns a transient error. A raise may have been committed, and is safe to repeat.
+pub(super) fn unavailable(why: impl std::fmt::Display) -> StoreError {
+    StoreError::new(StoreErrorKind::Unknown, format!("the watermark store is unavailable: {why}"))
+        .with_hint("check the URL of the watermark store, and that its server is running")
+}
+
+/// Converts a driver error.
+pub(super) fn of_driver(error: sqlx::Error) -> StoreError {
+    let error = match error {
+        sqlx::Error::Database(error) => error,
+        sqlx::Error::Io(error) => return unavailable(error),
+        sqlx::Error::Tls(_) | sqlx::Error::Protocol(_) => return unavailable(error),
+        error => return refused(format!("cannot use the watermark store: {error}")),
+    };
+    let number = error.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number);
+    let (code, message) = (error.code().unwrap_or_default(), error.message());
+    // The SQLSTATE classes of connection failures, deadlocks, lack of resources and interruptions.
+    let is_transient = ["08", "40", "53", "55P03", "57", "70"].iter().any(|c| code.starts_with(c));
+    match (&*code, number) {
+        ("42P01" | "42S02", _) => missing(),
+        ("28P01", _) | (_, Some(1045)) => {
+            let hint = number.is_none().then(pgpass::problem).flatten();
+            refused(format!("the watermark store rejected the password: {message}")).with_hint(
+                hint.as_deref().unwrap_or(
+                    "set LSEQ_WATERMARK_PASSWORD or LSEQ_WATERMARK_PASSWORD_FILE to its password",
+                ),
+            )
+        }
+        // MySQL has no such class for connection limits, lock waits and timeouts.
+        (_, Some(1040 | 1203 | 1205 | 1226 | 3024 | 4031)) => unavailable(message),
+        _ if is_transient => unavailable(message),
+        _ => refused(format!("the watermark store rejected the request: {message}")).with_hint(
+            "check that its URL names an existing database on the primary server. The user needs \
+             SELECT, INSERT and UPDATE on `lseq_watermarks`, and CREATE to create it",
+        ),
+    }
+}
+
+fn refused(message: impl Into<String>) -> StoreError {
+    StoreError::new(StoreErrorKind::Refused, message)
+}

@@ -1,0 +1,185 @@
+//! An independent store in PostgreSQL, MySQL or MariaDB: the table `lseq_watermarks`.
+
+mod dialect;
+mod failure;
+mod pool;
+
+use std::fmt;
+use std::path::PathBuf;
+
+use lamport_seq::SequenceName;
+use lamport_seq::store::{
+    DurableWatermark, StoreError, StoreErrorKind, StoreFuture, WatermarkStore,
+};
+use tokio::time::Instant;
+
+use self::dialect::Dialect;
+use self::pool::{Pool, Row};
+
+/// Keeps durable watermarks in a SQL database.
+///
+/// Each call is one round trip, which also checks that the server and the table are durable and
+/// current, because a failover or a change of settings can happen at any time. A missing table
+/// fails every read and raise.
+pub struct SqlWatermarks {
+    location: String,
+    dialect: Dialect,
+    pool: Pool,
+}
+
+impl SqlWatermarks {
+    /// Parses a `postgres://`, `mysql://` or `mariadb://` URL without a password. Connections are
+    /// opened on demand, and each reads `password_file` again.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the URL is invalid.
+    pub fn new(
+        url: &str,
+        password: Option<String>,
+        password_file: Option<PathBuf>,
+    ) -> Result<Self, StoreError> {
+        let (scheme, rest) = url.split_once(':').unwrap_or_default();
+        let scheme = scheme.to_ascii_lowercase();
+        let dialect = match scheme.as_str() {
+            "postgres" | "postgresql" => Dialect::Postgres,
+            "mysql" | "mariadb" => Dialect::MySql,
+            _ => return Err(failure::invalid_url("the scheme is not supported")),
+        };
+        let address = rest.split(['?', '#']).next().and_then(|rest| rest.strip_prefix("//"));
+        let address =
+            address.ok_or_else(|| failure::invalid_url("expected // after the scheme"))?;
+        let address = address.rsplit_once('@').map_or(address, |(_, address)| address);
+        let pool = Pool::new(dialect, rest, password, password_file)?;
+        Ok(Self { location: format!("{scheme}://{address}"), dialect, pool })
+    }
+
+    /// Returns the statement that creates the table.
+    pub fn create_statement(&self) -> &'static str {
+        self.dialect.create_table()
+    }
+
+    /// Returns whether the table exists.
+    ///
+    /// # Errors
+    ///
+    /// Fails if the server is unavailable, or if it or the table could lose a watermark.
+    pub async fn has_table(&self, deadline: Instant) -> Result<bool, StoreError> {
+        match self.request("SELECT NULL, ''", deadline).await?.0.as_str() {
+            "missing" => Ok(false),
+            state => failure::check_state(state).map(|()| true),
+        }
+    }
+
+    /// Creates the table unless it exists.
+    ///
+    /// # Errors
+    ///
+    /// Fails like [`has_table`](Self::has_table), or if the user may not create the table.
+    pub async fn create_table(&self, deadline: Instant) -> Result<(), StoreError> {
+        let created = self.request(self.create_statement(), deadline).await;
+        // In PostgreSQL, one of two concurrent statements fails despite `IF NOT EXISTS`.
+        if self.has_table(deadline).await? { Ok(()) } else { created.and(Err(failure::missing())) }
+    }
+
+    /// Runs a statement, and returns the state of the server and the statement's rows.
+    async fn request(
+        &self,
+        sql: &str,
+        deadline: Instant,
+    ) -> Result<(String, Vec<Row>), StoreError> {
+        let timeout = deadline.saturating_duration_since(Instant::now());
+        let sql = self.dialect.transaction(sql, timeout);
+        let mut rows = self.pool.run(&sql, deadline).await?.into_iter();
+        let state = rows.next().map(|(_, state)| state).unwrap_or_default();
+        if state == "replica" {
+            // After a failover, a new connection may reach the new primary.
+            self.pool.close_idle();
+        }
+        Ok((state, rows.collect()))
+    }
+
+    /// Runs a statement, and fails unless its result can be trusted.
+    async fn run(&self, sql: &str, deadline: Instant) -> Result<Vec<Row>, StoreError> {
+        let (state, rows) = self.request(sql, deadline).await?;
+        failure::check_state(&state).map(|()| rows)
+    }
+}
+
+impl WatermarkStore for SqlWatermarks {
+    fn watermark_location(&self) -> String {
+        self.location.clone()
+    }
+
+    fn read_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<DurableWatermark>> {
+        Box::pin(async move {
+            let rows = self.run(&self.dialect.select(scope, '=', name.as_str()), deadline).await?;
+            rows.iter().map(|(_, watermark)| watermark.parse()).collect()
+        })
+    }
+
+    fn raise_watermark<'a>(
+        &'a self,
+        scope: &'a str,
+        name: &'a SequenceName,
+        watermark: DurableWatermark,
+        deadline: Instant,
+    ) -> StoreFuture<'a, ()> {
+        let sql = self.dialect.raise(scope, name.as_str(), &watermark);
+        Box::pin(async move { self.run(&sql, deadline).await.map(drop) })
+    }
+
+    fn list_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<SequenceName>> {
+        Box::pin(async move {
+            let mut names = Vec::new();
+            loop {
+                let sql = self.dialect.page(scope, names.last());
+                let page = self.run(&sql, deadline).await?;
+                if page.is_empty() {
+                    names.dedup();
+                    return Ok(names);
+                }
+                for (name, _) in page {
+                    names.push(stored_name(&name)?);
+                }
+            }
+        })
+    }
+
+    fn scan_watermarks<'a>(
+        &'a self,
+        scope: &'a str,
+        after: Option<&'a SequenceName>,
+        deadline: Instant,
+    ) -> StoreFuture<'a, Vec<(SequenceName, DurableWatermark)>> {
+        Box::pin(async move {
+            let page = self.run(&self.dialect.page(scope, after), deadline).await?;
+            page.iter().map(|(name, text)| Ok((stored_name(name)?, text.parse()?))).collect()
+        })
+    }
+}
+
+impl fmt::Debug for SqlWatermarks {
+    /// Omits the connection details, which include the password.
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("SqlWatermarks").field("location", &self.location).finish_non_exhaustive()
+    }
+}
+
+/// Validates a name in the table. A scan must not skip its watermark.
+fn stored_name(bytes: &[u8]) -> Result<SequenceName, StoreError> {
+    str::from_utf8(bytes).ok().and_then(|name| SequenceName::new(name).ok()).ok_or_else(|| {
+        let message = format!("`{}` is not a valid sequence name", bytes.escape_ascii());
+        StoreError::new(StoreErrorKind::Corrupt, message)
+            .with_hint("no client wrote this row; delete it from the `lseq_watermarks` table")
+    })
+}
