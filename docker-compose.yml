@@ -115,7 +115,7 @@ services:
     build: {context: ., dockerfile: packaging/Dockerfile}
     network_mode: host
     environment: {LSEQ_STORE: "cassandra://127.0.0.1/shop"}
-    command: ["serve", "--create=orders"]
+    command: ["serve", "--auto-recover", "--create=orders"]
     # Host watermarks, which detect a crash or restore of the cluster.
     volumes: ["watermarks:/var/lib/lseq"]
     depends_on:

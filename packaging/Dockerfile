@@ -16,4 +16,4 @@ USER 65532:65532
 # such as `--http=0.0.0.0:7080` and a password, as docs/production.md shows.
 EXPOSE 7379 7432 7080
 ENTRYPOINT ["lseq"]
-CMD ["serve"]
+CMD ["serve", "--auto-recover"]

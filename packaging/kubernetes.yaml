@@ -36,6 +36,7 @@ spec:
           image: lseq:0.1.3
           args:
             - serve
+            - --auto-recover
             - --redis=0.0.0.0:7379
             - --postgres=0.0.0.0:7432
             - --http=0.0.0.0:7080
@@ -72,7 +73,7 @@ spec:
           volumeMounts:
             - {name: passwords, mountPath: /run/secrets/lseq, readOnly: true}
             - {name: state, mountPath: /var/lib/lseq}
-            # `lseq recover` needs a temporary file for a sequence with many keys.
+            # Recovering a sequence with many keys needs a temporary file.
             - {name: tmp, mountPath: /tmp}
       volumes:
         - name: passwords

@@ -9,8 +9,19 @@ pub fn gauge<'a, const LABELS: usize>(
     help: &str,
     samples: impl IntoIterator<Item = ([(&'a str, &'a str); LABELS], impl Display)>,
 ) {
+    metric(text, "gauge", name, help, samples);
+}
+
+/// Like [`gauge`], for a metric of any `kind`, such as `counter`.
+pub fn metric<'a, const LABELS: usize>(
+    text: &mut String,
+    kind: &str,
+    name: &str,
+    help: &str,
+    samples: impl IntoIterator<Item = ([(&'a str, &'a str); LABELS], impl Display)>,
+) {
     // Writing to a string cannot fail.
-    let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} gauge");
+    let _ = writeln!(text, "# HELP {name} {help}\n# TYPE {name} {kind}");
     for (labels, number) in samples {
         let labels = labels.map(|(label, value)| format!("{label}=\"{}\"", escape(value)));
         let _ = match LABELS {

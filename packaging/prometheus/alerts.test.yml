@@ -30,6 +30,26 @@ tests:
               summary: orders has stopped or was dropped, and issues no IDs.
               description: Do not restart the servers. The status page shows the cause and the fix.
 
+  - name: an automatic recovery raises a warning for an hour, even before the first scrape
+    interval: 1m
+    input_series:
+      - {series: 'lamport_seq_auto_recoveries_total{job="lseq", instance="a", sequence="orders"}', values: 0x69 1x80}
+      - {series: 'lamport_seq_auto_recoveries_total{job="lseq", instance="b", sequence="tickets"}', values: _x70 1x80}
+    alert_rule_test:
+      - {alertname: LseqSequenceRecovered, eval_time: 69m, exp_alerts: []}
+      - alertname: LseqSequenceRecovered
+        eval_time: 71m
+        exp_alerts:
+          - exp_labels: {severity: warning, job: lseq, sequence: orders}
+            exp_annotations:
+              summary: orders was recovered automatically.
+              description: The store crashed or was restored. Read the servers' logs, and run `lseq doctor`.
+          - exp_labels: {severity: warning, job: lseq, sequence: tickets}
+            exp_annotations:
+              summary: tickets was recovered automatically.
+              description: The store crashed or was restored. Read the servers' logs, and run `lseq doctor`.
+      - {alertname: LseqSequenceRecovered, eval_time: 135m, exp_alerts: []}
+
   - name: one server is down, and the other is not ready
     interval: 1m
     input_series:

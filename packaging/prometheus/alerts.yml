@@ -28,6 +28,16 @@ groups:
           summary: "A server cannot reserve IDs of {{ $labels.sequence }}."
           description: Requests fail once its buffer is empty. Read its log, and run `lseq doctor`.
 
+      - alert: LseqSequenceRecovered
+        # The second part covers a recovery before the first scrape of the sequence.
+        expr: >-
+          max without (instance) (increase(lamport_seq_auto_recoveries_total[1h]) > 0
+          or (lamport_seq_auto_recoveries_total > 0 unless lamport_seq_auto_recoveries_total offset 1h))
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.sequence }} was recovered automatically."
+          description: The store crashed or was restored. Read the servers' logs, and run `lseq doctor`.
+
       - alert: LseqServerNotReady
         expr: lamport_seq_server_ready == 0 or up{job="lseq"} == 0
         for: 10m

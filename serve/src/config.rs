@@ -19,6 +19,7 @@ const KEY_CACHE_SIZES: RangeInclusive<usize> = 1..=10_000_000;
 /// settings.
 #[derive(Clone, Debug)]
 #[must_use]
+#[expect(clippy::struct_excessive_bools, reason = "the flags are independent")]
 pub struct Config {
     pub(crate) options: Options,
     pub(crate) password_file: Option<PathBuf>,
@@ -31,6 +32,8 @@ pub struct Config {
     pub(crate) block_sizes: HashMap<Option<SequenceName>, RangeInclusive<u64>>,
     pub(crate) key_cache: usize,
     pub(crate) install_recorder: bool,
+    pub(crate) auto_recover: bool,
+    pub(crate) accepted_findings: Vec<String>,
 }
 
 impl Config {
@@ -47,6 +50,8 @@ impl Config {
             block_sizes: HashMap::new(),
             key_cache: PerKeySequence::DEFAULT_CACHE_SIZE,
             install_recorder: false,
+            auto_recover: false,
+            accepted_findings: Vec::new(),
         }
     }
 
@@ -118,6 +123,20 @@ impl Config {
     /// has only the gauges of the server's current state.
     pub fn install_recorder(mut self, install: bool) -> Self {
         self.install_recorder = install;
+        self
+    }
+
+    /// Recovers sequences after a crash of the store, as described for
+    /// [`Follower::auto_recover`](lamport_seq::Follower::auto_recover). This is off by default.
+    pub fn auto_recover(mut self, enabled: bool) -> Self {
+        self.auto_recover = enabled;
+        self
+    }
+
+    /// Leaves the `lseq doctor` findings with these IDs off the status page.
+    #[doc(hidden)]
+    pub fn accept_findings(mut self, ids: Vec<String>) -> Self {
+        self.accepted_findings = ids;
         self
     }
 

@@ -4,17 +4,21 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use lamport_seq::__private::lock;
-use lamport_seq::StoreHandle;
 use lamport_seq_doctor::{Options, Report, examine};
 use serde_json::{Value, json};
 use tokio::time::Instant;
+
+use crate::shared::Shared;
 
 /// How long a report is cached. Producing one queries every node.
 const CACHE_TTL: Duration = Duration::from_secs(600);
 
 /// The latest report, refreshed in the background.
-#[derive(Clone, Default)]
-pub(super) struct Diagnostics(Arc<Mutex<Cached>>);
+#[derive(Clone)]
+pub(super) struct Diagnostics {
+    shared: Shared,
+    cached: Arc<Mutex<Cached>>,
+}
 
 #[derive(Default)]
 struct Cached {
@@ -23,12 +27,16 @@ struct Cached {
 }
 
 impl Diagnostics {
+    pub(super) fn new(shared: Shared) -> Self {
+        Self { shared, cached: Arc::default() }
+    }
+
     /// Returns the cached report, or `null` if there is none yet. Starts a refresh if it is stale.
-    pub(super) fn render(&self, store: &StoreHandle) -> Value {
-        let mut last = lock(&self.0);
+    pub(super) fn render(&self) -> Value {
+        let mut last = lock(&self.cached);
         if last.started.is_none_or(|started| started.elapsed() >= CACHE_TTL) {
             last.started = Some(Instant::now());
-            tokio::spawn(self.clone().examine(store.clone()));
+            tokio::spawn(self.clone().examine());
         }
         last.report.as_ref().map_or(Value::Null, |(at, report)| {
             json!({
@@ -39,9 +47,13 @@ impl Diagnostics {
         })
     }
 
-    async fn examine(self, store: StoreHandle) {
-        match examine(&store, Options::default()).await {
-            Ok(report) => lock(&self.0).report = Some((Instant::now(), report)),
+    async fn examine(self) {
+        let Shared { ids, config, .. } = &self.shared;
+        match examine(ids.store(), Options::default().auto_recover(config.auto_recover)).await {
+            Ok(mut report) => {
+                report.accept(&config.accepted_findings);
+                lock(&self.cached).report = Some((Instant::now(), report));
+            }
             Err(error) => tracing::warn!(%error, "store diagnostics failed"),
         }
     }

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use lamport_seq::{SequenceInfo, SequenceName, State};
-use lamport_seq_doctor::prometheus::gauge;
+use lamport_seq_doctor::prometheus::{gauge, metric};
 
 use super::recorder;
 use crate::ids::{Generator, Ids};
@@ -61,12 +61,20 @@ pub(super) fn render(
     per_sequence("lamport_seq_degraded", "Whether reservations are failing.", |sequence| {
         matches!(sequence.state(), State::Degraded { .. }).into()
     });
-    let has_stopped = |open: &Generator| matches!(open.state(), State::Stopped { .. });
-    let mut stopped: BTreeMap<_, _> = ids.refused().into_keys().map(|name| (name, true)).collect();
-    stopped.extend(opened.iter().map(|open| (open.name().clone(), has_stopped(open))));
+    let refused = ids.refused();
+    let mut stopped: BTreeMap<_, _> =
+        refused.keys().map(|name| (name, !ids.is_recovering(name))).collect();
+    stopped.extend(opened.iter().map(|open| (open.name(), ids.has_stopped(open))));
     let samples =
         stopped.iter().map(|(name, flag)| ([("sequence", name.as_str())], u8::from(*flag)));
     gauge(&mut text, "lamport_seq_stopped", "Whether the sequence has stopped.", samples);
+    // A counter must start at zero for Prometheus to see its first increase.
+    let mut counts: BTreeMap<_, _> = stopped.into_keys().map(|name| (name, 0)).collect();
+    let recoveries = ids.store().auto_recoveries();
+    counts.extend(recoveries.iter().map(|last| (&last.sequence, last.count)));
+    let samples = counts.iter().map(|(name, count)| ([("sequence", name.as_str())], count));
+    let help = "Automatic recoveries of the sequence by this server.";
+    metric(&mut text, "counter", "lamport_seq_auto_recoveries_total", help, samples);
     text
 }
 

@@ -68,7 +68,7 @@ struct Client {
 
 impl Http {
     pub(crate) fn new(shared: Shared) -> Self {
-        let status = Status::new(shared.ids.clone());
+        let status = Status::new(&shared);
         let listing = ListingCache::new(shared.ids.clone(), metrics::LISTING_TTL);
         Self { shared, status, listing, scrapes: Arc::new(Semaphore::new(MAX_SCRAPES)) }
     }

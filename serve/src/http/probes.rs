@@ -1,10 +1,9 @@
 //! Liveness and readiness probes.
 
 use hyper::StatusCode;
-use lamport_seq::State;
 
 use super::response::{HttpError, Response, TEXT, response};
-use crate::ids::{Generator, Ids, is_dropped};
+use crate::ids::{Ids, is_dropped};
 use crate::net::Stage;
 
 pub(super) fn alive() -> Response {
@@ -32,10 +31,10 @@ pub(super) fn ready(ids: &Ids, stage: Stage) -> Result<Response, HttpError> {
             HttpError::unavailable(detail).hint("the server's log shows the path and the fix")
         );
     }
-    let mut states: Vec<_> = ids.opened().iter().map(Generator::state).collect();
+    let mut opened = ids.opened();
     // A drop reaches all servers at once, and must not take them out of the load balancer.
-    states.retain(|state| !is_dropped(state));
-    if !states.is_empty() && states.iter().all(|state| matches!(state, State::Stopped { .. })) {
+    opened.retain(|open| !is_dropped(&open.state()));
+    if !opened.is_empty() && opened.iter().all(|open| ids.has_stopped(open)) {
         return Err(HttpError::unavailable("all sequences have stopped")
             .hint("see the status page at `/` for the cause and the fix"));
     }

@@ -56,7 +56,7 @@ pub(super) struct HttpError {
     status: StatusCode,
     /// The stable name by which clients recognize the error, as listed in `openapi.json`.
     kind: &'static str,
-    detail: String,
+    pub(super) detail: String,
     /// The suggested fix, if there is one.
     hint: Option<String>,
     header: Option<(HeaderName, &'static str)>,

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
-use std::time::Duration;
+use std::time::{Duration, UNIX_EPOCH};
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error, SequenceInfo, SequenceName, State, Stop};
@@ -12,9 +12,11 @@ use tokio::task::JoinSet;
 use super::diagnostics::Diagnostics;
 use super::ids::describe;
 use super::listing::ListingCache;
+use super::probes;
 use super::rate::{Rates, SAMPLE_INTERVAL};
-use crate::ids::{Generator, Ids};
+use crate::ids::{AllocError, Generator, Ids};
 use crate::net::Stage;
+use crate::shared::Shared;
 
 const LISTING_TTL: Duration = Duration::from_secs(10);
 
@@ -27,7 +29,8 @@ pub(super) struct Status {
 }
 
 impl Status {
-    pub(super) fn new(ids: Arc<Ids>) -> Self {
+    pub(super) fn new(shared: &Shared) -> Self {
+        let ids = shared.ids.clone();
         let (listing, rates) =
             (ListingCache::new(ids.clone(), LISTING_TTL), Arc::<Rates>::default());
         let mut sampler = JoinSet::new();
@@ -39,7 +42,7 @@ impl Status {
                 tokio::time::sleep(SAMPLE_INTERVAL).await;
             }
         });
-        Self { listing, diagnostics: Diagnostics::default(), rates, _sampler: sampler }
+        Self { listing, diagnostics: Diagnostics::new(shared.clone()), rates, _sampler: sampler }
     }
 
     /// Renders the status of all sequences as JSON, sorted by name.
@@ -57,11 +60,22 @@ impl Status {
         for name in refused.keys() {
             sequences.entry(name).or_default();
         }
+        let (recoveries, now) =
+            (ids.store().auto_recoveries(), UNIX_EPOCH.elapsed().unwrap_or_default());
+        let recoveries: BTreeMap<_, _> = recoveries
+            .iter()
+            .map(|last| (&last.sequence, (last, now.saturating_sub(last.at))))
+            .collect();
+        let listing_age = listing.read.map(|read| read.elapsed());
         // Serialize one at a time: 10,000 JSON trees would double the server's memory use.
         let sequences: Vec<_> = sequences
             .into_iter()
             .map(|(name, (stored, open))| {
-                let problem = problem(stored, open, refused.get(name));
+                let recovery = recoveries.get(name);
+                // The listing may predate the recovery, and still show the rollback.
+                let is_outdated = recovery.is_some_and(|(_, age)| Some(*age) <= listing_age);
+                let stored = stored.filter(|info| info.rollback.is_none() || !is_outdated);
+                let problem = problem(ids, name, stored, open, refused.get(name));
                 // The position in a rolled-back row is behind IDs that were issued.
                 let stored = stored.filter(|info| info.rollback.is_none());
                 let sequence = json!({
@@ -69,17 +83,26 @@ impl Status {
                     "store": stored.map(describe),
                     "server": open.map(|sequence| self.local_statistics(sequence)),
                     "problem": problem,
+                    "auto_recovered": recovery.map(|(last, age)| json!({
+                        "seconds_ago": age.as_secs(),
+                        "skipped": last.skipped.to_string(),
+                        "count": last.count,
+                    })),
                 });
                 sequence.to_string()
             })
             .collect();
-        let server = json!({ "stage": stage_name(stage), "version": env!("CARGO_PKG_VERSION") });
+        let server = json!({
+            "stage": stage_name(stage),
+            "version": env!("CARGO_PKG_VERSION"),
+            "problem": probes::ready(ids, stage).err().map(|error| error.detail),
+        });
         let store = json!({
             "location": ids.store().location(),
-            "read_seconds_ago": listing.read.map(|read| read.elapsed().as_secs()),
+            "read_seconds_ago": listing_age.map(|age| age.as_secs()),
             "problem": listing.problem,
         });
-        let (doctor, sequences) = (self.diagnostics.render(ids.store()), sequences.join(","));
+        let (doctor, sequences) = (self.diagnostics.render(), sequences.join(","));
         let all = format!(
             r#"{{"server":{server},"store":{store},"doctor":{doctor},"sequences":[{sequences}]}}"#
         );
@@ -127,19 +150,25 @@ fn state(state: &State) -> &'static str {
     }
 }
 
-/// Describes a stopped, rolled-back, degraded or exhausted sequence and the suggested fix.
+/// Describes what keeps a sequence from issuing IDs normally, and the suggested fix.
 fn problem(
+    ids: &Ids,
+    name: &SequenceName,
     stored: Option<&SequenceInfo>,
     open: Option<&Generator>,
     refused: Option<&Arc<Stop>>,
 ) -> Option<Value> {
     let refused = refused.map(|stop| State::Stopped { cause: stop.clone() });
-    let rollback = stored.and_then(|info| Some((&info.name, info.rollback.as_ref()?)));
+    let rollback = stored.and_then(|info| info.rollback.as_ref());
     let (kind, detail, hint, since) = match (open.map(Generator::state).or(refused), rollback) {
+        (Some(State::Stopped { .. }), _) if ids.is_recovering(name) => {
+            let error = AllocError::Recovering(name.clone());
+            ("recovering", error.to_string(), error.hint(), None)
+        }
         (Some(State::Stopped { cause }), _) => {
             ("stopped", cause.to_string(), Some(cause.hint()), None)
         }
-        (_, Some((name, cause))) => {
+        (_, Some(cause)) => {
             let detail = format!("sequence `{name}` was rolled back: {cause}");
             let hint = format!(
                 "run {} to review the evidence and the fix, and follow docs/recovery.md",

@@ -28,6 +28,10 @@ pub(crate) enum AllocError {
     UnusedKey { sequence: SequenceName, key: String, initial: i64 },
     #[error("the server is shutting down and allocated nothing; reconnect and retry")]
     ShuttingDown,
+    #[error("the server has not been able to check its store yet, and allocated nothing")]
+    Starting,
+    #[error("`{0}` is being recovered after a rollback, and nothing was allocated")]
+    Recovering(SequenceName),
     #[error("too many clients are listing sequences; retry, or filter by name")]
     Busy,
     /// This server's watermark directory failed. Another server may still work.
@@ -89,7 +93,11 @@ impl AllocError {
             Self::Ids(error) if error.is_retryable() || error.is_unknown() => {
                 ErrorKind::Unavailable
             }
-            Self::Busy | Self::ShuttingDown | Self::Directory { .. } => ErrorKind::Unavailable,
+            Self::Busy
+            | Self::ShuttingDown
+            | Self::Starting
+            | Self::Recovering(_)
+            | Self::Directory { .. } => ErrorKind::Unavailable,
             Self::NameTaken { .. } | Self::ViewIsKey { .. } | Self::Ids(_) => ErrorKind::Stopped,
         }
     }
@@ -103,6 +111,9 @@ impl AllocError {
     pub(crate) fn hint(&self) -> Option<String> {
         let error = match self {
             Self::Missing { hint, .. } => return Some(hint.clone()),
+            Self::Starting | Self::Recovering(_) => {
+                return Some("try again; if this lasts, read the server's log".to_owned());
+            }
             Self::Directory { error, .. } => error,
             Self::Ids(error) => error,
             _ => return None,

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use lamport_seq::__private::lock;
-use lamport_seq::{Error, Follower, SequenceName, Stop, StopCause};
+use lamport_seq::{Error, Follower, Key, SequenceName, State, Stop, StopCause};
 use tokio::task::JoinSet;
 use tokio::time::sleep;
 
-use super::{ErrorKind, Ids};
+use super::{AllocError, ErrorKind, Generator, Ids};
 
 impl Ids {
     /// Runs `follower` until the future is dropped.
@@ -22,6 +22,11 @@ impl Ids {
                     reopening.spawn(self.clone().reopen(name));
                 }
             }
+            for name in lock(&self.postponed).iter().filter(|name| !self.store.is_recovering(name))
+            {
+                let (ids, name) = (self.clone(), name.clone());
+                reopening.spawn(async move { drop(ids.preload(&name).await) });
+            }
             while reopening.try_join_next().is_some() {}
         }
     }
@@ -33,6 +38,30 @@ impl Ids {
         {
             sleep(Follower::INTERVAL).await;
         }
+    }
+
+    /// Returns whether a stopped sequence is expected to continue without an operator.
+    pub(crate) fn is_recovering(&self, name: &SequenceName) -> bool {
+        // A sequence that has resumed still looks stopped until it is opened again.
+        self.auto_recover
+            && (self.store.is_recovering(name)
+                || lock(&self.postponed).contains(name)
+                || self.open.get(name.as_str()).is_some_and(|old| old.can_reopen()))
+    }
+
+    /// Returns whether a generator has stopped and needs an operator.
+    pub(crate) fn has_stopped(&self, open: &Generator) -> bool {
+        matches!(open.state(), State::Stopped { .. }) && !self.is_recovering(open.name())
+    }
+
+    /// Turns the stop of a sequence that [is recovering](Self::is_recovering) into an error that
+    /// clients retry.
+    pub(crate) fn classify(&self, error: impl Into<AllocError>) -> AllocError {
+        let error = error.into();
+        let AllocError::Ids(Error::Stopped(stop)) = &error else { return error };
+        let parent = Key::split(stop.sequence.as_str()).and_then(|(name, _)| name.parse().ok());
+        let mut names = parent.into_iter().chain([stop.sequence.clone()]);
+        names.find(|name| self.is_recovering(name)).map_or(error, AllocError::Recovering)
     }
 
     /// Returns the sequences that have no generator because opening them found a stop.
@@ -48,7 +77,12 @@ impl Ids {
                 refused.insert(name.clone(), stop.clone());
             }
             None | Some(Error::Stopped(_) | Error::NotFound { .. }) => drop(refused.remove(name)),
-            Some(_) => {}
+            Some(_) => return,
+        }
+        if refused.contains_key(name) && self.store.is_recovering(name) {
+            lock(&self.postponed).insert(name.clone());
+        } else {
+            lock(&self.postponed).remove(name);
         }
     }
 }

@@ -12,6 +12,7 @@ mod volumes;
 
 use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::RangeInclusive;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, RwLock};
 use std::time::Duration;
 
@@ -68,6 +69,11 @@ pub(crate) struct Ids {
     /// The open sequences and views for which [`means_key`](Self::means_key) returned `false`.
     folded_names: RwLock<HashSet<Box<str>>>,
     refused: Mutex<BTreeMap<SequenceName, Arc<Stop>>>,
+    /// The refused sequences that were recovering at the last attempt to open them.
+    postponed: Mutex<HashSet<SequenceName>>,
+    auto_recover: bool,
+    /// Set until automatic recovery is installed. An earlier reservation could take a lost range.
+    awaits_follower: AtomicBool,
     names: NameCache,
     pub(crate) volumes: Volumes,
 }
@@ -93,6 +99,9 @@ impl Ids {
             key_writes: Semaphore::new(keys::WRITE_PERMITS as usize),
             folded_names: RwLock::default(),
             refused: Mutex::default(),
+            postponed: Mutex::default(),
+            auto_recover: config.auto_recover,
+            awaits_follower: config.auto_recover.into(),
             names: NameCache::default(),
             volumes: Volumes::default(),
         }
@@ -217,6 +226,9 @@ impl Ids {
     }
 
     fn allowed(&self, name: &str) -> Result<SequenceName, AllocError> {
+        if self.awaits_follower.load(Ordering::Acquire) {
+            return Err(AllocError::Starting);
+        }
         let sequence = SequenceName::try_from(name).map_err(Error::from)?;
         if let Some((view, _)) = self.view_named(name) {
             return Err(AllocError::View { name: sequence, sequence: view.sequence.clone() });
@@ -231,7 +243,7 @@ impl Ids {
     /// Allocates one ID.
     pub(crate) async fn next(&self, sequence: &Sequence) -> Result<i64, AllocError> {
         let _permit = self.admit(sequence)?;
-        Ok(sequence.next_id().await?)
+        sequence.next_id().await.map_err(|error| self.classify(error))
     }
 
     /// Allocates all `count` IDs or none, in as few ranges as possible.
@@ -242,7 +254,7 @@ impl Ids {
     ) -> Result<Vec<IdRange>, AllocError> {
         self.check(count)?;
         let _permit = self.admit(sequence)?;
-        Ok(sequence.next_ids(count).await?)
+        sequence.next_ids(count).await.map_err(|error| self.classify(error))
     }
 
     /// Allocates `count` consecutive IDs, for clients that receive one ID and derive the rest.
@@ -261,7 +273,7 @@ impl Ids {
             )));
         }
         let _permit = self.admit(sequence)?;
-        Ok(sequence.next_range(count).await?)
+        sequence.next_range(count).await.map_err(|error| self.classify(error))
     }
 
     /// Returns the maximum number of IDs per request.
@@ -292,8 +304,13 @@ impl Ids {
             state.map_or(Ok(()), check_position)?;
             Ok(self.catalog().get(sequence).await?)
         });
-        let Some((prefix, key)) = self.split(name) else { return ordinary.await };
-        self.ordinary_or_key(prefix, ordinary, Box::pin(self.lookup_key(prefix, key))).await
+        let found = match self.split(name) {
+            Some((prefix, key)) => {
+                self.ordinary_or_key(prefix, ordinary, Box::pin(self.lookup_key(prefix, key))).await
+            }
+            None => ordinary.await,
+        };
+        found.map_err(|error| self.classify(error))
     }
 
     /// Checks that a sequence exists. Skips the store if its generator is running.
@@ -440,6 +457,16 @@ mod tests {
         issued.sort_unstable();
         assert!(issued.into_iter().eq(1..=100), "all IDs come from one block");
         assert_eq!(ids.opened()[0].statistics().reservations, 1);
+    }
+
+    #[tokio::test]
+    async fn no_sequence_opens_before_automatic_recovery_is_installed() {
+        let store = ids(Options::default()).await.store.clone();
+        let ids = Ids::new(store, &Config::new(Options::default()).auto_recover(true));
+        assert_eq!(ids.sequence("orders").await.unwrap_err().kind(), ErrorKind::Unavailable);
+        assert_eq!(ids.key("tickets", "a").await.unwrap_err().kind(), ErrorKind::Unavailable);
+        let _follower = ids.check_store().await.unwrap();
+        assert_eq!(ids.next(&ids.sequence("orders").await.unwrap()).await.unwrap(), 1);
     }
 
     #[tokio::test]

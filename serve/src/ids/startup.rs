@@ -1,5 +1,6 @@
 //! What a server does before it reports that it is ready.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use lamport_seq::Follower;
@@ -19,7 +20,12 @@ impl Ids {
         let deadline = Instant::now() + CHECK_TIMEOUT;
         let checked = timeout_at(deadline, self.store.store().check(deadline)).await;
         checked.map_err(|_| StoreError::new(StoreErrorKind::Unknown, "it did not respond"))??;
-        Ok(Follower::new(&self.store).await)
+        let mut follower = Follower::new(&self.store).await;
+        if self.auto_recover {
+            follower = follower.auto_recover();
+            self.awaits_follower.store(false, Ordering::Release);
+        }
+        Ok(follower)
     }
 
     /// Repeats a [check](Self::check_store) that failed with `error` until it succeeds. Logs the

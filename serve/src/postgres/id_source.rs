@@ -66,7 +66,7 @@ impl IdSource {
             common,
         )
         .await
-        .map_err(|error| PgError::from_allocation(source.name(), &error))?;
+        .map_err(|error| PgError::from_allocation(source.name(), &ids.classify(error)))?;
         Ok(source)
     }
 

@@ -37,6 +37,7 @@ The same options can be set in the --config file:
   only = [\"orders\", \"invoices\"]
 
 With --json: {\"protocol\":..,\"address\":..} for each protocol, as soon as clients can connect.")]
+#[expect(clippy::struct_excessive_bools, reason = "each is a command-line flag")]
 pub(crate) struct Args {
     /// Listen for Redis clients, for example on 127.0.0.1:7379; port 0 picks a free port
     #[arg(long, value_name = "ADDRESS", value_parser = address)]
@@ -69,6 +70,10 @@ pub(crate) struct Args {
     /// require it
     #[arg(long)]
     require_tls: bool,
+    /// Recover sequences after a crash of the store, without an operator; see
+    /// docs/production.md#automatic-recovery
+    #[arg(long)]
+    auto_recover: bool,
     /// Serve only this sequence, including its keys; can be repeated [default: all]
     #[arg(long, value_name = "NAME", value_parser = sequence)]
     only: Vec<SequenceName>,
@@ -123,12 +128,17 @@ pub(crate) struct Args {
     /// Record reservations and issued IDs in this file, for `lseq check`
     #[arg(long, value_name = "FILE", hide_short_help = true)]
     history: Option<PathBuf>,
+    /// `accept` under `[doctor]` in the configuration file, which the status page follows.
+    #[arg(skip)]
+    accepted_findings: Vec<String>,
 }
 
 impl Args {
     /// Parses the `[serve]` table of the configuration file.
     pub(super) fn from_config(config: &Config) -> Result<Self, Failure> {
         let mut args = Self::default();
+        let accepted = config.doctor.iter().filter(|setting| setting.name == "accept");
+        args.accepted_findings.extend(accepted.flat_map(|setting| setting.values.clone()));
         for Setting { line, name, values } in &config.serve {
             for value in values {
                 args.set(name, value).map_err(|problem| {
@@ -166,6 +176,7 @@ impl Args {
             "public_metrics" => self.public_metrics = boolean()?,
             "tls_cert" => self.tls_cert = path()?,
             "tls_key" => self.tls_key = path()?,
+            "auto_recover" => self.auto_recover = boolean()?,
             "only" => self.only.push(sequence(value)?),
             "view" => self.view.push(view(value)?),
             "create" => self.create.push(sequence(value)?),
@@ -228,6 +239,8 @@ impl Args {
         let mut config = ServerConfig::new(options)
             .install_recorder(true)
             .public_metrics(self.public_metrics || file.public_metrics)
+            .auto_recover(self.auto_recover || file.auto_recover)
+            .accept_findings(file.accepted_findings.clone())
             .require_tls(self.require_tls || file.require_tls);
         // A pipe has already been read into `options`, and cannot be read again.
         if let Some(path) = self.password_path(file)?.filter(|path| path.is_file()) {

@@ -64,12 +64,15 @@ fn packaged_service_is_recovered_with_the_documented_command() {
     let local =
         |text: &str| text.replace("/var/lib/lseq/", &directory).replace("/etc/lseq/", &directory);
     env.write("lseq.toml", &local(CONFIGURATION));
+    // Automatic recovery leaves a row that is this far behind to the operator.
+    env.ok(&["create", "orders", "--config=lseq.toml"]);
+    env.ok(&["advance", "orders", "--above=5000000", "--config=lseq.toml"]);
     let server = Served::start(&env, &["--config=lseq.toml"]);
     let last = server.client().id();
     drop(server);
     env.execute("UPDATE counters SET value = 0; DELETE FROM watermarks; DELETE FROM reservations");
     let server = Served::start(&env, &["--config=lseq.toml"]);
-    assert!(server.client().request("INCR orders").contains("lseq recover"));
+    super::auto_recover::wait_for_stop(&server, "orders");
     let line = local(between(RECOVERY, "`sudo lseq ", "`"));
     for step in ["--publish", "--execute"] {
         env.ok(&line.split(' ').chain([step]).collect::<Vec<_>>());
@@ -89,10 +92,17 @@ fn server_creates_its_watermark_directory() {
 }
 
 #[test]
+fn every_deployment_recovers_automatically() {
+    assert_eq!(values(CONFIGURATION, "auto_recover = "), ["true"]);
+    assert!(arguments(KUBERNETES).contains(&"--auto-recover"));
+    assert!(between(COMPOSE, r#"command: ["serve""#, "]").contains("--auto-recover"));
+}
+
+#[test]
 fn dockerfile_exposes_the_default_ports() {
     assert_eq!(values(IMAGE, "EXPOSE"), [PORTS.join(" ")]);
     assert_eq!(values(IMAGE, "ENTRYPOINT"), ["[\"lseq\"]"]);
-    assert_eq!(values(IMAGE, "CMD"), ["[\"serve\"]"]);
+    assert_eq!(values(IMAGE, "CMD"), [r#"["serve", "--auto-recover"]"#]);
     let help = TestEnv::bare().ok(&["serve", "--help"]);
     assert!(PORTS.iter().all(|port| help.contains(port)), "{help}");
 }

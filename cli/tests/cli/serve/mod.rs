@@ -1,5 +1,6 @@
 //! End-to-end tests of `lseq serve`.
 
+mod auto_recover;
 mod deployment;
 mod docs;
 mod follow;
@@ -9,7 +10,9 @@ mod lifecycle;
 mod limits;
 mod logs;
 mod metrics;
+mod nodes;
 mod options;
+mod power_loss;
 mod reload;
 mod rollback;
 mod rotation;
