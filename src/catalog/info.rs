@@ -111,6 +111,8 @@ pub struct Advance {
     pub(super) recreate: Option<Definition>,
     /// Whether a recovery plan has already compared the target with the evidence.
     pub(super) is_recovery: bool,
+    /// The only state from which the row may move (S25).
+    pub(super) expected: Option<LamportTimestamp>,
 }
 
 impl Advance {
@@ -118,7 +120,8 @@ impl Advance {
     ///
     /// A large jump is refused unless [`max_jump`](Self::max_jump) allows it (S12).
     pub fn above(id: i64) -> Self {
-        Self { above: id, max_jump: None, dry_run: false, recreate: None, is_recovery: false }
+        let (max_jump, recreate, expected) = (None, None, None);
+        Self { above: id, max_jump, dry_run: false, recreate, is_recovery: false, expected }
     }
 
     /// Allows the advance to skip up to `ids` IDs. Skipped IDs cannot be recovered.

@@ -112,6 +112,9 @@ impl Operation {
             if advance.dry_run || after == before {
                 return Ok(Plan::Keep(output));
             }
+            if advance.expected.is_some_and(|expected| expected != row.timestamp) {
+                return Err(super::recovery::changed(self.protocol.name()));
+            }
             // `after` lies beyond `before`, so there is an ID between them.
             let first = definition.ids_after(before, 1).map_or(after, |ids| ids.first());
             let note = RecordFields { kind: RecordKind::Advanced, first, given: before };

@@ -32,19 +32,38 @@ impl<'a> Protection<'a> {
     }
 
     /// Returns the row to write from, which is behind neither the client's own watermark (S4) nor,
-    /// for a reservation, a durable one (S17).
+    /// for a reservation, a durable one (S17) or a crash (S24).
     pub(super) async fn before_write(
         &mut self,
-        start: Start,
+        mut start: Start,
         retry: &mut Retry,
     ) -> Result<Start, Error> {
         let protocol = self.protocol;
-        if self.purpose == Purpose::Reserve {
-            self.ticket =
-                protocol.ask_guard(retry, || protocol.guard.admit(&protocol.state)).await?;
+        if self.purpose == Purpose::Operator {
+            return self.compare(start, retry).await;
+        }
+        let admit = || protocol.guard.admit(&protocol.state);
+        loop {
+            self.ticket = protocol.ask_guard(retry, admit).await?;
             // S17: read before every attempt, because the retries can span a crash.
             self.refresh_evidence(&start.row, retry).await?;
+            start = self.compare(start, retry).await?;
+            // S24: a write on top of a skip would make other clients skip again.
+            if self.is_undisturbed(retry).await? {
+                return Ok(start);
+            }
         }
+    }
+
+    /// Returns whether no possible loss has occurred since the attempt began (S24).
+    async fn is_undisturbed(&self, retry: &mut Retry) -> Result<bool, Error> {
+        let Some(ticket) = self.ticket else { return Ok(true) };
+        self.protocol.ask_guard(retry, || self.protocol.guard.confirm(ticket)).await
+    }
+
+    /// Compares the row to write from with the watermarks, and reads it again if it is behind.
+    async fn compare(&self, start: Start, retry: &mut Retry) -> Result<Start, Error> {
+        let protocol = self.protocol;
         protocol.check_stop()?;
         let latest = protocol.state.latest(start.row);
         let row = if start.is_fresh { latest } else { self.catch_up(latest) };
@@ -64,10 +83,8 @@ impl<'a> Protection<'a> {
         };
         let protocol = self.protocol;
         protocol.raise_at(urgency, row, deadline).await?;
-        let Some(ticket) = self.ticket else { return Ok(()) };
         // S24: check last, because a crash until now may have let another client take the range.
-        let (mut retry, confirm) = (Retry::until(deadline), || protocol.guard.confirm(ticket));
-        if matches!(protocol.ask_guard(&mut retry, confirm).await, Ok(true)) {
+        if matches!(self.is_undisturbed(&mut Retry::until(deadline)).await, Ok(true)) {
             return Ok(());
         }
         let reason = "the cluster may have crashed during the reservation, so its IDs were burned";

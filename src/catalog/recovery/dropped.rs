@@ -53,7 +53,7 @@ impl Catalog {
 }
 
 /// Returns the error for a row that no longer matches its recovery plan.
-pub(super) fn changed(name: &SequenceName) -> Error {
+pub(in crate::catalog) fn changed(name: &SequenceName) -> Error {
     let reason = "the sequence changed during the recovery".to_owned();
     Error::RecoveryBlocked { sequence: name.clone(), reason }
 }

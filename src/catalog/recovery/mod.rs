@@ -23,6 +23,7 @@ mod source;
 mod transfer;
 
 pub use self::concern::Concern;
+pub(super) use self::dropped::changed;
 pub use self::evidence::Evidence;
 #[doc(hidden)]
 pub use self::inventory::Inventory;
@@ -135,7 +136,8 @@ impl Catalog {
         if !definition.widens_to(&stored) {
             catalog.alter(name, Some(definition.min_value()), Some(definition.max_value())).await?;
         }
-        catalog.advance(name, above(value)).await?;
+        let expected = plan.evidence.row.filter(|_| plan.is_conditional).map(|row| row.timestamp);
+        catalog.advance(name, Advance { expected, ..above(value) }).await?;
         // S18: an advance that does not move the row leaves the watermarks alone.
         catalog.raise_to(name, catalog.read_row(name).await?.0).await?;
         catalog.store.flush_records(self.timeout).await;

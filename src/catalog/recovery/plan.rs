@@ -90,6 +90,8 @@ pub struct Plan {
     pub(super) stays_dropped: bool,
     /// Whether the sequence moves by the margin even if no source shows it to be behind.
     pub(super) is_in_doubt: bool,
+    /// Whether the row moves only if it has not changed since the plan was made.
+    pub(super) is_conditional: bool,
 }
 
 impl Plan {
@@ -114,6 +116,7 @@ impl Plan {
             warnings,
             stays_dropped: false,
             is_in_doubt: options.is_in_doubt,
+            is_conditional: false,
         };
         match plan.decide(options) {
             Ok(action) if plan.blockers.is_empty() => plan.action = action,

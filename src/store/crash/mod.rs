@@ -56,12 +56,9 @@ pub(crate) struct Losses {
     pub(crate) nodes: BTreeMap<Uuid, NodeStatus>,
 }
 
-/// The state of the cluster in which an attempt began.
+/// The number of possible losses before an attempt began.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Ticket {
-    losses: u64,
-    began: Duration,
-}
+pub(crate) struct Ticket(u64);
 
 /// Keeps reservations away from ranges that the cluster may have lost.
 #[derive(Debug)]
@@ -112,24 +109,18 @@ impl Guard {
             return Ok(None);
         }
         let state = self.lock();
-        if method == Method::Skip {
-            self.check_view(&state)?;
-            if state.settled != Some(state.losses) && !state.released.contains(&sequence.sequence) {
-                return Err(waiting("the cluster may have lost writes, and is being recovered"));
-            }
+        self.check_view(&state)?;
+        let is_settled = state.settled == Some(state.losses);
+        if method == Method::Skip && !is_settled && !state.released.contains(&sequence.sequence) {
+            return Err(waiting("the cluster may have lost writes, and is being recovered"));
         }
-        Ok(Some(Ticket { losses: state.losses, began: self.clock.elapsed() }))
+        Ok(Some(Ticket(state.losses)))
     }
 
     /// S24: returns whether no loss has overlapped an attempt, or fails until that is known.
     pub(crate) fn confirm(&self, ticket: Ticket) -> Result<bool, StoreError> {
-        let is_brief = self.clock.elapsed().saturating_sub(ticket.began) < MIN_RESTART;
-        // S26: the independent store already had every loss that preceded the attempt.
-        if is_brief && self.setup.get().is_some_and(|(method, _)| *method == Method::Evidence) {
-            return Ok(true);
-        }
         let state = self.lock();
-        self.check_view(&state).map(|()| state.losses == ticket.losses)
+        self.check_view(&state).map(|()| state.losses == ticket.0)
     }
 
     fn check_view(&self, state: &State) -> Result<(), StoreError> {

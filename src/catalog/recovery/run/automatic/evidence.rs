@@ -16,11 +16,11 @@ pub(super) async fn recover(catalog: &Catalog, name: &SequenceName) -> Result<Ou
     if plan.evidence.is_dropped() || plan.action == Action::Skip {
         return Ok(Outcome::Ignored);
     }
-    if let Some(objection) = catalog.objection(plan).await? {
-        return Ok(objection);
+    if let Some(reason) = catalog.objection(plan).await? {
+        return Ok(Outcome::Refused(reason));
     }
     if plan.action == Action::Keep {
-        return Ok(Outcome::Kept);
+        return Ok(Outcome::Kept { is_synced: true });
     }
     match &mut proposal {
         Proposal::Row(plan) if !plan.evidence.may_be_incomplete() => catalog.recover(plan).await?,

@@ -34,8 +34,8 @@ const ATTEMPTS: u32 = 4;
 
 /// What the recovery of one sequence has done.
 enum Outcome {
-    /// Nothing had to move.
-    Kept,
+    /// Nothing had to move. The row may show another client's skip that is not yet on disk.
+    Kept { is_synced: bool },
     /// The method does not apply to the sequence.
     Ignored,
     /// The sequence has moved past its evidence, by this margin.
@@ -115,18 +115,12 @@ impl Automatic {
     }
 
     async fn skip_all(&self, losses: &Losses) -> Result<(), Error> {
-        let is_done = self.was_recovered_elsewhere(losses).await?;
         let (mut names, listed) = self.names().await;
         names.retain(|name| !self.guard().is_released(name));
-        let newest = losses.nodes.values().map(|node| node.started).fold(losses.at, i64::max);
-        let catalog = &self.catalog(newest);
-        let skip = |name| async move { skip::skip(catalog, &name, losses, is_done).await };
+        let skip = |name, is_last| async move { self.skip(&name, losses, is_last).await };
         let (outcomes, result) = self.recover_each(names, skip).await;
-        // The skip may be another client's, and just as recent as one of this client.
-        let may_be_unsynced = |outcome: &Outcome| match outcome {
-            Outcome::Moved(_) => true,
-            Outcome::Kept => !is_done,
-            Outcome::Ignored | Outcome::Refused(_) => false,
+        let may_be_unsynced = |outcome: &Outcome| {
+            matches!(outcome, Outcome::Moved(_) | Outcome::Kept { is_synced: false })
         };
         if outcomes.values().any(may_be_unsynced) {
             self.wait_for_sync(losses).await;
@@ -155,7 +149,7 @@ impl Automatic {
     /// S26: recovers the stopped sequences. After any loss, also examines the others.
     async fn continue_if_due(&self, losses: &Losses) -> Result<(), Error> {
         let catalog = &self.catalog(0);
-        let recover = |name| async move { evidence::recover(catalog, &name).await };
+        let recover = |name, _| async move { evidence::recover(catalog, &name).await };
         let stopped = self.guard().stopped();
         let (outcomes, result) = self.recover_each(stopped.clone(), recover).await;
         let has_loss = outcomes.values().any(|outcome| matches!(outcome, Outcome::Moved(_)))
@@ -187,17 +181,17 @@ impl Automatic {
     }
 
     /// Recovers sequences concurrently. Omits those that the store was unavailable for, and returns
-    /// that error too.
+    /// that error too. `recover` is told whether the attempt is the last.
     async fn recover_each<F: Future<Output = Result<Outcome, Error>>>(
         &self,
         names: BTreeSet<SequenceName>,
-        recover: impl Fn(SequenceName) -> F,
+        recover: impl Fn(SequenceName, bool) -> F,
     ) -> (BTreeMap<SequenceName, Outcome>, Result<(), Error>) {
         let recover = &recover;
         let recoveries = stream::iter(names).map(|name| async move {
             let mut attempts = 1;
             loop {
-                match recover(name.clone()).await {
+                match recover(name.clone(), attempts == ATTEMPTS).await {
                     Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
                     Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
                     Err(error) => return Ok((name, Outcome::Refused(error.to_string()))),
@@ -225,7 +219,7 @@ impl Automatic {
 
     fn report(&self, sequence: &SequenceName, outcome: &Outcome) {
         match outcome {
-            Outcome::Kept | Outcome::Ignored => {}
+            Outcome::Kept { .. } | Outcome::Ignored => {}
             Outcome::Moved(skipped) => {
                 self.guard().note_recovered(sequence, *skipped);
                 tracing::warn!(%sequence, skipped, "recovered the sequence automatically");
@@ -244,8 +238,8 @@ impl Automatic {
         let conclusions = stream::iter(outcomes).map(|(name, outcome)| async move {
             let is_recovered = match outcome {
                 Outcome::Moved(_) => true,
-                Outcome::Kept if !may_resume => return,
-                Outcome::Kept => self.guard().is_recovering(&name),
+                Outcome::Kept { .. } if !may_resume => return,
+                Outcome::Kept { .. } => self.guard().is_recovering(&name),
                 Outcome::Ignored => false,
                 Outcome::Refused(_) => return self.guard().finish(&name, true),
             };
@@ -273,7 +267,7 @@ impl Catalog {
     }
 
     /// Returns why a plan must not be applied without an operator, if there is such a reason.
-    async fn objection(&self, plan: &Plan) -> Result<Option<Outcome>, Error> {
+    async fn objection(&self, plan: &Plan) -> Result<Option<String>, Error> {
         let mut unreadable = plan.evidence.unreadable.iter();
         if let Some(source) = unreadable.find(|source| source.error.is_transient()) {
             let (location, source) =
@@ -286,8 +280,8 @@ impl Catalog {
         if self.store.retry_read(&rng, deadline, read).await? {
             let reason =
                 format!("the store has lost its drop; repeat {}", Suggestion::Drop(name.as_str()));
-            return Ok(Some(Outcome::Refused(reason)));
+            return Ok(Some(reason));
         }
-        Ok(plan.blockers.first().map(|blocker| Outcome::Refused(blocker.to_string())))
+        Ok(plan.blockers.first().map(ToString::to_string))
     }
 }

@@ -1,6 +1,6 @@
 //! Moves an ordinary sequence past the writes that a crash may have lost (S25).
 
-use super::Outcome;
+use super::{Automatic, Outcome};
 use crate::catalog::Catalog;
 use crate::catalog::recovery::plan::margin_for;
 use crate::catalog::recovery::{Action, Plan, RecoveryOptions};
@@ -15,51 +15,56 @@ const RECORDS_PER_DAY: u32 = 100;
 /// How many seconds another client's view of the nodes may be ahead of this one's.
 const MAX_TAG_LEAD: i64 = 60;
 
-/// Skips the margin, unless that `is_done` or the row shows a skip since the latest loss.
-pub(super) async fn skip(
-    catalog: &Catalog,
-    name: &SequenceName,
-    losses: &Losses,
-    is_done: bool,
-) -> Result<Outcome, Error> {
-    let catalog = catalog.on_fresh_handle();
-    // With less evidence, a skip is still safer than none.
-    let options = RecoveryOptions::default().ignore_unreadable(true).own_watermarks(true);
-    let found = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
-    let evidence = &found.evidence;
-    // Keys and missing rows stop if a watermark shows a loss.
-    let Some(row) = evidence.row.filter(|row| !row.is_per_key() && !row.retired) else {
-        return Ok(Outcome::Ignored);
-    };
-    let now = losses.nodes.values().map(|node| node.seen).fold(losses.at, i64::max);
-    let is_recent = |time| (losses.at..=now + MAX_TAG_LEAD).contains(&time);
-    let is_done = is_done || Tag::of(row.timestamp.node).recovery_time().is_some_and(is_recent);
-    let margin = if is_done { 0 } else { margin(&catalog, &found).await? };
-    let plan = if is_done {
-        found
-    } else {
-        let options = RecoveryOptions { is_in_doubt: true, ..options };
-        Plan::new(found.evidence, None, &options.complete(false).margin(margin).max_jump(margin))
-    };
-    if let Some(objection) = catalog.objection(&plan).await? {
-        return Ok(objection);
-    }
-    let reason = if lost_ids(&plan, &row) > margin {
-        "it has lost more IDs than the margin"
-    } else if margin > row.definition().remaining(row.timestamp.value) / 100 {
-        "the margin exceeds 1% of its remaining IDs"
-    } else {
-        match plan.action {
-            Action::Keep => return Ok(Outcome::Kept),
-            Action::Advance => {
-                return catalog.recover(&plan).await.map(|()| Outcome::Moved(margin));
-            }
-            _ => "its row does not match its creation record",
+impl Automatic {
+    /// Skips the margin, unless another client has done so since the latest loss.
+    pub(super) async fn skip(
+        &self,
+        name: &SequenceName,
+        losses: &Losses,
+        is_last_attempt: bool,
+    ) -> Result<Outcome, Error> {
+        let newest = losses.nodes.values().map(|node| node.started).fold(losses.at, i64::max);
+        let catalog = self.catalog(newest).on_fresh_handle();
+        // With less evidence, a skip is still safer than none.
+        let options = RecoveryOptions::default().ignore_unreadable(true).own_watermarks(true);
+        let mut plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
+        // Keys and missing rows stop if a watermark shows a loss.
+        let Some(row) = plan.evidence.row.filter(|row| !row.is_per_key() && !row.retired) else {
+            return Ok(Outcome::Ignored);
+        };
+        // S25: read this after the row, which a client that has finished may have moved again.
+        let is_synced = self.was_recovered_elsewhere(losses).await?;
+        let is_skipped = is_synced || is_recent_skip(&row, losses);
+        let margin = if is_skipped { 0 } else { margin(&catalog, &plan).await? };
+        if !is_skipped {
+            let options = RecoveryOptions { is_in_doubt: true, ..options }.complete(false);
+            plan = Plan::new(plan.evidence, None, &options.margin(margin).max_jump(margin));
         }
-    };
-    // S19: the other clients must not rely on their skip either.
-    catalog.publish(&plan).await?;
-    Ok(Outcome::Refused(reason.to_owned()))
+        // A client that has not opted in may keep moving the row, and must not prevent the skip.
+        plan.is_conditional = !is_last_attempt;
+        let refusal = if lost_ids(&plan, &row) > margin {
+            Some("it has lost more IDs than the margin".to_owned())
+        } else if margin > row.definition().remaining(row.timestamp.value) / 100 {
+            Some("the margin exceeds 1% of its remaining IDs".to_owned())
+        } else if plan.action == Action::Restore {
+            Some("its row does not match its creation record".to_owned())
+        } else {
+            catalog.objection(&plan).await?
+        };
+        match refusal {
+            // S19: the other clients must not rely on their skip either.
+            Some(reason) => catalog.publish(&plan).await.map(|()| Outcome::Refused(reason)),
+            None if plan.action == Action::Keep => Ok(Outcome::Kept { is_synced }),
+            None => catalog.recover(&plan).await.map(|()| Outcome::Moved(margin)),
+        }
+    }
+}
+
+/// Returns whether the last write to a row was a skip after the latest loss.
+fn is_recent_skip(row: &Row, losses: &Losses) -> bool {
+    let now = losses.nodes.values().map(|node| node.seen).fold(losses.at, i64::max);
+    let time = Tag::of(row.timestamp.node).recovery_time();
+    time.is_some_and(|time| (losses.at..=now + MAX_TAG_LEAD).contains(&time))
 }
 
 /// Returns how many IDs the watermarks show the row to have lost. A lost skip does not count,
