@@ -130,7 +130,7 @@ mod tests {
     #[test]
     fn s24_restarts_in_turn_are_no_loss_even_if_seen_late() {
         let views = [(112, [0, 1, 1]), (115, [0, 0, 1]), (117, [110, 0, 1]), (135, [110, 130, 1])];
-        assert_eq!(losses(3, 10, &views), []);
+        assert_eq!(losses(3, 10, &views), [0; 0]);
         assert_eq!(losses(1, 10, &views), [110, 130], "a single replica has no other copy");
     }
 
@@ -138,7 +138,7 @@ mod tests {
     fn s24_overlapping_restarts_are_a_loss_unless_every_node_syncs() {
         let power_loss = [(110, [0, 0, 0]), (135, [130, 131, 0]), (150, [130, 131, 145])];
         assert_eq!(losses(3, 10, &power_loss), [131]);
-        assert_eq!(losses(3, 0, &power_loss), []);
+        assert_eq!(losses(3, 0, &power_loss), [0; 0]);
         assert!(findings(3, 0, &power_loss).iter().all(|finding| finding.is_conclusive));
         assert_eq!(losses(3, 10, &[(110, [1, 1, 0]), (135, [130, 1, 0])]), [130]);
     }

@@ -28,12 +28,16 @@ impl Automatic {
         // With less evidence, a skip is still safer than none.
         let options = RecoveryOptions::default().ignore_unreadable(true).own_watermarks(true);
         let mut plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
+        // S25: read this after the row, which a client that has finished may have moved again.
+        let is_synced = self.was_recovered_elsewhere(losses).await?;
+        if is_synced && plan.action != Action::Keep {
+            // The row may have been read before that client's skip.
+            plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
+        }
         // Keys and missing rows stop if a watermark shows a loss.
         let Some(row) = plan.evidence.row.filter(|row| !row.is_per_key() && !row.retired) else {
             return Ok(Outcome::Ignored);
         };
-        // S25: read this after the row, which a client that has finished may have moved again.
-        let is_synced = self.was_recovered_elsewhere(losses).await?;
         let is_skipped = is_synced || is_recent_skip(&row, losses);
         let margin = if is_skipped { 0 } else { margin(&catalog, &plan).await? };
         if !is_skipped {
