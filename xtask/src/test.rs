@@ -66,7 +66,7 @@ enum Suite {
     Secured,
     /// Crashes and restores of one node with default durability settings
     Stock,
-    /// A pause of one of three such nodes, and crashes of all three until one loses writes
+    /// Pauses, restarts, crashes and power losses of three such nodes
     Crashes,
     /// Basic tests on one Cassandra 4.1 node with default durability settings
     Compat,
@@ -164,7 +164,10 @@ fn run_suite(
         }
         Suite::Secured => live::secured(cluster, &[]),
         Suite::Stock => live::stock(cluster, 1, &["::stock_"]),
-        Suite::Crashes => live::stock(cluster, 3, &["_s13_quorum_reads", "::stock_files_crash"]),
+        Suite::Crashes => {
+            let filters = ["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"];
+            live::stock(cluster, 3, &filters)
+        }
         Suite::Compat => matrix::single_node(cluster),
         Suite::Nodes => live::with_node_faults(cluster, "live_nodes", skipped),
         Suite::Long => live::with_node_faults(cluster, "live_long", skipped),

@@ -2,30 +2,17 @@
 
 use std::collections::BTreeSet;
 use std::fs::{self, File};
-use std::path::PathBuf;
 use std::thread;
 use std::time::Duration;
 
 use rustix::process::Signal;
-use test_support::{Fault, assert_distinct, contact_points, nodetool};
+use test_support::{Fault, assert_distinct, nodetool};
 
 use super::Served;
+use super::nodes::{all_nodes, node_count, node_dir, restart, setting, signal_nodes};
 use super::tickets::Tickets;
-use crate::env::{TestEnv, ids, signal, wait_until};
+use crate::env::{TestEnv, ids, wait_until};
 use crate::live::{Live, column, plain};
-
-fn node_dir(node: usize) -> PathBuf {
-    format!("{}/../target/cassandra/n{node}", env!("CARGO_MANIFEST_DIR")).into()
-}
-
-fn node_count() -> usize {
-    contact_points().split(',').count()
-}
-
-/// Returns the number in an environment variable, or `default`.
-fn setting(name: &str, default: usize) -> usize {
-    std::env::var(name).map_or(default, |text| text.parse().unwrap())
-}
 
 /// Creates a keyspace with a replica on every node, and the sequence `orders`.
 fn keyspace() -> Live {
@@ -73,18 +60,10 @@ fn crash_under_load(env: &TestEnv, tickets: &Tickets, keys: &[String]) -> Vec<i6
             printed().len() > 1000 && keys.iter().all(|key| tickets.last(key) > 1)
         });
         // Freeze all nodes at the same instant: a brief survivor would sync its commit log.
-        for node in 1..=node_count() {
-            let record = fs::read_to_string(node_dir(node).join("pid")).unwrap();
-            signal(record.split(' ').next().unwrap().parse().unwrap(), Signal::STOP);
-        }
+        signal_nodes(&all_nodes(), Signal::STOP);
         client.kill().unwrap();
     });
-    let faults: Vec<_> = (1..=node_count()).map(Fault::kill).collect();
-    thread::scope(|scope| {
-        for fault in faults {
-            scope.spawn(move || drop(fault));
-        }
-    });
+    restart(all_nodes().into_iter().map(Fault::kill).collect());
     client.wait().unwrap();
     printed()
 }

@@ -1,0 +1,324 @@
+//! `lseq serve --auto-recover` on real nodes with Cassandra's default durability settings.
+//!
+//! A power loss is imitated by restarting nodes from a copy of their files that is a few seconds
+//! old. `cargo xtask test stock` runs the `stock_` tests on one node, and `cargo xtask test crashes`
+//! runs all of them on three.
+
+use std::collections::BTreeMap;
+use std::ops::RangeInclusive;
+use std::process::Command;
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering::Relaxed};
+use std::sync::{Mutex, RwLock};
+use std::thread::{self, sleep};
+use std::time::Duration;
+
+use rustix::process::Signal;
+use test_support::{Fault, assert_contains, nodetool};
+
+use super::nodes::{Disks, all_nodes, node_count, restart, setting};
+use super::tickets::Tickets;
+use super::{Client, Served};
+use crate::env::{TestEnv, wait_until};
+use crate::live::Live;
+
+const RECOVERED: &str = "recovered the sequence automatically";
+/// The first server takes large blocks of a busy sequence, and the second the smallest ones.
+const OPTIONS: [&[&str]; 2] = [&[], &["--block-size=1..10"]];
+
+/// Two servers under load, and the IDs that they have issued.
+struct Deployment {
+    hosts: [TestEnv; 2],
+    servers: [RwLock<Served>; 2],
+    names: Vec<String>,
+    /// The ranges of each sequence, by server.
+    issued: Mutex<BTreeMap<(String, usize), Vec<RangeInclusive<i64>>>>,
+    is_done: AtomicBool,
+}
+
+/// Ends the load, even after a panic.
+struct Done<'a>(&'a AtomicBool);
+
+impl Drop for Done<'_> {
+    fn drop(&mut self) {
+        self.0.store(true, Relaxed);
+    }
+}
+
+fn keyspace() -> Live {
+    let live = Live::new();
+    live.env.ok(&["init", "--rf", &node_count().to_string(), "-q"]);
+    live
+}
+
+fn serve(host: &TestEnv, index: usize) -> Served {
+    let arguments = ["serve", "--auto-recover"].iter().chain(OPTIONS[index]).copied();
+    Served::start_exactly(host.command(&[]), arguments)
+}
+
+impl Deployment {
+    /// Creates `count` sequences, every fourth of them strict, and starts the servers.
+    fn new(hosts: [TestEnv; 2], count: usize) -> Self {
+        let names: Vec<_> = (0..count).map(|number| format!("s{number}")).collect();
+        for (number, name) in names.iter().enumerate() {
+            let strict = (number % 4 == 3).then_some("--strict");
+            hosts[0].ok(&Vec::from_iter(["create", name].into_iter().chain(strict)));
+        }
+        let servers = [0, 1].map(|index| RwLock::new(serve(&hosts[index], index)));
+        Self { hosts, servers, names, issued: Mutex::default(), is_done: AtomicBool::new(false) }
+    }
+
+    fn client(&self, server: usize) -> Client {
+        self.servers[server].read().unwrap().client()
+    }
+
+    /// Runs `work` while both servers issue IDs of every sequence, and asserts that none repeats.
+    fn under_load(&self, work: impl FnOnce()) {
+        thread::scope(|scope| {
+            let _done = Done(&self.is_done);
+            for (number, name) in self.names.iter().enumerate() {
+                // The first sequence gets 40,000 IDs/s from one server, and 4 from the other.
+                let busy = if number == 0 { 10_000 } else { 10 };
+                scope.spawn(move || self.load(name, 0, busy));
+                scope.spawn(move || self.load(name, 1, 1));
+            }
+            self.wait_for_ids();
+            work();
+        });
+        for name in &self.names {
+            let issued = self.issued.lock().unwrap();
+            let mut ranges = [0, 1].map(|server| issued[&(name.clone(), server)].clone()).concat();
+            ranges.sort_by_key(|range| *range.start());
+            let overlap = ranges.windows(2).find(|pair| pair[0].end() >= pair[1].start());
+            assert_eq!(overlap, None, "{name} has reissued IDs");
+        }
+    }
+
+    fn load(&self, name: &str, server: usize, count: i64) {
+        while !self.is_done.load(Relaxed) {
+            let reply = self.client(server).try_request(&format!("INCRBY {name} {count}"));
+            if let Some(last) = reply.unwrap_or_default().strip_prefix(':') {
+                let (last, mut issued) =
+                    (last.parse::<i64>().unwrap(), self.issued.lock().unwrap());
+                issued.entry((name.to_owned(), server)).or_default().push(last - count + 1..=last);
+            }
+            sleep(Duration::from_millis(250));
+        }
+    }
+
+    /// Returns the highest ID of a sequence from the second server, which buffers almost none.
+    fn last(&self, name: &str) -> i64 {
+        let issued = self.issued.lock().unwrap();
+        issued.get(&(name.to_owned(), 1)).map_or(0, |ranges| *ranges.last().unwrap().end())
+    }
+
+    /// Waits until each server has answered so many more requests for every sequence that the second
+    /// one must have reserved again.
+    fn wait_for_ids(&self) {
+        let count =
+            |key: &(String, usize)| self.issued.lock().unwrap().get(key).map_or(0, Vec::len);
+        let keys = self.names.iter().flat_map(|name| [0, 1].map(|server| (name.clone(), server)));
+        for (before, key) in keys.map(|key| (count(&key), key)).collect::<Vec<_>>() {
+            wait_until(&format!("{key:?} issues IDs"), || count(&key) > before + 20);
+        }
+    }
+
+    /// Kills a server, and starts it again after `work`.
+    fn without_server(&self, index: usize, work: impl FnOnce()) {
+        let mut server = self.servers[index].write().unwrap();
+        server.signal(Signal::KILL);
+        work();
+        *server = serve(&self.hosts[index], index);
+    }
+
+    fn signal_servers(&self, number: Signal) {
+        self.servers.iter().for_each(|server| server.read().unwrap().signal(number));
+    }
+
+    fn log(&self) -> String {
+        let logs = self.servers.iter().map(|it| it.read().unwrap().log.lock().unwrap().clone());
+        logs.collect()
+    }
+
+    /// Lets all nodes lose the writes of a few seconds.
+    fn cut_power(&self) -> Vec<Fault> {
+        let disks = Disks::copy(&all_nodes());
+        sleep(Duration::from_secs(8));
+        disks.cut_power()
+    }
+
+    /// Restarts nodes, and cuts their power again as soon as the servers have begun to recover.
+    fn crash_during_recovery(&self, faults: Vec<Fault>) -> Vec<Fault> {
+        self.signal_servers(Signal::STOP);
+        restart(faults);
+        let (disks, before) = (Disks::copy(&all_nodes()), self.log().matches(RECOVERED).count());
+        self.signal_servers(Signal::CONT);
+        wait_until("a skip", || self.log().matches(RECOVERED).count() > before);
+        sleep(Duration::from_secs(3));
+        disks.cut_power()
+    }
+}
+
+/// `LSEQ_TEST_TRIALS` sets the number of power losses, and `LSEQ_TEST_SEQUENCES` that of sequences.
+#[test]
+#[ignore = "stock: needs a Cassandra cluster with default settings"]
+fn stock_files_sequences_skip_ahead() {
+    let live = keyspace();
+    let hosts = [(); 2].map(|()| live.new_env());
+    let deployment = Deployment::new(hosts, setting("LSEQ_TEST_SEQUENCES", 4));
+    live.env.ok(&["create", "dropped"]);
+    live.env.ok(&["drop", "dropped", "--yes"]);
+    live.env.ok(&["create", "bounded", "--max", "1000"]);
+    deployment.under_load(|| {
+        for trial in 0..setting("LSEQ_TEST_TRIALS", 1) {
+            let mut faults = deployment.cut_power();
+            let before: Vec<_> =
+                deployment.names.iter().map(|name| deployment.last(name)).collect();
+            if trial % 2 == 0 {
+                faults = deployment.crash_during_recovery(faults);
+            }
+            // One server loses power too, then both, then neither.
+            match trial % 3 {
+                0 => deployment.without_server(1, || restart(faults)),
+                1 => deployment
+                    .without_server(0, || deployment.without_server(1, || restart(faults))),
+                _ => restart(faults),
+            }
+            deployment.wait_for_ids();
+            for (name, before) in deployment.names.iter().zip(before) {
+                assert!(deployment.last(name) > before + 500_000, "{name} has not skipped");
+            }
+        }
+    });
+    live.env.fails(1, "dropped", &["alloc", "dropped"]);
+    assert_eq!(live.env.ok(&["alloc", "bounded"]), "1\n");
+    assert_contains!(live.env.ok(&["explain", "s1", "900000"]), "automatic recovery");
+}
+
+/// Returns a host that has no directory, and uses `LSEQ_TEST_WATERMARK_STORE` or else a SQLite file.
+fn host_with_independent_store(live: &Live) -> TestEnv {
+    let file = format!("sqlite:{}", live.env.path("watermarks.db").display());
+    live.env.ok(&["--store", &file, "init"]);
+    let store = std::env::var("LSEQ_TEST_WATERMARK_STORE").unwrap_or(file);
+    let host =
+        live.new_env().with("LSEQ_WATERMARK_STORE", &store).with("LSEQ_WATERMARK_DIR", "off");
+    let password = std::env::var("LSEQ_TEST_WATERMARK_PASSWORD");
+    let host =
+        password.into_iter().fold(host, |it, text| it.with("LSEQ_WATERMARK_PASSWORD", &text));
+    host.ok(&["init"]);
+    host
+}
+
+/// `LSEQ_TEST_KEYS` sets the number of keys.
+#[test]
+#[ignore = "stock: needs a Cassandra cluster with default settings"]
+fn stock_files_keys_continue_from_an_independent_store() {
+    let live = keyspace();
+    let hosts = [(); 2].map(|()| host_with_independent_store(&live));
+    let tickets = &Tickets::create(&hosts[0]);
+    let deployment = &Deployment::new(hosts, 4);
+    let keys: Vec<_> = (0..setting("LSEQ_TEST_KEYS", 16)).map(|key| format!("k{key}")).collect();
+    let (failures, gaps) = (&AtomicUsize::new(0), &AtomicUsize::new(0));
+    let use_keys = |keys: &[String]| {
+        // A failed call may have burned one number of its key.
+        let (mut failed, mut turn) = (vec![0; keys.len()], 0);
+        while !deployment.is_done.load(Relaxed) {
+            turn += 1;
+            for (index, key) in keys.iter().enumerate() {
+                let Ok(gap) = tickets.next(&mut deployment.client((turn + index) % 2), key) else {
+                    failed[index] += 1;
+                    failures.fetch_add(1, Relaxed);
+                    sleep(Duration::from_millis(100));
+                    continue;
+                };
+                assert!(gap <= std::mem::take(&mut failed[index]), "{key} skipped {gap}");
+                gaps.fetch_add(gap.try_into().unwrap(), Relaxed);
+            }
+        }
+    };
+    let wait_for_keys = || {
+        for (before, key) in keys.iter().map(|key| (tickets.last(key), key)).collect::<Vec<_>>() {
+            wait_until(&format!("{key} continues"), || tickets.last(key) > before + 1);
+        }
+        deployment.wait_for_ids();
+    };
+    let snapshot = Disks::copy(&all_nodes());
+    thread::scope(|scope| {
+        let _done = Done(&deployment.is_done);
+        for keys in keys.chunks(keys.len().div_ceil(8)) {
+            scope.spawn(move || use_keys(keys));
+        }
+        deployment.under_load(|| {
+            wait_for_keys();
+            restart(deployment.cut_power());
+            wait_for_keys();
+            restart(snapshot.cut_power());
+            wait_for_keys();
+        });
+    });
+    assert_contains!(deployment.log(), RECOVERED);
+    assert!(deployment.last("s1") < 500_000, "the evidence was complete");
+    let numbers: i64 = keys.iter().map(|key| tickets.last(key)).sum();
+    println!("{numbers} numbers of keys; {failures:?} calls failed and burned {gaps:?}");
+}
+
+/// Drops all CQL traffic while `work` runs. Needs root and nftables.
+fn without_network(work: impl FnOnce()) {
+    let nft = |script: &str| assert!(Command::new("nft").arg(script).status().unwrap().success());
+    let hosts = test_support::contact_points();
+    nft(&format!(
+        "add table inet lseq_test; \
+         add chain inet lseq_test input {{ type filter hook input priority 0; }}; \
+         add rule inet lseq_test input ip daddr {{ {hosts} }} tcp dport 9042 drop"
+    ));
+    work();
+    nft("delete table inet lseq_test");
+}
+
+#[test]
+#[ignore = "crashes: needs three Cassandra nodes with default settings"]
+fn three_nodes_files_harmless_faults_cause_no_skip() {
+    let live = keyspace();
+    let deployment = Deployment::new([(); 2].map(|()| live.new_env()), 4);
+    deployment.under_load(|| {
+        for node in all_nodes() {
+            nodetool(&node.to_string(), ["drain"]);
+            drop(Fault::kill(node));
+        }
+        deployment.wait_for_ids();
+        let lost = Fault::kill(2);
+        sleep(Duration::from_secs(25));
+        deployment.wait_for_ids();
+        drop(lost);
+        without_network(|| sleep(Duration::from_secs(25)));
+        deployment.wait_for_ids();
+        deployment.without_server(0, || ());
+        deployment.wait_for_ids();
+    });
+    assert!(!deployment.log().contains("may have been lost"), "{}", deployment.log());
+    assert!(deployment.last("s1") < 500_000);
+}
+
+/// Measures the table in `docs/production.md`.
+#[test]
+#[ignore = "crashes: needs three Cassandra nodes with default settings"]
+fn three_nodes_files_which_failures_lose_reservations() {
+    const SEQUENCES: usize = 20;
+    let live = keyspace();
+    let lose = |case: &str, crashed: &[usize], down: Option<usize>| {
+        let names: Vec<_> = (0..SEQUENCES).map(|number| format!("{case}-{number}")).collect();
+        let each = |command| names.iter().map(move |name| [command, name.as_str()]);
+        each("create").for_each(|create| drop(live.env.ok(&create)));
+        let down = down.map(Fault::kill);
+        let disks = Disks::copy(crashed);
+        each("alloc").for_each(|alloc| drop(live.env.ok(&alloc)));
+        restart(disks.cut_power().into_iter().chain(down).collect());
+        let is_lost = |status: &[&str; 2]| live.env.run(status).contains("lseq recover");
+        let lost = each("status").filter(is_lost).count();
+        println!("{case}: {lost} of {SEQUENCES} sequences lost their last reservation");
+        lost
+    };
+    assert_eq!(lose("one", &[1], None), 0);
+    lose("one-while-another-is-down", &[1], Some(2));
+    lose("two", &[1, 2], None);
+    assert_eq!(lose("all", &[1, 2, 3], None), SEQUENCES);
+}
