@@ -10,13 +10,20 @@ impl CrashModel {
         !self.setup.independent && state.servers[index].settled < state.start
     }
 
+    /// Returns whether a skip will end the stop of a server whose row is behind. A new process can
+    /// find the watermark of a lost skip although the restart is already recorded.
+    pub(super) fn is_stop_temporary(&self, state: &State, index: usize) -> bool {
+        self.is_skip_due(state, index) || state.evidence(index).0.skip_for.is_some()
+    }
+
     /// Begins a recovery if one is due, and returns the server's new phase.
     pub(super) fn recover(&self, state: &mut State, index: usize) -> Option<Phase> {
         let is_due = match state.servers[index].phase {
             Phase::Stopped if self.setup.independent => {
                 state.operator == Operator::Record || self.has(Flaw::DropRecordIgnored)
             }
-            Phase::Idle | Phase::Stopped => self.is_skip_due(state, index),
+            Phase::Stopped => self.is_stop_temporary(state, index),
+            Phase::Idle => self.is_skip_due(state, index),
             _ => false,
         };
         if !is_due || state.store.is_dropped {
@@ -31,8 +38,8 @@ impl CrashModel {
             } else {
                 resume(state, index)
             }
-        } else if self.has(Flaw::StartTimesReadFirst) {
-            self.adopt_record(state, index).unwrap_or(Phase::PlanningLate)
+        } else if self.has(Flaw::StartTimesReadFirst) && state.store.recorded < Some(state.start) {
+            Phase::PlanningLate
         } else {
             Phase::Planning(row)
         })
@@ -42,10 +49,12 @@ impl CrashModel {
     pub(super) fn continue_recovery(&self, state: &mut State, index: usize) -> Option<Phase> {
         let view = state.servers[index].view;
         Some(match state.servers[index].phase {
-            Phase::Planning(row) => {
-                self.adopt_record(state, index).unwrap_or_else(|| self.plan(state, index, row))
+            // The row that was read may precede the other server's skip.
+            Phase::Planning(_) if state.store.recorded >= Some(view) => {
+                self.plan(state, index, state.store.row, true)
             }
-            Phase::PlanningLate => self.plan(state, index, state.store.row),
+            Phase::Planning(row) => self.plan(state, index, row, false),
+            Phase::PlanningLate => self.plan(state, index, state.store.row, false),
             Phase::Skipping(old, value) => self.skip(state, index, old, value),
             Phase::Waiting => {
                 state.unsynced.clear();
@@ -67,31 +76,30 @@ impl CrashModel {
         })
     }
 
-    /// Ends the recovery if another server has recorded the start times.
-    fn adopt_record(&self, state: &mut State, index: usize) -> Option<Phase> {
-        let view = state.servers[index].view;
-        (state.store.recorded >= Some(view)).then(|| {
-            self.coverage.record(Event::SkipShared);
-            state.record(index, view);
-            resume(state, index)
-        })
-    }
-
-    fn plan(&self, state: &mut State, index: usize, row: Position) -> Phase {
-        let view = state.servers[index].view;
-        if row.skip_for.is_some_and(|start| start >= view || self.has(Flaw::OldSkipAccepted)) {
-            return self.wait();
-        }
-        let evidence = state.evidence(index).0;
-        let furthest = evidence.value.max(row.value);
-        // The watermark of a skip exists only with `Flaw::SkipRaisesWatermarks`.
-        if furthest - row.value > MARGIN && evidence.skip_for.is_none() {
+    /// Decides how far the row must move, given whether the store records the restart.
+    fn plan(&self, state: &mut State, index: usize, row: Position, is_recorded: bool) -> Phase {
+        let (view, evidence) = (state.servers[index].view, state.evidence(index));
+        let is_this_skip = |start| start >= view || self.has(Flaw::OldSkipAccepted);
+        let is_skipped = is_recorded || row.skip_for.is_some_and(is_this_skip);
+        let margin = if is_skipped { 0 } else { MARGIN };
+        // No ID was issued from a skip that was lost.
+        let is_lost_skip = evidence.0.skip_for.is_some() && !self.has(Flaw::LostSkipCounted);
+        let is_behind = evidence.contradicts(row);
+        if is_behind && !is_lost_skip && (evidence.0.value - row.value).max(1) > margin {
             return self.stop_for_good(state);
         }
         if self.has(Flaw::RecordedBeforeSkip) {
             state.record(index, view);
         }
-        Phase::Skipping(row, furthest + MARGIN)
+        if !is_skipped || is_behind {
+            return Phase::Skipping(row, evidence.0.value.max(row.value) + margin.max(1));
+        }
+        if !is_recorded {
+            return self.wait();
+        }
+        self.coverage.record(Event::SkipShared);
+        state.record(index, view);
+        resume(state, index)
     }
 
     fn skip(&self, state: &mut State, index: usize, old: Position, value: u8) -> Phase {
@@ -101,9 +109,7 @@ impl CrashModel {
         if state.start == 0 {
             state.violation = Some(Violation::NeedlessSkip);
         }
-        if self.has(Flaw::SkipRaisesWatermarks) {
-            self.raise(state, index, new);
-        }
+        self.raise(state, index, new);
         self.wait()
     }
 

@@ -80,12 +80,10 @@ impl CrashModel {
             return Phase::Stopped;
         }
         if evidence.contradicts(row) {
-            let is_due = self.setup.independent || self.is_skip_due(state, index);
+            let is_due = self.setup.independent || self.is_stop_temporary(state, index);
             return if is_due { Phase::Stopped } else { self.stop_for_good(state) };
         }
-        if row.skip_for.is_none() {
-            state.servers[index].memory.raise(row);
-        }
+        state.servers[index].memory.raise(row);
         Phase::Writing(row)
     }
 

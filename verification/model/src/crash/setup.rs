@@ -32,8 +32,8 @@ pub enum Flaw {
     OldSkipAccepted,
     /// S25: the recorded start times are read before the row.
     StartTimesReadFirst,
-    /// S25: a skip raises the watermarks.
-    SkipRaisesWatermarks,
+    /// S25: the watermark of a lost skip counts as lost IDs.
+    LostSkipCounted,
     /// S26: automatic recovery ignores the record of a drop.
     DropRecordIgnored,
 }

@@ -97,6 +97,11 @@ fn server_step(before: &State, after: &State, server: usize) -> String {
         (Phase::Planning(_), Phase::Skipping(..)) if before.store != after.store => {
             "records the restart and decides to skip"
         }
+        (Phase::Planning(_), Phase::Skipping(..))
+            if before.store.recorded == Some(before.start) =>
+        {
+            "finds the restart recorded, but the row behind a lost skip"
+        }
         (Phase::Planning(_), Phase::Skipping(..)) => "finds the restart unrecorded",
         (Phase::PlanningLate, Phase::Skipping(..)) => "reads the row and decides to skip",
         (Phase::Planning(_) | Phase::PlanningLate, _) => "accepts the skip that the row shows",
