@@ -50,8 +50,10 @@ impl Tag {
     /// Returns the tag of an automatic recovery from a loss before this Unix time (S25).
     #[cfg(feature = "sqlite")]
     pub(crate) fn of_recovery(time: i64) -> Self {
-        let ([a, b], [.., c, d, e, f]) = (RECOVERY_PREFIX, time.to_be_bytes());
-        Self([a, b, c, d, e, f])
+        let mut tag = [0; 6];
+        tag[..2].copy_from_slice(&RECOVERY_PREFIX);
+        tag[2..].copy_from_slice(&time.to_be_bytes()[4..]);
+        Self(tag)
     }
 
     /// Returns the time in the tag of an automatic recovery.

@@ -165,6 +165,7 @@ fn run_suite(
         Suite::Secured => live::secured(cluster, &[]),
         Suite::Stock => live::stock(cluster, 1, &["::stock_"]),
         Suite::Crashes => {
+            tools::require(&[Tool::Nftables])?;
             let filters = ["_s13_quorum_reads", "::stock_files_crash", "::power_loss::"];
             live::stock(cluster, 3, &filters)
         }

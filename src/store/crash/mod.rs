@@ -193,7 +193,7 @@ impl Guard {
 
     /// Asks for the recovery of a sequence that has stopped because of a rollback.
     pub(crate) fn report_stop(&self, name: &SequenceName) {
-        if matches!(self.setup.get(), Some((Method::Evidence, _))) || self.may_skip_soon() {
+        if matches!(self.setup.get(), Some((Method::Evidence, _) | (_, true))) {
             self.lock().stopped.insert(name.clone());
         }
     }
@@ -205,6 +205,10 @@ impl Guard {
             state.refused.get(*name).is_none_or(|at| now.saturating_sub(*at) > PAUSE_AFTER_REFUSAL)
         };
         state.stopped.iter().filter(is_due).cloned().collect()
+    }
+
+    pub(crate) fn is_stopped(&self, name: &SequenceName) -> bool {
+        self.lock().stopped.contains(name)
     }
 
     pub(crate) fn is_recovering(&self, name: &SequenceName) -> bool {

@@ -140,6 +140,9 @@ impl Location {
             Err(error) if self.is_own() && error.kind() == StoreErrorKind::Gone => {
                 return Err(error);
             }
+            Err(error) if self.origin.kind == WatermarkKind::Independent => {
+                error.in_independent_store()
+            }
             Err(error) => error,
         };
         let context = format!("cannot {verb} {}", self.origin);

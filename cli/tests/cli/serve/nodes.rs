@@ -54,13 +54,13 @@ impl Disks {
     pub(super) fn copy(nodes: &[usize]) -> Self {
         let copies = tempfile::tempdir_in(node_dir(1).parent().unwrap()).unwrap();
         signal_nodes(nodes, Signal::STOP);
-        let copied = nodes.iter().all(|node| {
+        let is_copied = nodes.iter().all(|node| {
             let (from, to) = (node_dir(*node).join("data"), copies.path().join(node.to_string()));
             let mut copy = Command::new("cp");
             copy.args(["-a", "--sparse=always"]).args([from, to]).status().unwrap().success()
         });
         signal_nodes(nodes, Signal::CONT);
-        assert!(copied);
+        assert!(is_copied);
         Self { nodes: nodes.to_vec(), copies }
     }
 

@@ -25,13 +25,15 @@ const RECOVERED: &str = "recovered the sequence automatically";
 /// The first server takes large blocks of a busy sequence, and the second the smallest ones.
 const OPTIONS: [&[&str]; 2] = [&[], &["--block-size=1..10"]];
 
+/// The ranges that each server has issued of each sequence.
+type Issued = BTreeMap<(String, usize), Vec<RangeInclusive<i64>>>;
+
 /// Two servers under load, and the IDs that they have issued.
 struct Deployment {
     hosts: [TestEnv; 2],
     servers: [RwLock<Served>; 2],
     names: Vec<String>,
-    /// The ranges of each sequence, by server.
-    issued: Mutex<BTreeMap<(String, usize), Vec<RangeInclusive<i64>>>>,
+    issued: Mutex<Issued>,
     is_done: AtomicBool,
 }
 
@@ -50,6 +52,13 @@ fn keyspace() -> Live {
     live
 }
 
+/// Lets all nodes lose the writes of a few seconds.
+fn cut_power() -> Vec<Fault> {
+    let disks = Disks::copy(&all_nodes());
+    sleep(Duration::from_secs(8));
+    disks.cut_power()
+}
+
 fn serve(host: &TestEnv, index: usize) -> Served {
     let arguments = ["serve", "--auto-recover"].iter().chain(OPTIONS[index]).copied();
     Served::start_exactly(host.command(&[]), arguments)
@@ -61,7 +70,7 @@ impl Deployment {
         let names: Vec<_> = (0..count).map(|number| format!("s{number}")).collect();
         for (number, name) in names.iter().enumerate() {
             let strict = (number % 4 == 3).then_some("--strict");
-            hosts[0].ok(&Vec::from_iter(["create", name].into_iter().chain(strict)));
+            hosts[0].ok(&["create", name].into_iter().chain(strict).collect::<Vec<_>>());
         }
         let servers = [0, 1].map(|index| RwLock::new(serve(&hosts[index], index)));
         Self { hosts, servers, names, issued: Mutex::default(), is_done: AtomicBool::new(false) }
@@ -139,13 +148,6 @@ impl Deployment {
         logs.collect()
     }
 
-    /// Lets all nodes lose the writes of a few seconds.
-    fn cut_power(&self) -> Vec<Fault> {
-        let disks = Disks::copy(&all_nodes());
-        sleep(Duration::from_secs(8));
-        disks.cut_power()
-    }
-
     /// Restarts nodes, and cuts their power again as soon as the servers have begun to recover.
     fn crash_during_recovery(&self, faults: Vec<Fault>) -> Vec<Fault> {
         self.signal_servers(Signal::STOP);
@@ -170,7 +172,7 @@ fn stock_files_sequences_skip_ahead() {
     live.env.ok(&["create", "bounded", "--max", "1000"]);
     deployment.under_load(|| {
         for trial in 0..setting("LSEQ_TEST_TRIALS", 1) {
-            let mut faults = deployment.cut_power();
+            let mut faults = cut_power();
             let before: Vec<_> =
                 deployment.names.iter().map(|name| deployment.last(name)).collect();
             if trial % 2 == 0 {
@@ -249,7 +251,7 @@ fn stock_files_keys_continue_from_an_independent_store() {
         }
         deployment.under_load(|| {
             wait_for_keys();
-            restart(deployment.cut_power());
+            restart(cut_power());
             wait_for_keys();
             restart(snapshot.cut_power());
             wait_for_keys();

@@ -19,6 +19,7 @@ use crate::values::{Definition, Key};
 /// Beyond 4 MiB, the values move to a temporary file, which is accessed with blocking I/O. Every
 /// method fails with [`Error::Refused`] if that file cannot be used. Requires the `sqlite` feature.
 #[derive(Debug)]
+#[expect(clippy::struct_excessive_bools, reason = "independent findings")]
 pub struct KeyValues {
     pub(super) definition: Definition,
     /// The keys that may be behind.

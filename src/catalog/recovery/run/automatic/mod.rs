@@ -104,14 +104,19 @@ impl Automatic {
         } else if !self.guard().is_settled(losses) {
             self.skip_all(losses).await?;
         }
-        if self.guard().is_settled(losses) {
-            self.save_nodes(losses, saved).await?;
-            // No crash explains these stops, so the margin may not cover their cause.
-            for name in self.guard().stopped().iter().filter(|_| !self.guard().may_skip_soon()) {
-                self.guard().finish(name, false);
-            }
+        // S25: `losses` may be outdated by now.
+        if !self.guard().is_settled(losses) || self.guard().may_skip_soon() {
+            return Ok(());
         }
-        Ok(())
+        self.save_nodes(losses, saved).await?;
+        // No new crash explains these stops, so the margin may not cover their cause.
+        let pass = |name, _| async move { self.pass_lost_skip(&name).await };
+        let (outcomes, result) = self.recover_each(self.guard().stopped(), pass).await;
+        if outcomes.values().any(|outcome| matches!(outcome, Outcome::Moved(_))) {
+            self.wait_for_sync(losses).await;
+        }
+        self.conclude(outcomes, false).await;
+        result
     }
 
     async fn skip_all(&self, losses: &Losses) -> Result<(), Error> {
@@ -125,7 +130,7 @@ impl Automatic {
         if outcomes.values().any(may_be_unsynced) {
             self.wait_for_sync(losses).await;
         }
-        let (names, result) = (Vec::from_iter(outcomes.keys().cloned()), listed.and(result));
+        let (names, result) = (outcomes.keys().cloned().collect::<Vec<_>>(), listed.and(result));
         // S25: a crash during the wait may not have been seen yet, but a reservation waits for that.
         if self.guard().release(losses, &names, result.is_ok()) {
             self.conclude(outcomes, true).await;
@@ -240,7 +245,9 @@ impl Automatic {
                 Outcome::Moved(_) => true,
                 Outcome::Kept { .. } if !may_resume => return,
                 Outcome::Kept { .. } => self.guard().is_recovering(&name),
-                Outcome::Ignored => false,
+                Outcome::Ignored => {
+                    return self.guard().finish(&name, self.guard().is_stopped(&name));
+                }
                 Outcome::Refused(_) => return self.guard().finish(&name, true),
             };
             if is_recovered {

@@ -2,13 +2,13 @@
 
 use super::{Automatic, Outcome};
 use crate::catalog::Catalog;
-use crate::catalog::recovery::plan::margin_for;
+use crate::catalog::recovery::plan::{MARGIN_IDS, margin_for};
 use crate::catalog::recovery::{Action, Plan, RecoveryOptions};
 use crate::error::Error;
 use crate::runtime::Tag;
 use crate::store::crash::Losses;
 use crate::store::{RecordPage, Row, day};
-use crate::values::SequenceName;
+use crate::values::{LamportTimestamp, SequenceName};
 
 /// How many of the latest records are searched for the largest block, on each of two days.
 const RECORDS_PER_DAY: u32 = 100;
@@ -46,7 +46,7 @@ impl Automatic {
         }
         // A client that has not opted in may keep moving the row, and must not prevent the skip.
         plan.is_conditional = !is_last_attempt;
-        let refusal = if lost_ids(&plan, &row) > margin {
+        let refusal = if lost_writes(&plan, &row).iter().any(|it| !it.is_skip && it.ids > margin) {
             Some("it has lost more IDs than the margin".to_owned())
         } else if margin > row.definition().remaining(row.timestamp.value) / 100 {
             Some("the margin exceeds 1% of its remaining IDs".to_owned())
@@ -59,9 +59,28 @@ impl Automatic {
             // S19: the other clients must not rely on their skip either.
             Some(reason) => catalog.publish(&plan).await.map(|()| Outcome::Refused(reason)),
             None if plan.action == Action::Keep => Ok(Outcome::Kept { is_synced }),
-            None => catalog.recover(&plan).await.map(|()| Outcome::Moved(margin)),
+            None => apply(&catalog, &plan).await,
         }
     }
+
+    /// Moves a stopped sequence past a skip that a crash has lost, and that another client has since
+    /// repeated with a slightly different result.
+    pub(super) async fn pass_lost_skip(&self, name: &SequenceName) -> Result<Outcome, Error> {
+        let catalog = self.catalog(0).on_fresh_handle();
+        let plan = catalog.plan_recovery(name, &RecoveryOptions::default().complete(true)).await?;
+        let lost = plan.evidence.row.map(|row| lost_writes(&plan, &row)).unwrap_or_default();
+        // A row that is a whole margin behind a skip was restored, and may have lost much more.
+        let is_harmless = lost.iter().all(|write| write.is_skip && write.ids < MARGIN_IDS);
+        if lost.is_empty() || !is_harmless || catalog.objection(&plan).await?.is_some() {
+            return Ok(Outcome::Ignored);
+        }
+        apply(&catalog, &plan).await
+    }
+}
+
+async fn apply(catalog: &Catalog, plan: &Plan) -> Result<Outcome, Error> {
+    catalog.recover(plan).await?;
+    Ok(Outcome::Moved(plan.target.map_or(0, |target| target.margin)))
 }
 
 /// Returns whether the last write to a row was a skip after the latest loss.
@@ -71,17 +90,23 @@ fn is_recent_skip(row: &Row, losses: &Losses) -> bool {
     time.is_some_and(|time| (losses.at..=now + MAX_TAG_LEAD).contains(&time))
 }
 
-/// Returns how many IDs the watermarks show the row to have lost. A lost skip does not count,
-/// because no ID is issued until a skip is on disk.
-fn lost_ids(plan: &Plan, row: &Row) -> u64 {
-    let remaining = |row: &Row| row.definition().remaining(row.timestamp.value);
+/// A write that a watermark shows the row to have lost.
+struct LostWrite {
+    /// How far it is ahead of the row, at least 1.
+    ids: u64,
+    /// Whether it was a skip. No ID is issued until a skip is on disk.
+    is_skip: bool,
+}
+
+fn lost_writes(plan: &Plan, row: &Row) -> Vec<LostWrite> {
+    let remaining = |value| row.definition().remaining(value);
     let watermarks = plan.evidence.applicable.iter().map(|found| found.watermark);
-    let lost = watermarks.filter(|watermark| {
-        watermark.contradicts(Some(row))
-            && Tag::of(watermark.row.timestamp.node).recovery_time().is_none()
+    let lost = watermarks.filter(|it| it.contradicts(Some(row))).map(|it| it.row.timestamp);
+    let writes = lost.map(|LamportTimestamp { value, node }| LostWrite {
+        ids: remaining(row.timestamp.value).saturating_sub(remaining(value)).max(1),
+        is_skip: Tag::of(node).recovery_time().is_some(),
     });
-    let ahead = lost.map(|watermark| Row { timestamp: watermark.row.timestamp, ..*row });
-    ahead.map(|ahead| remaining(row).saturating_sub(remaining(&ahead)).max(1)).max().unwrap_or(0)
+    writes.collect()
 }
 
 /// Returns the default margin for the busiest client, whose block need not be the latest.
