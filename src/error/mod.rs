@@ -178,10 +178,9 @@ pub enum Error {
     NoEntropy(String),
     /// The store or a watermark location rejected the request with a permanent error. Nothing was
     /// changed.
-    #[error("{}", if source.is_in_directory() {
-        "cannot use the watermark directory".to_owned()
-    } else {
-        format!("{location} rejected the request")
+    #[error("{}", match source.place() {
+        Some(place) => format!("cannot use {place}"),
+        None => format!("{location} rejected the request"),
     })]
     Refused {
         /// The store's location.
@@ -201,10 +200,8 @@ pub enum Error {
         waited: Duration,
     },
     /// The store was unreachable or failed transiently until the deadline. Nothing was changed.
-    #[error("{} was not available for {:?}", match source {
-        Some(source) if source.is_in_directory() => "the watermark directory",
-        _ => location,
-    }, rounded(*waited))]
+    #[error("{} was not available for {:?}", source.as_ref().and_then(StoreError::place)
+        .unwrap_or(location), rounded(*waited))]
     Unavailable {
         /// The store's location.
         location: Arc<str>,
@@ -225,10 +222,9 @@ pub enum Error {
         source: Option<Arc<Error>>,
     },
     /// The outcome of a write is unknown (S3). Any IDs it reserved are burned.
-    #[error("{}; any IDs it reserved are burned", if source.is_in_directory() {
-        format!("cannot record a write to {location} in the watermark directory")
-    } else {
-        format!("{location}: the outcome of the last write is unknown")
+    #[error("{}; any IDs it reserved are burned", match source.place() {
+        Some(place) => format!("cannot record a write to {location} in {place}"),
+        None => format!("{location}: the outcome of the last write is unknown"),
     })]
     Unknown {
         /// The store's location.

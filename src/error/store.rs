@@ -10,7 +10,14 @@ pub struct StoreError {
     message: String,
     hint: Option<String>,
     source: Option<Arc<dyn std::error::Error + Send + Sync>>,
-    is_in_directory: bool,
+    /// The watermark location that failed, if it was not the store.
+    place: Option<Place>,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Place {
+    Directory,
+    IndependentStore,
 }
 
 /// The category of a [`StoreError`], which determines what the caller may assume.
@@ -34,7 +41,7 @@ pub enum StoreErrorKind {
 impl StoreError {
     /// Creates an error. `message` should not repeat the text of its [source](Self::with_source).
     pub fn new(kind: StoreErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), hint: None, source: None, is_in_directory: false }
+        Self { kind, message: message.into(), hint: None, source: None, place: None }
     }
 
     /// Adds advice on resolving the error.
@@ -61,13 +68,26 @@ impl StoreError {
 
     /// Attributes the error to a watermark directory rather than to the store.
     pub(crate) fn in_directory(self) -> Self {
-        Self { is_in_directory: true, ..self }
+        Self { place: Some(Place::Directory), ..self }
+    }
+
+    /// Attributes the error to the independent store.
+    pub(crate) fn in_independent_store(self) -> Self {
+        Self { place: self.place.or(Some(Place::IndependentStore)), ..self }
+    }
+
+    /// Names the watermark location that failed, if it was not the store.
+    pub(crate) fn place(&self) -> Option<&'static str> {
+        self.place.map(|place| match place {
+            Place::Directory => "the watermark directory",
+            Place::IndependentStore => "the watermark store",
+        })
     }
 
     /// Returns whether a watermark directory failed, so that other hosts may be unaffected.
     #[doc(hidden)]
     pub fn is_in_directory(&self) -> bool {
-        self.is_in_directory
+        self.place == Some(Place::Directory)
     }
 
     /// Returns the error's category.

@@ -17,6 +17,7 @@ const PAGE: usize = 1000;
 const POSTGRES_STATE: &str = "SELECT NULL, CASE \
     WHEN pg_is_in_recovery() OR current_setting('transaction_read_only')::boolean \
         OR t IN (SELECT srrelid FROM pg_subscription_rel) THEN 'replica' \
+    WHEN NOT current_setting('fsync')::boolean THEN 'unsynced' \
     WHEN t IS NULL THEN 'missing' \
     WHEN (SELECT relpersistence FROM pg_class WHERE oid = t) <> 'p' THEN 'unlogged' \
     ELSE 'ok' END FROM to_regclass('lseq_watermarks') AS t";

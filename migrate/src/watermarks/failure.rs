@@ -27,6 +27,10 @@ pub(super) fn check_state(state: &str) -> Result<(), StoreError> {
             "the watermark store does not flush each commit, so a crash could lose watermarks",
             "set innodb_flush_log_at_trx_commit = 1 and sync_binlog = 1 on that server",
         ),
+        "unsynced" => (
+            "the watermark store does not sync its files, so a power loss could lose watermarks",
+            "set fsync = on on that server",
+        ),
         _ => ("the watermark store sent an unexpected response", "check its URL"),
     };
     Err(refused(message).with_hint(hint))

@@ -53,7 +53,7 @@ impl Server for Postgres {
         postgres.arg("-D").arg(instance.data()).args(["-p", &instance.port.to_string()]);
         postgres.args(["-c", "listen_addresses=127.0.0.1", "-c", "unix_socket_directories="]);
         // Keep enough WAL for a lagging standby.
-        postgres.args(["-c", "fsync=off", "-c", "wal_keep_size=256MB"]);
+        postgres.args(["-c", "synchronous_commit=off", "-c", "wal_keep_size=256MB"]);
         Ok(postgres)
     }
 
