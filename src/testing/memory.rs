@@ -22,8 +22,8 @@ use crate::values::SequenceName;
 #[derive(Clone, Debug, Default)]
 pub struct MemoryStore(Arc<Mutex<Tables>>);
 
-#[derive(Debug, Default)]
-struct Tables {
+#[derive(Clone, Debug, Default)]
+pub(super) struct Tables {
     creations: BTreeMap<SequenceName, Uuid>,
     counters: BTreeMap<SequenceName, Row>,
     watermarks: BTreeMap<String, Scope>,
@@ -34,7 +34,7 @@ struct Tables {
 }
 
 /// The watermarks of one scope.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Scope {
     watermarks: BTreeMap<SequenceName, Vec<DurableWatermark>>,
     recent: Vec<SequenceName>,
@@ -74,6 +74,18 @@ impl MemoryStore {
     /// restore.
     pub fn clear_watermarks(&self) {
         self.lock().watermarks.clear();
+    }
+
+    /// Copies all tables.
+    #[cfg(all(feature = "history", feature = "sqlite"))]
+    pub(super) fn backup(&self) -> Tables {
+        self.lock().clone()
+    }
+
+    /// Replaces all tables with a [`backup`](Self::backup).
+    #[cfg(all(feature = "history", feature = "sqlite"))]
+    pub(super) fn restore(&self, tables: Tables) {
+        *self.lock() = tables;
     }
 
     fn lock(&self) -> MutexGuard<'_, Tables> {

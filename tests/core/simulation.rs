@@ -67,6 +67,59 @@ fn s21_s22_s23_per_key_simulations_are_deterministic_and_find_no_violations() {
     }
 }
 
+#[cfg(feature = "sqlite")]
+mod crashes {
+    use std::collections::BTreeSet;
+
+    use lamport_seq::testing::simulation::crashes::{Deployment, run_on};
+
+    /// Asserts that the first `seeds` runs are clean, and that together they cover `events`.
+    fn assert_clean(deployment: Deployment, seeds: u64, events: &[&str]) {
+        let mut happened = BTreeSet::new();
+        for seed in 0..seeds {
+            let run = run_on(deployment, seed);
+            assert!(run.is_clean(), "{run}");
+            if seed == 0 {
+                assert_eq!(run.happened, run_on(deployment, seed).happened, "not deterministic");
+            }
+            happened.extend(run.happened.into_keys());
+        }
+        for event in events {
+            assert!(happened.contains(event), "{event} is missing from {happened:?}");
+        }
+    }
+
+    #[test]
+    fn s24_faults_that_lose_no_write_cause_no_skip() {
+        let events = ["rolling restart", "one node lost", "cut off", "server replaced"];
+        assert_clean(Deployment::Undamaged, 12, &events);
+    }
+
+    #[test]
+    fn s24_a_cluster_that_syncs_every_write_never_skips() {
+        assert_clean(Deployment::Synced, 6, &["power loss", "server replaced"]);
+    }
+
+    #[test]
+    fn s25_power_losses_cause_no_duplicate_and_no_lasting_stop() {
+        let events = [
+            "power loss",
+            "two nodes lost power",
+            "recovery cut short",
+            "server restarted",
+            "server replaced",
+            "recovered automatically",
+        ];
+        assert_clean(Deployment::Unsynced, 20, &events);
+    }
+
+    #[test]
+    fn s26_sequences_and_keys_continue_from_an_independent_store() {
+        let events = ["power loss", "drop", "recovered automatically", "resumed after a stop"];
+        assert_clean(Deployment::Independent, 10, &events);
+    }
+}
+
 /// `cargo xtask test` runs 10,000 seeds.
 #[test]
 #[cfg_attr(debug_assertions, ignore = "slow without optimization")]

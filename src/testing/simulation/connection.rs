@@ -8,9 +8,13 @@ use tokio::sync::oneshot;
 use tokio::time::Instant;
 use uuid::Uuid;
 
+#[cfg(feature = "sqlite")]
+use super::nodes::Cluster;
 use super::store::{Delivery, REQUEST_TIMEOUT, Servers};
 use super::watermarks::{RecentKeys, SimulatedWatermarks};
 use crate::runtime::{self, BoxFuture, lock};
+#[cfg(feature = "sqlite")]
+use crate::store::Nodes;
 use crate::store::{
     Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Row, Store, StoreError,
     StoreErrorKind, StoreFuture, Swapped, Upkeep, WatermarkStore, WriteTimes,
@@ -37,6 +41,9 @@ struct State {
     /// How the client maintains the store's durable watermarks, if it uses them.
     upkeep: Option<Upkeep>,
     has_notices: bool,
+    /// The nodes that the client can watch.
+    #[cfg(feature = "sqlite")]
+    cluster: Option<Arc<Cluster>>,
 }
 
 impl SimulatedConnection {
@@ -81,6 +88,12 @@ impl SimulatedConnection {
         self.state().has_notices = true;
     }
 
+    /// Lets the client ask the nodes of `cluster` for their status.
+    #[cfg(feature = "sqlite")]
+    pub(super) fn enable_nodes(&self, cluster: Arc<Cluster>) {
+        self.state().cluster = Some(cluster);
+    }
+
     /// Sends a request at most once and waits for the response.
     pub(super) fn call<T, F>(
         &self,
@@ -94,13 +107,17 @@ impl SimulatedConnection {
         let work: BoxFuture<'static, _> = Box::pin(execute(self.0.servers.clone()));
         Box::pin(async move {
             let response = self.send(deadline, work).await;
-            let paused_until = self.state().paused_until;
-            if let Some(until) = paused_until.filter(|until| Instant::now() < *until) {
-                tokio::time::sleep_until(until).await;
-            }
-            self.hang_if_dead().await;
+            self.wait_until_running().await;
             response
         })
+    }
+
+    async fn wait_until_running(&self) {
+        let paused_until = self.state().paused_until;
+        if let Some(until) = paused_until.filter(|until| Instant::now() < *until) {
+            tokio::time::sleep_until(until).await;
+        }
+        self.hang_if_dead().await;
     }
 
     async fn hang_if_dead(&self) {
@@ -161,6 +178,19 @@ impl Store for SimulatedConnection {
 
     fn notices(&self) -> Option<&dyn Notices> {
         self.state().has_notices.then_some(self)
+    }
+
+    #[cfg(feature = "sqlite")]
+    fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {
+        let cluster = self.state().cluster.clone()?;
+        Some(Box::pin(async move {
+            let nodes = cluster.view(self.state().partitioned_until <= Some(Instant::now()));
+            // A silent node may keep the client waiting for its timeout.
+            let longest = if nodes.all.values().all(Option::is_some) { 10 } else { 1_000 };
+            tokio::time::sleep(self.0.servers.rng.millis(1..=longest)).await;
+            self.wait_until_running().await;
+            nodes
+        }))
     }
 
     fn read<'a>(

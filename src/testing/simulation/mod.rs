@@ -30,10 +30,15 @@ mod buffer;
 mod client;
 mod connection;
 mod context;
+#[cfg(feature = "sqlite")]
+#[doc(hidden)]
+pub mod crashes;
 #[doc(hidden)]
 pub mod keys;
 pub mod leases;
 mod location;
+#[cfg(feature = "sqlite")]
+mod nodes;
 mod notices;
 mod operator;
 mod rng;

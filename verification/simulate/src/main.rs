@@ -13,7 +13,7 @@ use std::thread;
 use std::time::Instant;
 
 use clap::Parser;
-use lamport_seq::testing::simulation::{self, keys, leases, rollbacks};
+use lamport_seq::testing::simulation::{self, crashes, keys, leases, rollbacks};
 
 /// Run the library under seeded fault injection in virtual time
 #[derive(Parser)]
@@ -32,6 +32,9 @@ struct Args {
     /// Simulate per-key sequences instead of ordinary ones
     #[arg(long, conflicts_with_all = ["leases", "rollbacks"])]
     keys: bool,
+    /// Simulate automatic recovery from crashes of the cluster
+    #[arg(long, conflicts_with_all = ["leases", "rollbacks", "keys"])]
+    crashes: bool,
     /// Number of seeds to run
     #[arg(long, value_name = "N", default_value_t = 1000)]
     seeds: u64,
@@ -58,6 +61,7 @@ impl Args {
             Self { leases: true, .. } => Some(("--leases", leases::run)),
             Self { rollbacks: true, .. } => Some(("--rollbacks", rollbacks::run)),
             Self { keys: true, .. } => Some(("--keys", keys::run)),
+            Self { crashes: true, .. } => Some(("--crashes", crashes::run)),
             _ => None,
         }
     }

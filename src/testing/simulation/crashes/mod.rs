@@ -1,0 +1,168 @@
+//! Deterministic simulation of automatic recovery on a cluster of three nodes (S24 to S26).
+//!
+//! Two or three servers issue IDs while nodes restart or lose power. No operator helps them. A run
+//! checks that:
+//!
+//! - no ID is issued twice;
+//! - every server can reserve from every sequence after the faults end;
+//! - no sequence skips ahead, unless the cluster can lose writes and there is no independent store;
+//! - no recovery moves a sequence whose drop was lost.
+
+mod monitor;
+mod nemesis;
+mod server;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio::time::sleep;
+
+use self::monitor::Monitor;
+use self::nemesis::Nemesis;
+pub use super::leases::Run;
+use super::{Chance, SimulatedStore, in_virtual_time};
+use crate::catalog::Catalog;
+use crate::error::Error;
+use crate::runtime::Tag;
+use crate::store::NodeStatus;
+use crate::testing::MemoryStore;
+use crate::testing::simulation::nodes::Cluster;
+use crate::values::{Definition, SequenceName};
+
+/// Issues IDs from blocks.
+const BUFFERED: &str = "orders";
+/// Reserves for every call.
+const STRICT: &str = "invoices";
+/// Has a counter for each key. Only an independent store protects it.
+const PER_KEY: &str = "tickets";
+/// Is dropped just before the first power loss, if there is an independent store.
+const DROPPED: &str = "retired";
+
+/// The cluster's settings and the faults that it suffers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Deployment {
+    /// Default settings, and only faults that cannot lose a write.
+    Undamaged,
+    /// Nodes that sync every write, and lose power.
+    Synced,
+    /// Default settings and power losses.
+    Unsynced,
+    /// Default settings and power losses, with an independent store.
+    Independent,
+}
+
+/// State shared by the servers and the nemesis.
+struct Scenario {
+    rng: Chance,
+    deployment: Deployment,
+    store: SimulatedStore,
+    cluster: Arc<Cluster>,
+    /// Carries the requests to host directories and the independent store, which have no faults.
+    elsewhere: SimulatedStore,
+    independent: Option<MemoryStore>,
+    monitor: Monitor,
+}
+
+/// Runs the simulation for `seed`, which also selects the deployment.
+///
+/// # Panics
+///
+/// Panics if a Tokio runtime cannot be created.
+pub fn run(seed: u64) -> Run {
+    let deployment = match seed % 8 {
+        0 => Deployment::Undamaged,
+        1 => Deployment::Synced,
+        2 | 3 => Deployment::Independent,
+        _ => Deployment::Unsynced,
+    };
+    run_on(deployment, seed)
+}
+
+/// Runs the simulation of `deployment` for `seed`.
+///
+/// # Panics
+///
+/// Panics if a Tokio runtime cannot be created.
+pub fn run_on(deployment: Deployment, seed: u64) -> Run {
+    in_virtual_time(simulate(deployment, seed))
+}
+
+async fn simulate(deployment: Deployment, seed: u64) -> Run {
+    let scenario = Arc::new(Scenario::new(deployment, Chance::new(seed)));
+    let monitor = &scenario.monitor;
+    if let Err(error) = scenario.create().await {
+        monitor.report(format!("cannot create the sequences: {error}"));
+    }
+    let mut nemesis = Nemesis::new(&scenario);
+    // The sequences and the first record of the start times must reach the disks.
+    sleep(NodeStatus::DEFAULT_SYNC_PERIOD + Duration::from_secs(2)).await;
+    nemesis.inject_faults().await;
+    nemesis.await_progress().await;
+    scenario.check_rows();
+    Run { seed, violations: monitor.violations(), happened: scenario.store.happened() }
+}
+
+impl Scenario {
+    fn new(deployment: Deployment, rng: Chance) -> Self {
+        let store = SimulatedStore::new(rng.clone());
+        store.enable_slow_responses();
+        let is_synced = deployment == Deployment::Synced;
+        let sync_period = if is_synced { Duration::ZERO } else { NodeStatus::DEFAULT_SYNC_PERIOD };
+        Self {
+            cluster: Cluster::start(store.clone(), sync_period),
+            elsewhere: SimulatedStore::new(rng.clone()),
+            independent: (deployment == Deployment::Independent).then(MemoryStore::new),
+            monitor: Monitor::default(),
+            deployment,
+            store,
+            rng,
+        }
+    }
+
+    fn count(&self, event: &'static str) {
+        self.store.servers().count(event);
+    }
+
+    /// Returns the sequences that the servers use.
+    fn sequences(&self) -> &'static [&'static str] {
+        match self.deployment {
+            Deployment::Independent => &[BUFFERED, STRICT, PER_KEY, DROPPED],
+            _ => &[BUFFERED, STRICT],
+        }
+    }
+
+    /// Returns the catalog of an operator who has no host directory.
+    fn catalog(&self) -> Catalog {
+        Catalog::new(&server::connect(self, None).0).entropy(Arc::new(self.rng.clone()))
+    }
+
+    async fn create(&self) -> Result<(), Error> {
+        for name in self.sequences().iter().copied() {
+            let increment = self.rng.choose(&[1, 1, 3, -1, -2]).copied().unwrap_or(1);
+            let definition = Definition::builder().increment_by(increment).strict(name == STRICT);
+            let definition = definition.build().expect("the definition is valid");
+            if name == PER_KEY {
+                self.catalog().create_per_key(name, Definition::default()).await?;
+            } else {
+                self.catalog().create(name, definition).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Looks for the writes of automatic recoveries in the history of each row.
+    fn check_rows(&self) {
+        for name in self.sequences().iter().copied() {
+            let past = self.store.past(&SequenceName::new(name).expect("the name is valid"));
+            if past.iter().all(|row| Tag::of(row.timestamp.node).recovery_time().is_none()) {
+                continue;
+            }
+            self.count("recovered automatically");
+            if matches!(self.deployment, Deployment::Undamaged | Deployment::Synced) {
+                self.monitor.report(format!("{name} skipped although no write could be lost"));
+            } else if name == DROPPED && past.iter().any(|row| row.retired) {
+                self.monitor.report(format!("{name} was recovered after its drop"));
+            }
+        }
+    }
+}

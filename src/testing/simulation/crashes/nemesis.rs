@@ -1,0 +1,179 @@
+//! Starts the servers, and injects one fault after another.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use tokio::time::{Instant, sleep};
+
+use super::server::Process;
+use super::{DROPPED, Deployment, STRICT, Scenario};
+use crate::testing::MemoryStore;
+use crate::testing::simulation::Faults;
+use crate::testing::simulation::nodes::NODES;
+use crate::values::SequenceName;
+
+pub(super) struct Nemesis<'a> {
+    scenario: &'a Arc<Scenario>,
+    servers: Vec<Server>,
+}
+
+struct Server {
+    directory: Option<MemoryStore>,
+    process: Process,
+}
+
+impl Server {
+    fn start(scenario: &Arc<Scenario>, directory: Option<MemoryStore>) -> Self {
+        Self { process: Process::start(scenario, directory.as_ref()), directory }
+    }
+
+    /// Starts a server on a new host. With an independent store, it needs no directory.
+    fn start_afresh(scenario: &Arc<Scenario>) -> Self {
+        Self::start(scenario, scenario.independent.is_none().then(MemoryStore::new))
+    }
+
+    fn restart(&mut self, scenario: &Arc<Scenario>) {
+        *self = if scenario.rng.happens(500) {
+            scenario.count("server restarted");
+            Self::start(scenario, self.directory.take())
+        } else {
+            scenario.count("server replaced");
+            Self::start_afresh(scenario)
+        };
+    }
+}
+
+impl<'a> Nemesis<'a> {
+    pub(super) fn new(scenario: &'a Arc<Scenario>) -> Self {
+        let servers = (0..scenario.rng.number(2..=3)).map(|_| Server::start_afresh(scenario));
+        Self { scenario, servers: servers.collect() }
+    }
+
+    pub(super) async fn inject_faults(&mut self) {
+        let Scenario { rng, store, deployment, .. } = &**self.scenario;
+        if *deployment == Deployment::Undamaged {
+            for _ in 0..3 {
+                self.inject_harmless_fault().await;
+                sleep(rng.millis(3_000..=6_000)).await;
+            }
+            return;
+        }
+        if *deployment == Deployment::Independent && rng.happens(500) {
+            self.drop_sequence().await;
+        }
+        if rng.happens(500) {
+            let (rare, slow) = (10, 100);
+            let (request_lost, answer_lost, late, refused) = (rare, rare, rare, rare);
+            store.set_faults(Faults { request_lost, answer_lost, late, slow, refused });
+        }
+        for _ in 0..rng.number(1..=3) {
+            self.lose_power().await;
+            self.disturb_recovery().await;
+        }
+    }
+
+    /// Ends the faults, and waits until every server has reserved from every sequence.
+    pub(super) async fn await_progress(&mut self) {
+        self.scenario.store.heal();
+        self.scenario.monitor.heal();
+        join_all(self.servers.iter_mut().map(|server| server.process.finish(self.scenario))).await;
+    }
+
+    async fn inject_harmless_fault(&mut self) {
+        let scenario = self.scenario;
+        let Scenario { rng, cluster, .. } = &**scenario;
+        match rng.number(0..=3) {
+            0 => {
+                scenario.count("rolling restart");
+                let pause = if rng.happens(500) { Duration::ZERO } else { rng.millis(0..=5_000) };
+                for node in 0..NODES {
+                    cluster.stop(node);
+                    cluster.boot(node, rng.millis(0..=3_000)).await;
+                    sleep(pause).await;
+                }
+            }
+            1 => {
+                scenario.count("one node lost");
+                let node = self.pick(NODES);
+                cluster.stop(node);
+                cluster.boot(node, rng.millis(5_000..=40_000)).await;
+            }
+            2 => {
+                let time = rng.millis(1_000..=40_000);
+                self.any_server().process.cut_off(Instant::now() + time);
+                sleep(time).await;
+            }
+            _ => self.any_server().restart(scenario),
+        }
+    }
+
+    async fn drop_sequence(&self) {
+        match self.scenario.catalog().drop(DROPPED).await {
+            Ok(_) => self.scenario.count("drop"),
+            Err(error) => self.scenario.monitor.report(format!("cannot drop {DROPPED}: {error}")),
+        }
+    }
+
+    /// Cuts the power of two or all nodes, and possibly of servers, and waits until all are back.
+    async fn lose_power(&mut self) {
+        let scenario = self.scenario;
+        let Scenario { rng, cluster, .. } = &**scenario;
+        if rng.happens(500) {
+            self.await_reservation().await;
+        }
+        let survivor = rng.happens(250).then(|| self.pick(NODES));
+        scenario.count(if survivor.is_some() { "two nodes lost power" } else { "power loss" });
+        let nodes = (0..NODES).filter(|node| Some(*node) != survivor);
+        nodes.clone().for_each(|node| cluster.stop(node));
+        let outage = rng.millis(0..=25_000);
+        let crash_rate = rng.choose(&[0, 0, 500, 1000]).copied().unwrap_or_default();
+        for server in &mut self.servers {
+            if rng.happens(crash_rate) {
+                server.restart(scenario);
+            } else if rng.happens(300) {
+                // Its reservations in progress continue after the outage.
+                server.process.pause(Instant::now() + outage + rng.millis(4_000..=20_000));
+            }
+        }
+        join_all(nodes.map(|node| cluster.boot(node, outage + rng.millis(0..=4_000)))).await;
+    }
+
+    /// Waits briefly for a write, and returns while its server may still be confirming it.
+    async fn await_reservation(&self) {
+        let Scenario { rng, store, .. } = &**self.scenario;
+        let name = SequenceName::new(STRICT).expect("the name is valid");
+        let (before, end) = (store.current(&name), Instant::now() + Duration::from_secs(2));
+        while store.current(&name) == before && Instant::now() < end {
+            sleep(Duration::from_millis(5)).await;
+        }
+        sleep(rng.millis(0..=10)).await;
+    }
+
+    /// Lets time pass, often too little for a recovery, while servers restart or stall.
+    async fn disturb_recovery(&mut self) {
+        let (scenario, rng) = (self.scenario, &self.scenario.rng);
+        let steps = rng.number(1..=4);
+        if steps == 1 {
+            scenario.count("recovery cut short");
+        }
+        for _ in 0..steps {
+            sleep(rng.millis(0..=10_000)).await;
+            match rng.number(0..=3) {
+                0 => self.any_server().restart(scenario),
+                1 => self.any_server().process.pause(Instant::now() + rng.millis(0..=20_000)),
+                _ => {}
+            }
+        }
+    }
+
+    fn any_server(&mut self) -> &mut Server {
+        let index = self.pick(self.servers.len());
+        &mut self.servers[index]
+    }
+
+    fn pick(&self, count: usize) -> usize {
+        let indices: Vec<_> = (0..count).collect();
+        self.scenario.rng.choose(&indices).copied().unwrap_or_default()
+    }
+}

@@ -1,0 +1,172 @@
+//! A server process: a follower that recovers automatically, and a caller for each sequence.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::future::{join_all, select};
+use tokio::task::JoinSet;
+use tokio::time::{Instant, sleep};
+
+use super::{BUFFERED, DROPPED, PER_KEY, STRICT, Scenario};
+use crate::error::Error;
+use crate::protocol::Follower;
+use crate::sequence::{PerKeySequence, Sequence};
+use crate::store::{StoreHandle, Upkeep, WatermarkOptions};
+use crate::testing::simulation::watermarks::{RecentKeys, SimulatedWatermarks};
+use crate::testing::simulation::{SimulatedConnection, finish};
+use crate::testing::{MemoryStore, SimulatedClock};
+
+/// How long a caller may go without an ID once the faults have ended.
+const RECOVERY_TIME: Duration = Duration::from_secs(120);
+/// How long a caller keeps calling once the faults have ended, so that it sees a late stop.
+const OBSERVATION_TIME: Duration = Duration::from_secs(5);
+const KEYS: u64 = 3;
+
+/// A running server. Dropping it is a crash.
+pub(super) struct Process {
+    /// The connections to the cluster, and to everything else.
+    connections: [SimulatedConnection; 2],
+    tasks: JoinSet<()>,
+}
+
+/// Returns a handle that keeps watermarks in the store, any independent store, and `directory`.
+pub(super) fn connect(
+    scenario: &Scenario,
+    directory: Option<&MemoryStore>,
+) -> (StoreHandle, [SimulatedConnection; 2]) {
+    let (cluster, elsewhere) = (scenario.store.connect(), scenario.elsewhere.connect());
+    cluster.enable_watermarks(Upkeep::Coalesced);
+    cluster.enable_notices();
+    cluster.enable_nodes(scenario.cluster.clone());
+    let reach = |storage: &MemoryStore| {
+        let (connection, storage) = (elsewhere.clone(), storage.clone());
+        let (recent, upkeep) = (RecentKeys::default(), Upkeep::Immediate);
+        Arc::new(SimulatedWatermarks { connection, storage, recent, upkeep })
+    };
+    let mut options = WatermarkOptions::default();
+    if let Some(directory) = directory {
+        options = options.host(reach(directory));
+    }
+    if let Some(independent) = &scenario.independent {
+        options = options.independent(reach(independent));
+    }
+    let handle = StoreHandle::with_clock(cluster.clone(), Arc::new(SimulatedClock::new()));
+    (handle.with_watermarks(options), [cluster, elsewhere])
+}
+
+impl Process {
+    pub(super) fn start(scenario: &Arc<Scenario>, directory: Option<&MemoryStore>) -> Self {
+        let (handle, connections) = connect(scenario, directory);
+        let mut tasks = JoinSet::new();
+        tasks.spawn(serve(scenario.clone(), handle));
+        Self { connections, tasks }
+    }
+
+    pub(super) fn cut_off(&self, until: Instant) {
+        self.connections[0].cut_off(until);
+    }
+
+    pub(super) fn pause(&self, until: Instant) {
+        self.connections.iter().for_each(|connection| connection.pause(until));
+    }
+
+    /// Waits until every caller has finished.
+    pub(super) async fn finish(&mut self, scenario: &Scenario) {
+        let (tasks, end) = (std::mem::take(&mut self.tasks), Instant::now() + 2 * RECOVERY_TIME);
+        finish(tasks, end, |message| scenario.monitor.report(message)).await;
+    }
+}
+
+impl Drop for Process {
+    fn drop(&mut self) {
+        self.connections.iter().for_each(SimulatedConnection::kill);
+    }
+}
+
+async fn serve(scenario: Arc<Scenario>, handle: StoreHandle) {
+    let rng = &scenario.rng;
+    let follower = Follower::with_entropy(&handle, Arc::new(rng.clone())).await.auto_recover();
+    // The servers have very different loads.
+    let longest_pause = rng.choose(&[500, 2_000, 8_000]).copied().unwrap_or_default();
+    let callers = scenario.sequences().iter().map(|name| {
+        Caller { scenario: &scenario, handle: &handle, name, generator: None }.run(longest_pause)
+    });
+    select(Box::pin(follower.run()), join_all(callers)).await;
+}
+
+enum Generator {
+    Ordinary(Sequence),
+    PerKey(PerKeySequence),
+}
+
+struct Caller<'a> {
+    scenario: &'a Scenario,
+    handle: &'a StoreHandle,
+    name: &'static str,
+    generator: Option<Generator>,
+}
+
+impl Caller<'_> {
+    /// Calls until the faults have ended, and then until a reservation succeeds.
+    async fn run(mut self, longest_pause: u64) {
+        let Scenario { rng, monitor, .. } = self.scenario;
+        while !monitor.is_healed() {
+            drop(self.call(false).await);
+            sleep(rng.millis(0..=longest_pause)).await;
+        }
+        let healed = Instant::now();
+        while self.name != DROPPED {
+            match self.call(true).await {
+                Ok(()) if healed.elapsed() > OBSERVATION_TIME => return,
+                Err(error) if healed.elapsed() > RECOVERY_TIME => {
+                    return monitor.report(format!("{} did not recover: {error}", self.name));
+                }
+                _ => sleep(rng.millis(500..=1_500)).await,
+            }
+        }
+    }
+
+    /// Obtains one ID. Like `lseq serve`, reopens a stopped sequence as soon as that is allowed.
+    async fn call(&mut self, must_reserve: bool) -> Result<(), Error> {
+        let generator = match self.generator.take() {
+            Some(Generator::Ordinary(sequence)) if sequence.can_reopen() => self.reopen().await?,
+            Some(generator) => generator,
+            None => self.open().await?,
+        };
+        let Scenario { rng, monitor, .. } = self.scenario;
+        match self.generator.insert(generator) {
+            Generator::Ordinary(sequence) if must_reserve && self.name == BUFFERED => {
+                for id in sequence.reserve(1).await? {
+                    monitor.issued(self.name, 0, id);
+                }
+            }
+            Generator::Ordinary(sequence) => {
+                monitor.issued(self.name, 0, sequence.next_id().await?);
+            }
+            Generator::PerKey(sequence) => {
+                let key = rng.number(1..=KEYS);
+                monitor.issued(self.name, key, sequence.next_id(&key.to_string()).await?);
+            }
+        }
+        Ok(())
+    }
+
+    async fn reopen(&self) -> Result<Generator, Error> {
+        self.scenario.count("resumed after a stop");
+        self.open().await
+    }
+
+    async fn open(&self) -> Result<Generator, Error> {
+        let rng = &self.scenario.rng;
+        let (entropy, timeout) = (Arc::new(rng.clone()), rng.millis(2_000..=30_000));
+        if self.name == PER_KEY {
+            let builder = PerKeySequence::open(self.handle, self.name);
+            return builder.timeout(timeout).entropy(entropy).await.map(Generator::PerKey);
+        }
+        let mut builder = Sequence::open(self.handle, self.name).timeout(timeout).entropy(entropy);
+        if self.name != STRICT {
+            builder = builder.block_size(rng.number(1..=5));
+        }
+        builder.await.map(Generator::Ordinary)
+    }
+}

@@ -1,0 +1,123 @@
+//! The nodes behind a simulated store: their start times, and the writes that they can lose (S24).
+
+use std::collections::VecDeque;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use tokio::time::{Instant, sleep};
+use uuid::Uuid;
+
+use super::SimulatedStore;
+use crate::runtime::{self, Clock as _, lock};
+use crate::store::{NodeStatus, Nodes};
+use crate::testing::SimulatedClock;
+use crate::testing::memory::Tables;
+
+pub(super) const NODES: usize = 3;
+/// How often the store's contents are saved as a state that a crash can return to.
+const SNAPSHOT_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Three replicas. The store is unavailable while two are down, and has then lost recent writes.
+#[derive(Debug)]
+pub(super) struct Cluster {
+    store: SimulatedStore,
+    clock: SimulatedClock,
+    sync_period: Duration,
+    state: Mutex<State>,
+}
+
+#[derive(Debug)]
+struct State {
+    /// The start time of each node that is serving.
+    started: [Option<i64>; NODES],
+    /// The store's contents during the last sync period, oldest first.
+    unsynced: VecDeque<(Instant, Tables)>,
+}
+
+impl State {
+    fn has_quorum(&self) -> bool {
+        self.started.iter().flatten().count() > NODES / 2
+    }
+}
+
+impl Cluster {
+    /// Starts nodes that have been running for an hour.
+    pub(super) fn start(store: SimulatedStore, sync_period: Duration) -> Arc<Self> {
+        let clock = SimulatedClock::new();
+        let started = [Some(unix_time(&clock) - 3600); NODES];
+        let state = Mutex::new(State { started, unsynced: VecDeque::new() });
+        let cluster = Arc::new(Self { store, clock, sync_period, state });
+        runtime::spawn(cluster.clone().take_snapshots());
+        cluster
+    }
+
+    fn state(&self) -> MutexGuard<'_, State> {
+        lock(&self.state)
+    }
+
+    async fn take_snapshots(self: Arc<Self>) {
+        while !self.sync_period.is_zero() {
+            sleep(SNAPSHOT_INTERVAL).await;
+            if self.state().has_quorum() {
+                self.take_snapshot();
+            }
+        }
+    }
+
+    fn take_snapshot(&self) {
+        let unsynced = &mut self.state().unsynced;
+        unsynced.retain(|(taken, _)| taken.elapsed() < self.sync_period);
+        unsynced.push_back((Instant::now(), self.store.servers().memory.backup()));
+    }
+
+    /// Kills a node.
+    pub(super) fn stop(&self, node: usize) {
+        let mut state = self.state();
+        state.started[node] = None;
+        if !state.has_quorum() {
+            self.store.go_away(Instant::now() + Duration::from_secs(3600));
+        }
+    }
+
+    /// Starts a stopped node after `delay`, and waits until it serves.
+    pub(super) async fn boot(&self, node: usize, delay: Duration) {
+        sleep(delay).await;
+        let started = unix_time(&self.clock);
+        sleep(self.store.servers().rng.millis(4_000..=8_000)).await;
+        let had_quorum = self.state().has_quorum();
+        self.state().started[node] = Some(started);
+        if !had_quorum && self.state().has_quorum() {
+            self.lose_unsynced_writes();
+            self.store.go_away(Instant::now());
+        }
+    }
+
+    fn lose_unsynced_writes(&self) {
+        let servers = self.store.servers();
+        let mut unsynced = std::mem::take(&mut self.state().unsynced);
+        // Half of the crashes lose a whole sync period.
+        let oldest = unsynced.front().cloned().filter(|_| servers.rng.happens(500));
+        let survivor = oldest.or_else(|| servers.rng.choose(unsynced.make_contiguous()).cloned());
+        if let Some((_, tables)) = survivor {
+            servers.memory.restore(tables);
+            self.take_snapshot();
+        }
+    }
+
+    /// Returns what the nodes report to a client, or to one that is cut off from them.
+    pub(super) fn view(&self, is_reachable: bool) -> Nodes {
+        let (seen, sync_period) = (unix_time(&self.clock), self.sync_period);
+        let statuses = self.state().started.map(|started| {
+            started.filter(|_| is_reachable).map(|started| NodeStatus {
+                started,
+                seen,
+                sync_period,
+            })
+        });
+        Nodes { replicas: NODES, all: (1..).map(Uuid::from_u128).zip(statuses).collect() }
+    }
+}
+
+fn unix_time(clock: &SimulatedClock) -> i64 {
+    i64::try_from(clock.time_of_day().as_secs()).unwrap_or(i64::MAX)
+}
