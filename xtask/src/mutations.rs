@@ -20,6 +20,8 @@ enum CaughtBy {
     RollbackSimulation,
     /// The per-key simulation.
     KeySimulation,
+    /// The simulation of automatic recovery.
+    CrashSimulation,
     /// The lease simulation.
     LeaseSimulation,
     /// The safety rule tests on an in-memory store.
@@ -33,10 +35,20 @@ enum CaughtBy {
 }
 
 /// Each mutation is the patch `xtask/mutations/NAME.patch`.
-const MUTATIONS: [(&str, CaughtBy); 60] = [
+const MUTATIONS: [(&str, CaughtBy); 70] = [
     ("advance-moves-backward", CaughtBy::Simulation),
     ("canceled-block-reused", CaughtBy::Simulation),
     ("conflict-claimed", CaughtBy::Simulation),
+    ("crash-drop-record-ignored", CaughtBy::CrashSimulation),
+    ("crash-old-skip-accepted", CaughtBy::CrashSimulation),
+    ("crash-recorded-before-skip", CaughtBy::CrashSimulation),
+    ("crash-reserved-before-skip", CaughtBy::CrashSimulation),
+    ("crash-rolling-restart-skips", CaughtBy::CrashSimulation),
+    ("crash-skip-unsynced", CaughtBy::CrashSimulation),
+    ("crash-start-times-in-memory", CaughtBy::CrashSimulation),
+    ("crash-synced-cluster-skips", CaughtBy::CrashSimulation),
+    ("crash-unchecked-after-write", CaughtBy::CrashSimulation),
+    ("crash-unchecked-before-write", CaughtBy::CrashSimulation),
     ("creation-record-unchecked", CaughtBy::RuleTests),
     ("driver-retry-policy", CaughtBy::StatementTests),
     ("driver-serial-consistency", CaughtBy::StatementTests),
@@ -129,6 +141,7 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
                 simulate(sources, name, &["--rollbacks"], options.seeds)
             }
             CaughtBy::KeySimulation => simulate(sources, name, &["--keys"], options.seeds),
+            CaughtBy::CrashSimulation => simulate(sources, name, &["--crashes"], options.seeds),
             CaughtBy::LeaseSimulation => simulate(sources, name, &["--leases"], options.seeds),
             CaughtBy::RuleTests => {
                 // The examples are not built here, so their tests would fail without any mutation.
