@@ -302,11 +302,14 @@ impl StoreHandle {
         lock(&self.0.states).get_mut(name).filter(|state| state.has_state()).cloned()
     }
 
-    /// Returns the names of all [tracked](Self::tracked) sequences.
+    /// Returns the names of all [tracked](Self::tracked) sequences, sorted so that a simulation
+    /// can be replayed.
     pub(crate) fn tracked_names(&self) -> Vec<SequenceName> {
         let states = lock(&self.0.states);
         let tracked = states.values().filter(|state| state.has_state());
-        tracked.map(|state| state.sequence.clone()).collect()
+        let mut names: Vec<_> = tracked.map(|state| state.sequence.clone()).collect();
+        names.sort_unstable();
+        names
     }
 
     /// Lets new generators continue from a recovered `row` (S20). Existing generators keep the
