@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use lamport_seq::__private::BoxFuture;
 use lamport_seq::store::{
-    Change, LeaseChange, LeaseRow, Listed, ListedLease, Notices, Records, Row, Store, StoreError,
-    StoreFuture, StoreIdentity, Swapped, WatermarkStore,
+    Change, LeaseChange, LeaseRow, Listed, ListedLease, Nodes, Notices, Records, Row, Store,
+    StoreError, StoreFuture, StoreIdentity, Swapped, WatermarkStore,
 };
 use lamport_seq::{LamportTimestamp, SequenceName};
 use tokio::time::Instant;
@@ -68,6 +69,11 @@ macro_rules! operations {
                 self.inner().identity(deadline)
             }
 
+            /// Intercepts `Store::nodes`.
+            fn nodes(&self) -> Option<BoxFuture<'_, Nodes>> {
+                None
+            }
+
             /// Intercepts [`Store::notices`].
             fn notices(&self) -> Option<&dyn Notices> {
                 None
@@ -122,6 +128,10 @@ macro_rules! operations {
 
             fn identity(&self, deadline: Instant) -> StoreFuture<'_, StoreIdentity> {
                 self.0.identity(deadline)
+            }
+
+            fn nodes<'a>(&'a self, _: &'a Nodes, _: Instant) -> Option<BoxFuture<'a, Nodes>> {
+                self.0.nodes()
             }
 
             fn notices(&self) -> Option<&dyn Notices> {
