@@ -33,8 +33,6 @@ pub use self::keys::{KeyAdvance, KeyRecovery, KeyValues};
 pub use self::options::{RecoveryOptions, SavedSequence};
 pub use self::plan::{Action, Plan, Target};
 #[cfg(feature = "sqlite")]
-pub(crate) use self::run::Automatic;
-#[cfg(feature = "sqlite")]
 pub use self::run::Recovery;
 #[cfg(feature = "sqlite")]
 #[doc(hidden)]

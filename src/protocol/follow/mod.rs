@@ -19,8 +19,6 @@ use tokio::time::sleep;
 use self::audit::Audit;
 use self::check::{Outcome, Reason, check};
 use self::inbox::Inbox;
-#[cfg(feature = "sqlite")]
-use crate::catalog::recovery::Automatic;
 use crate::runtime::{Entropy, OsEntropy};
 use crate::store::StoreHandle;
 use crate::values::SequenceName;
@@ -61,14 +59,14 @@ const CONCURRENCY: usize = 32;
 /// ```
 #[must_use = "a follower does nothing unless it is run or polled"]
 pub struct Follower {
-    store: StoreHandle,
-    entropy: Arc<dyn Entropy>,
+    pub(crate) store: StoreHandle,
+    pub(crate) entropy: Arc<dyn Entropy>,
     inbox: Inbox,
     audit: Audit,
     /// The sequences to check. An entry stays until its check succeeds.
     pending: BTreeMap<SequenceName, Reason>,
     /// Dropping this ends the automatic recovery.
-    recovery: Option<oneshot::Sender<()>>,
+    pub(crate) recovery: Option<oneshot::Sender<()>>,
 }
 
 impl Follower {
@@ -89,29 +87,6 @@ impl Follower {
         let mut follower = Self { store: store.clone(), entropy, inbox, audit, pending, recovery };
         follower.poll().await;
         follower
-    }
-
-    /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
-    ///
-    /// With an [independent store](crate::store::WatermarkOptions::independent), sequences and keys
-    /// continue from its watermarks. Without one, every ordinary sequence of the store skips at
-    /// least a million IDs whenever the cluster may have lost writes. A generator that has stopped
-    /// in the meantime [can be reopened](crate::Sequence::can_reopen). See `docs/production.md` for
-    /// the conditions.
-    ///
-    /// Call this before opening sequences. The recovery runs in a task of its own until the
-    /// follower is dropped, and reservations through this handle can fail after that. Requires the
-    /// `sqlite` feature.
-    #[cfg(feature = "sqlite")]
-    pub fn auto_recover(mut self) -> Self {
-        if let Some(recovery) = Automatic::enable(&self.store, self.entropy.clone()) {
-            let (sender, dropped) = oneshot::channel();
-            self.recovery = Some(sender);
-            crate::runtime::spawn(async {
-                futures_util::future::select(Box::pin(recovery.run()), dropped).await;
-            });
-        }
-        self
     }
 
     /// Polls until the future is dropped.

@@ -49,7 +49,7 @@ fn only_execute_changes_a_sequence_and_only_once() {
     --- exit 0
     note: no host has published its evidence
     note: host web-1: has reserved IDs, but has not published
-    note: the evidence may be incomplete, so sequences move by the margin even if no source shows them to be behind; --complete avoids these gaps
+    note: the evidence may be incomplete, so sequences move by the margin even if no source shows them to be behind; --complete avoids these gaps, unless the recovery has already begun
     note: nothing was changed: this was a dry run; pass --execute to apply it
     ");
     let execute = ["recover", "orders", "--execute", "--complete", "--margin=1000000"];

@@ -11,7 +11,6 @@ mod input;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-pub(crate) use self::automatic::Automatic;
 use self::candidate::Candidate;
 pub use self::hosts::Host;
 pub use self::input::Input;

@@ -11,16 +11,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::join;
+use futures_util::future::{join, select};
 use futures_util::{StreamExt as _, stream};
+use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
 
 use crate::catalog::Catalog;
 use crate::catalog::recovery::Plan;
 use crate::error::{Error, Suggestion};
-use crate::protocol::resume_recovered;
-use crate::runtime::{Entropy, Tag};
+use crate::protocol::{Follower, resume_recovered};
+use crate::runtime::{self, Entropy, Tag};
 use crate::store::crash::{Guard, Losses, Method};
 use crate::store::{NodeStatus, Nodes, Notice, NoticeKind, StoreHandle, WatermarkKind};
 use crate::values::SequenceName;
@@ -45,32 +46,43 @@ enum Outcome {
 }
 
 /// The automatic recovery of one store handle.
-pub(crate) struct Automatic {
+struct Automatic {
     store: StoreHandle,
     entropy: Arc<dyn Entropy>,
     method: Method,
 }
 
-impl Automatic {
-    /// Makes the handle's reservations wait for [`run`](Self::run). Returns `None` if they already
-    /// wait for another.
-    pub(crate) fn enable(store: &StoreHandle, entropy: Arc<dyn Entropy>) -> Option<Self> {
+impl Follower {
+    /// Also recovers the handle's sequences after a crash, as `lseq serve --auto-recover` does.
+    ///
+    /// With an [independent store](crate::store::WatermarkOptions::independent), sequences and keys
+    /// continue from its watermarks. Without one, every ordinary sequence of the store skips at
+    /// least a million IDs whenever the cluster may have lost writes. A generator that has stopped
+    /// in the meantime [can be reopened](crate::Sequence::can_reopen). See `docs/production.md` for
+    /// the conditions.
+    ///
+    /// Call this before opening sequences. The recovery runs in a task of its own until the
+    /// follower is dropped, and reservations through this handle can fail after that. Requires the
+    /// `sqlite` feature.
+    pub fn auto_recover(mut self) -> Self {
+        let (store, entropy) = (self.store.clone(), self.entropy.clone());
         let mut origins = store.watermark_origins().into_iter();
         let is_independent = origins.any(|origin| origin.kind == WatermarkKind::Independent);
         let method = if is_independent { Method::Evidence } else { Method::Skip };
         let has_nodes = store.store().nodes(&Nodes::default(), Instant::now()).is_some();
-        store.guard().enable(method, has_nodes).then(|| Self {
-            store: store.clone(),
-            entropy,
-            method,
-        })
+        if store.guard().enable(method, has_nodes) {
+            let (sender, dropped) = oneshot::channel();
+            self.recovery = Some(sender);
+            runtime::spawn(async move {
+                let recovery = Automatic { store, entropy, method };
+                select(Box::pin(join(recovery.watch(), recovery.work())), dropped).await;
+            });
+        }
+        self
     }
+}
 
-    /// Runs until the future is dropped.
-    pub(crate) async fn run(self) {
-        join(self.watch(), self.work()).await;
-    }
-
+impl Automatic {
     fn guard(&self) -> &Guard {
         self.store.guard()
     }
