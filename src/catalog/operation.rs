@@ -237,6 +237,10 @@ impl Operation {
         new: Row,
     ) -> Result<bool, Error> {
         let (to, created) = (new.timestamp, new.created.unwrap_or_default());
+        // S26: a row in service with an open note would count as a lost drop.
+        if row.is_some_and(|row| row.retired) {
+            self.protocol.note_drop(false, self.deadline).await?;
+        }
         // S6: write the creation record first, so no client mistakes the new row for the old one.
         let recorded = self.protocol.record_creation(created, record, self.deadline).await?;
         let won = recorded
@@ -254,10 +258,6 @@ impl Operation {
         self.reconcile_creation_record().await?;
         if won {
             self.protocol.raise_watermarks(&new, self.deadline).await?;
-        }
-        if won && row.is_some_and(|row| row.retired) {
-            // An outdated note only keeps the sequence from being recovered automatically.
-            drop(self.protocol.note_drop(false, self.deadline).await);
         }
         Ok(won)
     }

@@ -3,7 +3,7 @@
 use tokio::time::Instant;
 
 use super::{Protocol, Retry, Start, hinted};
-use crate::error::Error;
+use crate::error::{Error, StopCause};
 use crate::runtime::{Clock as _, OsClock};
 use crate::store::crash::Ticket;
 use crate::store::{Row, StoreError, StoreErrorKind, StoreFuture, Urgency, WatermarkReport};
@@ -138,7 +138,20 @@ impl Protocol {
         if row.is_some_and(|row| row.is_per_key()) {
             self.check_recent_keys(deadline).await?;
         }
+        if row.is_some() && self.guard.is_active() {
+            self.check_drop_not_lost(deadline).await?;
+        }
         Ok(row)
+    }
+
+    /// S26: refuses a sequence whose row has lost a drop, and asks for the drop to be repeated.
+    async fn check_drop_not_lost(&self, deadline: Instant) -> Result<(), Error> {
+        let read = || Box::pin(self.locations.has_drop(self.name(), deadline)) as _;
+        if self.retry_locations(&mut Retry::until(deadline), read).await? {
+            self.guard.report_stop(self.name());
+            return Err(self.state.describe(StopCause::Retired).into());
+        }
+        Ok(())
     }
 
     /// Determines the store instances that a sequence with this row belongs to. One that `is_open`

@@ -67,7 +67,7 @@ impl Journal {
         Ok(())
     }
 
-    async fn read_one(&mut self, name: &SequenceName) -> Result<Option<Entry>, Error> {
+    pub(super) async fn read_one(&mut self, name: &SequenceName) -> Result<Option<Entry>, Error> {
         let Self { catalog, scope, entries } = self;
         let Some(table) = catalog.store.store().watermarks() else { return Ok(None) };
         let (rng, deadline) = catalog.begin().await?;

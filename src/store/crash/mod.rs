@@ -191,9 +191,14 @@ impl Guard {
         true
     }
 
+    /// Returns whether the handle has opted in, and has a way to recover.
+    pub(crate) fn is_active(&self) -> bool {
+        matches!(self.setup.get(), Some((Method::Evidence, _) | (_, true)))
+    }
+
     /// Asks for the recovery of a sequence that has stopped because of a rollback.
     pub(crate) fn report_stop(&self, name: &SequenceName) {
-        if matches!(self.setup.get(), Some((Method::Evidence, _) | (_, true))) {
+        if self.is_active() {
             self.lock().stopped.insert(name.clone());
         }
     }

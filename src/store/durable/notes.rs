@@ -26,7 +26,7 @@ impl Locations {
     ) -> Result<Option<i64>, StoreError> {
         let identity = &self.identity(deadline).await?;
         let reads = self.all.iter().map(|location| async move {
-            let scope = format!("{kind}/{}", location.scope(identity, None));
+            let scope = format!("{kind}/{}/{}", identity.instance, location.scope(identity, None));
             location.read(&scope, name, deadline).await
         });
         let found = join_all(reads).await.into_iter().collect::<Result<Vec<_>, _>>()?;
@@ -46,7 +46,7 @@ impl Locations {
         let timestamp = value.into();
         let row = Row { timestamp, created: None, definition: None, retired: false, written: None };
         let writes = self.all.iter().map(|location| async move {
-            let scope = format!("{kind}/{}", location.scope(identity, None));
+            let scope = format!("{kind}/{}/{}", identity.instance, location.scope(identity, None));
             let note = DurableWatermark::new(row, Uuid::nil());
             let written = location.raise(&scope, name, note, deadline).await;
             if location.origin.kind == WatermarkKind::Host { Ok(()) } else { written }
@@ -55,7 +55,6 @@ impl Locations {
     }
 
     /// Returns whether the sequence was last noted as dropped, whatever its row shows.
-    #[cfg(feature = "sqlite")]
     pub(crate) async fn has_drop(
         &self,
         name: &SequenceName,

@@ -164,15 +164,64 @@ fn every_protocol_asks_for_a_retry_during_a_recovery() {
 }
 
 #[test]
-fn sequence_whose_drop_was_undone_is_not_recovered() {
+fn drop_that_was_undone_is_repeated_until_a_revival() {
     let env = deployment();
+    env.ok(&["create", "unused"]);
     env.copy("ids.db", "backup.db");
     env.ok(&["alloc", "orders"]);
-    env.ok(&["drop", "orders", "--yes"]);
+    for name in ["orders", "unused"] {
+        env.ok(&["drop", name, "--yes"]);
+    }
+    restore(&env);
+    let server = Served::start_exactly(env.command(&[]), ["serve", "--auto-recover"].into_iter());
+    for name in ["orders", "unused"] {
+        wait_until("the drop is repeated", || {
+            assert!(server.client().request(&format!("INCR {name}")).starts_with('-'));
+            env.json(&["status", name])["retired"] == true
+        });
+    }
+    env.ok(&["recover", "orders", "--revive", "--execute"]);
+    wait_until("the sequence is revived", || {
+        next_order(&mut server.client()).is_ok_and(|id| id > 1)
+    });
+}
+
+/// Restores a backup that lacks a number of the key `busy`, after `prepare`, and starts a server.
+/// The key `idle` is older than the independent store.
+fn lose_a_number(prepare: impl FnOnce(&TestEnv)) -> Served {
+    let env = TestEnv::embedded();
+    env.ok(&["alloc", "tickets", "--key=idle", "--create"]);
+    env.ok(&["--store=sqlite:independent.db", "init"]);
+    let env = env.with("LSEQ_WATERMARK_STORE", "sqlite:independent.db");
+    prepare(&env);
+    env.copy("ids.db", "backup.db");
+    env.ok(&["alloc", "tickets:busy"]);
     restore(&env);
     let server = Served::start(&env, &["--auto-recover"]);
-    wait_for_stop(&server, "orders");
-    assert_eq!(sample(&server, "auto_recoveries_total", "orders"), Some(0));
+    wait_until("the server has decided", || {
+        !server.client().request("INCR tickets:busy").contains(RECOVERING)
+    });
+    server
+}
+
+fn import_all_keys(env: &TestEnv) {
+    env.write("keys.csv", &env.ok(&["keys", "tickets"]));
+    env.ok(&["import", "tickets", "keys.csv"]);
+}
+
+#[test]
+fn keys_that_the_independent_store_lacks_need_an_operator() {
+    lose_a_number(|_| ()).wait_for_log("the independent store lacks", 1);
+    lose_a_number(import_all_keys).wait_for_log("recovered the sequence automatically", 1);
+}
+
+#[test]
+fn unfinished_recovery_of_an_operator_is_not_cut_short() {
+    let server = lose_a_number(|env| {
+        import_all_keys(env);
+        env.fails(1, "--without-keys", &["recover", "--execute", "--incomplete"]);
+    });
+    server.wait_for_log("an operator's recovery of it is unfinished", 1);
 }
 
 #[test]

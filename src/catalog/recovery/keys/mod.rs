@@ -150,11 +150,6 @@ impl KeyRecovery {
         &self.plan
     }
 
-    /// Returns whether the independent store has the furthest evidence of every key that is behind.
-    pub(super) fn is_loss_independent(&self) -> bool {
-        self.values.is_loss_independent
-    }
-
     pub(super) fn plan_mut(&mut self) -> &mut Plan {
         &mut self.plan
     }

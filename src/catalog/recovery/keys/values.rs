@@ -19,7 +19,6 @@ use crate::values::{Definition, Key};
 /// Beyond 4 MiB, the values move to a temporary file, which is accessed with blocking I/O. Every
 /// method fails with [`Error::Refused`] if that file cannot be used. Requires the `sqlite` feature.
 #[derive(Debug)]
-#[expect(clippy::struct_excessive_bools, reason = "independent findings")]
 pub struct KeyValues {
     pub(super) definition: Definition,
     /// The keys that may be behind.
@@ -33,8 +32,6 @@ pub struct KeyValues {
     findings: KeyReport,
     /// Whether `check` has found the furthest evidence of every key in the independent store.
     pub(super) is_independent: bool,
-    /// The same, for only the keys that are behind.
-    pub(super) is_loss_independent: bool,
 }
 
 impl KeyValues {
@@ -49,7 +46,6 @@ impl KeyValues {
             current: 0,
             findings: KeyReport::default(),
             is_independent: false,
-            is_loss_independent: false,
         })
     }
 
@@ -173,7 +169,6 @@ impl KeyValues {
         let (not_supplied, lost_not_independent) = self.table.count_lacking()?;
         self.findings.unlisted = unlisted + not_supplied;
         self.is_independent = not_independent + lost_not_independent == 0;
-        self.is_loss_independent = lost_not_independent == 0;
         Ok(())
     }
 

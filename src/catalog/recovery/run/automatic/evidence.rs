@@ -3,12 +3,12 @@
 use super::super::candidate::Proposal;
 use super::Outcome;
 use crate::catalog::Catalog;
+use crate::catalog::recovery::journal::{self, Entry, Journal};
 use crate::catalog::recovery::{Action, RecoveryOptions};
 use crate::error::Error;
 use crate::values::SequenceName;
 
-/// Does what `lseq recover --execute --complete` does, unless the evidence shows that a client
-/// bypasses the independent store.
+/// Does what `lseq recover --execute` does, unless that would ask whether the evidence is complete.
 pub(super) async fn recover(catalog: &Catalog, name: &SequenceName) -> Result<Outcome, Error> {
     let (catalog, options) = (catalog.on_fresh_handle(), RecoveryOptions::default().complete(true));
     let mut proposal = Proposal::gather(&catalog, name, &options, &mut ()).await??;
@@ -16,19 +16,23 @@ pub(super) async fn recover(catalog: &Catalog, name: &SequenceName) -> Result<Ou
     if plan.evidence.is_dropped() || plan.action == Action::Skip {
         return Ok(Outcome::Ignored);
     }
-    if let Some(reason) = catalog.objection(plan).await? {
+    if let Some(reason) = catalog.objection(plan)? {
         return Ok(Outcome::Refused(reason));
     }
     if plan.action == Action::Keep {
         return Ok(Outcome::Kept { is_synced: true });
     }
+    // The operator knows of evidence that is missing, and only that recovery may end the stop.
+    if Journal::new(&catalog, journal::MARGINS).read_one(name).await?.is_some_and(Entry::is_open) {
+        return Ok(Outcome::Refused("an operator's recovery of it is unfinished".to_owned()));
+    }
+    if plan.evidence.may_be_incomplete() {
+        // This is tried again, because a watermark may be on its way.
+        return Err(plan.blocked("the independent store lacks some of its reservations"));
+    }
     match &mut proposal {
-        Proposal::Row(plan) if !plan.evidence.may_be_incomplete() => catalog.recover(plan).await?,
-        Proposal::Keys(keys) if keys.is_loss_independent() => keys.apply(|_, _| ()).await?,
-        _ => {
-            let reason = "the independent store lacks some of its lost reservations";
-            return Ok(Outcome::Refused(reason.to_owned()));
-        }
+        Proposal::Row(plan) => catalog.recover(plan).await?,
+        Proposal::Keys(keys) => keys.apply(|_, _| ()).await?,
     }
     Ok(Outcome::Moved(0))
 }

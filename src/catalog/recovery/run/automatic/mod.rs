@@ -208,10 +208,15 @@ impl Automatic {
         let recoveries = stream::iter(names).map(|name| async move {
             let mut attempts = 1;
             loop {
-                match recover(name.clone(), attempts == ATTEMPTS).await {
+                let catalog = Catalog { automatic: None, ..self.catalog(0).on_fresh_handle() };
+                let outcome = match catalog.keep_dropped(&name).await {
+                    Ok(false) => recover(name.clone(), attempts == ATTEMPTS).await,
+                    result => result.map(|_| Outcome::Ignored),
+                };
+                match outcome {
                     Err(error) if error.is_retryable() || error.is_unknown() => return Err(error),
                     Err(_) if attempts < ATTEMPTS => sleep(TICK * attempts).await,
-                    Err(error) => return Ok((name, Outcome::Refused(error.to_string()))),
+                    Err(error) => return Ok((name, Outcome::Refused(reason_of(error)))),
                     Ok(outcome) => return Ok((name, outcome)),
                 }
                 attempts += 1;
@@ -279,6 +284,13 @@ impl Automatic {
     }
 }
 
+fn reason_of(error: Error) -> String {
+    match error {
+        Error::RecoveryBlocked { reason, .. } => reason,
+        error => error.to_string(),
+    }
+}
+
 impl Catalog {
     /// S5: the sequence may have stopped on this catalog's handle.
     fn on_fresh_handle(&self) -> Self {
@@ -286,21 +298,27 @@ impl Catalog {
     }
 
     /// Returns why a plan must not be applied without an operator, if there is such a reason.
-    async fn objection(&self, plan: &Plan) -> Result<Option<String>, Error> {
+    fn objection(&self, plan: &Plan) -> Result<Option<String>, Error> {
         let mut unreadable = plan.evidence.unreadable.iter();
         if let Some(source) = unreadable.find(|source| source.error.is_transient()) {
             let (location, source) =
                 (self.store.location_arc().clone(), Some(source.error.clone()));
             return Err(Error::Unavailable { location, waited: self.timeout, source });
         }
-        let (name, (rng, deadline)) = (&plan.evidence.name, self.begin().await?);
-        let read = || Box::pin(self.store.locations().has_drop(name, deadline)) as _;
-        // S26: another system may have issued its IDs since the drop.
-        if self.store.retry_read(&rng, deadline, read).await? {
-            let reason =
-                format!("the store has lost its drop; repeat {}", Suggestion::Drop(name.as_str()));
-            return Ok(Some(reason));
-        }
         Ok(plan.blockers.first().map(ToString::to_string))
+    }
+
+    /// S26: returns whether a sequence is meant to be dropped, and drops it again if the store has
+    /// lost that. Another system may have issued its IDs since.
+    async fn keep_dropped(&self, sequence: &SequenceName) -> Result<bool, Error> {
+        // Read the row first, or a concurrent revival would look like a lost drop.
+        let ((row, _), (rng, deadline)) = (self.read_row(sequence).await?, self.begin().await?);
+        let read = || Box::pin(self.store.locations().has_drop(sequence, deadline)) as _;
+        let is_dropped = self.store.retry_read(&rng, deadline, read).await?;
+        if is_dropped && row.is_some_and(|row| !row.retired) {
+            self.drop(sequence).await?;
+            tracing::warn!(%sequence, "dropped the sequence again, because the store had lost its drop");
+        }
+        Ok(is_dropped)
     }
 }

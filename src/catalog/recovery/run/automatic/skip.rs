@@ -53,7 +53,7 @@ impl Automatic {
         } else if plan.action == Action::Restore {
             Some("its row does not match its creation record".to_owned())
         } else {
-            catalog.objection(&plan).await?
+            catalog.objection(&plan)?
         };
         match refusal {
             // S19: the other clients must not rely on their skip either.
@@ -71,7 +71,7 @@ impl Automatic {
         let lost = plan.evidence.row.map(|row| lost_writes(&plan, &row)).unwrap_or_default();
         // A row that is a whole margin behind a skip was restored, and may have lost much more.
         let is_harmless = lost.iter().all(|write| write.is_skip && write.ids < MARGIN_IDS);
-        if lost.is_empty() || !is_harmless || catalog.objection(&plan).await?.is_some() {
+        if lost.is_empty() || !is_harmless || catalog.objection(&plan)?.is_some() {
             return Ok(Outcome::Ignored);
         }
         apply(&catalog, &plan).await
