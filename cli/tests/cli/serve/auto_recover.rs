@@ -85,7 +85,7 @@ pub(super) fn wait_for_stop(server: &Served, name: &str) -> String {
         !reply.contains(RECOVERING)
     });
     assert!(reply.starts_with("-ERR"), "{reply}");
-    assert_eq!(sample(server, "stopped", name), Some(1));
+    assert_eq!(sample(server, "stopped", name.split(':').next().unwrap()), Some(1));
     reply
 }
 
@@ -175,11 +175,10 @@ fn drop_that_was_undone_is_repeated_until_a_revival() {
     restore(&env);
     let server = Served::start_exactly(env.command(&[]), ["serve", "--auto-recover"].into_iter());
     for name in ["orders", "unused"] {
-        wait_until("the drop is repeated", || {
-            assert!(server.client().request(&format!("INCR {name}")).starts_with('-'));
-            env.json(&["status", name])["retired"] == true
-        });
+        assert!(server.client().request(&format!("INCR {name}")).starts_with('-'));
     }
+    server.wait_for_log("dropped the sequence again", 2);
+    env.fails(1, "it was dropped", &["alloc", "unused"]);
     env.ok(&["recover", "orders", "--revive", "--execute"]);
     wait_until("the sequence is revived", || {
         next_order(&mut server.client()).is_ok_and(|id| id > 1)
@@ -217,10 +216,11 @@ fn keys_that_the_independent_store_lacks_need_an_operator() {
 
 #[test]
 fn unfinished_recovery_of_an_operator_is_not_cut_short() {
-    let server = lose_a_number(|env| {
-        import_all_keys(env);
-        env.fails(1, "--without-keys", &["recover", "--execute", "--incomplete"]);
-    });
+    let env = deployment();
+    env.ok(&["alloc", "tickets", "--key=acme", "--create"]);
+    env.fails(1, "--without-keys", &["recover", "--execute", "--incomplete"]);
+    let server = Served::start(&env, &["--auto-recover"]);
+    wait_for_stop(&server, "tickets:acme");
     server.wait_for_log("an operator's recovery of it is unfinished", 1);
 }
 
