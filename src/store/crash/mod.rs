@@ -56,6 +56,22 @@ pub(crate) struct Losses {
     pub(crate) nodes: BTreeMap<Uuid, NodeStatus>,
 }
 
+impl Losses {
+    /// How many seconds another client's view of the nodes may be ahead of this one's.
+    const MAX_LEAD: i64 = 60;
+
+    /// Returns the time that identifies a skip for these losses. No client's clock affects it.
+    pub(crate) fn time_of_skip(&self) -> i64 {
+        self.nodes.values().map(|node| node.started).fold(self.at, i64::max)
+    }
+
+    /// Returns whether a skip with this time was made after the latest loss.
+    pub(crate) fn is_covered_by(&self, time: i64) -> bool {
+        let now = self.nodes.values().map(|node| node.seen).fold(self.at, i64::max);
+        (self.at..=now + Self::MAX_LEAD).contains(&time)
+    }
+}
+
 /// The number of possible losses before an attempt began.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Ticket(u64);

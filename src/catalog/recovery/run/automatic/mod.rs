@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, select};
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep};
 use uuid::Uuid;
@@ -21,7 +21,7 @@ use crate::catalog::Catalog;
 use crate::catalog::recovery::Plan;
 use crate::error::{Error, Suggestion};
 use crate::protocol::{Follower, resume_recovered};
-use crate::runtime::{self, Entropy, Tag};
+use crate::runtime::{self, ClientRng, Entropy, Tag};
 use crate::store::crash::{Guard, Losses, Method};
 use crate::store::{NodeStatus, Nodes, Notice, NoticeKind, StoreHandle, WatermarkKind};
 use crate::values::SequenceName;
@@ -131,23 +131,51 @@ impl Automatic {
         result
     }
 
+    /// Skips the sequences that this handle uses, and the others while those wait for the disk.
     async fn skip_all(&self, losses: &Losses) -> Result<(), Error> {
-        let (mut names, listed) = self.names().await;
-        names.retain(|name| !self.guard().is_released(name));
-        let skip = |name, is_last| async move { self.skip(&name, losses, is_last).await };
-        let (outcomes, result) = self.recover_each(names, skip).await;
+        let skip = async |mut names: BTreeSet<_>| {
+            names.retain(|name| !self.guard().is_released(name));
+            let skip = |name, is_last| async move { self.skip(&name, losses, is_last).await };
+            self.recover_each(names, skip).await
+        };
+        let used = BTreeSet::from_iter(self.store.tracked_names());
+        let (outcomes, skipped) = skip(used.clone()).await;
+        let others = async {
+            let (names, listed) = self.names().await;
+            let (outcomes, skipped) = skip(&names - &used).await;
+            self.release(outcomes, losses).await.and(listed).and(skipped)
+        };
+        let (released, others) = join(self.release(outcomes, losses), others).await;
+        skipped.and(released).and(others)?;
+        self.guard().release(losses, &[], true);
+        Ok(())
+    }
+
+    /// Lets sequences continue once their skips are on disk.
+    async fn release(
+        &self,
+        outcomes: BTreeMap<SequenceName, Outcome>,
+        losses: &Losses,
+    ) -> Result<(), Error> {
         let may_be_unsynced = |outcome: &Outcome| {
             matches!(outcome, Outcome::Moved(_) | Outcome::Kept { is_synced: false })
         };
-        if outcomes.values().any(may_be_unsynced) {
+        let unsynced = outcomes.iter().filter(|(_, outcome)| may_be_unsynced(outcome));
+        let unsynced: Vec<_> = unsynced.map(|(name, _)| name.clone()).collect();
+        if !unsynced.is_empty() {
             self.wait_for_sync(losses).await;
         }
-        let (names, result) = (outcomes.keys().cloned().collect::<Vec<_>>(), listed.and(result));
-        // S25: a crash during the wait may not have been seen yet, but a reservation waits for that.
-        if self.guard().release(losses, &names, result.is_ok()) {
+        if self.guard().losses().is_some_and(|latest| latest.count != losses.count) {
+            return Ok(());
+        }
+        // S25: the next reservation hides the skip, so other clients must find it recorded.
+        let saves = stream::iter(unsynced).map(|name| self.save_skip(name, losses));
+        saves.buffer_unordered(CONCURRENCY).try_collect::<()>().await?;
+        // A crash during the wait may not have been seen yet, but a reservation waits for that.
+        if self.guard().release(losses, &outcomes.keys().cloned().collect::<Vec<_>>(), false) {
             self.conclude(outcomes, true).await;
         }
-        result
+        Ok(())
     }
 
     /// Waits until a skip is on disk, or a further loss has made that pointless. Cassandra stops
@@ -204,7 +232,10 @@ impl Automatic {
         names: BTreeSet<SequenceName>,
         recover: impl Fn(SequenceName, bool) -> F,
     ) -> (BTreeMap<SequenceName, Outcome>, Result<(), Error>) {
-        let recover = &recover;
+        let (recover, mut names) = (&recover, Vec::from_iter(names));
+        // Clients that work in the same order would contend for every row.
+        let start = ClientRng::draw(self.entropy.clone()).map_or(0, |rng| rng.below(names.len()));
+        names.rotate_left(start);
         let recoveries = stream::iter(names).map(|name| async move {
             let mut attempts = 1;
             loop {
@@ -311,11 +342,14 @@ impl Catalog {
     /// S26: returns whether a sequence is meant to be dropped, and drops it again if the store has
     /// lost that. Another system may have issued its IDs since.
     async fn keep_dropped(&self, sequence: &SequenceName) -> Result<bool, Error> {
-        // Read the row first, or a concurrent revival would look like a lost drop.
-        let ((row, _), (rng, deadline)) = (self.read_row(sequence).await?, self.begin().await?);
+        let (rng, deadline) = self.begin().await?;
         let read = || Box::pin(self.store.locations().has_drop(sequence, deadline)) as _;
-        let is_dropped = self.store.retry_read(&rng, deadline, read).await?;
-        if is_dropped && row.is_some_and(|row| !row.retired) {
+        let is_dropped: bool = self.store.retry_read(&rng, deadline, read).await?;
+        // Read the note again after the row, or a concurrent revival would look like a lost drop.
+        if is_dropped
+            && self.read_row(sequence).await?.0.is_some_and(|row| !row.retired)
+            && self.store.retry_read(&rng, deadline, read).await?
+        {
             self.drop(sequence).await?;
             tracing::warn!(%sequence, "dropped the sequence again, because the store had lost its drop");
         }

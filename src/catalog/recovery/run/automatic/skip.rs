@@ -12,8 +12,6 @@ use crate::values::{LamportTimestamp, SequenceName};
 
 /// How many of the latest records are searched for the largest block, on each of two days.
 const RECORDS_PER_DAY: u32 = 100;
-/// How many seconds another client's view of the nodes may be ahead of this one's.
-const MAX_TAG_LEAD: i64 = 60;
 
 impl Automatic {
     /// Skips the margin, unless another client has done so since the latest loss.
@@ -23,13 +21,12 @@ impl Automatic {
         losses: &Losses,
         is_last_attempt: bool,
     ) -> Result<Outcome, Error> {
-        let newest = losses.nodes.values().map(|node| node.started).fold(losses.at, i64::max);
-        let catalog = self.catalog(newest).on_fresh_handle();
+        let catalog = self.catalog(losses.time_of_skip()).on_fresh_handle();
         // With less evidence, a skip is still safer than none.
         let options = RecoveryOptions::default().ignore_unreadable(true).own_watermarks(true);
         let mut plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
         // S25: read this after the row, which a client that has finished may have moved again.
-        let is_synced = self.was_recovered_elsewhere(losses).await?;
+        let is_synced = self.was_recovered_elsewhere(name, losses).await?;
         if is_synced && plan.action != Action::Keep {
             // The row may have been read before that client's skip.
             plan = catalog.plan_recovery(name, &options.clone().complete(true)).await?;
@@ -38,7 +35,8 @@ impl Automatic {
         let Some(row) = plan.evidence.row.filter(|row| !row.is_per_key() && !row.retired) else {
             return Ok(Outcome::Ignored);
         };
-        let is_skipped = is_synced || is_recent_skip(&row, losses);
+        let last_skip = Tag::of(row.timestamp.node).recovery_time();
+        let is_skipped = is_synced || last_skip.is_some_and(|time| losses.is_covered_by(time));
         let margin = if is_skipped { 0 } else { margin(&catalog, &plan).await? };
         if !is_skipped {
             let options = RecoveryOptions { is_in_doubt: true, ..options }.complete(false);
@@ -81,13 +79,6 @@ impl Automatic {
 async fn apply(catalog: &Catalog, plan: &Plan) -> Result<Outcome, Error> {
     catalog.recover(plan).await?;
     Ok(Outcome::Moved(plan.target.map_or(0, |target| target.margin)))
-}
-
-/// Returns whether the last write to a row was a skip after the latest loss.
-fn is_recent_skip(row: &Row, losses: &Losses) -> bool {
-    let now = losses.nodes.values().map(|node| node.seen).fold(losses.at, i64::max);
-    let time = Tag::of(row.timestamp.node).recovery_time();
-    time.is_some_and(|time| (losses.at..=now + MAX_TAG_LEAD).contains(&time))
 }
 
 /// A write that a watermark shows the row to have lost.

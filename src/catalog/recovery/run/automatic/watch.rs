@@ -1,4 +1,4 @@
-//! Watches the nodes for restarts, and records those that have been dealt with (S24).
+//! Watches the nodes for restarts, and records what has been dealt with (S24, S25).
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -18,6 +18,8 @@ const POLL_INTERVAL: Duration = Duration::from_millis(500);
 const POLL_TIMEOUT: Duration = Duration::from_secs(2);
 /// The kind of note that has twice a node's start time, plus 1 if it syncs every write.
 const NODES: &str = "journal/nodes";
+/// The kind of note that has the time of a sequence's latest skip that is on disk.
+const SKIPS: &str = "journal/skips";
 
 impl Automatic {
     /// Polls the nodes, unless the store has none.
@@ -50,8 +52,15 @@ impl Automatic {
         }
     }
 
-    /// Returns whether another client has recorded all of these restarts as dealt with.
-    pub(super) async fn was_recovered_elsewhere(&self, losses: &Losses) -> Result<bool, Error> {
+    /// Returns whether a client has recorded the sequence, or all of them, as dealt with.
+    pub(super) async fn was_recovered_elsewhere(
+        &self,
+        name: &SequenceName,
+        losses: &Losses,
+    ) -> Result<bool, Error> {
+        if self.read_note(SKIPS, name).await?.is_some_and(|time| losses.is_covered_by(time)) {
+            return Ok(true);
+        }
         let recorded = self.read_nodes(losses.nodes.keys()).await?;
         let is_recorded = |(id, node): (&Uuid, &NodeStatus)| {
             recorded.get(id).is_some_and(|recorded| recorded.started == node.started)
@@ -65,11 +74,8 @@ impl Automatic {
         &self,
         ids: impl Iterator<Item = &Uuid>,
     ) -> Result<BTreeMap<Uuid, NodeStatus>, Error> {
-        let (rng, deadline) = &self.catalog(0).begin().await?;
         let reads = ids.map(|id| async move {
-            let name = SequenceName::new(id.to_string())?;
-            let read = || Box::pin(self.store.locations().read_note(NODES, &name, *deadline)) as _;
-            let note: Option<i64> = self.store.retry_read(rng, *deadline, read).await?;
+            let note = self.read_note(NODES, &SequenceName::new(id.to_string())?).await?;
             Ok::<_, Error>(note.map(|note| {
                 let syncs = note % 2 == 1;
                 let sync_period =
@@ -90,14 +96,27 @@ impl Automatic {
         for (id, node) in &losses.nodes {
             let note = node.started * 2 + i64::from(node.sync_period.is_zero());
             if saved.get(id) != Some(&note) {
-                let name = SequenceName::new(id.to_string())?;
-                let (rng, deadline) = self.catalog(0).begin().await?;
-                let locations = self.store.locations();
-                let write = || Box::pin(locations.write_note(NODES, &name, note, deadline)) as _;
-                self.store.retry_read::<()>(&rng, deadline, write).await?;
+                self.write_note(NODES, &SequenceName::new(id.to_string())?, note).await?;
                 saved.insert(*id, note);
             }
         }
         Ok(())
+    }
+
+    /// Records that the skip of one sequence is on disk.
+    pub(super) async fn save_skip(&self, name: SequenceName, losses: &Losses) -> Result<(), Error> {
+        self.write_note(SKIPS, &name, losses.time_of_skip()).await
+    }
+
+    async fn read_note(&self, kind: &str, name: &SequenceName) -> Result<Option<i64>, Error> {
+        let (rng, deadline) = self.catalog(0).begin().await?;
+        let read = || Box::pin(self.store.locations().read_note(kind, name, deadline)) as _;
+        self.store.retry_read(&rng, deadline, read).await
+    }
+
+    async fn write_note(&self, kind: &str, name: &SequenceName, note: i64) -> Result<(), Error> {
+        let (rng, deadline) = self.catalog(0).begin().await?;
+        let write = || Box::pin(self.store.locations().write_note(kind, name, note, deadline)) as _;
+        self.store.retry_read(&rng, deadline, write).await
     }
 }
