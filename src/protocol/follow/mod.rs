@@ -66,6 +66,7 @@ pub struct Follower {
     /// The sequences to check. An entry stays until its check succeeds.
     pending: BTreeMap<SequenceName, Reason>,
     /// Dropping this ends the automatic recovery.
+    #[cfg_attr(not(feature = "sqlite"), expect(dead_code, reason = "no recovery sets it"))]
     pub(crate) recovery: Option<oneshot::Sender<()>>,
 }
 
