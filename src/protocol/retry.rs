@@ -63,6 +63,10 @@ impl Retry {
     /// Records a failure that changed nothing. Returns an error if the failure is permanent.
     pub(crate) fn note_read(&mut self, error: StoreError, at: &SequenceState) -> Result<(), Error> {
         match error.kind() {
+            // A request that came too late to be sent says less than the failure before it.
+            StoreErrorKind::NotApplied if Instant::now() >= self.deadline => {
+                self.last_error.get_or_insert(error);
+            }
             StoreErrorKind::Unknown | StoreErrorKind::NotApplied => self.last_error = Some(error),
             // A refusal does not resolve an earlier write's unknown outcome.
             StoreErrorKind::Refused if self.doubt.is_some() => return Err(self.give_up(at)),
