@@ -1,7 +1,7 @@
 //! Enforces a multi-row invariant: at least two people must stay on duty for an event.
 //!
 //! One conditional write per row allows write skew. A conditional batch on a versioned partition
-//! prevents it. See `docs/consistency.md`.
+//! prevents it. See `docs/reference/consistency.md`.
 //!
 //!     CASSANDRA=127.0.0.1 KEYSPACE=shop cargo run --example on_duty
 

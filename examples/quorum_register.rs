@@ -1,7 +1,7 @@
 //! Shows that quorum reads are only monotonic if readers write back the value they return.
 //!
 //! Three stores hold a versioned value, and each read returns the newer of two copies. See
-//! `docs/consistency.md`.
+//! `docs/reference/consistency.md`.
 //!
 //!     cargo run --example quorum_register
 

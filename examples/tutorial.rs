@@ -1,4 +1,4 @@
-//! The program of docs/tutorial.md: stores one order for each argument.
+//! The program of docs/guides/tutorial.md: stores one order for each argument.
 //!
 //!     cargo run --example tutorial -- lamp desk
 

@@ -13,7 +13,7 @@ ENV XDG_STATE_HOME=/var/lib
 # file would be lost with the container, and its IDs would be reissued.
 USER 65532:65532
 # By default, the server listens on loopback, which published ports do not reach. Pass an address
-# such as `--http=0.0.0.0:7080` and a password, as docs/production.md shows.
+# such as `--http=0.0.0.0:7080` and a password, as docs/guides/production.md shows.
 EXPOSE 7379 7432 7080
 ENTRYPOINT ["lseq"]
 CMD ["serve", "--auto-recover"]

@@ -1,8 +1,8 @@
 # Two replicas behind one Service, backed by a Cassandra cluster. Run kubernetes-init.yaml first, and
-# set `image` and LSEQ_STORE in both files. docs/production.md has the commands.
+# set `image` and LSEQ_STORE in both files. docs/guides/production.md has the commands.
 #
 # Each replica keeps its watermarks on its own volume. Without persistent volumes, use a Deployment
-# with LSEQ_WATERMARK_DIR=off and LSEQ_WATERMARK_STORE; see docs/rollback-protection.md.
+# with LSEQ_WATERMARK_DIR=off and LSEQ_WATERMARK_STORE; see docs/reference/lost-writes.md.
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:

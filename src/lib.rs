@@ -19,7 +19,7 @@
 //! Clients detect a rollback with durable watermarks, and then refuse to issue IDs. By default, the
 //! only watermarks are in the same keyspace as the sequences, so the same failure can erase them.
 //! Use [`store::WatermarkOptions`] to add a directory on the host or an independent store.
-//! `docs/rollback-protection.md` describes what each location detects.
+//! `docs/reference/lost-writes.md` describes what each location detects.
 //!
 //! # Overview
 //!
@@ -63,7 +63,7 @@
 //! - `testing`: an in-memory store and the store conformance suite.
 //! - `history`: a recorder and checker for operation histories.
 //! - `metrics`: reporting to the [`metrics`](https://docs.rs/metrics) facade; see
-//!   `docs/operations.md`.
+//!   `docs/guides/operations.md`.
 //! - `serde`: `Serialize` for [`Definition`]; `Serialize` and `Deserialize` for
 //!   [`LamportTimestamp`].
 
@@ -140,5 +140,5 @@ pub mod __private {
 struct Readme;
 
 #[cfg(doctest)]
-#[doc = include_str!("../docs/per-key.md")]
+#[doc = include_str!("../docs/guides/per-key.md")]
 struct PerKeyPage;

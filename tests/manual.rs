@@ -5,6 +5,8 @@
 use std::fs;
 use std::path::PathBuf;
 
+const MANUAL: [&str; 3] = ["docs", "docs/guides", "docs/reference"];
+
 fn pages(dir: &str) -> impl Iterator<Item = PathBuf> {
     let paths = fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path());
     paths.filter(|path| path.extension().is_some_and(|extension| extension == "md"))
@@ -20,7 +22,7 @@ fn anchor(heading: &str) -> String {
 fn relative_links_resolve() {
     let mut broken = Vec::new();
     for page in
-        [".", "cql", "docs", "src/store/durable", "verification"].into_iter().flat_map(pages)
+        [".", "cql", "src/store/durable", "verification"].into_iter().chain(MANUAL).flat_map(pages)
     {
         let text = fs::read_to_string(&page).unwrap();
         let links = text.split("](").skip(1).filter_map(|rest| rest.split(')').next());
@@ -39,7 +41,7 @@ fn relative_links_resolve() {
 
 #[test]
 fn index_lists_every_page() {
-    for page in pages("docs") {
+    for page in MANUAL.into_iter().flat_map(pages) {
         let name = page.file_name().unwrap().to_str().unwrap();
         assert!(include_str!("../docs/README.md").contains(name), "{name} is not in the index");
     }
@@ -48,5 +50,5 @@ fn index_lists_every_page() {
 #[test]
 fn tutorial_shows_the_tested_example() {
     let (_, program) = include_str!("../examples/tutorial.rs").split_once("\nuse ").unwrap();
-    assert!(include_str!("../docs/tutorial.md").contains(program));
+    assert!(include_str!("../docs/guides/tutorial.md").contains(program));
 }

@@ -1,6 +1,6 @@
 //! Measures the throughput, latency and store load of [`lamport_seq`].
 //!
-//! This crate implements `lseq bench`. `docs/benchmarking.md` explains the results.
+//! This crate implements `lseq bench`. `docs/guides/benchmarking.md` explains the results.
 //!
 //! A [`Plan`] runs one trial per round for each [`Mode`] and client count. Trials run in child
 //! processes, usually the same program started with a flag that makes it run a [`Worker`].

@@ -23,7 +23,7 @@ pub(crate) fn check(info: &SequenceInfo) -> Result<(), Failure> {
 
 pub(crate) fn hint() -> String {
     format!(
-        "run {} to review the evidence and the fix, and follow docs/recovery.md",
+        "run {} to review the evidence and the fix, and follow docs/guides/recovery.md",
         Suggestion::Recover
     )
 }

@@ -47,7 +47,7 @@ impl fmt::Display for Level {
 pub struct Finding {
     /// The severity.
     pub level: Level,
-    /// The ID of the check, such as `commitlog-periodic`. See `docs/doctor.md`.
+    /// The ID of the check, such as `commitlog-periodic`. See `docs/reference/doctor.md`.
     pub id: &'static str,
     /// The affected nodes; empty if the finding applies to the whole store.
     pub nodes: Vec<String>,

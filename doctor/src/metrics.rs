@@ -27,7 +27,7 @@ impl Report {
         gauge(
             &mut text,
             "lamport_seq_doctor_findings",
-            "Findings of each check; docs/doctor.md explains them.",
+            "Findings of each check; docs/reference/doctor.md explains them.",
             self.samples().into_iter().map(|((id, level), n)| ([("id", id), ("level", level)], n)),
         );
         gauge(

@@ -3,7 +3,7 @@
 //!
 //! A [`Plan`] sets a boundary for each ID column. The source database issues IDs up to the
 //! boundary, and the target sequence issues those beyond it. Each function below implements one
-//! `lseq migrate` step; `docs/migration.md` walks through an example.
+//! `lseq migrate` step; `docs/guides/migration.md` walks through an example.
 //!
 //! | Step | Source | Store |
 //! |---|---|---|

@@ -1,6 +1,6 @@
 //! Serves [`lamport_seq`] IDs over the Redis, PostgreSQL and HTTP protocols.
 //!
-//! This crate implements `lseq serve`. See `docs/recipes.md` for client examples.
+//! This crate implements `lseq serve`. See `docs/guides/recipes.md` for client examples.
 //!
 //! ```no_run
 //! use lamport_seq::StoreHandle;

@@ -113,7 +113,7 @@ impl Catalog {
     ///
     /// - [`Error::AlreadyExists`]: nothing was changed.
     /// - [`Error::Unavailable`]: if the store failed between the two writes, the sequence has a
-    ///   creation record but no row. See `docs/operations.md` for recovery.
+    ///   creation record but no row. See `docs/guides/operations.md` for recovery.
     pub async fn create<N>(&self, name: N, definition: Definition) -> Result<SequenceInfo, Error>
     where
         N: TryInto<SequenceName, Error: Into<InvalidName>>,

@@ -375,7 +375,7 @@ impl Error {
             ),
             Self::Behind { sequence, not_below, .. } => format!(
                 "if the store has lost writes, run {} to review the evidence and the fix, and \
-                 follow docs/recovery.md",
+                 follow docs/guides/recovery.md",
                 Suggestion::RecoverAbove { name: sequence.as_str(), above: Some(*not_below) }
             ),
             Self::Exhausted { sequence, end, .. } => exhausted::hint(sequence, *end),

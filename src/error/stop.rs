@@ -15,8 +15,8 @@ use crate::values::{Definition, LamportTimestamp, SequenceName};
 /// [`Follower`](crate::Follower) lets the handle open the sequence again, once it is recovered.
 ///
 /// Fix the cause *before* restarting the process or reconnecting: a new handle knows only what the
-/// durable watermarks record, and may issue duplicates. See `docs/recovery.md` for the recovery
-/// procedure.
+/// durable watermarks record, and may issue duplicates. See `docs/guides/recovery.md` for the
+/// recovery procedure.
 #[derive(Clone, Debug, thiserror::Error)]
 #[error("sequence `{sequence}` in {location} has stopped: {cause}; buffered IDs are burned")]
 pub struct Stop {
@@ -203,7 +203,8 @@ impl Stop {
                     self.advice.as_ref().map_or_else(String::new, |advice| format!("; {advice}"));
                 format!(
                     "put the file back unchanged, then restart the clients{advice}. If it is \
-                     lost or only an older copy exists, {STOP_ALL} and follow docs/recovery.md{}",
+                     lost or only an older copy exists, {STOP_ALL} and follow \
+                     docs/guides/recovery.md{}",
                     self.manual_recovery()
                 )
             }
@@ -215,12 +216,12 @@ impl Stop {
             }
             StopCause::PlainWrite(_) => format!(
                 "{STOP_ALL}, find out what wrote the row, and run {recover} to review the \
-                 evidence; see docs/operations.md"
+                 evidence; see docs/guides/operations.md"
             ),
             // A restart would erase what this client remembers, which may be the only evidence.
             _ => format!(
                 "run {recover} to review the evidence and the fix, and follow \
-                 docs/recovery.md. Do not restart clients before the recovery"
+                 docs/guides/recovery.md. Do not restart clients before the recovery"
             ),
         }
     }

@@ -66,7 +66,8 @@ use crate::values::SequenceName;
 ///
 /// A suspended process can resume after its lease has expired. To stay safe, pass the
 /// [`fencing_token`](Self::fencing_token) to the protected resource and have it reject lower
-/// tokens. [`Fence`] does this in memory, and `docs/leases.md` shows how to do it in a database.
+/// tokens. [`Fence`] does this in memory, and `docs/guides/leases.md` shows how to do it in a
+/// database.
 ///
 /// Dropping a lease releases it in the background. Await [`release`](Self::release) before the
 /// process exits, or other clients must wait for the TTL to expire.

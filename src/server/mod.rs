@@ -1,6 +1,6 @@
 //! Differences between CQL servers, shared by the store, error hints and `lseq doctor`.
 //!
-//! This module performs no I/O. See docs/compatibility.md for what has been tested.
+//! This module performs no I/O. See docs/reference/compatibility.md for what has been tested.
 
 pub mod accord;
 mod distribution;

@@ -21,7 +21,7 @@ fn several_sequences_advance_independently() {
 #[test]
 fn daily_numbers_prints_what_the_guide_shows() {
     let block = format!("```text\n{}```", run_example("daily_numbers", &[]));
-    assert!(include_str!("../../docs/per-key.md").contains(&block), "{block}");
+    assert!(include_str!("../../docs/guides/per-key.md").contains(&block), "{block}");
 }
 
 #[test]

@@ -48,6 +48,9 @@ async fn live_tutorial_stores_orders() {
         let output = command.env("LSEQ_STORE", &url).args(items.split(' ')).output().unwrap();
         assert!(output.status.success() && !output.stdout.is_empty(), "{output:?}");
         let transcript = format!("{items}\n{}", String::from_utf8_lossy(&output.stdout));
-        assert!(include_str!("../../docs/tutorial.md").contains(&transcript), "{transcript}");
+        assert!(
+            include_str!("../../docs/guides/tutorial.md").contains(&transcript),
+            "{transcript}"
+        );
     }
 }

@@ -1,8 +1,9 @@
 """Takes an existing Django application through the Django section of the migration guide.
 
-The commands come from docs/migration.md, and the setting and the model from docs/python.md. The old
-and new releases write side by side, first up to a rollback and then up to a cutover. Fails on a
-duplicate ID or a failed write. Needs psql and the packages in requirements.txt:
+The commands come from docs/guides/migration.md, and the setting and the model from
+docs/guides/python.md. The old and new releases write side by side, first up to a rollback and then
+up to a cutover. Fails on a duplicate ID or a failed write. Needs psql and the packages in
+requirements.txt:
 
     export $(cargo xtask databases up)
     python xtask/migration-apps/django_guide.py target/debug/lseq
@@ -36,7 +37,8 @@ DATABASES = ["postgres", "mariadb", "mysql", "sqlite"]
 
 def blocks(page: str, heading: str, language: str) -> list[str]:
     """Returns the code blocks between a heading and the next."""
-    section = (ROOT / "docs" / page).read_text().partition(f"\n{heading}\n")[2].partition("\n##")[0]
+    text = (ROOT / "docs/guides" / page).read_text()
+    section = text.partition(f"\n{heading}\n")[2].partition("\n##")[0]
     return [dedent(code) for code in re.findall(rf"```{language}\n(.*?) *```", section, re.DOTALL)]
 
 

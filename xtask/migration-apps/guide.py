@@ -1,4 +1,4 @@
-"""The procedures of docs/migration.md, each run while the application writes."""
+"""The procedures of docs/guides/migration.md, each run while the application writes."""
 
 from application import Failure, Release
 from migration import Migration, psql

@@ -1,8 +1,8 @@
 """Takes an existing Spring Boot application through the Hibernate section of the migration guide.
 
-The commands come from docs/migration.md, and the dependency, properties and entity from
-docs/java.md. The old and new releases write side by side, first up to a rollback and then up to a
-cutover. Fails on a duplicate ID or a failed write. Needs Java 17, Maven and psql:
+The commands come from docs/guides/migration.md, and the dependency, properties and entity from
+docs/guides/java.md. The old and new releases write side by side, first up to a rollback and then up
+to a cutover. Fails on a duplicate ID or a failed write. Needs Java 17, Maven and psql:
 
     export $(cargo xtask databases up)
     python xtask/migration-apps/spring_guide.py target/debug/lseq
@@ -32,7 +32,7 @@ QUICK = ["-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"]
 
 def section(page: str, heading: str) -> str:
     """Returns the text between a heading of the manual and the next."""
-    text = (HERE.parents[1] / "docs" / page).read_text()
+    text = (HERE.parents[1] / "docs/guides" / page).read_text()
     return text.split(f"\n{heading}\n")[1].split("\n##")[0]
 
 

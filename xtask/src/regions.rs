@@ -25,7 +25,7 @@ const WARM_UP: Duration = Duration::from_secs(90);
 const RECOVERY_TIMEOUT: Duration = Duration::from_secs(180);
 /// A slower response means that the ID was not served from memory.
 const LONGEST_WAIT: Duration = Duration::from_secs(1);
-/// The range size that docs/operations.md recommends for an independent region.
+/// The range size that docs/guides/operations.md recommends for an independent region.
 const RANGE: &str = "1099511627776";
 
 #[derive(clap::Args)]

@@ -102,7 +102,7 @@ fn write(
             for (key, row) in page {
                 let row = row.map_err(|corrupt| {
                     let message = format!("`{}` is corrupt: {}", corrupt.name, corrupt.problem);
-                    Failure::refused(message).hint("see docs/operations.md")
+                    Failure::refused(message).hint("see docs/guides/operations.md")
                 })?;
                 writer.key(&key, row.timestamp.value)?;
                 keys += 1;

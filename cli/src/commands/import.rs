@@ -23,7 +23,7 @@ const RESUME: &str = "resolve the problem and run the command again; no key move
 /// gets its furthest value. To resume an interrupted import, run the same command again.
 ///
 /// A file that could mean something else is refused, and the error names the option that settles
-/// it. docs/import.md has commands that export counters from common databases.
+/// it. docs/guides/import.md has commands that export counters from common databases.
 ///
 /// Stop the system that issued these IDs first, and do not use the keys until the import ends.
 #[derive(Debug, clap::Args)]

@@ -66,7 +66,7 @@ impl Args {
         super::check_parent(&client, &parent)?;
         rollback::check(&parent)?;
         if corrupt > 0 {
-            let hint = "pass --json to see the problems, and see docs/operations.md";
+            let hint = "pass --json to see the problems, and see docs/guides/operations.md";
             return Err(Failure::refused(format!("corrupt keys: {corrupt}")).hint(hint).into());
         }
         // This also finds the keys that have lost their row, which the listing cannot show.

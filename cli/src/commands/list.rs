@@ -41,7 +41,7 @@ impl Args {
         };
         if corrupt > 0 {
             let hint = format!(
-                "run {} for recovery steps, and see docs/operations.md",
+                "run {} for recovery steps, and see docs/guides/operations.md",
                 Suggestion::Status("NAME")
             );
             return Err(Failure::refused(format!("{} corrupt", subject(corrupt)))

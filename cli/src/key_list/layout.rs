@@ -53,7 +53,7 @@ impl Layout {
             let row = row.ok_or("it is empty".to_owned())??;
             let cause = format!("{EXPECTED}, but found no separator between two cells");
             let hint = "put each key and its value on one line, separated by a comma, a \
-                semicolon, a tab or `|`; docs/import.md has commands for common databases";
+                semicolon, a tab or `|`; docs/guides/import.md has commands for common databases";
             return Err(Problem::new(row.line, cause, hint));
         };
         // A header with unfamiliar names directly precedes the first entry.

@@ -44,7 +44,7 @@ pub(super) enum ValueIs {
     Next,
 }
 
-/// A change that an exporter makes to keys. See docs/import.md.
+/// A change that an exporter makes to keys. See docs/guides/import.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Decode {
     Backslashes,
@@ -53,7 +53,7 @@ pub(super) enum Decode {
     Uuids,
 }
 
-/// A reason to doubt that a key is the one that clients use. See docs/import.md.
+/// A reason to doubt that a key is the one that clients use. See docs/guides/import.md.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
 pub(super) enum Check {
     Prefix,

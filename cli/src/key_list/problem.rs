@@ -3,7 +3,7 @@
 use std::fmt::Display;
 
 const FORMAT_HINT: &str = "each line needs a key and the last ID issued for it, such as acme,41; \
-    see docs/import.md";
+    see docs/guides/import.md";
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Problem {

@@ -1,4 +1,4 @@
-//! Keeps docs/cli.md and docs/configuration.md consistent with the binary.
+//! Keeps docs/reference/cli.md and docs/reference/configuration.md consistent with the binary.
 
 use std::fs;
 use std::io::{BufRead as _, BufReader};
@@ -7,8 +7,8 @@ use lamport_seq::store::cql::CqlOptions;
 
 use crate::env::{TestEnv, finish};
 
-const CLI_PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/cli.md");
-const CONFIGURATION: &str = include_str!("../../../docs/configuration.md");
+const CLI_PAGE: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../docs/reference/cli.md");
+const CONFIGURATION: &str = include_str!("../../../docs/reference/configuration.md");
 const REGENERATE: &str = "UPDATE_DOCS=1 cargo test -p lamport-seq-cli --test cli cli_reference";
 
 /// Returns the indented text below `heading` in a help page, or `""` if there is no such heading.
@@ -55,7 +55,10 @@ fn cli_reference_is_up_to_date() {
     if std::env::var_os("UPDATE_DOCS").is_some() {
         fs::write(CLI_PAGE, &page).unwrap();
     }
-    assert!(fs::read_to_string(CLI_PAGE).unwrap() == page, "docs/cli.md is stale: {REGENERATE}");
+    assert!(
+        fs::read_to_string(CLI_PAGE).unwrap() == page,
+        "docs/reference/cli.md is stale: {REGENERATE}"
+    );
 }
 
 #[test]

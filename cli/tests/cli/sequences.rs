@@ -63,14 +63,14 @@ fn corrupt_and_missing_rows_are_reported() {
     --- exit 1
     error: 2 sequences are corrupt
 
-    hint: run `lseq status NAME` for recovery steps, and see docs/operations.md
+    hint: run `lseq status NAME` for recovery steps, and see docs/guides/operations.md
     ");
     assert_snapshot!(env.run(&["list", "--json"]), @r#"
     {"sequence":"a","value":0,"node":"00000000-0000-0000-0000-000000000000","tag":null,"start_value":1,"increment_by":1,"min_value":1,"max_value":9223372036854775807,"strict":false,"defined":true,"retired":false,"remaining":9223372036854775807,"used_percent":0.0,"full_percent":0.0}
     {"sequence":"b","corrupt":"some columns of its definition are null, and some are not"}
     {"sequence":"c","corrupt":"its row is missing"}
     --- exit 1
-    {"error":"2 sequences are corrupt","causes":[],"hint":"run `lseq status NAME` for recovery steps, and see docs/operations.md","exit":1}
+    {"error":"2 sequences are corrupt","causes":[],"hint":"run `lseq status NAME` for recovery steps, and see docs/guides/operations.md","exit":1}
     "#);
     assert_snapshot!(env.run(&["status", "b"]), @"
     --- exit 1
@@ -82,7 +82,7 @@ fn corrupt_and_missing_rows_are_reported() {
     --- exit 1
     error: sequence `c` in sqlite:[FOLDER]/ids.db has stopped: its row is missing (was it deleted, truncated, expired or not restored?); buffered IDs are burned
 
-    hint: run `lseq recover` to review the evidence and the fix, and follow docs/recovery.md. Do not restart clients before the recovery
+    hint: run `lseq recover` to review the evidence and the fix, and follow docs/guides/recovery.md. Do not restart clients before the recovery
     ");
     assert_eq!(env.run(&["alloc", "c", "--create", "--timeout", "4s"]), env.run(&["status", "c"]));
     assert_snapshot!(env.run(&["advance", "c", "--above", "500", "--recreate", "--max", "900", "--dry-run"]), @"
@@ -98,7 +98,7 @@ fn corrupt_and_missing_rows_are_reported() {
     assert_eq!(env.ok(&["alloc", "c"]), "501\n");
 }
 
-/// Follows the procedure in docs/operations.md.
+/// Follows the procedure in docs/guides/operations.md.
 #[test]
 fn sequence_moves_to_another_store_without_duplicates() {
     let env = TestEnv::embedded();

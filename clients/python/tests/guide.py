@@ -1,4 +1,4 @@
-"""Builds an application from the code in docs/python.md, so that the two cannot differ."""
+"""Builds an application from the code in docs/guides/python.md, so that the two cannot differ."""
 
 import re
 import shutil
@@ -7,7 +7,7 @@ from pathlib import Path
 from servers import PATIENT
 
 TESTS = Path(__file__).parent
-PAGE = (TESTS.parents[2] / "docs/python.md").read_text()
+PAGE = (TESTS.parents[2] / "docs/guides/python.md").read_text()
 URL = '"http://127.0.0.1:7080"'
 
 

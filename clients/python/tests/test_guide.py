@@ -1,4 +1,4 @@
-"""Every example in docs/python.md stores a row, and so does code from the released recipes."""
+"""Every example in docs/guides/python.md stores a row, as does code from the released recipes."""
 
 import os
 import re

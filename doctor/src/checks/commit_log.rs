@@ -56,7 +56,7 @@ fn after_a_crash(facts: &Facts, cause: &str, retune: Fix) -> Draft {
     if !facts.auto_recover {
         let option = format!(
             "or run every server with `--auto-recover`, as in \
-             docs/production.md#automatic-recovery, and pass the same option to {}",
+             docs/guides/production.md#automatic-recovery, and pass the same option to {}",
             Suggestion::Doctor
         );
         return Draft::new(format!("{cause}; {DUPLICATES}"), retune.and(&option));

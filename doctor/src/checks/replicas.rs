@@ -131,7 +131,8 @@ fn recover_above(replicas: &Replicas, names: &[&str]) -> String {
         _ => above.to_string(),
     };
     format!(
-        "follow docs/recovery.md with {command}, where N is beyond the row and every ID ever issued"
+        "follow docs/guides/recovery.md with {command}, where N is beyond the row and every ID \
+         ever issued"
     )
 }
 

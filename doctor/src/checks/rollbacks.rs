@@ -15,7 +15,7 @@ pub(crate) const DATA_AHEAD: &str = "data-ahead";
 /// Suggests a dry run, because other hosts may have to publish their evidence first.
 pub(super) fn recover(command: Suggestion<'_>) -> Fix {
     Fix::run([command.line()])
-        .and("review this dry run, then follow the procedure in docs/recovery.md")
+        .and("review this dry run, then follow the procedure in docs/guides/recovery.md")
 }
 
 pub(super) fn rolled_back(facts: &Facts) -> CheckResult {
@@ -77,13 +77,13 @@ fn describe_location(location: &UnavailableLocation) -> Draft {
             cause.reason
         );
         let lost = "if the directory was lost, create it in the same way; if the store may have lost \
-            writes too, follow docs/recovery.md before you start a client";
+            writes too, follow docs/guides/recovery.md before you start a client";
         return Draft::new(problem, Fix::manual(advice).and(lost)).danger();
     }
     let effect = if *is_required { "allocation fails" } else { "clients may miss a rollback" };
     let fix = match &cause.grant {
         Some(command) => Fix::run([command.clone()]),
-        None => Fix::manual("restore access to that location; see docs/rollback-protection.md"),
+        None => Fix::manual("restore access to that location; see docs/reference/lost-writes.md"),
     };
     Draft::new(format!("{effect}: {}", cause.reason), fix).advice_if(!is_required)
 }

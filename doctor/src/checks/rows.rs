@@ -25,7 +25,7 @@ const ADVICE_DAYS: f64 = 365.0;
 const ADVICE_FULL_PERCENT: f64 = 80.0;
 
 /// A backup is out of date, so a restore must be followed by a recovery.
-const RESTORE: &str = "restore a backup by following docs/recovery.md";
+const RESTORE: &str = "restore a backup by following docs/guides/recovery.md";
 
 /// Suggests a repair before any irreversible step, since another replica may have the data.
 fn after_repair(facts: &Facts, otherwise: &str) -> Fix {
@@ -48,7 +48,10 @@ fn rows_and_records(facts: &Facts) -> Result<(&[Listed], &Creations), SkipReason
 
 /// Returns the fix for rows that are missing or have the wrong identity.
 fn recover_row(facts: &Facts) -> Fix {
-    after_repair(facts, &format!("review {}, then follow docs/recovery.md", Suggestion::Recover))
+    after_repair(
+        facts,
+        &format!("review {}, then follow docs/guides/recovery.md", Suggestion::Recover),
+    )
 }
 
 pub(super) fn damaged_file(facts: &Facts) -> CheckResult {

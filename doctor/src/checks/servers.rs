@@ -16,7 +16,7 @@ pub(super) fn untested_server(facts: &Facts) -> CheckResult {
     let Support::Untested(problem) = applicable(facts.cluster.as_ref())?.product.support() else {
         return Err(SkipReason::NotApplicable);
     };
-    let fix = Fix::manual("use Apache Cassandra or ScyllaDB; see docs/compatibility.md");
+    let fix = Fix::manual("use Apache Cassandra or ScyllaDB; see docs/reference/compatibility.md");
     Ok(vec![Draft::new(problem, fix).unseen()])
 }
 

@@ -257,7 +257,7 @@ async fn check_recovered(
     }
     if !stored.may_be_recovered(planned) {
         return Err("the sequence was created again, so it may reissue the IDs of the one that \
-                    this plan seeded: follow docs/recovery.md, so that the evidence of \
+                    this plan seeded: follow docs/guides/recovery.md, so that the evidence of \
                     every host moves it past them"
             .to_owned());
     }

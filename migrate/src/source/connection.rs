@@ -119,7 +119,8 @@ pub(super) fn failure(error: sqlx::Error) -> Error {
                 Some(1419) => SUPER_REQUIRED,
                 Some(1045) => WRONG_PASSWORD,
                 Some(1044 | 1142 | 1227) => {
-                    "the source user lacks a required privilege (see docs/migration-reference.md)"
+                    "the source user lacks a required privilege (see \
+                     docs/reference/migration-reference.md)"
                 }
                 _ => "the source rejected the statement",
             };

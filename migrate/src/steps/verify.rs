@@ -29,7 +29,7 @@ pub struct Verified {
 /// Checks that the plan is complete and that source and target cannot issue the same ID.
 ///
 /// Changes nothing. The result applies to the current schema, so verify again after changing it.
-/// `docs/migration-analysis.md` lists what the check cannot see.
+/// `docs/reference/migration-analysis.md` lists what the check cannot see.
 ///
 /// # Errors
 ///

@@ -171,7 +171,7 @@ fn problem(
         (_, Some(cause)) => {
             let detail = format!("sequence `{name}` was rolled back: {cause}");
             let hint = format!(
-                "run {} to review the evidence and the fix, and follow docs/recovery.md",
+                "run {} to review the evidence and the fix, and follow docs/guides/recovery.md",
                 Suggestion::Recover
             );
             ("stopped", detail, Some(hint), None)

@@ -1,7 +1,8 @@
 //! Recovery of sequences after a crash, a restore or the loss of a store.
 //!
 //! A `Recovery` compares every row with the surviving evidence of reserved IDs, and moves the rows
-//! past that evidence. It requires the `sqlite` feature. See `docs/recovery.md` for the procedures.
+//! past that evidence. It requires the `sqlite` feature. See `docs/guides/recovery.md` for the
+//! procedures.
 
 mod concern;
 mod dropped;

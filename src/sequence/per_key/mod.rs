@@ -29,7 +29,7 @@ use crate::values::{Definition, Key, SequenceName};
 /// Clones are cheap and share one cache, which bounds memory however many keys exist.
 ///
 /// Keys have durable watermarks, like ordinary sequences. A rollback of one key stops the whole
-/// sequence for all clients until it is recovered; see `docs/recovery.md`.
+/// sequence for all clients until it is recovered; see `docs/guides/recovery.md`.
 ///
 /// # Examples
 ///

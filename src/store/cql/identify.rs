@@ -55,7 +55,7 @@ pub(super) async fn node(query: Query) -> Result<Server, StoreError> {
 }
 
 fn admit(product: Product) -> Result<(), StoreError> {
-    const HINT: &str = "use Apache Cassandra or ScyllaDB; see docs/compatibility.md";
+    const HINT: &str = "use Apache Cassandra or ScyllaDB; see docs/reference/compatibility.md";
     match product.support() {
         Support::Supported => Ok(()),
         Support::Untested(warning) => {

@@ -1,6 +1,6 @@
 //! Durable watermarks: evidence of reserved IDs that outlives a process (S17 to S19).
 //!
-//! `protocol/` decides when to read, raise and publish them. See `docs/rollback-protection.md`.
+//! `protocol/` decides when to read, raise and publish them. See `docs/reference/lost-writes.md`.
 
 mod directory;
 mod entry;

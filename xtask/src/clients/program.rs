@@ -6,8 +6,10 @@ use super::language::Language;
 use super::placeholders::Placeholders;
 use crate::paths;
 
-const PAGES: &str =
-    concat!(include_str!("../../../docs/serve.md"), include_str!("../../../docs/recipes.md"));
+const PAGES: &str = concat!(
+    include_str!("../../../docs/reference/serve.md"),
+    include_str!("../../../docs/guides/recipes.md")
+);
 /// A line with this prefix is replaced by the example that contains the rest of the line.
 const EXAMPLE: &str = "EXAMPLE ";
 

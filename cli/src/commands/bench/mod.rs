@@ -32,7 +32,7 @@ const PROGRESS: &str = "{bar:32} {msg}, {eta} left";
 ///
 /// Runs a trial of each mode and client count in every round, and prints the medians. Creates a
 /// temporary sequence and drops it afterward. Exits with 1 if any ID is duplicated or out of order.
-/// docs/benchmarking.md explains the results.
+/// docs/guides/benchmarking.md explains the results.
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
 #[expect(clippy::struct_excessive_bools, reason = "command-line flags")]

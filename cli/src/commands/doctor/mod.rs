@@ -23,7 +23,7 @@ use crate::scan::{ScanArgs, progress_bar};
 /// reservation records. --scan also checks the application's data. The command is read-only and
 /// safe to run from cron. -q prints only findings; -v also lists the nodes and the checks that
 /// passed. A check that cannot run is reported as `unseen`, with the privilege it needs.
-/// docs/doctor.md explains each finding.
+/// docs/reference/doctor.md explains each finding.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Exits with 0 if no finding reaches the --fail-on level, 1 if one does, a scan is incomplete or the

@@ -23,7 +23,8 @@ use crate::target::Target;
 ///
 /// For a range, lists the IDs that were never issued. With --used, lists the IDs that the
 /// application lacks and whether each was issued. The report relies on best-effort records written
-/// by clients; see docs/explain.md for its limits. Times are in UTC, from the clients' clocks.
+/// by clients; see docs/guides/explain.md for its limits. Times are in UTC, from the clients'
+/// clocks.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Exits with 0 if every listed ID is explained, and with 1 if any is unexplained or duplicated.

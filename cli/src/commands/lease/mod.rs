@@ -13,8 +13,8 @@ use crate::exit::Exit;
 
 /// Run a command on one host at a time, for cron jobs, migrations or leader election
 ///
-/// A lease has one holder and expires if that holder crashes. See docs/leases.md for the guarantees
-/// and their limits.
+/// A lease has one holder and expires if that holder crashes. See docs/guides/leases.md for the
+/// guarantees and their limits.
 #[derive(Debug, Subcommand)]
 #[command(disable_help_subcommand = true)]
 pub(crate) enum Command {

@@ -27,7 +27,7 @@ use crate::exit::Exit;
 /// Migrate auto-increment columns from PostgreSQL, MySQL, MariaDB or SQLite
 ///
 /// `discover` writes a plan file to review and commit; all other steps read it. See
-/// docs/migration.md for a walkthrough.
+/// docs/guides/migration.md for a walkthrough.
 #[derive(Debug, Subcommand)]
 #[command(disable_help_subcommand = true)]
 pub(crate) enum Command {

@@ -64,7 +64,10 @@ impl Args {
         for assumption in assumptions(&plan).iter().filter(|_| report.problems.is_empty()) {
             context.printer.note(&format!("assumed, not checked: {assumption}"));
         }
-        outcome.exit("verification failed", "see docs/migration.md for how to resolve each problem")
+        outcome.exit(
+            "verification failed",
+            "see docs/guides/migration.md for how to resolve each problem",
+        )
     }
 }
 

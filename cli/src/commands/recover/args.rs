@@ -16,7 +16,8 @@ use crate::scan::ScanArgs;
 /// Compares each sequence and key with its watermarks, its reservation records and any evidence you
 /// add, and moves it past that evidence. If the store has lost writes and the evidence may be
 /// incomplete, every sequence moves by a margin, even one that was not named. Changes nothing
-/// without --execute, and is safe to repeat or interrupt. See docs/recovery.md for the procedure.
+/// without --execute, and is safe to repeat or interrupt. See docs/guides/recovery.md for the
+/// procedure.
 #[derive(Debug, clap::Args)]
 #[command(after_help = r#"With --json, one object per sequence:
   {"sequence":..,"action":..,"before":..,"after":..,"next":..,"margin":..,"changed":..,

@@ -24,8 +24,8 @@ const PORTS: [u16; 3] = [7379, 7432, 7080];
 ///
 /// By default, listens on loopback ports 7379 (Redis), 7432 (PostgreSQL) and 7080 (HTTP). SIGTERM
 /// or Ctrl-C starts a graceful shutdown; a second signal exits immediately. The password and
-/// certificate files are reloaded when they change, and on SIGHUP. See docs/recipes.md for client
-/// examples, and docs/production.md for deployment.
+/// certificate files are reloaded when they change, and on SIGHUP. See docs/guides/recipes.md for
+/// client examples, and docs/guides/production.md for deployment.
 #[derive(Debug, Default, clap::Args)]
 #[command(after_help = "\
 Environment: LSEQ_SERVE_PASSWORD, or LSEQ_SERVE_PASSWORD_FILE to read the password from a file.
@@ -71,7 +71,7 @@ pub(crate) struct Args {
     #[arg(long)]
     require_tls: bool,
     /// Recover sequences after a crash of the store, without an operator; see
-    /// docs/production.md#automatic-recovery
+    /// docs/guides/production.md#automatic-recovery
     #[arg(long)]
     auto_recover: bool,
     /// Serve only this sequence, including its keys; can be repeated [default: all]

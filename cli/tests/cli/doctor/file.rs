@@ -218,7 +218,7 @@ fn rows_and_creation_records_are_compared() {
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 2 sequences
     outage  missing-row: lost was created, but the row is missing: allocation fails
-            review `lseq recover`, then follow docs/recovery.md
+            review `lseq recover`, then follow docs/guides/recovery.md
     outage  unborn-row: unborn has a row but no creation record: clients refuse to open it
             lseq init --adopt
     2 outages; all 7 checks ran
@@ -246,7 +246,7 @@ fn damage_to_new_sequences_is_reported() {
     assert_snapshot!(env.run(&["doctor"]), @"
     sqlite:[FOLDER]/ids.db: 1 sequence
     outage  missing-row: a was created, but the row is missing: allocation fails
-            review `lseq recover`, then follow docs/recovery.md
+            review `lseq recover`, then follow docs/guides/recovery.md
     outage  corrupt-row: the row of b is corrupt: its value is -5, but its IDs start at 1; allocation fails
             stop its clients, find out what wrote the row, and fix the columns with a conditional update that sets `value` past every ID ever issued (see cql/protocol.md)
     unseen  rolled-back: cannot compare a corrupt row with its evidence

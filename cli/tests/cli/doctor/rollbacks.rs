@@ -31,7 +31,7 @@ fn rollback_is_reported_until_it_is_recovered() {
     assert_snapshot!(env.run(&["doctor", "-q"]), @"
     danger  rolled-back: orders is at 40, but it reached 100 according to the store watermark in sqlite:[FOLDER]/ids.db and 100 according to the reservation records; IDs can be reissued
             lseq recover
-            review this dry run, then follow the procedure in docs/recovery.md
+            review this dry run, then follow the procedure in docs/guides/recovery.md
     --- exit 1
     ");
     env.ok(&["recover", "orders", "--execute"]);

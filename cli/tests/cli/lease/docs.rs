@@ -1,4 +1,4 @@
-//! Runs the examples in docs/leases.md.
+//! Runs the examples in docs/guides/leases.md.
 
 use std::process::{Child, Command, Stdio};
 
@@ -9,7 +9,7 @@ use super::{is_running, number, ready};
 use crate::env::{TestEnv, finish, signal, wait_until};
 use crate::live::{Live, plain, query};
 
-const PAGE: &str = include_str!("../../../../docs/leases.md");
+const PAGE: &str = include_str!("../../../../docs/guides/leases.md");
 
 /// Returns the lines of the first code block in `language`.
 fn lines(language: &str) -> Vec<&'static str> {

@@ -1,4 +1,4 @@
-//! The five rules at the top of docs/migration.md, and plans that earlier releases wrote.
+//! The five rules at the top of docs/guides/migration.md, and plans that earlier releases wrote.
 
 use test_support::assert_contains;
 

@@ -86,7 +86,7 @@ fn fence_can_be_restored_on_a_recreated_table() {
     env.ok(&CUTOVER);
     assert_eq!(env.ok(&["alloc", "orders", "--count", "2"]), "4\n5\n");
     let source = rusqlite::Connection::open(env.path("shop.db")).unwrap();
-    let keep = include_str!("../../../../docs/migration-reference.md")
+    let keep = include_str!("../../../../docs/reference/migration-reference.md")
         .split('"')
         .find(|text| text.starts_with("SELECT replace(sql"));
     let mut triggers = source.prepare(keep.unwrap()).unwrap();

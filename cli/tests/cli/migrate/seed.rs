@@ -26,7 +26,7 @@ fn sequences_start_beyond_the_source() {
     error: orders: it was not seeded: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
-    hint: see docs/migration.md for how to resolve each problem
+    hint: see docs/guides/migration.md for how to resolve each problem
     ");
     assert_snapshot!(env.run(&["migrate", "seed", "plan.toml"]), @"
     items: would be created, starts at 1071; the source is at 70 (0 issued since discovery, 1000 left)
@@ -50,7 +50,7 @@ fn sequences_start_beyond_the_source() {
     error: orders: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
     error: verification failed: 2 problems
 
-    hint: see docs/migration.md for how to resolve each problem
+    hint: see docs/guides/migration.md for how to resolve each problem
     ");
     assert_eq!(env.ok(&["alloc", "orders", "--count", "2"]), "6001\n6002\n");
     assert_eq!(env.ok(&["alloc", "items"]), "1071\n");
@@ -75,7 +75,7 @@ fn failed_entry_is_reported_and_the_rest_are_seeded() {
     error: orders: it was not seeded: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
-    hint: see docs/migration.md for how to resolve each problem
+    hint: see docs/guides/migration.md for how to resolve each problem
     ");
     assert_eq!(env.ok(&["alloc", "items"]), "1071\n");
 }
@@ -92,7 +92,7 @@ fn a_sequence_that_is_behind_and_was_used_is_refused() {
     error: orders: the sequence is at 1 but must start at 6001: run `lseq migrate seed --execute plan.toml`
     error: verification failed: 2 problems
 
-    hint: see docs/migration.md for how to resolve each problem
+    hint: see docs/guides/migration.md for how to resolve each problem
     ");
     env.fails(1, "orders: the sequence already exists and may have issued IDs from 1 to 1", &SEED);
 }

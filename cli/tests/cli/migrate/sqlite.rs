@@ -32,7 +32,7 @@ fn the_source_stops_at_the_fence() {
     error: orders: the source is not fenced, or only in part; run `lseq migrate fence --execute plan.toml`
     error: verification failed: 2 problems
 
-    hint: see docs/migration.md for how to resolve each problem
+    hint: see docs/guides/migration.md for how to resolve each problem
     "#);
     assert_snapshot!(env.run(&["migrate", "fence", "plan.toml", "--measure", "1ms"]), @r#"
     -- old "items: 3 IDs left, and the source is idle; inserts into main.old "items fail at the boundary

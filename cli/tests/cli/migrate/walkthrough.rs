@@ -1,8 +1,8 @@
-//! Runs the walkthrough in docs/migration.md and compares its output.
+//! Runs the walkthrough in docs/guides/migration.md and compares its output.
 
 use super::server::Database;
 
-const MANUAL: &str = include_str!("../../../../docs/migration.md");
+const MANUAL: &str = include_str!("../../../../docs/guides/migration.md");
 
 /// Returns the manual's SQL and console blocks in order.
 fn blocks() -> impl Iterator<Item = (&'static str, &'static str)> {

@@ -141,7 +141,10 @@ impl Operator {
             if output.is_success {
                 return Ok(());
             }
-            ensure!(output.text.contains("follow docs/recovery.md"), "`lseq {command}` failed");
+            ensure!(
+                output.text.contains("follow docs/guides/recovery.md"),
+                "`lseq {command}` failed"
+            );
             self.follow_procedure()
         }
     }

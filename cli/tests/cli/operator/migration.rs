@@ -96,7 +96,8 @@ impl Operator {
         self.oracle.hand_over(INVOICES, Client::Source, Client::Command(host));
         self.dropped.remove(INVOICES);
         self.live.insert(INVOICES);
-        // `docs/migration.md` says to restart the clients of a sequence that is seeded again.
+        // `docs/guides/migration.md` says to restart the clients of a sequence that is seeded
+        // again.
         if self.migration.plans > 1 {
             let hosts = self.stop_servers();
             self.start_servers(&hosts);
@@ -121,7 +122,8 @@ impl Operator {
     }
 
     fn roll_back(&mut self, host: Host) -> Result<()> {
-        // `docs/migration-reference.md`: other hosts may hold evidence that this one cannot see.
+        // `docs/reference/migration-reference.md`: other hosts may hold evidence that this one
+        // cannot see.
         if self.damaged.contains(INVOICES) && !self.deployment.has_independent_store {
             self.follow_procedure()?;
         }

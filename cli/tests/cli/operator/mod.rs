@@ -1,5 +1,5 @@
 //! A seeded operator runs `lseq` and `lseq serve` on several hosts, loses data, and follows the
-//! error messages and `docs/recovery.md`.
+//! error messages and `docs/guides/recovery.md`.
 //!
 //! The operator knows the hosts, the sequences and the application's data, and goes on whenever a
 //! command exits with 0.

@@ -1,6 +1,6 @@
 //! Tracks every issued ID and the places where evidence of it must survive.
 //!
-//! The oracle follows `docs/rollback-protection.md`. It sees only what the operator did and what
+//! The oracle follows `docs/reference/lost-writes.md`. It sees only what the operator did and what
 //! the clients answered, and never reads a row or a watermark.
 
 use std::collections::{BTreeMap, BTreeSet};

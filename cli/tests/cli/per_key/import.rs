@@ -25,7 +25,7 @@ fn keys_only_move_forward_to_their_furthest_value() {
 /// The files are the output of the page's export commands.
 #[test]
 fn documented_imports_read_real_exports() {
-    let page = include_str!("../../../../docs/import.md");
+    let page = include_str!("../../../../docs/guides/import.md");
     let commands = page.lines().filter_map(|line| line.strip_prefix("lseq import tickets "));
     let commands: Vec<_> = commands.collect();
     assert_eq!(commands.len(), 5);

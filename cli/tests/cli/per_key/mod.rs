@@ -41,6 +41,6 @@ fn prints(env: &TestEnv, expected: &str, command: &str) {
 
 #[test]
 fn examples_print_what_the_guide_shows() {
-    crate::recover::docs::run_examples(include_str!("../../../../docs/per-key.md"), 1);
-    crate::recover::docs::run_examples(include_str!("../../../../docs/import.md"), 1);
+    crate::recover::docs::run_examples(include_str!("../../../../docs/guides/per-key.md"), 1);
+    crate::recover::docs::run_examples(include_str!("../../../../docs/guides/import.md"), 1);
 }

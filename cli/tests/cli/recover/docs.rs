@@ -1,11 +1,12 @@
-//! Runs each console block of `docs/recovery-reference.md` in a shell and compares its standard output.
+//! Runs each console block of `docs/reference/recovery-reference.md` in a shell and compares its
+//! standard output.
 
 use std::path::Path;
 use std::process::Command;
 
 use crate::env::{LSEQ, TestEnv};
 
-const PAGE: &str = include_str!("../../../../docs/recovery-reference.md");
+const PAGE: &str = include_str!("../../../../docs/reference/recovery-reference.md");
 
 #[test]
 fn examples_print_what_the_page_shows() {
@@ -14,7 +15,7 @@ fn examples_print_what_the_page_shows() {
 
 #[test]
 fn procedures_fit_in_700_words() {
-    let words = include_str!("../../../../docs/recovery.md").split_whitespace().count();
+    let words = include_str!("../../../../docs/guides/recovery.md").split_whitespace().count();
     assert!(words <= 700, "{words}");
 }
 

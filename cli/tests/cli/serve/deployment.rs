@@ -13,8 +13,8 @@ const KUBERNETES: &str = include_str!("../../../../packaging/kubernetes.yaml");
 const JOB: &str = include_str!("../../../../packaging/kubernetes-init.yaml");
 const ALERTS: &str = include_str!("../../../../packaging/prometheus/alerts.yml");
 const GRANTS: &str = include_str!("../../../../cql/grants.cql");
-const MANUAL: &str = include_str!("../../../../docs/production.md");
-const RECOVERY: &str = include_str!("../../../../docs/recovery-reference.md");
+const MANUAL: &str = include_str!("../../../../docs/guides/production.md");
+const RECOVERY: &str = include_str!("../../../../docs/reference/recovery-reference.md");
 const COMPOSE: &str = include_str!("../../../../docker-compose.yml");
 
 /// Returns the rest of each line that starts with `key`.

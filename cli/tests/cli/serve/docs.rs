@@ -4,8 +4,8 @@ use super::Served;
 use super::start_and_stop;
 use crate::env::TestEnv;
 
-const PAGE: &str = include_str!("../../../../docs/serve.md");
-const RECIPES: &str = include_str!("../../../../docs/recipes.md");
+const PAGE: &str = include_str!("../../../../docs/reference/serve.md");
+const RECIPES: &str = include_str!("../../../../docs/guides/recipes.md");
 
 #[test]
 #[cfg(feature = "migrate")]

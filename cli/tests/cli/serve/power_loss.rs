@@ -300,7 +300,7 @@ fn three_nodes_files_harmless_faults_cause_no_skip() {
     assert!(deployment.last("s1") < 500_000);
 }
 
-/// Measures the table in `docs/production.md`.
+/// Measures the table in `docs/guides/production.md`.
 #[test]
 #[ignore = "crashes: needs three Cassandra nodes with default settings"]
 fn three_nodes_files_which_failures_lose_reservations() {

@@ -260,7 +260,7 @@ fn check_ids_are_unique() {
 
 #[test]
 fn every_check_is_in_the_manual() {
-    let manual = include_str!("../../../../docs/doctor.md");
+    let manual = include_str!("../../../../docs/reference/doctor.md");
     let missing =
         CHECKS.iter().map(|check| check.id).find(|id| !manual.contains(&format!("`{id}`")));
     assert_eq!(missing, None);

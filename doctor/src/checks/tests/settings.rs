@@ -28,7 +28,8 @@ fn periodic_commit_log() {
         finding.how,
         "in cassandra.yaml of 10.0.0.3: `commitlog_sync: batch`, and delete the line \
          `commitlog_sync_period` or `commitlog_sync_period_in_ms`; then restart it\n\
-         or run every server with `--auto-recover`, as in docs/production.md#automatic-recovery, \
+         or run every server with `--auto-recover`, as in \
+         docs/guides/production.md#automatic-recovery, \
          and pass the same option to `lseq doctor`"
     );
     assert_eq!(finding.mend, ["commitlog_sync: batch"]);

@@ -186,7 +186,7 @@ fn check_trigger_privilege(
     let message = format!("the user cannot see the triggers of {table}, so a fence may be hidden");
     Err(Error::refused(message).with_hint(format!(
         "nothing was changed: GRANT SELECT, TRIGGER ON {}.* to the user; \
-         docs/migration-reference.md lists the privileges that each step needs",
+         docs/reference/migration-reference.md lists the privileges that each step needs",
         quoted(database)
     )))
 }

@@ -1,4 +1,5 @@
-//! The job run under a lease: raise the fence, read, then write, as docs/leases.md prescribes.
+//! The job run under a lease: raise the fence, read, then write, as docs/guides/leases.md
+//! prescribes.
 
 use std::fs::{File, OpenOptions};
 use std::io::Write as _;

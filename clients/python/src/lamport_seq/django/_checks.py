@@ -16,7 +16,7 @@ from ._declarations import COLUMNS, Column
 from ._renames import as_migrated
 from ._settings import client
 
-_MANUAL = "https://github.com/lamport-seq/lamport-seq/blob/main/docs"
+_MANUAL = "https://github.com/lamport-seq/lamport-seq/blob/main/docs/guides"
 
 
 def check_sequences(

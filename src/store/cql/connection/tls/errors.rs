@@ -7,7 +7,7 @@ use rustls::{AlertDescription, CertificateError, Error, OtherError};
 use crate::store::cql::connection::server_name::NamePattern;
 
 const REISSUE_HINT: &str = "reissue it as X.509 v3 with basicConstraints=CA:FALSE and a \
-    subjectAltName, for example with `openssl x509 -req -extfile FILE`; see docs/tls.md";
+    subjectAltName, for example with `openssl x509 -req -extfile FILE`; see docs/guides/tls.md";
 
 /// A certificate has a valid chain but none of the accepted names.
 #[derive(Debug, thiserror::Error)]

@@ -24,7 +24,8 @@ class ManualIT {
             }
         }
         String tested = unindented(sources.toString());
-        List<String> paragraphs = CODE.matcher(Files.readString(Path.of("../../../docs/java.md")))
+        String page = Files.readString(Path.of("../../../docs/guides/java.md"));
+        List<String> paragraphs = CODE.matcher(page)
                 .results()
                 .flatMap(block -> Stream.of(block.group(1).split("\n\n")))
                 .toList();

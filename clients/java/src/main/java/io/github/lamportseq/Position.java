@@ -28,7 +28,7 @@ record Position(long lastReserved, boolean ascending, boolean dropped, boolean p
             if (ascending ? id > lastReserved : id < lastReserved) {
                 throw new IdException("sequence `" + name + "` is at " + lastReserved + ", behind"
                         + " the stored ID " + id + ", and would issue duplicates; if its store was"
-                        + " restored, follow docs/recovery.md; otherwise stop whatever else"
+                        + " restored, follow docs/guides/recovery.md; otherwise stop whatever else"
                         + " generates these IDs, and use `lseq advance` to move the sequence"
                         + " beyond every ID ever issued");
             }

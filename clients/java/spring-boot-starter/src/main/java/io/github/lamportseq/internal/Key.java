@@ -54,8 +54,8 @@ public record Key(String table, String sequence, Class<?> type) {
         } catch (IdException.NotFound missing) {
             // The server's hint is left out, because it would start an existing table at 1.
             throw new IllegalStateException(refusal + "the sequence does not exist or is not"
-                    + " served; name the right one in @LseqId, follow docs/migration.md if the"
-                    + " table has ever had rows, or else create it with `lseq create`");
+                    + " served; name the right one in @LseqId, follow docs/guides/migration.md"
+                    + " if the table has ever had rows, or else create it with `lseq create`");
         } catch (IdException failure) {
             throw new IllegalStateException(refusal + failure.getMessage(), failure);
         } catch (RuntimeException unreadable) {
