@@ -20,7 +20,7 @@ import java.util.concurrent.ThreadLocalRandom;
  *
  * <p>Each argument is the address of a one-node cluster, which gets a temporary keyspace. Short
  * trials alternate between the nodes, so that other load on the machine affects them equally.
- * docs/guides/production.md has the command.
+ * docs/reference/performance.md has the command.
  */
 public final class Writes {
     private static final Duration WARM_UP = Duration.ofSeconds(5);

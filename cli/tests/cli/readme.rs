@@ -23,7 +23,7 @@ fn run(env: &TestEnv, block: &str) {
                 assert!(expected.is_empty() || output == expected, "{command} printed {output}");
             }
             // The test environment provides the store.
-            ["docker", "compose", "up", ..] | ["export", _] => {}
+            ["export", _] => {}
             _ => panic!("no test runs `{command}`"),
         }
     }
@@ -48,10 +48,10 @@ fn quick_start_keeps_its_state() {
 #[test]
 #[ignore = "live: needs a Cassandra cluster"]
 fn live_cluster_example_works() {
-    run(&Live::new().env, cluster_block());
+    run(&Live::ready().env, cluster_block());
 }
 
 #[test]
 fn cluster_example_works_on_an_embedded_store() {
-    run(&TestEnv::embedded(), &cluster_block().replace("$ lseq init --rf 3\n", ""));
+    run(&TestEnv::embedded(), cluster_block());
 }

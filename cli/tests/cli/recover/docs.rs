@@ -10,7 +10,7 @@ const PAGE: &str = include_str!("../../../../docs/reference/recovery-reference.m
 
 #[test]
 fn examples_print_what_the_page_shows() {
-    run_examples(PAGE, 3);
+    run_examples(PAGE, 1);
 }
 
 #[test]
