@@ -8,10 +8,15 @@ use crate::env::{TestEnv, closed_pipe, finish, growing_durations};
 /// Flags for a single short round.
 const BRIEF: [&str; 6] = ["--warm-up", "100ms", "--duration", "300ms", "--repeat", "1"];
 
-/// Runs `lseq bench --json` and returns the rows.
+/// Runs `lseq bench --json` and returns the rows. On a loaded machine, a short round can be empty.
 fn measure(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
-    let printed = env.ok(&[&["bench", "--json"], arguments].concat());
-    printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect()
+    let output = env.output(&[&["bench", "--json"], arguments].concat());
+    let (printed, errors) = (String::from_utf8(output.stdout).unwrap(), output.stderr);
+    let rows: Vec<_> = printed.lines().map(|line| serde_json::from_str(line).unwrap()).collect();
+    let (errors, is_empty) = (String::from_utf8_lossy(&errors), !rows.iter().all(has_ids));
+    assert_eq!(output.status.code(), Some(is_empty.into()), "{arguments:?}: {errors}");
+    assert_eq!(errors.contains("are 0 IDs per second"), is_empty, "{arguments:?}: {errors}");
+    rows
 }
 
 fn bench(env: &TestEnv, arguments: &[&str]) -> Vec<Value> {
@@ -121,9 +126,16 @@ fn unattainable_rate_reports_late_calls() {
 }
 
 #[test]
+fn benchmark_that_issued_nothing_fails() {
+    // No call is due within the measured time.
+    let arguments = ["bench", "--rate=1", "--warm-up=500ms", "--duration=1ms", "--repeat=1"];
+    TestEnv::embedded().fails(1, "2 of 2 results are 0 IDs per second", &arguments);
+}
+
+#[test]
 fn default_output_is_a_table() {
     let env = TestEnv::embedded();
-    let shown = env.run(&[&["bench", "mine", "--mode", "noop,buffered"], &BRIEF[..]].concat());
+    let shown = env.run(&["bench", "mine", "--mode=noop,buffered", "--duration=2s", "--repeat=1"]);
     let lines: Vec<&str> = shown.lines().collect();
     let heading: Vec<&str> = lines[0].split_whitespace().collect();
     assert_eq!(

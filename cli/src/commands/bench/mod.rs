@@ -31,8 +31,8 @@ const PROGRESS: &str = "{bar:32} {msg}, {eta} left";
 /// Measure ID throughput, latency and store load
 ///
 /// Runs a trial of each mode and client count in every round, and prints the medians. Creates a
-/// temporary sequence and drops it afterward. Exits with 1 if any ID is duplicated or out of order.
-/// docs/guides/benchmarking.md explains the results.
+/// temporary sequence and drops it afterward. Exits with 1 if any ID is duplicated or out of order,
+/// or if a result is 0 IDs per second. docs/guides/benchmarking.md explains the results.
 #[derive(Debug, clap::Args)]
 #[command(after_help = AFTER_HELP)]
 #[expect(clippy::struct_excessive_bools, reason = "command-line flags")]
@@ -137,6 +137,7 @@ impl Args {
             print(context.printer, &table(&outcome.rows), outcome.rows.iter().map(Row::object));
         check_ids(outcome.twice, outcome.backwards)?;
         page.map_or(Ok(()), |page| page.write(&outcome, &facts.unwrap_or_default()))?;
+        check_issued(outcome.rows.iter().map(Row::object))?;
         // Handle output errors last: a closed pipe must not hide duplicates or skip the report.
         printed?;
         Ok(Exit::Done)
@@ -235,6 +236,19 @@ fn check_ids(duplicates: u64, out_of_order: u64) -> Result<(), Failure> {
     }
     let message = format!("{duplicates} IDs were duplicated, and {out_of_order} were out of order");
     let hint = "please report this as a bug, with the command line and the store's version";
+    Err(Failure::refused(message).hint(hint))
+}
+
+/// Fails if a row of the results measured nothing.
+fn check_issued(rows: impl Iterator<Item = Value>) -> Result<(), Failure> {
+    let rates: Vec<_> = rows.map(|row| row["ids_per_second"].as_f64()).collect();
+    let empty = rates.iter().filter(|rate| **rate == Some(0.0)).count();
+    if empty == 0 {
+        return Ok(());
+    }
+    let message = format!("{empty} of {} results are 0 IDs per second", rates.len());
+    let hint = "the store or this machine may be overloaded; reduce --clients or --callers, or \
+                increase --duration";
     Err(Failure::refused(message).hint(hint))
 }
 

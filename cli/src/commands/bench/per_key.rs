@@ -2,7 +2,7 @@
 
 use lamport_seq_bench::{KeyPlan, Plan};
 
-use super::{PROGRESS, check_ids, explain, print, threads};
+use super::{PROGRESS, check_ids, check_issued, explain, print, threads};
 use crate::client::Client;
 use crate::context::Context;
 use crate::exit::Exit;
@@ -29,6 +29,7 @@ pub(super) fn run(context: &Context, plan: Plan, warm_keys: u64) -> anyhow::Resu
     let output = print(printer, &outcome.table(), outcome.objects());
     // A closed pipe must not hide duplicates.
     check_ids(outcome.duplicates, outcome.out_of_order)?;
+    check_issued(outcome.objects())?;
     output?;
     Ok(Exit::Done)
 }
