@@ -1,23 +1,20 @@
-# A local three-node Cassandra cluster for development and tests:
+# Three Cassandra nodes for development and tests, and optionally a server or a benchmark.
+# docs/guides/containers.md has the commands. To remove everything, including the data:
+#   docker compose --profile serve --profile scylla down --volumes
 #
-#   docker compose up -d --wait
-#   export LSEQ_STORE=cassandra://127.0.0.1/shop
+# Store URLs:
+#   on a Linux host       cassandra://127.0.0.1/shop
+#   on macOS or Windows   cassandra://127.0.0.1/shop?map=10.213.77.12:9042=127.0.0.1:9043,10.213.77.13:9042=127.0.0.1:9044
+#   in a container        cassandra://cassandra-1/shop?map=127.0.0.1:9042=10.213.77.11:9042
+# Use the ports 9043 and 9044 only in `map`, because a contact point's port applies to all nodes.
 #
-# Addresses for clients on the host:
-#   node 1   127.0.0.1:9042, which is also the address that it advertises
-#   node 2   10.213.77.12:9042, published as 127.0.0.1:9043
-#   node 3   10.213.77.13:9042, published as 127.0.0.1:9044
-# Docker on macOS and Windows has no route to container addresses. There, translate them in the URL:
-#   cassandra://127.0.0.1/shop?map=10.213.77.12:9042=127.0.0.1:9043,10.213.77.13:9042=127.0.0.1:9044
+# The addresses are fixed, so that `map` can name them. If Docker reports that the pool overlaps,
+# run `docker compose down` in the other copy of this project, or set LSEQ_SUBNET=10.213.80.
 #
 # ScyllaDB, one node, so `lseq init` takes no `--rf`:
 #   docker compose --profile scylla up -d --wait scylla
 #   export LSEQ_STORE=scylla://127.0.0.1:9142/shop
 #   lseq init
-#
-# `lseq serve` on this cluster (Linux only, because it uses the host network):
-#   docker compose --profile serve run --rm serve init --rf 3
-#   docker compose --profile serve up -d --wait
 
 x-cassandra: &cassandra
   # Must match the default version in xtask/src/cluster/version.rs.
@@ -37,7 +34,7 @@ x-environment: &environment
   CASSANDRA_RACK: rack1
   CASSANDRA_ENDPOINT_SNITCH: GossipingPropertyFileSnitch
   # Every node is a seed with a fixed token (see `command`), so all can start at once.
-  CASSANDRA_SEEDS: 10.213.77.11,10.213.77.12,10.213.77.13
+  CASSANDRA_SEEDS: ${LSEQ_SUBNET:-10.213.77}.11,${LSEQ_SUBNET:-10.213.77}.12,${LSEQ_SUBNET:-10.213.77}.13
   CASSANDRA_NUM_TOKENS: "1"
   MAX_HEAP_SIZE: 512M
   HEAP_NEWSIZE: 128M
@@ -55,35 +52,44 @@ x-environment: &environment
     -Dcassandra.ring_delay_ms=2000
     -Dcassandra.skip_wait_for_gossip_to_settle=0
 
+x-lseq: &lseq
+  build: {context: ., dockerfile: packaging/Dockerfile}
+  networks: [lseq]
+  depends_on:
+    cassandra-1: {condition: service_healthy}
+    cassandra-2: {condition: service_healthy}
+    cassandra-3: {condition: service_healthy}
+
 services:
   cassandra-1:
     <<: *cassandra
     environment:
       <<: *environment
+      # Docker on macOS and Windows has no route to container addresses.
       CASSANDRA_BROADCAST_RPC_ADDRESS: 127.0.0.1
     command: ["-Dcassandra.settings.initial_token=-9223372036854775808"]
     ports: ["127.0.0.1:9042:9042"]
-    networks: {lseq: {ipv4_address: 10.213.77.11}}
+    networks: {lseq: {ipv4_address: "${LSEQ_SUBNET:-10.213.77}.11"}}
     volumes: ["cassandra-1:/var/lib/cassandra"]
 
   cassandra-2:
     <<: *cassandra
     environment:
       <<: *environment
-      CASSANDRA_BROADCAST_RPC_ADDRESS: 10.213.77.12
+      CASSANDRA_BROADCAST_RPC_ADDRESS: ${LSEQ_SUBNET:-10.213.77}.12
     command: ["-Dcassandra.settings.initial_token=-3074457345618258603"]
     ports: ["127.0.0.1:9043:9042"]
-    networks: {lseq: {ipv4_address: 10.213.77.12}}
+    networks: {lseq: {ipv4_address: "${LSEQ_SUBNET:-10.213.77}.12"}}
     volumes: ["cassandra-2:/var/lib/cassandra"]
 
   cassandra-3:
     <<: *cassandra
     environment:
       <<: *environment
-      CASSANDRA_BROADCAST_RPC_ADDRESS: 10.213.77.13
+      CASSANDRA_BROADCAST_RPC_ADDRESS: ${LSEQ_SUBNET:-10.213.77}.13
     command: ["-Dcassandra.settings.initial_token=3074457345618258602"]
     ports: ["127.0.0.1:9044:9042"]
-    networks: {lseq: {ipv4_address: 10.213.77.13}}
+    networks: {lseq: {ipv4_address: "${LSEQ_SUBNET:-10.213.77}.13"}}
     volumes: ["cassandra-3:/var/lib/cassandra"]
 
   scylla:
@@ -101,7 +107,7 @@ services:
       - --rpc-address=0.0.0.0
       - --broadcast-rpc-address=127.0.0.1
     ports: ["127.0.0.1:9142:9042"]
-    networks: {lseq: {ipv4_address: 10.213.77.21}}
+    networks: {lseq: {ipv4_address: "${LSEQ_SUBNET:-10.213.77}.21"}}
     volumes: ["scylla:/var/lib/scylla"]
     healthcheck:
       test: ["CMD-SHELL", "cqlsh 127.0.0.1 -e 'SELECT now() FROM system.local'"]
@@ -110,27 +116,53 @@ services:
       retries: 30
       start_period: 30s
 
-  serve:
+  # Creates the keyspace and tables, and changes nothing if they exist.
+  init:
+    <<: *lseq
     profiles: [serve]
-    build: {context: ., dockerfile: packaging/Dockerfile}
-    network_mode: host
-    environment: {LSEQ_STORE: "cassandra://127.0.0.1/shop"}
-    command: ["serve", "--auto-recover", "--create=orders"]
+    environment:
+      LSEQ_STORE: &shop cassandra://cassandra-1,cassandra-2,cassandra-3/shop?map=127.0.0.1:9042=${LSEQ_SUBNET:-10.213.77}.11:9042
+      LSEQ_WATERMARK_DIR: "off"
+    command: ["init", "--rf=3"]
+
+  serve:
+    <<: *lseq
+    profiles: [serve]
+    # `lseq recover` would take each new container for another host.
+    hostname: serve
+    environment: {LSEQ_STORE: *shop}
+    # The server has no password, so its ports are published on loopback only.
+    command: ["serve", "--auto-recover", "--create=orders", "--no-password", "--http=0.0.0.0:7080", "--redis=0.0.0.0:7379", "--postgres=0.0.0.0:7432"]
+    ports: ["127.0.0.1:7080:7080", "127.0.0.1:7379:7379", "127.0.0.1:7432:7432"]
     # Host watermarks, which detect a crash or restore of the cluster.
     volumes: ["watermarks:/var/lib/lseq"]
     depends_on:
-      cassandra-1: {condition: service_healthy}
-      cassandra-2: {condition: service_healthy}
-      cassandra-3: {condition: service_healthy}
+      init: {condition: service_completed_successfully}
+    # `docker compose restart` does not wait for the nodes, and the server exits if none responds.
+    restart: on-failure
     healthcheck:
       test: ["CMD", "bash", "-c", "exec 3<>/dev/tcp/127.0.0.1/7080; printf 'GET /readyz HTTP/1.0\\r\\n\\r\\n' >&3; grep -q ' 200 ' <&3"]
       interval: 5s
       start_period: 30s
 
+  bench:
+    <<: *lseq
+    profiles: [bench]
+    environment:
+      LSEQ_STORE: cassandra://cassandra-1/bench?map=127.0.0.1:9042=${LSEQ_SUBNET:-10.213.77}.11:9042
+    entrypoint: ["sh", "-c", 'lseq init --rf=3 && exec lseq bench "$$@"', "bench"]
+    command: ["--clients=1,4", "--processes", "--duration=5s", "--html=bench.html"]
+    # Passes Ctrl-C on to the benchmark.
+    init: true
+    # The image's user cannot write the report to a directory of the host.
+    user: root
+    working_dir: /report
+    volumes: [".:/report", "/var/lib/lseq"]
+
 networks:
   lseq:
     ipam:
-      config: [{subnet: 10.213.77.0/24}]
+      config: [{subnet: "${LSEQ_SUBNET:-10.213.77}.0/24"}]
 
 volumes:
   cassandra-1:

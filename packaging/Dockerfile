@@ -1,11 +1,14 @@
 # docker build -f packaging/Dockerfile -t lseq:0.1.3 .
-FROM rust:1-slim-trixie AS build
+# The compiler that the workflows test; see "Compiler bugs" in verification/README.md.
+FROM rust:1.95.0-slim-trixie AS build
 WORKDIR /src
 COPY . .
 RUN cargo install --locked --path cli --root /lseq
 
 FROM debian:trixie-slim
 COPY --from=build /lseq/bin/lseq /usr/local/bin/
+COPY docs /usr/share/doc/lseq/docs
+COPY cql /usr/share/doc/lseq/cql
 # Mount a volume at /var/lib/lseq, so that the host watermarks outlive the container.
 RUN install -d -o 65532 -g 65532 -m 0700 /var/lib/lseq
 ENV XDG_STATE_HOME=/var/lib
@@ -13,7 +16,7 @@ ENV XDG_STATE_HOME=/var/lib
 # file would be lost with the container, and its IDs would be reissued.
 USER 65532:65532
 # By default, the server listens on loopback, which published ports do not reach. Pass an address
-# such as `--http=0.0.0.0:7080` and a password, as docs/guides/production.md shows.
+# such as `--http=0.0.0.0:7080` and a password, as docs/guides/containers.md shows.
 EXPOSE 7379 7432 7080
 ENTRYPOINT ["lseq"]
 CMD ["serve", "--auto-recover"]

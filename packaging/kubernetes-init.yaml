@@ -1,5 +1,5 @@
 # Creates the keyspace and tables for kubernetes.yaml, with a role that may change the schema. It is
-# safe to repeat after an upgrade. docs/guides/production.md has the commands.
+# safe to repeat after an upgrade. docs/guides/containers.md has the commands.
 #
 # The job creates no sequences. On a mistyped or lost keyspace, they would start again and issue
 # duplicate IDs.

@@ -1,5 +1,5 @@
 # Two replicas behind one Service, backed by a Cassandra cluster. Run kubernetes-init.yaml first, and
-# set `image` and LSEQ_STORE in both files. docs/guides/production.md has the commands.
+# set `image` and LSEQ_STORE in both files. docs/guides/containers.md has the commands.
 #
 # Each replica keeps its watermarks on its own volume. Without persistent volumes, use a Deployment
 # with LSEQ_WATERMARK_DIR=off and LSEQ_WATERMARK_STORE; see docs/reference/lost-writes.md.
@@ -37,20 +37,20 @@ spec:
           args:
             - serve
             - --auto-recover
-            - --redis=0.0.0.0:7379
-            - --postgres=0.0.0.0:7432
+            # For Redis or PostgreSQL clients, add --redis=0.0.0.0:7379 or --postgres=0.0.0.0:7432,
+            # and add that port to the Service.
             - --http=0.0.0.0:7080
             # Prometheus needs no password. Any pod can then read sequence names and rates.
             - --public-metrics
           env:
             # cql/grants.cql creates this role.
             - {name: LSEQ_STORE, value: "cassandra://lseq_client@cassandra/lseq"}
+            # With an independent store, add LSEQ_WATERMARK_STORE and LSEQ_WATERMARK_PASSWORD_FILE,
+            # also in kubernetes-init.yaml, and add that password to both secrets.
             - {name: LSEQ_WATERMARK_DIR, value: /var/lib/lseq/watermarks}
             - {name: LSEQ_PASSWORD_FILE, value: /run/secrets/lseq/store-password}
             - {name: LSEQ_SERVE_PASSWORD_FILE, value: /run/secrets/lseq/serve-password}
           ports:
-            - {name: redis, containerPort: 7379}
-            - {name: postgres, containerPort: 7432}
             - {name: http, containerPort: 7080}
           # A pod is ready once it has checked the store, and stays ready during an outage.
           # A pod with stopped sequences stays alive, so that `kubectl exec` can run `lseq recover`.
@@ -94,8 +94,6 @@ metadata:
 spec:
   selector: {app: lseq}
   ports:
-    - {name: redis, port: 7379, targetPort: redis}
-    - {name: postgres, port: 7432, targetPort: postgres}
     - {name: http, port: 7080, targetPort: http}
 ---
 apiVersion: policy/v1

@@ -13,7 +13,7 @@ const KUBERNETES: &str = include_str!("../../../../packaging/kubernetes.yaml");
 const JOB: &str = include_str!("../../../../packaging/kubernetes-init.yaml");
 const ALERTS: &str = include_str!("../../../../packaging/prometheus/alerts.yml");
 const GRANTS: &str = include_str!("../../../../cql/grants.cql");
-const MANUAL: &str = include_str!("../../../../docs/guides/production.md");
+const MANUAL: &str = include_str!("../../../../docs/guides/containers.md");
 const RECOVERY: &str = include_str!("../../../../docs/reference/recovery-reference.md");
 const COMPOSE: &str = include_str!("../../../../docker-compose.yml");
 
@@ -127,10 +127,11 @@ fn kubernetes_container_starts_and_passes_its_probes() {
     let env = TestEnv::embedded().with("LSEQ_SERVE_PASSWORD", "secret");
     env.ok(&["create", "orders"]);
     let arguments = arguments(KUBERNETES);
-    for port in PORTS {
-        assert!(arguments.iter().any(|word| word.ends_with(&format!("=0.0.0.0:{port}"))), "{port}");
-        assert!(KUBERNETES.contains(&format!("containerPort: {port}}}")), "{port}");
-        assert!(KUBERNETES.contains(&format!("port: {port}, targetPort")), "{port}");
+    let listeners: Vec<_> = arguments.iter().filter(|word| word.contains("0.0.0.0")).collect();
+    assert_eq!(listeners, [&"--http=0.0.0.0:7080"]);
+    for port in ["{name: http, containerPort: 7080}", "{name: http, port: 7080, targetPort: http}"]
+    {
+        assert!(KUBERNETES.contains(port), "{port}");
     }
     let help = env.ok(&["--help"]) + &env.ok(&["serve", "--help"]);
     for variable in [KUBERNETES, JOB].into_iter().flat_map(|file| values(file, "- {name: LSEQ")) {
@@ -204,8 +205,6 @@ fn documented_container_commands_work() {
     let served = Served::start_exactly(env.command(&[]), command.split(' '));
     let allocate = "POST /v1/sequences/orders/ids";
     assert_eq!(Client::connect(served.http).http(allocate, "secret").0, 200);
-    let compose = "docker compose --profile serve ";
-    assert_eq!(values(MANUAL, compose), values(COMPOSE, &format!("#   {compose}")));
 }
 
 #[test]
