@@ -2,6 +2,7 @@
 
 mod sources;
 
+use std::collections::BTreeSet;
 use std::process::{Command, Stdio};
 use std::time::Instant;
 
@@ -12,7 +13,7 @@ use crate::databases::Databases;
 use crate::{interrupt, out};
 
 /// The suite that must catch a mutation.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 enum CaughtBy {
     /// The sequence simulation.
     Simulation,
@@ -111,7 +112,8 @@ const MUTATIONS: [(&str, CaughtBy); 70] = [
 #[derive(clap::Args)]
 #[command(after_help = "\
 Each mutation is a patch in xtask/mutations, applied to a copy of the sources in target/mutations.
-The run fails if a mutation survives or its patch no longer applies.")]
+The run fails if a mutation survives, if its patch no longer applies, or if the tests that caught it
+also fail without it.")]
 pub(crate) struct Options {
     /// Run only this mutation (repeatable)
     #[arg(long = "bug", value_name = "BUG")]
@@ -129,41 +131,53 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     }
     let is_chosen =
         |name: &str| options.bugs.is_empty() || options.bugs.iter().any(|bug| bug == name);
-    let bugs = MUTATIONS.iter().filter(|(name, _)| is_chosen(name));
+    let chosen: Vec<_> = MUTATIONS.into_iter().filter(|(name, _)| is_chosen(name)).collect();
     let sources = Sources::copy()?;
+    judge(&chosen, options.seeds, |bug, by, seeds| match bug {
+        Some(bug) => sources.with(bug, |sources| by.run(sources, seeds)),
+        None => by.run(&sources, seeds),
+    })
+}
+
+/// How a suite failed.
+struct Failure {
+    description: String,
+    /// The seed, if the suite is a simulation.
+    seed: Option<u32>,
+}
+
+/// Runs each suite with each of its mutations, and then with none. Without that control run, a suite
+/// that always fails would seem to catch every mutation.
+fn judge(
+    mutations: &[(&str, CaughtBy)],
+    seeds: u32,
+    mut run: impl FnMut(Option<&str>, CaughtBy, u32) -> anyhow::Result<Option<Failure>>,
+) -> anyhow::Result<()> {
+    let suites: BTreeSet<_> = mutations.iter().map(|(_, by)| *by).collect();
     let mut survivors = Vec::new();
-    for (name, by) in bugs {
-        interrupt::check()?;
-        let began = Instant::now();
-        let caught = sources.with(name, |sources| match by {
-            CaughtBy::Simulation => simulate(sources, name, &[], options.seeds),
-            CaughtBy::RollbackSimulation => {
-                simulate(sources, name, &["--rollbacks"], options.seeds)
-            }
-            CaughtBy::KeySimulation => simulate(sources, name, &["--keys"], options.seeds),
-            CaughtBy::CrashSimulation => simulate(sources, name, &["--crashes"], options.seeds),
-            CaughtBy::LeaseSimulation => simulate(sources, name, &["--leases"], options.seeds),
-            CaughtBy::RuleTests => {
-                // The examples are not built here, so their tests would fail without any mutation.
-                let arguments = ["lamport-seq", "--test", "core", "--", "--skip", "examples::"];
-                test(sources, name, &arguments)
-            }
-            CaughtBy::StatementTests => {
-                test(sources, name, &["lamport-seq", "--lib", "store::cql"])
-            }
-            CaughtBy::AnalysisTests => {
-                test(sources, name, &["lamport-seq-migrate", "--lib", "source::analysis"])
-            }
-            CaughtBy::Migrations => migrate(sources, name),
-        })?;
-        let took = began.elapsed().as_secs();
-        match caught {
-            Some(how) => out::result(format_args!("{name:36} caught in {took:>3} s: {how}")),
-            None => {
-                out::result(format_args!("{name:36} SURVIVED after {took} s"));
-                survivors.push(*name);
+    for suite in suites {
+        // The control run comes last, so that it can stop at the highest seed that failed.
+        let mut last_seed = 0;
+        for (name, _) in mutations.iter().filter(|(_, by)| *by == suite) {
+            interrupt::check()?;
+            let began = Instant::now();
+            let failure = run(Some(name), suite, seeds).with_context(|| (*name).to_owned())?;
+            let took = began.elapsed().as_secs();
+            match failure {
+                Some(Failure { description, seed }) => {
+                    out::result(format_args!("{name:36} caught in {took:>3} s: {description}"));
+                    last_seed = last_seed.max(seed.unwrap_or_default());
+                }
+                None => {
+                    out::result(format_args!("{name:36} SURVIVED after {took} s"));
+                    survivors.push(*name);
+                }
             }
         }
+        if let Some(Failure { description, .. }) = run(None, suite, last_seed + 1)? {
+            bail!("{suite:?} also fails without a mutation, so fix that first: {description}");
+        }
+        out::result(format_args!("{suite:?} passes without a mutation"));
     }
     if !survivors.is_empty() {
         bail!("not caught: {}", survivors.join(", "));
@@ -171,34 +185,55 @@ pub(crate) fn run(options: &Options) -> anyhow::Result<()> {
     Ok(())
 }
 
+impl CaughtBy {
+    /// Runs the suite and returns its first failure, if any.
+    fn run(self, sources: &Sources, seeds: u32) -> anyhow::Result<Option<Failure>> {
+        match self {
+            Self::Simulation => simulate(sources, &[], seeds),
+            Self::RollbackSimulation => simulate(sources, &["--rollbacks"], seeds),
+            Self::KeySimulation => simulate(sources, &["--keys"], seeds),
+            Self::CrashSimulation => simulate(sources, &["--crashes"], seeds),
+            Self::LeaseSimulation => simulate(sources, &["--leases"], seeds),
+            // The examples are not built here, so their tests would fail without any mutation.
+            Self::RuleTests => {
+                test(sources, &["lamport-seq", "--test", "core", "--", "--skip", "examples::"])
+            }
+            Self::StatementTests => test(sources, &["lamport-seq", "--lib", "store::cql"]),
+            Self::AnalysisTests => {
+                test(sources, &["lamport-seq-migrate", "--lib", "source::analysis"])
+            }
+            Self::Migrations => migrate(sources),
+        }
+    }
+}
+
 /// Runs the simulation and returns the first violation, if any.
-fn simulate(
-    sources: &Sources,
-    bug: &str,
-    arguments: &[&str],
-    seeds: u32,
-) -> anyhow::Result<Option<String>> {
+fn simulate(sources: &Sources, arguments: &[&str], seeds: u32) -> anyhow::Result<Option<Failure>> {
     let package = "lamport-seq-simulate";
     let mut command = sources.cargo("run");
     command
         .args(["--quiet", "--package", package, "--", "--seeds", &seeds.to_string()])
         .args(arguments);
     let output = command.stdout(Stdio::null()).output().context("cannot run cargo")?;
-    let printed = String::from_utf8_lossy(&output.stderr);
-    let violation = printed.lines().find(|line| line.starts_with("seed "));
-    match violation {
-        _ if output.status.success() => Ok(None),
-        Some(violation) => Ok(Some(violation.chars().take(150).collect())),
-        None => bail!("{bug}: {printed}"),
+    if output.status.success() {
+        return Ok(None);
     }
+    let printed = String::from_utf8_lossy(&output.stderr);
+    violation(&printed).map(Some).with_context(|| printed.into_owned())
+}
+
+/// Finds the simulator's line that starts with the failed seed.
+fn violation(printed: &str) -> Option<Failure> {
+    let line = printed.lines().find(|line| line.starts_with("seed "))?;
+    let seed = line.split(|c: char| !c.is_ascii_digit()).find(|digits| !digits.is_empty())?;
+    Some(Failure { description: line.chars().take(150).collect(), seed: Some(seed.parse().ok()?) })
 }
 
 /// Runs migration tests and returns the first failing test, if any.
-fn migrate(sources: &Sources, bug: &str) -> anyhow::Result<Option<String>> {
+fn migrate(sources: &Sources) -> anyhow::Result<Option<Failure>> {
     // Try SQLite first, because it needs no server.
     if let Some(failure) = test(
         sources,
-        bug,
         &["lamport-seq-cli", "--test", "cli", "--", "migrate::random", "migrate::sqlite"],
     )? {
         return Ok(Some(failure));
@@ -215,20 +250,16 @@ fn migrate(sources: &Sources, bug: &str) -> anyhow::Result<Option<String>> {
         "migrate::random",
         "migrate::mariadb",
     ];
-    first_failure(command, bug, &arguments)
+    first_failure(command, &arguments)
 }
 
-fn test(sources: &Sources, bug: &str, arguments: &[&str]) -> anyhow::Result<Option<String>> {
-    first_failure(sources.cargo("test"), bug, arguments)
+fn test(sources: &Sources, arguments: &[&str]) -> anyhow::Result<Option<Failure>> {
+    first_failure(sources.cargo("test"), arguments)
 }
 
 /// Runs `cargo test` and returns the first failing test, if any. `arguments` starts with the
 /// package.
-fn first_failure(
-    mut command: Command,
-    bug: &str,
-    arguments: &[&str],
-) -> anyhow::Result<Option<String>> {
+fn first_failure(mut command: Command, arguments: &[&str]) -> anyhow::Result<Option<Failure>> {
     command.args(["--quiet", "--all-features", "--package"]).args(arguments);
     let output = command.output().context("cannot run cargo")?;
     let printed = String::from_utf8_lossy(&output.stdout);
@@ -237,8 +268,8 @@ fn first_failure(
     });
     match named {
         _ if output.status.success() => Ok(None),
-        Some(test) => Ok(Some(format!("test {test}"))),
-        None => bail!("{bug}: {}", String::from_utf8_lossy(&output.stderr)),
+        Some(test) => Ok(Some(Failure { description: format!("test {test}"), seed: None })),
+        None => bail!("{}", String::from_utf8_lossy(&output.stderr)),
     }
 }
 
@@ -246,6 +277,23 @@ fn first_failure(
 mod tests {
     use super::*;
     use crate::paths;
+
+    /// Judges one mutation with a simulation that fails at the given seeds, with and without it.
+    fn verdict(mutated: Option<u32>, unchanged: Option<u32>) -> Result<(), String> {
+        let verdict = judge(&[("bug", CaughtBy::Simulation)], 100, |bug, _, seeds| {
+            let seed = if bug.is_some() { mutated } else { unchanged };
+            let seed = seed.filter(|seed| *seed < seeds);
+            Ok(seed.and_then(|seed| violation(&format!("seed {seed}: ID 3 was issued twice"))))
+        });
+        verdict.map_err(|error| error.to_string())
+    }
+
+    #[test]
+    fn a_failure_counts_only_if_the_mutation_caused_it() {
+        assert_eq!(verdict(Some(42), None), Ok(()));
+        assert_eq!(verdict(None, None).unwrap_err(), "not caught: bug");
+        assert!(verdict(Some(42), Some(42)).unwrap_err().contains("also fails without a mutation"));
+    }
 
     #[test]
     fn every_patch_is_listed_and_applies() {
