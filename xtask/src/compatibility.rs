@@ -2,7 +2,7 @@
 
 pub(crate) mod matrix;
 pub(crate) mod scylladb;
-mod subset;
+pub(crate) mod subset;
 pub(crate) mod upgrade;
 
 use std::fmt::Display;

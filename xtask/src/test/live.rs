@@ -1,14 +1,14 @@
 //! The test suites that need a Cassandra cluster.
 
-use std::collections::BTreeSet;
 use std::process::Command;
 
 use anyhow::ensure;
 
 use crate::cluster::{self, BackendKind, CONTACT_POINTS, ClusterSpec, Guard};
+use crate::compatibility::subset::Subset;
 use crate::databases::Databases;
 use crate::soak::Soak;
-use crate::{cargo, exec, paths, step};
+use crate::{cargo, paths, step};
 
 /// The path of xtask, through which tests kill, pause and restart nodes.
 pub(crate) const XTASK: &str = "LSEQ_TEST_XTASK";
@@ -21,13 +21,9 @@ const TESTS_PER_CLUSTER: usize = 25;
 /// Runs the tests that need a healthy cluster.
 pub(super) fn healthy(cluster: &mut Guard, skipped: &mut Vec<String>) -> anyhow::Result<usize> {
     let databases = Databases::find()?;
-    let mut list = tests(cluster, "live", 1, skipped)?;
-    list.args(OTHER_LIVE_SUITES.iter().flat_map(|suite| ["--skip", suite])).arg("--list");
-    let list = exec::capture(&mut list, cargo::BUILD_TIMEOUT)?;
-    let names: BTreeSet<_> = list.lines().filter_map(|line| line.strip_suffix(": test")).collect();
-    ensure!(!names.is_empty(), "no tests were found");
+    let all = Subset::listed_by(tests(cluster, "live", 1, skipped)?, &["live"])?;
     let mut passed = 0;
-    for batch in Vec::from_iter(names).chunks(TESTS_PER_CLUSTER) {
+    for batch in all.into_names().chunks(TESTS_PER_CLUSTER) {
         let mut command = cargo::ignored_tests("--exact", 4);
         command.args(batch).env(XTASK, std::env::current_exe()?).envs(databases.variables.clone());
         if let Some(hosts) = cluster::external() {
