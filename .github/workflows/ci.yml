@@ -11,7 +11,7 @@ permissions:
 
 env:
   CARGO_TERM_COLOR: never
-  # Must match release.yml, so that the gate tests the compiler that builds releases.
+  # Must match release.yml and the Dockerfile, so that the gate tests the compiler that builds releases.
   RUSTUP_TOOLCHAIN: 1.95.0
 
 jobs:
@@ -46,6 +46,15 @@ jobs:
       - run: git config --global --add safe.directory "$PWD"
       - run: cargo xtask test ${{ matrix.suite }}
 
+  # The manual's commands, on the official base images.
+  containers:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v6
+      - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
+      - run: cargo xtask containers
+
   msrv:
     runs-on: ubuntu-24.04
     steps:
@@ -63,9 +72,7 @@ jobs:
           fetch-depth: 0
       - run: rustup toolchain install "$RUSTUP_TOOLCHAIN" --profile minimal
       - run: cargo install --locked cargo-semver-checks
-      - run: cargo semver-checks --release-type minor --all-features --baseline-rev 2076d05 --package lamport-seq
-      - run: cargo semver-checks --release-type minor --all-features --baseline-rev ee61f33 --workspace --exclude lamport-seq-cli
-      - run: cargo semver-checks --release-type minor --all-features --baseline-rev 4e7dc60d --workspace --exclude lamport-seq-cli
+      - run: cargo xtask semver
 
   advisories:
     runs-on: ubuntu-24.04

@@ -1,11 +1,11 @@
-//! Development tasks, run as `cargo xtask <command>`: test servers, live tests and fault injection.
+//! Development tasks, run as `cargo xtask <command>`: test servers, checks and benchmarks.
 
 mod cargo;
 mod clients;
 mod cluster;
-mod compare;
 mod compatibility;
 mod conda;
+mod containers;
 mod daemon;
 mod databases;
 mod exec;
@@ -21,6 +21,7 @@ mod paths;
 mod process;
 mod regions;
 mod scan_bench;
+mod scripts;
 mod server;
 mod soak;
 mod step;
@@ -58,12 +59,6 @@ enum Command {
     Scylladb(compatibility::scylladb::Options),
     /// Check that clients keep working while two datacenters are partitioned
     Regions(regions::Options),
-    /// Compare the data scan of `lseq doctor` with `SELECT max(id)`; requires GNU time
-    ScanBench(scan_bench::Options),
-    /// Measure the memory, speed and metrics of a server under many keys; requires Linux
-    KeyBench(key_bench::Options),
-    /// Compare the throughput of two `lseq` binaries in alternating runs of `lseq bench`
-    Compare(compare::Options),
     /// Apply each mutation in turn and check that the tests catch it
     #[command(alias = "planted-bugs")]
     Mutations(mutations::Options),
@@ -71,6 +66,14 @@ enum Command {
     Soak(soak::Options),
     /// Request IDs for many keys from three servers under faults and check the responses
     KeySoak(soak::keys::Options),
+    /// Run the commands of docs/guides/containers.md; requires Docker and their ports
+    Containers,
+    #[command(flatten)]
+    Script(scripts::Script),
+    /// Compare the data scan of `lseq doctor` with `SELECT max(id)`; requires GNU time
+    ScanBench(scan_bench::Options),
+    /// Measure the memory, speed and metrics of a server under many keys; requires Linux
+    KeyBench(key_bench::Options),
     /// Run the job that a `soak --leases` client executes under its lease
     #[command(hide = true)]
     SoakWork(soak::work::Work),
@@ -95,7 +98,8 @@ fn main() -> ExitCode {
         Command::Regions(options) => regions::run(&options),
         Command::ScanBench(options) => scan_bench::run(&options),
         Command::KeyBench(options) => key_bench::run(&options),
-        Command::Compare(options) => compare::run(&options),
+        Command::Containers => containers::run(),
+        Command::Script(script) => script.run(),
         Command::Mutations(options) => mutations::run(&options),
         Command::Soak(options) => soak::run(&options),
         Command::KeySoak(options) => soak::keys::run(&options),

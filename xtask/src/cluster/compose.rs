@@ -19,6 +19,8 @@ use crate::{exec, paths};
 
 /// A separate project name keeps a cluster started with `docker compose up` untouched.
 const PROJECT: &str = "lseq-test";
+/// Docker keeps the subnet of a stopped project, so this one differs from the default.
+const SUBNET: &str = "10.213.79";
 /// The number of Cassandra services in `docker-compose.yml`.
 pub(crate) const MAX_NODES: u8 = 3;
 /// The certificate directory inside a container.
@@ -54,6 +56,7 @@ impl Compose {
         command
             .args(&self.program[1..])
             .args(["--project-name", PROJECT, "--file", "docker-compose.yml"])
+            .env("LSEQ_SUBNET", SUBNET)
             .current_dir(paths::workspace());
         if override_file().exists() {
             command.arg("--file").arg(override_file());

@@ -1,0 +1,146 @@
+//! Commands that only start another program, so that `cargo xtask --help` lists every check.
+
+use std::ffi::OsString;
+use std::os::unix::process::CommandExt as _;
+use std::process::Command;
+
+use anyhow::Context as _;
+
+use crate::cluster::Version;
+use crate::{cargo, exec, paths};
+
+/// The commit of the last release.
+const LAST_RELEASE: &str = "cfbf7b04";
+
+/// The top of each script names the tools that it needs.
+#[derive(clap::Subcommand)]
+pub(crate) enum Script {
+    /// Check the Rust API against the last release; requires cargo-semver-checks
+    Semver(Arguments),
+    /// Run a fuzz target (TARGET); requires a nightly compiler and cargo-fuzz
+    Fuzz(Arguments),
+    /// Validate the Kubernetes manifests and test the alert rules
+    Packaging,
+    /// Lint and test the Java client and the Spring Boot starter (LSEQ)
+    JavaCheck(Arguments),
+    /// Run the Spring Boot example while its servers are killed (LSEQ)
+    JavaFailover(Arguments),
+    /// Lint and test the Python client (LSEQ)
+    PythonCheck(Arguments),
+    /// Migrate a Hibernate and a Django application while they write (LSEQ)
+    MigrationApps(Arguments),
+    /// Migrate a Django application with the manual's commands (LSEQ)
+    DjangoGuide(Arguments),
+    /// Migrate a Spring Boot application with the manual's commands (LSEQ)
+    SpringGuide(Arguments),
+    /// Test or measure the Python client (bench|compare|matrix|outage LSEQ, or fuzz)
+    PythonTools(Arguments),
+    /// Measure the Java client (LSEQ cost|compare|wait|outage|balancers)
+    JavaBench(Arguments),
+    /// Measure the time per buffered ID in Rust
+    HotPathBench(Arguments),
+    /// Compare `lseq serve` with redis-server (LSEQ)
+    RedisBench(Arguments),
+    /// Compare one shared Redis connection with 64 connections (LSEQ STORE)
+    ConnectionBench(Arguments),
+    /// Compare the commit log modes of single nodes (HOST...); requires the JARs that
+    /// `cluster up --backend maven` downloads
+    CommitLogBench(Arguments),
+}
+
+#[derive(clap::Args)]
+pub(crate) struct Arguments {
+    /// Passed on unchanged. LSEQ is the path of an lseq binary
+    #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
+    arguments: Vec<OsString>,
+}
+
+impl Script {
+    /// Replaces this process with the program, and returns only on failure.
+    pub(crate) fn run(&self) -> anyhow::Result<()> {
+        let mut command = self.command();
+        Err(command.exec()).with_context(|| format!("cannot run `{}`", exec::display(&command)))
+    }
+
+    fn command(&self) -> Command {
+        let (mut command, given) = match self {
+            Self::Semver(given) => (semver(), given),
+            Self::Fuzz(given) => (fuzz(), given),
+            Self::Packaging => return script("packaging/check"),
+            Self::JavaCheck(given) => (script("clients/java/check"), given),
+            Self::JavaFailover(given) => (script("clients/java/failover"), given),
+            Self::PythonCheck(given) => (script("clients/python/check"), given),
+            Self::MigrationApps(given) => (python("xtask/migration-apps/run.py"), given),
+            Self::DjangoGuide(given) => (python("xtask/migration-apps/django_guide.py"), given),
+            Self::SpringGuide(given) => (python("xtask/migration-apps/spring_guide.py"), given),
+            Self::PythonTools(given) => (script("clients/python/tools/run"), given),
+            Self::JavaBench(given) => (script("clients/java/bench/run"), given),
+            Self::HotPathBench(given) => {
+                (cargo::command(&["bench", "-p", "lamport-seq-bench", "--bench=hot_path"]), given)
+            }
+            Self::RedisBench(given) => (python("xtask/redis-bench/versus_redis.py"), given),
+            Self::ConnectionBench(given) => {
+                (python("xtask/redis-bench/shared_connection.py"), given)
+            }
+            Self::CommitLogBench(given) => (java("xtask/commit-log-bench/Writes.java"), given),
+        };
+        command.args(&given.arguments);
+        command
+    }
+}
+
+fn semver() -> Command {
+    let mut command = cargo::command(&["semver-checks", "--baseline-rev", LAST_RELEASE]);
+    command.args(["--release-type=minor", "--all-features"]);
+    command.args(["--workspace", "--exclude=lamport-seq-cli"]);
+    command
+}
+
+fn fuzz() -> Command {
+    let mut command = Command::new("rustup");
+    command.args(["run", "nightly", "cargo", "fuzz", "run", "--fuzz-dir=verification/fuzz"]);
+    command.current_dir(paths::workspace());
+    command
+}
+
+fn script(path: &str) -> Command {
+    Command::new(paths::workspace().join(path))
+}
+
+fn python(path: &str) -> Command {
+    let mut command = Command::new("python3");
+    command.arg(paths::workspace().join(path));
+    command
+}
+
+fn java(path: &str) -> Command {
+    let jars = format!("cassandra-all-{}/*", Version::default().release());
+    let mut command = Command::new("java");
+    command.arg("-cp").arg(paths::cluster_dir().join(jars)).arg(paths::workspace().join(path));
+    command
+}
+
+#[cfg(test)]
+mod tests {
+    use std::path::Path;
+
+    use clap::{FromArgMatches as _, Subcommand as _};
+
+    use super::*;
+
+    #[test]
+    fn every_script_exists() {
+        let parser = Script::augment_subcommands(clap::Command::new("xtask"));
+        let mut found = 0;
+        for name in parser.get_subcommands().map(clap::Command::get_name) {
+            let matches = parser.clone().get_matches_from(["xtask", name]);
+            let command = Script::from_arg_matches(&matches).unwrap().command();
+            let script = Path::new(command.get_args().last().unwrap_or(command.get_program()));
+            if script.is_absolute() {
+                assert!(script.is_file(), "{name}: {}", script.display());
+                found += 1;
+            }
+        }
+        assert!(found > 0);
+    }
+}
