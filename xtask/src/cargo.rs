@@ -44,8 +44,12 @@ pub(crate) fn tested_lseq() -> PathBuf {
 
 /// Returns the path of the binary `name` in a build with `profile`.
 pub(crate) fn program(profile: &str, name: &str) -> PathBuf {
-    let target = std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into());
-    paths::workspace().join(target).join(profile).join(name)
+    target_dir().join(profile).join(name)
+}
+
+/// Returns the workspace's build directory.
+pub(crate) fn target_dir() -> PathBuf {
+    paths::workspace().join(std::env::var_os("CARGO_TARGET_DIR").unwrap_or_else(|| "target".into()))
 }
 
 /// Returns a command that runs the ignored tests whose names contain `filter`.

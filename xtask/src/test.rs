@@ -50,7 +50,7 @@ impl Options {
 /// The suites in execution order. `Sources` and all later suites need servers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, ValueEnum)]
 enum Suite {
-    /// Clippy, rustdoc, feature combinations and packaging
+    /// Clippy, rustdoc, feature combinations, packaging and the fuzz targets
     Lints,
     /// The workspace tests on optimized code, which needs a second build of everything
     Optimized,

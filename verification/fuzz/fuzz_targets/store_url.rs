@@ -6,7 +6,7 @@ use lamport_seq::__private::text::is_hidden;
 use lamport_seq::store::cql::CqlOptions;
 
 libfuzzer_sys::fuzz_target!(|text: &str| {
-    drop(lamport_seq::__private::text::duration(text));
+    let _ = lamport_seq::__private::text::duration(text);
     if let Ok(url) = address(text) {
         // Invisible characters are only accepted in the name of an existing file.
         assert!(!url.chars().any(is_hidden), "{url:?}");
