@@ -28,8 +28,8 @@ pub(crate) struct Context {
     pub(crate) file: OnceCell<Config>,
     /// The first connection to the configured store.
     pub(crate) connection: OnceCell<Connection>,
-    /// The `--source` option of a migration step, which suggested steps repeat.
-    pub(crate) source: OnceCell<String>,
+    /// The `--source` options of a migration step, which suggested steps repeat.
+    pub(crate) source: OnceCell<Vec<String>>,
 }
 
 impl Context {

@@ -81,10 +81,12 @@ pub(crate) fn on_the_same_store(hint: &str, context: &Context) -> String {
     let watermarks = watermarks.map(|flag| format!("{} ", shell_word(&flag)));
     let options: String = [store, config].into_iter().flatten().chain(watermarks).collect();
     let mut hint = hint.to_owned();
-    if let Some(source) = context.source.get() {
-        for step in ["discover", "seed", "fence", "rollback"] {
+    if let Some(urls) = context.source.get() {
+        let sources: Vec<_> =
+            urls.iter().map(|url| format!(" --source {}", shell_word(url))).collect();
+        for step in ["discover", "seed", "fence", "extend", "cutover", "rollback"] {
             let step = format!("`lseq migrate {step}");
-            hint = hint.replace(&step, &format!("{step} --source {}", shell_word(source)));
+            hint = hint.replace(&step, &format!("{step}{}", sources.concat()));
         }
     }
     hint.replace("`lseq ", &format!("`lseq {options}"))

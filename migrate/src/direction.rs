@@ -52,6 +52,12 @@ impl Direction {
         }
     }
 
+    /// Returns the first ID from `from` on that is a whole number of increments away from `value`.
+    pub(crate) fn align(self, from: i64, value: i64, increment: i64) -> i64 {
+        let ahead = (i128::from(value) - i128::from(from)) * i128::from(self.unit());
+        self.after(from, ahead.rem_euclid(increment.into()).try_into().unwrap_or(u64::MAX))
+    }
+
     /// Counts the IDs after `from`, up to and including `to`.
     pub(crate) fn distance(self, from: i64, to: i64) -> u64 {
         if self.is_beyond(to, from) { to.abs_diff(from) } else { 0 }
@@ -74,6 +80,8 @@ mod tests {
             assert_eq!(direction.after(sign * 3, 4), sign * 7);
             assert_eq!(direction.distance(sign * 3, sign * 7), 4);
             assert_eq!(direction.distance(sign * 7, sign * 3), 0);
+            assert_eq!(direction.align(sign * 100, sign * 7, sign * 5), sign * 102);
+            assert_eq!(direction.align(sign * 102, sign * 7, sign * 5), sign * 102);
         }
     }
 

@@ -2,8 +2,6 @@
 
 use std::fmt;
 
-use crate::supply::Supply;
-
 /// An error that aborted a migration step.
 #[derive(Debug, thiserror::Error)]
 #[error("{message}")]
@@ -12,6 +10,7 @@ pub struct Error {
     message: String,
     hint: Option<String>,
     source: Option<Box<dyn std::error::Error + Send + Sync>>,
+    is_busy: bool,
 }
 
 /// The category of an [`Error`].
@@ -46,7 +45,7 @@ impl Error {
     }
 
     pub(crate) fn new(kind: ErrorKind, message: impl Into<String>) -> Self {
-        Self { kind, message: message.into(), hint: None, source: None }
+        Self { kind, message: message.into(), hint: None, source: None, is_busy: false }
     }
 
     pub(crate) fn invalid(message: impl Into<String>) -> Self {
@@ -61,15 +60,26 @@ impl Error {
         Self::new(ErrorKind::Unavailable, message)
     }
 
+    /// Reports that a lock was not granted and nothing was changed, so the attempt can be repeated.
+    pub(crate) fn busy() -> Self {
+        let message = "the statement timed out, possibly waiting for a lock: end the blocking \
+            transaction, or increase --timeout";
+        Self { is_busy: true, ..Self::refused(message) }
+    }
+
+    pub(crate) fn is_busy(&self) -> bool {
+        self.is_busy
+    }
+
     /// Converts a failure that affects the whole store.
     pub(crate) fn from_store(error: &lamport_seq::Error) -> Self {
         let kind = if error.is_retryable() { ErrorKind::Unavailable } else { ErrorKind::Refused };
         Self { hint: error.hint(), ..Self::new(kind, with_cause(error)) }
     }
 
-    /// Prefixes the message with the affected columns.
-    pub(crate) fn about(mut self, supply: &Supply) -> Self {
-        self.message = format!("{supply}: {}", self.message);
+    /// Prefixes the message with the affected columns or shard.
+    pub(crate) fn about(mut self, what: impl fmt::Display) -> Self {
+        self.message = format!("{what}: {}", self.message);
         self
     }
 

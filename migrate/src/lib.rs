@@ -57,8 +57,13 @@ pub use self::supply::{ColumnPath, CounterPath, Fence, Supply};
 /// Items for `lseq`. They are not covered by the compatibility policy.
 #[doc(hidden)]
 pub mod __private {
-    pub use crate::rules::{Decisions, assumptions, is_enforced, other_generators, tables};
-    pub use crate::steps::{discover_with, extend_with};
+    pub use crate::plan::{Rows, is_clock};
+    pub use crate::rules::{Decisions, assumptions, is_enforced, tables};
+    pub use crate::source::{connect_shards, locks};
+    pub use crate::steps::{
+        Extended, Headroom, add_headroom, cutover_idle, discover_with, extend_with, is_low,
+        rollback_warnings,
+    };
     pub use crate::watermarks::SqlWatermarks;
 }
 

@@ -38,6 +38,11 @@ impl Supply {
         self.counter.iter().map(|counter| &counter[..]).chain(columns)
     }
 
+    /// Returns whether the supplies have a counter or column in common.
+    pub(crate) fn overlaps(&self, other: &Self) -> bool {
+        self.paths().any(|path| other.paths().any(|own| own == path))
+    }
+
     /// Returns whether this supply includes the counter and all columns of `found`.
     pub(crate) fn covers(&self, found: &Self) -> bool {
         let counter = found.counter.is_none() || found.counter == self.counter;

@@ -55,6 +55,8 @@ pub enum Suggestion<'a> {
     Seed(&'a Path),
     SeedAdopting(&'a Path),
     Fence(&'a Path),
+    Extend(&'a Path),
+    CutOverIdle(&'a Path),
     RollBack(&'a Path),
 }
 
@@ -120,6 +122,8 @@ impl Suggestion<'_> {
             Self::Seed(plan) => step("seed", plan),
             Self::SeedAdopting(plan) => step("seed --adopt", plan),
             Self::Fence(plan) => step("fence", plan),
+            Self::Extend(plan) => step("extend", plan),
+            Self::CutOverIdle(plan) => step("cutover --idle --measure TIME", plan),
             Self::RollBack(plan) => step("rollback", plan),
         };
         format!("lseq {arguments}")

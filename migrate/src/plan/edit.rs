@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text::{self, atomic_write};
+use lamport_seq::SequenceName;
 use toml_edit::{Array, DocumentMut, Item, Table};
 
 use super::{MAX_PLAN_BYTES, Plan, Planned, Review, SeedRecord, Seeded, file};
 use crate::error::Error;
+use crate::supply::ColumnPath;
 
 /// Earlier releases locate `[seeded]` by this exact comment.
 const SEEDED_COMMENT: &str = "# Written by `lseq migrate seed`: where the sequences live. Every \
@@ -17,10 +19,11 @@ type EditResult<T = ()> = Result<T, Box<dyn std::error::Error>>;
 
 impl Plan {
     /// Appends the entries of `added` to `[sequences]`, each preceded by its remarks as comments,
-    /// and its new `ignored` and `independent` names to `[scope]`.
+    /// its new `ignored` and `independent` names to `[scope]`, and `columns` to existing entries.
     pub(crate) fn add(
         &mut self,
         added: &Self,
+        columns: &[(SequenceName, ColumnPath)],
         review: &Review,
         timeout: Duration,
     ) -> Result<(), Error> {
@@ -31,16 +34,26 @@ impl Plan {
             ("ignored", new(&added.scope.ignored, &self.scope.ignored)),
             ("independent", new(&added.independent, &self.independent)),
         ];
-        if added.sequences.is_empty() && lists.iter().all(|(_, names)| names.is_empty()) {
+        let has_names = lists.iter().any(|(_, names)| !names.is_empty());
+        if added.sequences.is_empty() && columns.is_empty() && !has_names {
             return Ok(());
         }
-        let sequences = [&self.sequences[..], &added.sequences].concat();
-        let entries = format!("\n{}", file::sequences(&added.sequences, &review.remarks));
+        let mut sequences = [&self.sequences[..], &added.sequences].concat();
+        for planned in &mut sequences {
+            let own = columns.iter().filter(|(name, _)| *name == planned.name);
+            planned.supply.columns.extend(own.map(|(_, column)| column.clone()));
+        }
+        let entries = format!("\n{}", file::sequences(added, &review.remarks));
         let edit = |document: &mut DocumentMut| {
             for (key, names) in lists.iter().filter(|(_, names)| !names.is_empty()) {
                 let list = table(document, "scope")?.entry(key);
                 let list = list.or_insert_with(|| toml_edit::value(Array::new()));
                 list.as_array_mut().ok_or("not an array")?.extend(names);
+            }
+            for (name, column) in columns {
+                let entry = table(document, "sequences")?.get_mut(name.as_str());
+                let list = entry.and_then(|entry| entry.get_mut("columns")?.as_array_mut());
+                list.ok_or("add the new columns by hand")?.push(Array::from_iter(column));
             }
             append(table(document, "sequences")?, &entries)?;
             *document = review.without_answered(&document.to_string()).parse()?;
@@ -51,6 +64,7 @@ impl Plan {
                 .with_hint("check that the plan is a writable file, then retry")
         })?;
         self.sequences = sequences;
+        self.details.extend(added.details.clone());
         self.scope.ignored.clone_from(&added.scope.ignored);
         self.independent.clone_from(&added.independent);
         Ok(())
@@ -120,12 +134,16 @@ fn set_seeded(document: &mut DocumentMut, seeded: &Seeded) -> EditResult {
     section["store"] = toml_edit::value(&seeded.store);
     let records = table(section, "sequences")?;
     records.clear();
-    for (name, SeedRecord { identity, last_of_source, start_value, supply }) in &seeded.sequences {
+    for (name, record) in &seeded.sequences {
+        let SeedRecord { identity, last_of_source, start_value, supply, ranges } = record;
         let (name, identity, supply) =
             (file::value(name), file::value(identity), file::value(supply));
         let last = last_of_source.map(|last| format!(", last_of_source = {last}"));
         let start = start_value.map(|start| format!(", start_value = {start}"));
-        let boundary = last.or(start).unwrap_or_default();
+        let mut boundary = last.or(start).unwrap_or_default();
+        if !ranges.is_empty() {
+            boundary = format!("{boundary}, ranges = {ranges:?}");
+        }
         let record = format!("{name} = {{ identity = {identity}, supply = {supply}{boundary} }}");
         append(records, &record)?;
     }

@@ -7,8 +7,8 @@ use lamport_seq::__private::text::{line_at, one_line, visible};
 use lamport_seq::{Definition, SequenceName};
 use serde_json::json;
 
-use super::{Acceptance, Plan, Planned, Review, Scope, Seeded};
-use crate::source::{Identity, Opaque};
+use super::{Acceptance, Details, Plan, Planned, Review, Rows, Scope, Seeded, ShardPosition};
+use crate::source::{CounterTable, Identity, Opaque};
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
 /// The format version of new plans. Version 1 is still readable.
@@ -19,6 +19,9 @@ pub(super) const VERSION: u32 = 2;
 struct File {
     version: u32,
     source: Identity,
+    #[serde(default)]
+    shards: Vec<Identity>,
+    rows: Option<Rows>,
     #[serde(default)]
     scope: ScopeTable,
     /// The entries of a version 1 plan.
@@ -57,6 +60,11 @@ struct Entry {
     #[serde(default)]
     fence: Fence,
     accepted: Option<String>,
+    counter_table: Option<CounterTable>,
+    #[serde(default)]
+    clock: bool,
+    #[serde(default)]
+    shards: Vec<ShardPosition>,
 }
 
 pub(super) fn parse(text: &str) -> Result<Plan, String> {
@@ -64,7 +72,7 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
         let at = error.span().map_or(0, |span| span.start);
         format!("{}: {}", line_at(text, at), one_line(error.message()))
     })?;
-    let File { version, source, scope, sequence, sequences, seeded, accepted } = file;
+    let File { version, source, shards, rows, scope, sequence, sequences, seeded, accepted } = file;
     if !(1..=VERSION).contains(&version) {
         return Err(format!("unsupported plan version {version}; expected 1 to {VERSION}"));
     }
@@ -78,16 +86,20 @@ pub(super) fn parse(text: &str) -> Result<Plan, String> {
         }
         None => planned(name, entry),
     });
-    let sequences = listed.chain(named).collect::<Result<_, _>>()?;
+    let entries: Vec<(Planned, Details)> = listed.chain(named).collect::<Result<_, _>>()?;
+    let details =
+        entries.iter().map(|(own, details)| (own.name.clone(), details.clone())).collect();
+    let sequences = entries.into_iter().map(|(planned, _)| planned).collect();
     if let Some((label, _)) = accepted.iter().find(|(_, entry)| entry.reason.trim().is_empty()) {
         return Err(format!("[accepted]: the `reason` for {label} is empty: state why it is safe"));
     }
     let ScopeTable { schemas, tables, ignored, independent } = scope;
     let scope = Scope { schemas, tables, ignored };
-    Ok(Plan { seeded, independent, accepted, ..Plan::new(source, scope, sequences) })
+    let plan = Plan { scope, sequences, shards, rows, details, ..Plan::new(source) };
+    Ok(Plan { seeded, independent, accepted, ..plan })
 }
 
-fn planned(name: String, entry: Entry) -> Result<Planned, String> {
+fn planned(name: String, entry: Entry) -> Result<(Planned, Details), String> {
     let name = SequenceName::new(name).map_err(|error| error.to_string())?;
     let increment_by = entry.increment_by.unwrap_or(1);
     let mut definition =
@@ -100,13 +112,14 @@ fn planned(name: String, entry: Entry) -> Result<Planned, String> {
     }
     let definition = definition.build().map_err(|error| format!("sequence `{name}`: {error}"))?;
     let supply = Supply { counter: entry.counter, columns: entry.columns };
-    let Entry { furthest, fence, accepted, .. } = entry;
+    let Entry { furthest, fence, accepted, counter_table, clock, shards, .. } = entry;
     if accepted.as_ref().is_some_and(|text| text.trim().is_empty()) {
         return Err(format!(
             "sequence `{name}`: `accepted` is empty: state a reason or remove the key"
         ));
     }
-    Ok(Planned { name, definition, furthest, supply, fence, accepted })
+    let details = Details { shards, counter_table, is_clock: clock };
+    Ok((Planned { name, definition, furthest, supply, fence, accepted }, details))
 }
 
 /// Renders a new plan, with the items that need review first.
@@ -115,19 +128,24 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
     for line in review.summary(plan) {
         comment(&mut text, &line);
     }
-    let (Identity { kind, identity }, Scope { schemas, tables, ignored }) =
-        (&plan.source, &plan.scope);
+    let identity = |Identity { kind, identity }: &Identity| {
+        format!("{{ kind = {}, identity = {} }}", value(kind), value(identity))
+    };
     // Writing to a string does not fail.
-    let _ = write!(
-        text,
-        "\nversion = {VERSION}\nsource = {{ kind = {}, identity = {} }}\n\n[scope]\nschemas = \
-         {}\ntables = {}\nignored = {}\n",
-        value(kind),
-        value(identity),
-        value(schemas),
-        value(tables),
-        value(ignored)
-    );
+    let _ = writeln!(text, "\nversion = {VERSION}\nsource = {}", identity(&plan.source));
+    if !plan.shards.is_empty() {
+        let shards: Vec<_> = plan.shards.iter().map(identity).collect();
+        let _ = writeln!(text, "shards = [\n    {},\n]", shards.join(",\n    "));
+    }
+    text += match plan.rows {
+        Some(Rows::Stay) => "rows = \"stay\"\n",
+        Some(Rows::Move) => "rows = \"move\"\n",
+        None => "",
+    };
+    let Scope { schemas, tables, ignored } = &plan.scope;
+    let [schemas, tables, ignored] = [schemas, tables, ignored].map(value);
+    let _ =
+        writeln!(text, "\n[scope]\nschemas = {schemas}\ntables = {tables}\nignored = {ignored}");
     if !plan.independent.is_empty() {
         let _ = writeln!(text, "independent = {}", value(&plan.independent));
     }
@@ -139,7 +157,7 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
         comment(&mut text, line);
     }
     text.push_str("\n[sequences]\n");
-    text += &sequences(&plan.sequences, &review.remarks);
+    text += &sequences(plan, &review.remarks);
     if !review.routines.is_empty() {
         text.push('\n');
         comment(&mut text, "Review each routine below, then put its line under [accepted].");
@@ -151,17 +169,17 @@ pub(crate) fn render(plan: &Plan, review: &Review) -> String {
 }
 
 /// Renders the entries that have review notes, each below its notes, followed by the rest.
-pub(super) fn sequences(planned: &[Planned], remarks: &[Vec<String>]) -> String {
+pub(super) fn sequences(plan: &Plan, remarks: &[Vec<String>]) -> String {
     let (mut text, mut rest) = (String::new(), String::new());
-    for (planned, remarks) in planned.iter().zip(remarks) {
+    for (planned, remarks) in plan.sequences.iter().zip(remarks) {
         if remarks.is_empty() {
-            rest += &line(planned);
+            rest += &line(planned, plan.details(planned));
             continue;
         }
         for remark in remarks {
             comment(&mut text, remark);
         }
-        text += &line(planned);
+        text += &line(planned, plan.details(planned));
     }
     if !text.is_empty() && !rest.is_empty() {
         text.push('\n');
@@ -179,7 +197,7 @@ fn comment(text: &mut String, line: &str) {
 }
 
 /// Renders an entry on one line, omitting default values.
-fn line(planned: &Planned) -> String {
+fn line(planned: &Planned, details: &Details) -> String {
     let Planned { name, definition, furthest, supply, fence, accepted } = planned;
     let (start, increment) = (definition.start_value(), definition.increment_by());
     let mut members = vec![format!("start_value = {start}"), format!("furthest = {furthest}")];
@@ -195,6 +213,20 @@ fn line(planned: &Planned) -> String {
     }
     if let Some(counter) = &supply.counter {
         members.push(format!("counter = {}", value(counter)));
+    }
+    if let Some(CounterTable { column, block }) = &details.counter_table {
+        members.push(format!("counter_table = {{ column = {}, block = {block} }}", value(column)));
+    }
+    if details.is_clock {
+        members.push("clock = true".to_owned());
+    }
+    if !details.shards.is_empty() {
+        let item = |ShardPosition { furthest, boundary }: &ShardPosition| match boundary {
+            Some(boundary) => format!("{{ furthest = {furthest}, boundary = {boundary} }}"),
+            None => format!("{{ furthest = {furthest} }}"),
+        };
+        let items: Vec<_> = details.shards.iter().map(item).collect();
+        members.push(format!("shards = [{}]", items.join(", ")));
     }
     members.push(format!("columns = {}", value(&supply.columns)));
     if *fence == Fence::Table {

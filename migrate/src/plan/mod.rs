@@ -1,9 +1,11 @@
 //! The migration plan: a reviewable file that maps source columns to target sequences.
 
+mod details;
 mod edit;
 mod file;
 mod review;
 mod seeded;
+mod shards;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -13,12 +15,14 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::__private::text;
 use lamport_seq::{Definition, SequenceName};
 
+pub(crate) use self::details::{Details, ShardPosition};
+pub use self::details::{Rows, is_clock};
 pub(crate) use self::file::{acceptance, render};
 pub(crate) use self::review::Review;
 pub(crate) use self::seeded::{SeedRecord, Seeded};
 use crate::direction::Direction;
 use crate::error::Error;
-use crate::source::{Found, Identity, Source, Survey};
+use crate::source::{Found, Identity, Survey};
 use crate::supply::{Fence, Supply, dotted};
 
 /// Large enough for tens of thousands of entries.
@@ -28,12 +32,17 @@ const MAX_PLAN_BYTES: u64 = 64 * 1024 * 1024;
 /// the source's high-water mark at discovery.
 #[derive(Debug)]
 pub struct Plan {
-    /// The database that the plan belongs to.
+    /// The database that the plan belongs to, or the first of its shards.
     pub source: Identity,
     /// The part of the source being migrated.
     pub scope: Scope,
     /// One entry for each target sequence.
     pub sequences: Vec<Planned>,
+    /// The other databases that share the ID spaces of `source`.
+    pub(crate) shards: Vec<Identity>,
+    /// The situation that the operator stated, if any.
+    pub(crate) rows: Option<Rows>,
+    pub(crate) details: BTreeMap<SequenceName, Details>,
     /// The file that the plan was read from.
     pub(crate) file: PathBuf,
     /// The store and sequence identities recorded by `seed`.
@@ -92,8 +101,9 @@ impl Planned {
         if !direction.is_beyond(start, furthest) {
             return Err(format!(
                 "the source has reached {furthest} in {supply}, but the target starts at {start}, \
-                 so IDs may be duplicated; if the column copies another table's IDs, list it in \
-                 `ignored`; otherwise discover again"
+                 so IDs may be duplicated; if the source was extended, use the copy of the plan \
+                 that records it; if the column copies another table's IDs, list it in `ignored`; \
+                 otherwise discover again"
             ));
         }
         if direction.is_beyond(furthest, last) {
@@ -141,11 +151,14 @@ impl Scope {
 }
 
 impl Plan {
-    pub(crate) fn new(source: Identity, scope: Scope, sequences: Vec<Planned>) -> Self {
+    pub(crate) fn new(source: Identity) -> Self {
         Self {
             source,
-            scope,
-            sequences,
+            scope: Scope::default(),
+            sequences: Vec::new(),
+            shards: Vec::new(),
+            rows: None,
+            details: BTreeMap::new(),
             file: PathBuf::new(),
             seeded: None,
             independent: Vec::new(),
@@ -178,17 +191,17 @@ impl Plan {
         self.sequences.iter().find(|planned| planned.supply.covers(supply))
     }
 
-    /// Returns the entries named in `only`, or all entries if it is empty.
-    pub(crate) fn chosen(&self, only: &[SequenceName]) -> Result<Vec<&Planned>, Error> {
+    /// Returns the positions of the entries named in `only`, or of all entries if it is empty.
+    pub(crate) fn chosen(&self, only: &[SequenceName]) -> Result<Vec<usize>, Error> {
         let find = |name: &SequenceName| {
-            let found = self.sequences.iter().find(|planned| planned.name == *name);
+            let found = self.sequences.iter().position(|planned| planned.name == *name);
             found.ok_or_else(|| {
                 Error::invalid(format!("the plan has no sequence `{name}`"))
                     .with_hint("nothing was changed")
             })
         };
         if only.is_empty() {
-            Ok(self.sequences.iter().collect())
+            Ok((0..self.sequences.len()).collect())
         } else {
             only.iter().map(find).collect()
         }
@@ -217,6 +230,17 @@ impl Plan {
                      {furthest}"
                 ));
             }
+            let positions = &plan.details(planned).shards;
+            let mut boundaries = positions.iter().filter_map(|position| position.boundary);
+            if boundaries.any(|own| planned.direction().is_beyond(own, planned.last_of_source())) {
+                return Err(format!("a shard's `boundary` must precede the start of `{name}`"));
+            }
+            if !positions.is_empty() && positions.iter().all(|own| own.boundary.is_some()) {
+                return Err(format!("the furthest shard of `{name}` must have no `boundary`"));
+            }
+            if !positions.is_empty() && positions.len() != plan.shards.len() + 1 {
+                return Err(format!("`shards` of sequence `{name}` needs one item for each shard"));
+            }
         }
         Ok(plan)
     }
@@ -233,35 +257,8 @@ impl Plan {
         self.seeded.is_some()
     }
 
-    /// Fails unless `source` is the database that the plan belongs to.
-    pub async fn check_source(&self, source: &mut Source) -> Result<(), Error> {
-        let found = source.identity().await?;
-        if found == self.source {
-            return Ok(());
-        }
-        let message = format!("the plan is for {}, but this source is {found}", self.source);
-        Err(Error::refused(message).with_hint(
-            "nothing was changed; if the database has moved, update `source.identity` in the plan",
-        ))
-    }
-
-    /// Checks the source's identity and scans the part of its schema that is in scope.
-    pub(crate) async fn survey(&self, source: &mut Source) -> Result<Survey, Error> {
-        let mut survey = self.survey_all(source).await?;
-        survey.keep(self);
-        Ok(survey)
-    }
-
-    /// Checks the source's identity and scans its whole schema.
-    pub(crate) async fn survey_all(&self, source: &mut Source) -> Result<Survey, Error> {
-        self.check_source(source).await?;
-        let survey = source.survey().await?;
-        self.check_directions(&survey)?;
-        Ok(survey)
-    }
-
     /// Rejects a sequence that runs opposite to its counter, whose fence would never be reached.
-    fn check_directions(&self, survey: &Survey) -> Result<(), Error> {
+    pub(crate) fn check_directions(&self, survey: &Survey) -> Result<(), Error> {
         for planned in &self.sequences {
             let mut own = survey.found.iter().filter(|found| planned.supply.covers(&found.supply));
             // A key that the operator has given a counter runs in the direction of that counter.

@@ -6,6 +6,8 @@ use std::time::Duration;
 use lamport_seq::__private::Suggestion;
 
 use super::{Plan, Planned};
+use crate::error::Error;
+use crate::source::Gap;
 use crate::supply::dotted;
 
 const OTHER_SEQUENCE: &str = "this store has another sequence of that name";
@@ -36,13 +38,16 @@ pub(crate) struct SeedRecord {
     /// The paths of the counter and columns. Empty in version 1 plans.
     #[serde(default)]
     pub(crate) supply: Vec<Vec<String>>,
+    /// The first and last ID of each range that `extend` has reserved for the source, in order.
+    #[serde(default)]
+    pub(crate) ranges: Vec<[i64; 2]>,
 }
 
 impl SeedRecord {
     pub(crate) fn new(planned: &Planned, identity: String) -> Self {
         let supply = planned.supply.paths().map(<[_]>::to_vec).collect();
         let last_of_source = Some(planned.last_of_source());
-        Self { identity, last_of_source, start_value: None, supply }
+        Self { identity, last_of_source, start_value: None, supply, ranges: Vec::new() }
     }
 
     /// Returns whether the record refers to `identity`. A pending record matches any identity.
@@ -70,6 +75,45 @@ impl Plan {
     /// Returns the entry's record if seeding has completed.
     pub(crate) fn seed_record(&self, planned: &Planned) -> Option<&SeedRecord> {
         self.any_record(planned).filter(|record| !record.identity.is_empty())
+    }
+
+    /// Returns the ranges beyond the entry's first boundary that belong to the source.
+    pub(crate) fn ranges(&self, planned: &Planned) -> &[[i64; 2]] {
+        self.seed_record(planned).map_or(&[], |record| &record.ranges)
+    }
+
+    /// Returns the target's IDs between those ranges, and before a `new` one.
+    pub(crate) fn gaps(&self, planned: &Planned, new: Option<[i64; 2]>) -> Vec<Gap> {
+        let (direction, mut boundary) = (planned.direction(), planned.last_of_source());
+        let mut gaps = Vec::new();
+        for &[first, last] in self.ranges(planned).iter().chain(&new) {
+            let (from, to) = (direction.after(boundary, 1), first.saturating_sub(direction.unit()));
+            gaps.extend(direction.is_beyond(first, from).then(|| [from.min(to), from.max(to)]));
+            boundary = last;
+        }
+        gaps
+    }
+
+    /// Records that a range which the entry's sequence has reserved belongs to the source.
+    pub(crate) fn add_range(
+        &mut self,
+        planned: &Planned,
+        range: [i64; 2],
+        timeout: Duration,
+    ) -> Result<(), Error> {
+        self.refresh(timeout);
+        let lost = || Error::refused("the plan was modified concurrently");
+        let mut seeded = self.seeded.clone().ok_or_else(lost)?;
+        let record = seeded.sequences.get_mut(planned.name.as_str()).ok_or_else(lost)?;
+        if record
+            .ranges
+            .last()
+            .is_some_and(|[_, last]| planned.direction().is_beyond(*last, range[0]))
+        {
+            return Err(lost());
+        }
+        record.ranges.push(range);
+        self.save_seeded(seeded, timeout)
     }
 
     /// Returns whether an interrupted or concurrent `seed` could have left the sequence at `value`.

@@ -2,7 +2,7 @@
 
 use crate::error::Error;
 use crate::plan::Planned;
-use crate::source::{Feed, Limit, Reading, Source, Survey};
+use crate::source::{Database, Feed, Limit, Reading, Survey};
 use crate::supply::{Fence, dotted};
 
 /// This many rows ahead of a column's default show that clients choose its IDs. Fewer are usually
@@ -11,7 +11,7 @@ const SYSTEMATIC_ROWS: i64 = 10;
 
 /// Describes the evidence that an entry's IDs are not the values of its counter, if there is any.
 pub(crate) async fn ids_ahead_of_counter(
-    source: &mut Source,
+    source: &mut Database,
     planned: &Planned,
     survey: &Survey,
     reading: Reading,
@@ -27,7 +27,9 @@ pub(crate) async fn ids_ahead_of_counter(
     }
     let mut is_ahead = survey.of(planned).any(|found| found.feed != Feed::Counter);
     let ids = [direction.after(position, 1), furthest];
-    for column in &planned.supply.columns {
+    // In the other databases, an explicit ID advances an auto-increment counter.
+    let columns = if source.is_postgres() { &planned.supply.columns[..] } else { &[] };
+    for column in columns {
         is_ahead = is_ahead || source.has_rows(column, ids, SYSTEMATIC_ROWS).await?;
     }
     let counter = dotted(counter);
@@ -37,7 +39,7 @@ pub(crate) async fn ids_ahead_of_counter(
 
 /// Fails if the entry relies on the bound of a counter that its IDs are ahead of.
 pub(crate) async fn check_ids_follow_counter(
-    source: &mut Source,
+    source: &mut Database,
     planned: &Planned,
     survey: &Survey,
     reading: Reading,

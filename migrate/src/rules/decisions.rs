@@ -4,11 +4,11 @@ use std::collections::BTreeSet;
 
 use lamport_seq::__private::Suggestion;
 
-use super::some_of;
+use super::{counter_tables, some_of};
 use crate::error::{Error, Problem};
-use crate::plan::Plan;
+use crate::plan::{Plan, Rows};
 use crate::source::{Feed, Found, Survey};
-use crate::supply::{ColumnPath, Fence, dotted};
+use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
 /// Stands for every undecided key in the scope that no other answer names.
 const ALL: &str = "*";
@@ -21,15 +21,20 @@ pub struct Decisions {
     pub counters: Vec<(String, String)>,
     /// Keys whose IDs come from no counter in the database.
     pub independent: Vec<String>,
+    /// Keys whose IDs come from a clock, each with the last ID that the source may issue.
+    pub clocks: Vec<(String, i64)>,
     /// Keys and counters that need no sequence.
     pub ignored: Vec<String>,
     /// The weakest fence to give an entry that has columns.
     pub fence: Fence,
+    /// The situation, which takes precedence over `fence`.
+    pub rows: Option<Rows>,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Answer<'a> {
     Counter(&'a str),
+    Clock(i64),
     Independent,
     Ignored,
 }
@@ -59,14 +64,15 @@ pub(super) fn question(plan: &Plan, survey: &Survey) -> Option<Problem> {
     let columns = keys.iter().flat_map(|key| &key.supply.columns);
     let mut counters: BTreeSet<_> = columns.flat_map(|key| survey.possible_counters(key)).collect();
     counters.extend(&survey.standalone);
-    let candidates = match some_of(counters.into_iter().map(|counter| dotted(counter))) {
+    let tables = counter_tables::likely(survey).map(|column| dotted(&column[..2]));
+    let candidates = match some_of(counters.into_iter().map(|own| dotted(own)).chain(tables)) {
         none if none.is_empty() => none,
         counters => format!(" (candidates: {counters})"),
     };
     let problem = format!(
         "{subject} no known counter and no plan entry. Tell `discover` where the IDs \
-         come from: `--counter KEYS=COUNTER` if from a counter{candidates}, `--independent KEYS` \
-         if something else generates them, or `--ignore KEYS` for natural keys. KEYS is a list of \
+         come from: `--counter KEYS=COUNTER` if from a sequence or counter table{candidates}, \
+         `--clock KEYS=LAST_ID` if from a clock, `--independent KEYS` if from anything else, or `--ignore KEYS` for natural keys. KEYS is a list of \
          tables, or '*' for all others. If a key was only renamed, update its plan entry instead"
     );
     Some(Problem::new(&some_of(keys.iter().map(|key| &key.supply)), problem))
@@ -78,11 +84,16 @@ impl Decisions {
         let counters = self.counters.iter().map(|(key, name)| (key, Answer::Counter(name)));
         let independent = self.independent.iter().map(|key| (key, Answer::Independent));
         let ignored = self.ignored.iter().map(|key| (key, Answer::Ignored));
-        let answers = ignored.chain(counters).chain(independent);
+        let clocks = self.clocks.iter().map(|(key, last)| (key, Answer::Clock(*last)));
+        let answers = ignored.chain(counters).chain(clocks).chain(independent);
         let (mut general, named): (Vec<_>, Vec<_>) = answers.partition(|(key, _)| *key == ALL);
         let has = |answer| general.iter().any(|(_, given)| *given == answer);
-        if has(Answer::Independent) && has(Answer::Ignored) {
-            return Err(invalid("--independent and --ignore cannot both apply to '*'".to_owned()));
+        let has_clock = general.iter().any(|(_, answer)| matches!(answer, Answer::Clock(_)));
+        if (has(Answer::Independent) && has(Answer::Ignored))
+            || (has_clock && (has(Answer::Independent) || has(Answer::Ignored)))
+        {
+            let message = "only one of --clock, --independent and --ignore can apply to '*'";
+            return Err(invalid(message.to_owned()));
         }
         for (key, answer) in named {
             apply_to_named(key, answer, plan, survey)?;
@@ -120,6 +131,8 @@ fn apply_to_named(
 ) -> Result<(), Error> {
     let is_open = |found: &Found| match answer {
         Answer::Ignored => plan.entry_of(&found.supply).is_none(),
+        // A default may combine a clock with a sequence.
+        Answer::Clock(_) => found.fence == Fence::Table && plan.entry_of(&found.supply).is_none(),
         _ => is_undecided(plan, found) && !plan.scope.ignores(&found.supply),
     };
     let open = survey.found.iter().filter(|found| is_open(found)).map(|found| &found.supply);
@@ -130,8 +143,11 @@ fn apply_to_named(
     let columns: Vec<_> = columns.cloned().collect();
     let standalone = open.iter().filter(|supply| supply.columns.is_empty());
     let counters = standalone.filter_map(|supply| supply.counter.as_ref());
-    let counters: Vec<_> =
+    let mut counters: Vec<_> =
         counters.filter(|own| is_named(key, *own)).map(|own| dotted(own)).collect();
+    let tables = counter_tables::likely(survey).filter(|_| answer == Answer::Ignored);
+    let tables = tables.filter(|own| is_named(key, &own[..2]) && !columns.contains(own));
+    counters.extend(tables.map(|own| dotted(&own)));
     if columns.is_empty() && counters.is_empty() {
         return Err(invalid(format!(
             "`{key}` matches no key that needs this decision: it is misspelled or already decided. \
@@ -158,7 +174,10 @@ fn apply_to_rest(answer: Answer<'_>, plan: &mut Plan, survey: &mut Survey) -> Re
     let rest: Vec<_> = rest.flat_map(|found| found.supply.columns.clone()).collect();
     let mut is_used = false;
     for column in &rest {
-        is_used |= decide(column, answer, plan, survey)?;
+        // An earlier key may have shown that this one is a counter.
+        if !plan.scope.ignored.contains(&dotted(column)) {
+            is_used |= decide(column, answer, plan, survey)?;
+        }
     }
     rest.first().filter(|_| !is_used).map_or(Ok(()), |column| Err(no_such_counter(answer, column)))
 }
@@ -171,41 +190,82 @@ fn decide(
     survey: &mut Survey,
 ) -> Result<bool, Error> {
     match answer {
-        Answer::Counter(pattern) => return join(column, &counter_name(pattern, column), survey),
+        Answer::Counter(pattern) => {
+            let counter = counter_name(pattern, column);
+            return Ok(join(column, &counter, survey)?
+                || (add_counter_table(column, &counter, plan, survey)?
+                    && join(column, &counter, survey)?));
+        }
+        Answer::Clock(last) => {
+            let has_key = |found: &&mut Found| found.supply.columns.contains(column);
+            for found in survey.found.iter_mut().filter(has_key) {
+                found.clock = Some(last);
+                plan.independent.extend(found.lacks_counter().then(|| dotted(column)));
+            }
+        }
         Answer::Independent => plan.independent.push(dotted(column)),
         Answer::Ignored => plan.scope.ignored.push(dotted(column)),
     }
     Ok(true)
 }
 
-/// Moves a key into the supply of a sequence or auto-increment column, if `counter` names one.
-fn join(column: &ColumnPath, counter: &str, survey: &mut Survey) -> Result<bool, Error> {
-    // ORMs and databases disagree about the case of the names that they derive from tables.
-    let is_named = |path: &[String]| {
-        let lowercase: Vec<_> = path.iter().map(|part| part.to_lowercase()).collect();
-        is_named(&counter.to_lowercase(), &lowercase)
+/// Adds a supply for the table that `counter` names, with or without its column, if there is one.
+fn add_counter_table(
+    key: &ColumnPath,
+    counter: &str,
+    plan: &mut Plan,
+    survey: &mut Survey,
+) -> Result<bool, Error> {
+    let mut named = Vec::new();
+    for (table @ [schema, name], columns) in &survey.analysis.tables {
+        let path = |column: &String| [schema, name, column].map(String::clone);
+        if !is_named_in_any_case(counter, table) {
+            named.extend(columns.iter().map(path).filter(|own| is_named_in_any_case(counter, own)));
+        } else if let Some(column) = counter_tables::value_column(columns) {
+            named.push(path(column));
+        } else {
+            return Err(invalid(format!("name the column of `{counter}` that holds the next ID")));
+        }
+    }
+    let column = match &named[..] {
+        [column] if column != key => column.clone(),
+        [] | [_] => return Ok(false),
+        _ => return Err(several_counters(counter)),
     };
+    // The column may be its table's key, which then needs no decision of its own.
+    if survey.found.iter().any(|found| found.supply.columns.contains(&column)) {
+        plan.scope.ignored.push(dotted(&column));
+    }
+    let [schema, table, name] = column;
+    let supply = Supply { counter: Some([schema, table]), columns: Vec::new() };
+    let table = Found::counted(supply, (i64::MIN, i64::MAX));
+    survey.found.push(Found { counter_column: Some(name), ..table });
+    Ok(true)
+}
+
+/// Moves a key into the supply of a counter or auto-increment column, if `counter` names one.
+fn join(column: &ColumnPath, counter: &str, survey: &mut Survey) -> Result<bool, Error> {
+    let is_named = |path: &[String]| is_named_in_any_case(counter, path);
     let is_counter = |found: &Found| match (&found.supply.counter, found.supply.columns.first()) {
-        (Some(path), _) => is_named(path),
+        (Some(path), _) => {
+            let with_column: Vec<_> = path.iter().chain(&found.counter_column).cloned().collect();
+            is_named(path) || is_named(&with_column)
+        }
         (None, Some(path)) => found.is_auto_increment() && (is_named(path) || is_named(&path[..2])),
         (None, None) => false,
     };
     match survey.found.iter().filter(|found| is_counter(found)).count() {
         0 => return Ok(false),
         1 => {}
-        _ => {
-            return Err(invalid(format!("several counters are named `{counter}`: add the schema")));
-        }
+        _ => return Err(several_counters(counter)),
     }
     let is_key = |found: &mut Found| found.supply.columns.first() == Some(column);
     let key = survey.found.extract_if(.., is_key).next();
     if let (Some(key), Some(found)) = (key, survey.found.iter_mut().find(|own| is_counter(own))) {
         let remark = format!(
             "you named {counter} as the counter of these keys. Its fence also stops any other table \
-             that uses it, so add those to `columns`. To let the tables accept target IDs, replace \
-             `fence` with `accepted = \"...\"`, but only if they store its values unchanged. If \
-             their IDs are computed from it, as with hi/lo, keep the table fence, and check that \
-             `start_value` is beyond any deleted rows"
+             that uses it, so add those to `columns`. If their IDs are computed from it, as with \
+             hi/lo, they need a table fence, and `start_value` must be beyond any deleted rows"
         );
         let remarks = match key.feed {
             Feed::Expression => key.remarks,
@@ -227,16 +287,22 @@ fn is_named(name: &str, path: &[String]) -> bool {
     name == dotted(path) || name == dotted(&path[1..])
 }
 
+/// ORMs and databases disagree about the case of the names that they derive from tables.
+fn is_named_in_any_case(name: &str, path: &[String]) -> bool {
+    let lowercase: Vec<_> = path.iter().map(|part| part.to_lowercase()).collect();
+    is_named(&name.to_lowercase(), &lowercase)
+}
+
+fn several_counters(name: &str) -> Error {
+    invalid(format!("several counters are named `{name}`: add the schema"))
+}
+
 fn no_such_counter(answer: Answer<'_>, column: &ColumnPath) -> Error {
     let name = match answer {
         Answer::Counter(pattern) => counter_name(pattern, column),
-        Answer::Independent | Answer::Ignored => String::new(),
+        _ => String::new(),
     };
-    invalid(format!(
-        "the source has no counter `{name}` for {}; if that is a table that holds the next ID, the \
-         key is --independent",
-        dotted(column)
-    ))
+    invalid(format!("the source has no counter `{name}` for {}", dotted(column)))
 }
 
 fn invalid(message: String) -> Error {

@@ -2,9 +2,9 @@
 
 use super::findings::bypass;
 use super::some_of;
-use crate::error::{Error, Problem};
+use crate::error::Problem;
 use crate::plan::{Plan, Planned};
-use crate::source::{Feed, Found, Reading, Source, Survey};
+use crate::source::{Database, Feed, Found, Reading, Survey};
 use crate::supply::{Fence, dotted};
 
 /// Returns the tables whose inserts the fence of an entry can reject.
@@ -26,7 +26,7 @@ pub(crate) fn filling_trigger<'s>(planned: &Planned, survey: &'s Survey) -> Opti
 }
 
 /// Returns a trigger that may insert into any table, because it builds its SQL at run time.
-pub(crate) fn dynamic_trigger<'s>(source: &Source, survey: &'s Survey) -> Option<&'s str> {
+pub(crate) fn dynamic_trigger<'s>(source: &Database, survey: &'s Survey) -> Option<&'s str> {
     // Only PostgreSQL allows dynamic SQL in triggers.
     if !source.is_postgres() {
         return None;
@@ -69,18 +69,19 @@ pub(crate) fn manual_generator(
     (own.is_none() && !is_counted).then(|| "its IDs do not come from a counter".to_owned())
 }
 
-/// Returns the entries whose IDs stored code may write. A rollback cannot advance such code.
-///
-/// # Errors
-///
-/// The errors of [`rollback()`](crate::rollback()).
-pub async fn other_generators(plan: &Plan, source: &mut Source) -> Result<Vec<Problem>, Error> {
-    let survey = plan.survey(source).await?;
-    let writers = plan.sequences.iter().filter_map(|planned| bypass(planned, &survey));
+/// Warns about stored code that may write a plan's IDs. A rollback cannot advance such code.
+pub(crate) fn other_generators(plan: &Plan, survey: &Survey) -> Option<Problem> {
+    let writers = plan.sequences.iter().filter_map(|planned| bypass(planned, survey));
     let writers: Vec<_> =
         writers.map(|(column, writer)| format!("{writer} writes {}", dotted(column))).collect();
     let advice = "rollback advances only counters; if this code generates IDs, move it past the \
         target's IDs before the application resumes";
-    let problem = (!writers.is_empty()).then(|| Problem::new(&some_of(writers), advice));
-    Ok(problem.into_iter().collect())
+    (!writers.is_empty()).then(|| Problem::new(&some_of(writers), advice))
+}
+
+/// Returns the last ID that the source's columns can store for an entry.
+pub(crate) fn end_of_columns(planned: &Planned, survey: &Survey) -> i64 {
+    let direction = planned.direction();
+    let ends = survey.sharing(&planned.supply).map(Found::end_of_columns);
+    ends.reduce(|a, b| direction.nearest(a, b)).unwrap_or(direction.after(0, u64::MAX))
 }

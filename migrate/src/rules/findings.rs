@@ -7,7 +7,7 @@ use lamport_seq::__private::Suggestion;
 use super::decisions::{is_undecided, question};
 use super::some_of;
 use crate::error::Problem;
-use crate::plan::{Plan, Planned, acceptance};
+use crate::plan::{Plan, Planned, Rows, acceptance};
 use crate::source::{Found, Opaque, Survey};
 use crate::supply::{ColumnPath, CounterPath, Fence, dotted};
 
@@ -67,10 +67,17 @@ fn is_exposed(planned: &Planned) -> bool {
     needs_review(planned) && !planned.supply.columns.is_empty()
 }
 
+/// Returns whether a bound on the counter may not limit a supply's IDs. By stating that its rows
+/// stay, the operator says that a key holds the values of the counter that they named for it.
+pub(crate) fn needs_table_fence(plan: &Plan, found: &Found) -> bool {
+    found.fence == Fence::Table && (found.is_computed || plan.rows != Some(Rows::Stay))
+}
+
 fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem> {
     let Some(planned) = plan.entry_of(&found.supply) else { return Some(unplanned(plan, found)) };
     // A bypass is reported separately, with the name of the routine.
-    if found.fence == Fence::Table && needs_review(planned) && bypass(planned, survey).is_none() {
+    if needs_table_fence(plan, found) && needs_review(planned) && bypass(planned, survey).is_none()
+    {
         let problem = format!(
             "a counter fence does not limit its IDs: set `fence = \"table\"` in the plan entry \
              `{}`, or set `accepted = \"...\"` to the reason why duplicates are impossible",
@@ -83,10 +90,7 @@ fn supply_problem(plan: &Plan, found: &Found, survey: &Survey) -> Option<Problem
 
 /// Describes a supply that no single plan entry covers, and how to add it.
 pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Problem {
-    let overlaps = |planned: &&Planned| {
-        supply.paths().any(|path| planned.supply.paths().any(|own| own == path))
-    };
-    let entries: Vec<_> = plan.sequences.iter().filter(overlaps).collect();
+    let entries: Vec<_> = plan.sequences.iter().filter(|own| own.supply.overlaps(supply)).collect();
     let fence = if *fence == Fence::Table { ", with `fence = \"table\"`" } else { "" };
     match (&entries[..], &supply.counter) {
         ([], _) => {
@@ -109,9 +113,14 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
         }
         ([planned], _) => {
             let fence = if needs_review(planned) { fence } else { "" };
+            let or_run = if fence.is_empty() && supply.counter.is_some() {
+                format!(", or run {}", plan.add_columns())
+            } else {
+                String::new()
+            };
             let new = supply.columns.iter().filter(|own| !planned.supply.columns.contains(own));
             let problem = format!(
-                "uses IDs but is not in the plan: add it to the `columns` of `{}`{fence}",
+                "uses IDs but is not in the plan: add it to the `columns` of `{}`{fence}{or_run}",
                 planned.name
             );
             Problem::new(&some_of(new.map(|column| dotted(column))), problem)
@@ -128,7 +137,7 @@ pub(crate) fn unplanned(plan: &Plan, Found { supply, fence, .. }: &Found) -> Pro
     }
 }
 
-/// Reports a column whose type is too narrow for the range of its sequence.
+/// Reports a column that accepts target IDs, but whose type is too narrow for their range.
 pub(crate) fn range_problem(planned: &Planned, found: &Found) -> Option<String> {
     let (min, max) = found.bounds;
     let (name, end, last) = match planned.direction().unit() {
@@ -139,7 +148,7 @@ pub(crate) fn range_problem(planned: &Planned, found: &Found) -> Option<String> 
         "the column's range ends at {end} but the sequence's at {last}: set `{name} = {end}` in \
          the plan entry or, if it is already seeded, widen the column"
     );
-    planned.direction().is_beyond(last, end).then_some(problem)
+    (planned.fence == Fence::Counter && planned.direction().is_beyond(last, end)).then_some(problem)
 }
 
 /// Reports an entry without columns whose counter may feed a column of another entry. That column
@@ -308,7 +317,7 @@ fn opaque_routines(open: &[&Opaque], plan: &Plan) -> Vec<Problem> {
         problems.collect(),
         &format!(
             "These routines may write IDs to any table. If the source never has to store target \
-             IDs, table fences make a review unnecessary: discover with `--fence table`. Otherwise \
+             IDs, table fences make a review unnecessary: discover with `--rows move`. Otherwise \
              review each one, and copy its line from the plan that {} prints to [accepted]",
             Suggestion::Discover
         ),

@@ -2,20 +2,43 @@
 
 use crate::error::Error;
 use crate::plan::Planned;
-use crate::source::{Limit, NO_BOUNDARY, Source};
-use crate::supply::Fence;
+use crate::source::{Batch, Database, Limit, NO_BOUNDARY, Source};
+use crate::supply::{Fence, Supply};
 
 /// Returns the statements that enforce `limit`, or none if it is already enforced.
 ///
 /// Fails if something in the source would defeat them, unless the entry is accepted.
 pub(crate) async fn pending_statements(
-    source: &mut Source,
+    source: &mut Database,
     planned: &Planned,
     limit: Limit,
-) -> Result<Vec<String>, Error> {
+) -> Result<Vec<Batch>, Error> {
+    let Planned { supply, fence, .. } = planned;
+    let mut batches = match limit {
+        Limit::Reopen { .. } => source.statements(supply, *fence, limit).await?,
+        _ => fence_statements(source, planned, limit).await?,
+    };
+    // Tables open before their counter advances, or they would reject its new values. That is safe
+    // while the counter's fence bounds their IDs, which it does not if they are ahead of it.
+    if matches!(limit, Limit::Reopen { .. } | Limit::Extend { .. })
+        && batches.len() > 1
+        && !source.read(supply).await?.is_ahead(planned.direction())
+    {
+        batches.reverse();
+    }
+    Ok(batches)
+}
+
+async fn fence_statements(
+    source: &mut Database,
+    planned: &Planned,
+    limit: Limit,
+) -> Result<Vec<Batch>, Error> {
     let Planned { supply, fence, accepted, .. } = planned;
-    if matches!(limit, Limit::Reopen { .. }) {
-        return source.statements(supply, *fence, limit).await;
+    if *fence == Fence::Table && supply.columns.is_empty() && source.is_postgres() {
+        return Err(Error::refused(
+            "a table fence needs a column: add `columns` to the plan entry",
+        ));
     }
     if accepted.is_none() {
         check_enforceable(source, planned).await?;
@@ -38,7 +61,7 @@ pub(crate) async fn pending_statements(
 }
 
 /// Fails unless the database alone can enforce the entry's fence.
-async fn check_enforceable(source: &mut Source, planned: &Planned) -> Result<(), Error> {
+async fn check_enforceable(source: &mut Database, planned: &Planned) -> Result<(), Error> {
     let Planned { supply, fence, .. } = planned;
     source.check_fence(supply, *fence).await?;
     // Otherwise, removing `fence = "table"` from the entry would silently drop its only fence.
@@ -51,17 +74,17 @@ async fn check_enforceable(source: &mut Source, planned: &Planned) -> Result<(),
 }
 
 /// Returns whether the entry has a table fence, a sequence or a table that generates IDs.
-fn has_something_to_fence(Planned { supply, fence, .. }: &Planned, source: &mut Source) -> bool {
+fn has_something_to_fence(Planned { supply, fence, .. }: &Planned, source: &mut Database) -> bool {
     *fence == Fence::Table || supply.counter.is_some() || source.generates_ids(supply)
 }
 
 /// Returns whether the source enforces anything for the entry, as opposed to the operator's word.
 pub fn is_enforced(planned: &Planned, source: &mut Source) -> bool {
-    source.has_counters() && has_something_to_fence(planned, source)
+    source.has_counters() && has_something_to_fence(planned, &mut source.databases[0])
 }
 
 /// Returns whether `cutover` has closed the source of this plan entry.
-pub(crate) async fn is_closed(source: &mut Source, planned: &Planned) -> bool {
+pub(crate) async fn is_closed(source: &mut Database, planned: &Planned) -> bool {
     let has_nothing_to_close = !source.has_counters()
         || (source.is_postgres() && !has_something_to_fence(planned, source));
     let close = Limit::Close(planned.last_of_source());
@@ -70,14 +93,28 @@ pub(crate) async fn is_closed(source: &mut Source, planned: &Planned) -> bool {
 }
 
 /// Returns whether the entry has a table fence that its tables enforce, whatever its counter does.
-pub(crate) async fn tables_hold(source: &mut Source, planned: &Planned, boundary: i64) -> bool {
+pub(crate) async fn tables_hold(source: &mut Database, planned: &Planned, boundary: i64) -> bool {
     let tables = planned.supply.without_counter();
     planned.fence == Fence::Table
+        && !tables.columns.is_empty()
         && source.holds(&tables, Fence::Table, Limit::Fence(boundary)).await
 }
 
+/// Returns whether any table of the entry still has a fence at or before its boundary.
+pub(crate) async fn has_fenced_table(source: &mut Database, planned: &Planned) -> bool {
+    // In PostgreSQL, a counter fence has no part on the tables, so it would always hold there.
+    let fence = if source.is_postgres() { Fence::Table } else { planned.fence };
+    let limit = Limit::Fence(planned.last_of_source());
+    for column in &planned.supply.columns {
+        if source.holds(&Supply::of(column.clone()), fence, limit).await {
+            return true;
+        }
+    }
+    false
+}
+
 /// Returns whether the entry's fence, or at least the part on its tables, holds at `boundary`.
-pub(crate) async fn is_fenced(source: &mut Source, planned: &Planned, boundary: i64) -> bool {
+pub(crate) async fn is_fenced(source: &mut Database, planned: &Planned, boundary: i64) -> bool {
     source.holds(&planned.supply, planned.fence, Limit::Fence(boundary)).await
         || tables_hold(source, planned, boundary).await
 }

@@ -26,11 +26,11 @@ impl Survey {
                 None => found.push(key),
             }
         }
-        for Found { supply, fence, remarks, .. } in &mut found {
+        for Found { supply, fence, is_computed, remarks, .. } in &mut found {
             for column in &supply.columns {
                 let writer = self.analysis.bypass(column, supply);
                 if let Some(writer) = writer.filter(|writer| writer.generates_ids()) {
-                    *fence = Fence::Table;
+                    (*fence, *is_computed) = (Fence::Table, true);
                     remarks.push(format!(
                         "{}: {} may set its IDs, so it needs a table fence, which also rejects \
                          explicit target IDs",

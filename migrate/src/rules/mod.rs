@@ -10,22 +10,27 @@
 //!    accepts target IDs. See [`findings`].
 //! 5. **No step breaks the application silently.** A table that the database fills stays open, and
 //!    stored code never blocks a rollback. See [`effects`].
+//! 6. **Shards share one sequence, and no step moves a shard onto another's IDs.** See [`shards`].
 
 mod ahead;
+pub(crate) mod counter_tables;
 mod decisions;
 mod effects;
 mod findings;
 pub(crate) mod limits;
 mod link;
+pub(crate) mod shards;
 
 pub(crate) use self::ahead::{check_ids_follow_counter, ids_ahead_of_counter};
 pub use self::decisions::Decisions;
 pub(crate) use self::decisions::is_undecided;
-pub(crate) use self::effects::{dynamic_trigger, filling_trigger, manual_generator};
-pub use self::effects::{other_generators, tables};
+pub use self::effects::tables;
+pub(crate) use self::effects::{
+    dynamic_trigger, end_of_columns, filling_trigger, manual_generator, other_generators,
+};
 pub use self::findings::assumptions;
 pub(crate) use self::findings::{
-    dependents, description, findings, open_routines, range_problem, unplanned,
+    dependents, description, findings, needs_table_fence, open_routines, range_problem, unplanned,
 };
 pub use self::limits::is_enforced;
 
@@ -33,7 +38,7 @@ pub use self::limits::is_enforced;
 const LISTED: usize = 5;
 
 /// Joins the first few `names`, and counts the rest.
-fn some_of(names: impl IntoIterator<Item = impl ToString>) -> String {
+pub(crate) fn some_of(names: impl IntoIterator<Item = impl ToString>) -> String {
     let mut names = names.into_iter();
     let first: Vec<_> = names.by_ref().take(LISTED).map(|name| name.to_string()).collect();
     match names.count() {

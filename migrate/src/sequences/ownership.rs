@@ -12,7 +12,7 @@ use super::{Lookup, Placed, Placement, STORE_UNAVAILABLE, Sequences, StoredSeque
 use crate::error::{Error, Problem, with_hint};
 use crate::plan::{Plan, Planned, SeedRecord, Seeded};
 use crate::rules::limits::is_fenced;
-use crate::source::{Limit, Source};
+use crate::source::{Database, Limit, flatten};
 
 /// Stores with fewer sequences than this are checked with one listing instead of many lookups.
 const LISTING_LIMIT: u32 = 1000;
@@ -165,7 +165,7 @@ pub(crate) async fn check_ownership(
     lookup: &Lookup,
     furthest: i64,
     adopt: bool,
-    source: &mut Source,
+    source: &mut Database,
 ) -> Result<(), String> {
     plan.check_name(planned)?;
     match lookup {
@@ -192,7 +192,8 @@ pub(crate) async fn check_ownership(
         Some(Ok(stored)) => {
             let (last, value) = (planned.last_of_source(), stored.info.timestamp.value);
             let boundary = planned.direction().furthest(last, value);
-            let is_limited = is_limited(planned, boundary, source).await;
+            let removal = removal(planned, boundary, source).await;
+            let is_limited = !removal.is_empty();
             if let Some(start) = plan.start_of(planned, &stored.identity).filter(|_| is_limited) {
                 return Err(format!(
                     "the sequence was seeded and fenced to start at {start}, and the plan was \
@@ -202,8 +203,8 @@ pub(crate) async fn check_ownership(
             check_adoptable(plan, planned, stored, furthest, adopt)?;
             if is_limited && !is_fenced_at_boundary(planned, source).await {
                 return Err(format!(
-                    "the source is fenced by an earlier plan: roll that plan back first. \
-                     {EXISTING_FENCE_HINT}"
+                    "the source is fenced by an earlier plan: roll that plan back first. {}",
+                    existing_fence_hint(&removal)
                 ));
             }
             Ok(())
@@ -214,14 +215,15 @@ pub(crate) async fn check_ownership(
                 .to_owned())
         }
         Some(Err(StoreError::NotFound { .. })) => {
-            if is_limited(planned, planned.last_of_source(), source).await {
-                return Err(format!(
-                    "the source is already fenced or bounded, but the sequence does not exist in \
-                     this store: another store may be issuing its IDs. Use that store and its \
-                     plan. {EXISTING_FENCE_HINT}"
-                ));
+            let removal = removal(planned, planned.last_of_source(), source).await;
+            if removal.is_empty() {
+                return Ok(());
             }
-            Ok(())
+            Err(format!(
+                "the source is already fenced or bounded, but the sequence does not exist in this \
+                 store: another store may be issuing its IDs. Use that store and its plan. {}",
+                existing_fence_hint(&removal)
+            ))
         }
         // `--recreate` decides later whether a missing row is restored.
         Some(Err(error)) if is_missing(error) => Ok(()),
@@ -230,9 +232,13 @@ pub(crate) async fn check_ownership(
     }
 }
 
-const EXISTING_FENCE_HINT: &str = "If the table was renamed, update its original plan entry. If \
-     there is no such plan, remove the limit manually: in PostgreSQL, set NO MAXVALUE and remove \
-     the lseq note from the sequence's comment; elsewhere, drop the triggers named lseq_*";
+fn existing_fence_hint(removal: &[String]) -> String {
+    format!(
+        "If the table was renamed, update its original plan entry. If there is no such plan, \
+         because the limit is your own or was copied from a template, remove it manually: {}",
+        removal.join("; ")
+    )
+}
 
 /// Returns whether this plan seeded the sequence at the entry's current boundary.
 fn is_owned(plan: &Plan, planned: &Planned, stored: &StoredSequence) -> bool {
@@ -247,7 +253,7 @@ async fn check_recovered(
     plan: &Plan,
     planned: &Planned,
     stored: &StoredSequence,
-    source: &mut Source,
+    source: &mut Database,
 ) -> Result<(), String> {
     if stored.info.retired {
         return Err(format!(
@@ -308,9 +314,9 @@ fn check_adoptable(
         };
         return Err(format!(
             "the sequence {is} and may have issued IDs from {first} to {last}, but the source \
-             may continue up to {}: {advice}; if the sequence is unrelated, rename the plan \
-             entry",
-            planned.last_of_source()
+             may continue up to {}: {advice}. {}",
+            planned.last_of_source(),
+            other_database_hint(plan, planned)
         ));
     }
     // The default start indicates a sequence that was created manually, not by a plan.
@@ -321,23 +327,32 @@ fn check_adoptable(
     Err(format!(
         "the sequence already exists and was not created by this plan. If an earlier plan for \
          this database created it, retry with --adopt: a second sequence for the same table \
-         would issue duplicate IDs. If it belongs to another database, rename the plan entry, \
-         for example to `{}`",
-        plan.other_name(planned)
+         would issue duplicate IDs. {}",
+        other_database_hint(plan, planned)
     ))
 }
 
-/// Returns whether the source has a fence at or before `boundary`. PostgreSQL fences are detected
-/// at any position.
-async fn is_limited(planned: &Planned, boundary: i64, source: &mut Source) -> bool {
+/// Asks how a database relates to the one whose plan has taken the name of a sequence.
+fn other_database_hint(plan: &Plan, planned: &Planned) -> String {
+    format!(
+        "If it belongs to another database, do the two share an ID space, as shards do? If so, they \
+         need one sequence: roll that database's plan back, and discover one plan with --source \
+         for each shard. Only if the same ID may occur in both, rename the plan entry, for example \
+         to `{}`",
+        plan.other_name(planned)
+    )
+}
+
+/// Returns the statements that remove a fence at or before `boundary`, if the source has one.
+/// PostgreSQL fences are detected at any position.
+async fn removal(planned: &Planned, boundary: i64, source: &mut Database) -> Vec<String> {
     let reopen = Limit::Reopen { last: planned.direction().before_all(), boundary };
-    let statements = source.statements(&planned.supply, planned.fence, reopen).await;
-    statements.is_ok_and(|statements| !statements.is_empty())
+    flatten(source.statements(&planned.supply, planned.fence, reopen).await.unwrap_or_default())
 }
 
 /// Returns whether the source is fenced exactly at this entry's boundary, as it is when a lost plan
 /// is rewritten.
-async fn is_fenced_at_boundary(planned: &Planned, source: &mut Source) -> bool {
+async fn is_fenced_at_boundary(planned: &Planned, source: &mut Database) -> bool {
     let boundary = planned.last_of_source();
     let nearer = boundary.saturating_sub(planned.direction().unit());
     is_fenced(source, planned, boundary).await && !is_fenced(source, planned, nearer).await
@@ -371,5 +386,6 @@ fn confirm_record(
             Suggestion::Status(planned.name.as_str())
         ));
     }
-    Ok(SeedRecord::new(planned, now.identity))
+    let ranges = if plan.has_seeded_start(planned) { plan.ranges(planned) } else { &[] };
+    Ok(SeedRecord { ranges: ranges.to_vec(), ..SeedRecord::new(planned, now.identity) })
 }

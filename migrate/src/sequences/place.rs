@@ -5,6 +5,7 @@ use lamport_seq::{Advance, Catalog, Definition, Error, SequenceInfo, StopCause};
 use super::concurrent::{is_unavailable, run_concurrently};
 use super::{Sequences, StoredSequence};
 use crate::plan::Planned;
+use crate::supply::Fence;
 
 /// The change that seeding made to a sequence, or would make in a dry run.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -91,7 +92,7 @@ async fn place(
         found => Some(found?),
     };
     if let Some(found) = &found {
-        check_definition(found, definition)?;
+        check_definition(found, planned)?;
     }
     // S12: the reviewed plan confirms the jump, and its starts were checked against the columns.
     let mut advance = Advance::above(planned.last_of_source()).max_jump(u64::MAX);
@@ -130,16 +131,23 @@ pub(crate) fn is_missing(error: &Error) -> bool {
     error.stop().is_some_and(|stop| stop.cause == StopCause::Missing)
 }
 
-fn check_definition(found: &SequenceInfo, wanted: &Definition) -> Result<(), Error> {
-    if is_compatible(&found.definition, wanted) {
+fn check_definition(found: &SequenceInfo, planned: &Planned) -> Result<(), Error> {
+    if suits(&found.definition, planned) {
         return Ok(());
     }
-    let sequence = found.name.clone();
-    Err(Error::DefinitionMismatch { sequence, expected: *wanted, found: found.definition })
+    let (sequence, expected) = (found.name.clone(), planned.definition);
+    Err(Error::DefinitionMismatch { sequence, expected, found: found.definition })
+}
+
+/// Returns whether a sequence can serve a plan entry. Behind a table fence, the source stores no
+/// target IDs, so the sequence may have been widened beyond the entry's bounds.
+pub(crate) fn suits(found: &Definition, Planned { definition, fence, .. }: &Planned) -> bool {
+    is_compatible(found, definition)
+        || (*fence == Fence::Table && found.increment_by() == definition.increment_by())
 }
 
 /// Returns whether `found` has the increment of `wanted` and ends within its bounds.
-pub(crate) fn is_compatible(found: &Definition, wanted: &Definition) -> bool {
+fn is_compatible(found: &Definition, wanted: &Definition) -> bool {
     let ends_within = if wanted.increment_by() > 0 {
         found.max_value() <= wanted.max_value()
     } else {

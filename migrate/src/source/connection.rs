@@ -97,9 +97,6 @@ const SUPER_REQUIRED: &str = "creating triggers requires the SUPER privilege whi
      logging is enabled: use such a user, or temporarily SET GLOBAL \
      log_bin_trust_function_creators = 1";
 
-const STATEMENT_TIMEOUT: &str = "the statement timed out, possibly waiting for a lock: end the \
-     blocking transaction, or increase --lock-timeout or --timeout";
-
 /// Converts a driver error into a migration error.
 pub(super) fn failure(error: sqlx::Error) -> Error {
     match error {
@@ -111,11 +108,13 @@ pub(super) fn failure(error: sqlx::Error) -> Error {
         sqlx::Error::Database(error) => {
             let number =
                 error.try_downcast_ref::<MySqlDatabaseError>().map(MySqlDatabaseError::number);
+            // A timeout or a deadlock, in the codes of PostgreSQL and in those of MySQL.
+            if matches!(error.code().as_deref(), Some("57014" | "55P03" | "40P01"))
+                || matches!(number, Some(1205 | 1213))
+            {
+                return Error::busy().with_source(error.message().to_owned());
+            }
             let message = match number {
-                // PostgreSQL's `query_canceled` and `lock_not_available`.
-                None if matches!(error.code().as_deref(), Some("57014" | "55P03")) => {
-                    STATEMENT_TIMEOUT
-                }
                 Some(1419) => SUPER_REQUIRED,
                 Some(1045) => WRONG_PASSWORD,
                 Some(1044 | 1142 | 1227) => {

@@ -3,7 +3,7 @@
 
 use std::hash::{DefaultHasher, Hash as _, Hasher as _};
 
-use super::{Limit, Reading};
+use super::{Gap, Limit, Reading};
 use crate::supply::Fence;
 
 /// The boundary used to close a table that generates no IDs, and so may already contain any ID.
@@ -69,6 +69,16 @@ impl FenceTrigger {
             let last = name.strip_prefix(rejects.prefix())?.split('_').next()?.parse().ok()?;
             Some(Self { name: name.to_owned(), rejects, last })
         })
+    }
+
+    /// Returns the SQL condition that `id` is one of the target's IDs.
+    pub(super) fn is_fenced_off(&self, id: &str, gaps: &[Gap]) -> String {
+        let gaps = gaps.iter().filter(|[_, high]| *high < self.last);
+        let gaps = gaps.map(|[low, high]| format!(" OR {id} BETWEEN {low} AND {high}"));
+        match gaps.collect::<Vec<_>>().concat() {
+            none if none.is_empty() => format!("{id} > {}", self.last),
+            gaps => format!("({id} > {}{gaps})", self.last),
+        }
     }
 
     /// Returns the error message for a rejected insert.
@@ -190,7 +200,9 @@ impl Table {
             (Fence::Counter, Limit::Fence(last)) if self.triggers.closed_boundary().is_some() => {
                 (Rejects::MissingId, last)
             }
-            (_, Limit::Fence(last)) => (Rejects::BeyondBoundary, last),
+            (_, Limit::Fence(last) | Limit::Extend { boundary: last, .. }) => {
+                (Rejects::BeyondBoundary, last)
+            }
             (Fence::Counter, Limit::Close(last)) => (Rejects::MissingId, last),
             // Close the table at its largest existing ID.
             (Fence::Table, Limit::Close(last)) => {
@@ -206,7 +218,7 @@ impl Table {
                 && trigger.name.contains(marker)
                 && dialect.is_intact(trigger, &self.triggers)
         };
-        if self.triggers.main.iter().any(holds) {
+        if !matches!(limit, Limit::Extend { .. }) && self.triggers.main.iter().any(holds) {
             // An interrupted step may have left triggers that reject rows this one allows.
             let others = self.triggers.main.iter().filter(|other| other.rejects != rejects);
             let early = self.triggers.helpers.iter().map(|(name, _)| name);
@@ -233,6 +245,12 @@ impl Table {
         {
             statements.push(dialect.check_counter(boundary));
         }
+        // Rejected rows may have taken the counter beyond the new range, so it is set either way.
+        if let (Limit::Extend { last, .. }, Some(counter)) = (limit, self.counter)
+            && (counter < last || self.triggers.last().is_some_and(|fence| fence <= last))
+        {
+            statements.extend(dialect.advance(last));
+        }
         statements.extend(same.into_iter().map(drop));
         statements.extend(self.triggers.helpers.iter().map(|(name, _)| dialect.drop(name)));
         statements.extend(dialect.drop_strays());
@@ -241,8 +259,8 @@ impl Table {
         dialect.exclusively(statements)
     }
 
-    /// Advances the counter to `last` and drops the fence. Triggers beyond `boundary` belong to a
-    /// later plan and are kept.
+    /// Advances the counter to `last` and drops the fence. Triggers beyond both `last` and
+    /// `boundary` belong to a later plan and are kept.
     fn reopen(&self, last: i64, boundary: i64, dialect: &dyn Dialect) -> Vec<String> {
         let mut statements = match self.counter {
             Some(counter) if counter < last => dialect.advance(last),
@@ -250,7 +268,8 @@ impl Table {
         };
         let main = self.triggers.main.iter().map(|trigger| (&trigger.name, trigger.last));
         let helpers = self.triggers.helpers.iter().map(|(name, last)| (name, *last));
-        let owned = main.chain(helpers).filter(|(_, at)| *at <= boundary || *at == NO_BOUNDARY);
+        let is_owned = |at: i64| at <= boundary.max(last) || at == NO_BOUNDARY;
+        let owned = main.chain(helpers).filter(|(_, at)| is_owned(*at));
         statements.extend(owned.map(|(name, _)| dialect.drop(name)));
         statements.extend(dialect.drop_strays());
         if statements.is_empty() { statements } else { dialect.exclusively(statements) }

@@ -1,7 +1,9 @@
 //! Source databases and their common interface.
 
 mod analysis;
+mod batch;
 mod connection;
+mod counter_table;
 mod csv;
 mod fence;
 mod file;
@@ -13,6 +15,7 @@ mod sqlite;
 mod survey;
 mod url;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::future::ready;
 use std::time::Duration;
@@ -22,31 +25,45 @@ use lamport_seq::__private::BoxFuture;
 pub(crate) use self::analysis::Opaque;
 #[cfg(fuzzing)]
 pub(crate) use self::analysis::count_findings;
+pub(crate) use self::batch::{Batch, flatten};
+pub(crate) use self::counter_table::CounterTable;
 use self::csv::Csv;
 #[cfg(fuzzing)]
 pub(crate) use self::csv::problem_of_list;
 pub(crate) use self::fence::NO_BOUNDARY;
 use self::mysql::MySql;
-use self::options::bounded;
 pub use self::options::{Progress, SourceOptions};
 use self::postgres::Postgres;
 use self::sqlite::Sqlite;
 pub(crate) use self::survey::{Feed, Found, Reading, Survey};
+pub use self::url::connect_shards;
 pub(crate) use self::url::server_url;
 use crate::error::Error;
-use crate::supply::{ColumnPath, Fence, Supply};
+use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
 
-/// A connection to the database being migrated.
+/// A connection to the database being migrated, or to each of its shards.
 ///
 /// Only [`fence`](crate::fence()), [`cutover`](crate::cutover()) and
 /// [`rollback`](crate::rollback()) modify the source, and only with
 /// [`Change::execute`](crate::Change::execute). All other access is read-only.
 pub struct Source {
-    database: Database,
-    pub(crate) options: SourceOptions,
+    /// At least one, and all of the same kind.
+    pub(crate) databases: Vec<Database>,
 }
 
-enum Database {
+/// A connection to one database of a source.
+pub(crate) struct Database {
+    driver: Driver,
+    pub(crate) options: SourceOptions,
+    /// The URL without its scheme, user and parameters.
+    pub(crate) address: String,
+    /// The counters that are tables. This and `gaps` come from the plan, at the start of each step.
+    pub(crate) counter_tables: BTreeMap<CounterPath, CounterTable>,
+    /// The target's IDs before the boundary, which the fence of each column also rejects.
+    pub(crate) gaps: BTreeMap<ColumnPath, Vec<Gap>>,
+}
+
+enum Driver {
     Postgres(Postgres),
     MySql(MySql),
     Sqlite(Sqlite),
@@ -72,8 +89,7 @@ trait Catalog {
     /// Reads the counter and the furthest stored ID of a supply.
     async fn read(&mut self, supply: &Supply) -> Result<Reading, Error>;
 
-    /// Returns whether a column has at least `count` rows between two IDs, inclusive. Only
-    /// PostgreSQL implements this, because explicit IDs advance an auto-increment counter.
+    /// Returns whether a column has at least `count` rows between two IDs, inclusive.
     fn has_rows(
         &mut self,
         _column: &ColumnPath,
@@ -103,24 +119,35 @@ trait Catalog {
         supply: &Supply,
         fence: Fence,
         limit: Limit,
-    ) -> Result<Vec<String>, Error>;
+        gaps: &[Gap],
+    ) -> Result<Vec<Batch>, Error>;
 
-    /// Runs the result of [`statements`](Self::statements). Gives up on a lock after
-    /// `lock_timeout`, because application queries queue behind the request.
-    async fn run(&mut self, statements: &[String], lock_timeout: Duration) -> Result<(), Error>;
+    /// Runs a batch. Fails with [`Error::busy`] if it gets no lock within `wait`, because
+    /// application queries queue behind the request.
+    async fn run(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error>;
+
+    /// Returns the statement that raises every value in a column to at least `value`.
+    fn raise(&self, [schema, table, column]: &ColumnPath, value: i64) -> String {
+        let names = [schema, table].into_iter().filter(|name| !name.is_empty());
+        let table = names.map(|name| quoted(name)).collect::<Vec<_>>().join(".");
+        format!("UPDATE {table} SET {0} = {value} WHERE {0} < {value}", quoted(column))
+    }
 
     /// Checks privileges by running the statements and rolling back. Does nothing on databases
     /// without transactional DDL.
     fn rehearse(
         &mut self,
-        _statements: &[String],
-        _lock_timeout: Duration,
+        _batch: &Batch,
+        _wait: Duration,
     ) -> impl Future<Output = Result<(), Error>> {
         ready(Ok(()))
     }
 
-    /// Describes how fencing affects the application.
+    /// Describes the errors that a fence gives the application.
     fn about_limits(&self) -> &'static str;
+
+    /// Describes the locks that `statements` take, and whether reads wait for them.
+    fn locks(&self, statements: &[String]) -> &'static str;
 
     /// Formats statements as a script for the database's command-line client.
     fn script(&self, statements: &[String]) -> String {
@@ -131,17 +158,18 @@ trait Catalog {
 /// Evaluates an expression on the concrete database type.
 macro_rules! dispatch {
     ($source:expr, $database:ident => $call:expr) => {
-        match &mut $source.database {
-            Database::Postgres($database) => $call,
-            Database::MySql($database) => $call,
-            Database::Sqlite($database) => $call,
-            Database::Csv($database) => $call,
+        match &mut $source.driver {
+            Driver::Postgres($database) => $call,
+            Driver::MySql($database) => $call,
+            Driver::Sqlite($database) => $call,
+            Driver::Csv($database) => $call,
         }
     };
 }
+use dispatch;
 
 // Boxing the futures keeps the three database clients from being compiled into each calling crate.
-impl Source {
+impl Database {
     pub(crate) fn identity(&mut self) -> BoxFuture<'_, Result<Identity, Error>> {
         Box::pin(async { dispatch!(self, database => database.identity().await) })
     }
@@ -162,7 +190,15 @@ impl Source {
         &'a mut self,
         supply: &'a Supply,
     ) -> BoxFuture<'a, Result<Reading, Error>> {
-        Box::pin(async { dispatch!(self, database => database.read(supply).await) })
+        Box::pin(async {
+            let Some((column, _)) = self.counter_table(supply) else {
+                return dispatch!(self, database => database.read(supply).await);
+            };
+            let (table, keys) = (Supply::of(column), supply.without_counter());
+            let counter = dispatch!(self, database => database.read(&table).await)?.stored;
+            let reading = dispatch!(self, database => database.read(&keys).await)?;
+            Ok(reading.max(Reading { counter: Some(counter.unwrap_or(0)), stored: None }))
+        })
     }
 
     pub(crate) fn has_rows<'a>(
@@ -190,14 +226,28 @@ impl Source {
         )
     }
 
+    /// Returns the statements that enforce `limit`, those for the counter first.
     pub(crate) fn statements<'a>(
         &'a mut self,
         supply: &'a Supply,
         fence: Fence,
         limit: Limit,
-    ) -> BoxFuture<'a, Result<Vec<String>, Error>> {
+    ) -> BoxFuture<'a, Result<Vec<Batch>, Error>> {
         Box::pin(async move {
-            dispatch!(self, database => database.statements(supply, fence, limit).await)
+            let gaps = supply.columns.first().and_then(|column| self.gaps.get(column));
+            let gaps = gaps.cloned().unwrap_or_default();
+            let (mut batches, rest) = match self.counter_table(supply) {
+                Some((column, block)) => (
+                    self.limit_counter_table(column, block, limit).await?,
+                    supply.without_counter(),
+                ),
+                None => (Vec::new(), supply.clone()),
+            };
+            batches.extend(
+                dispatch!(self, database => database.statements(&rest, fence, limit, &gaps).await)?,
+            );
+            batches.retain(|batch| !batch.statements.is_empty());
+            Ok(batches)
         })
     }
 
@@ -207,58 +257,66 @@ impl Source {
         statements.is_ok_and(|statements| statements.is_empty())
     }
 
-    pub(crate) fn run<'a>(
-        &'a mut self,
-        statements: &'a [String],
-        lock_timeout: Duration,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            dispatch!(self, database => database.run(statements, bounded(lock_timeout)).await)
-        })
-    }
-
     /// Returns whether the source is PostgreSQL, whose fences use no triggers.
     pub(crate) fn is_postgres(&self) -> bool {
-        matches!(self.database, Database::Postgres(_))
-    }
-
-    pub(crate) fn rehearse<'a>(
-        &'a mut self,
-        statements: &'a [String],
-        lock_timeout: Duration,
-    ) -> BoxFuture<'a, Result<(), Error>> {
-        Box::pin(async move {
-            dispatch!(self, database => database.rehearse(statements, bounded(lock_timeout)).await)
-        })
+        matches!(self.driver, Driver::Postgres(_))
     }
 
     /// Returns whether the counters can be read and modified directly. False for a CSV source.
-    pub fn has_counters(&self) -> bool {
-        !matches!(self.database, Database::Csv(_))
+    pub(crate) fn has_counters(&self) -> bool {
+        !matches!(self.driver, Driver::Csv(_))
     }
 
-    /// Describes how fencing affects the application: the locks taken and the errors it will see.
-    pub fn about_limits(&mut self) -> &'static str {
-        dispatch!(self, database => database.about_limits())
-    }
-
-    /// Formats statements as a script for the database's command-line client, as an alternative to
-    /// [`Change::execute`](crate::Change). Returns an empty string if there are none.
-    pub fn script(&mut self, statements: &[String]) -> String {
-        if statements.is_empty() {
-            return String::new();
-        }
-        dispatch!(self, database => database.script(statements))
-    }
-
-    /// Returns the options that the source was opened with.
-    pub fn options(&self) -> &SourceOptions {
-        &self.options
+    /// Describes the copies of a table fence at `boundary` that a rollback cannot remove.
+    pub(crate) async fn other_copies(
+        &mut self,
+        column: &ColumnPath,
+        boundary: i64,
+        is_planned: impl Fn(&ColumnPath) -> bool,
+    ) -> Result<Vec<String>, Error> {
+        let Driver::Postgres(postgres) = &mut self.driver else { return Ok(Vec::new()) };
+        postgres.other_copies(column, boundary, is_planned).await
     }
 
     pub(crate) fn progress(&self, unit: &'static str, done: u64, total: u64) {
         (self.options.progress)(Progress { unit, done, total });
     }
+}
+
+impl Source {
+    /// Returns whether the counters can be read and modified directly. False for a CSV source.
+    pub fn has_counters(&self) -> bool {
+        self.databases[0].has_counters()
+    }
+
+    /// Describes how fencing affects the application: the errors that it will see.
+    pub fn about_limits(&mut self) -> &'static str {
+        dispatch!(self.databases[0], database => database.about_limits())
+    }
+
+    /// Formats statements as a script for the database's command-line client, as an alternative to
+    /// [`Change::execute`](crate::Change). Returns an empty string if there are none.
+    ///
+    /// The statements of several shards become comments, because no single database may run them.
+    pub fn script(&mut self, statements: &[String]) -> String {
+        if statements.is_empty() {
+            return String::new();
+        }
+        if self.databases.len() > 1 {
+            return format!("--   {}", statements.join("\n").replace(['\n', '\r'], "\n--   "));
+        }
+        dispatch!(self.databases[0], database => database.script(statements))
+    }
+
+    /// Returns the options that the source was opened with.
+    pub fn options(&self) -> &SourceOptions {
+        &self.databases[0].options
+    }
+}
+
+/// Describes the locks that `statements` take, and whether reads wait for them.
+pub fn locks(source: &mut Source, statements: &[String]) -> &'static str {
+    dispatch!(source.databases[0], database => database.locks(statements))
 }
 
 impl fmt::Debug for Source {
@@ -277,7 +335,12 @@ pub(crate) enum Limit {
     Close(i64),
     /// Resume after `last`, removing any fence at or before the boundary `boundary`.
     Reopen { last: i64, boundary: i64 },
+    /// Resume after `last`, and move the fence out to `boundary`.
+    Extend { last: i64, boundary: i64 },
 }
+
+/// The lowest and highest ID that the target keeps between two ranges of the source.
+pub(crate) type Gap = [i64; 2];
 
 /// Identifies the database that a plan belongs to.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Deserialize)]
@@ -292,6 +355,19 @@ pub struct Identity {
 impl fmt::Display for Identity {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{} {}", self.kind, self.identity)
+    }
+}
+
+impl Identity {
+    /// Adds the server of `address`, to tell apart shards that were cloned from one another.
+    pub(crate) fn at(&self, address: &str) -> Self {
+        let server = address.split('/').next().unwrap_or_default();
+        Self { kind: self.kind.clone(), identity: format!("{server}@{}", self.identity) }
+    }
+
+    /// Returns the name of the database, if the paths of its tables start with it.
+    pub(crate) fn schema(&self) -> Option<&str> {
+        Some(self.identity.split_once('/').filter(|_| self.kind == "mysql")?.1)
     }
 }
 

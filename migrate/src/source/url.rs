@@ -1,5 +1,7 @@
 //! Parses source URLs and connects to them.
 
+use std::collections::BTreeMap;
+use std::mem::discriminant;
 use std::path::Path;
 use std::str::FromStr as _;
 
@@ -13,7 +15,7 @@ use super::mysql::MySql;
 use super::pgpass;
 use super::postgres::Postgres;
 use super::sqlite::Sqlite;
-use super::{Database, Source, SourceOptions};
+use super::{Database, Driver, Source, SourceOptions};
 use crate::error::Error;
 
 impl Source {
@@ -34,20 +36,50 @@ impl Source {
         url: &str,
         options: SourceOptions,
     ) -> impl Future<Output = Result<Self, Error>> + Send {
-        Box::pin(Self::open(url, options))
+        Box::pin(async { Ok(Self { databases: vec![Database::open(url, options).await?] }) })
     }
+}
 
+/// Connects to the shards of a source: databases with the same tables that share one ID space.
+///
+/// # Errors
+///
+/// Those of [`Source::connect`], and [`Invalid`](crate::ErrorKind::Invalid) unless all shards are
+/// the same kind of database.
+pub async fn connect_shards(urls: &[String], options: SourceOptions) -> Result<Source, Error> {
+    let mut databases = Vec::new();
+    for url in urls {
+        let not_read = format!("shard {} was not read", address(split(url)?.1));
+        let shard = Box::pin(Database::open(url, options.clone())).await;
+        databases.push(shard.map_err(|error| error.about(not_read))?);
+    }
+    let kind = databases.first().map(|first| discriminant(&first.driver));
+    if kind.is_none() || databases.iter().any(|own| Some(discriminant(&own.driver)) != kind) {
+        return Err(invalid("all shards must be the same kind of database"));
+    }
+    Ok(Source { databases })
+}
+
+/// Removes the user and the parameters from what follows the scheme of a server's URL.
+fn address(rest: &str) -> String {
+    let Some(server) = rest.strip_prefix("//") else { return rest.to_owned() };
+    let server = server.split('?').next().unwrap_or_default();
+    server.rsplit('@').next().unwrap_or_default().to_owned()
+}
+
+impl Database {
     async fn open(url: &str, options: SourceOptions) -> Result<Self, Error> {
         let (kind, rest) = split(url)?;
         let timeout = options.timeout;
-        let database = match kind.as_str() {
-            "postgres" | "postgresql" => Database::Postgres(postgres(rest, &options).await?),
-            "mysql" | "mariadb" => Database::MySql(mysql(rest, &options).await?),
-            "sqlite" => Database::Sqlite(Sqlite::open(rest, timeout)?),
-            "csv" => Database::Csv(Csv::open(rest, timeout)?),
+        let driver = match kind.as_str() {
+            "postgres" | "postgresql" => Driver::Postgres(postgres(rest, &options).await?),
+            "mysql" | "mariadb" => Driver::MySql(mysql(rest, &options).await?),
+            "sqlite" => Driver::Sqlite(Sqlite::open(rest, timeout)?),
+            "csv" => Driver::Csv(Csv::open(rest, timeout)?),
             _ => return Err(invalid("unsupported source URL scheme")),
         };
-        Ok(Self { database, options })
+        let (counter_tables, gaps) = (BTreeMap::new(), BTreeMap::new());
+        Ok(Self { driver, options, address: address(rest), counter_tables, gaps })
     }
 }
 

@@ -5,52 +5,76 @@ use std::time::Duration;
 use lamport_seq::__private::Suggestion;
 use lamport_seq::Error as StoreError;
 
-use super::measure::{Measured, measure_plan};
-use crate::error::{Error, ErrorKind, Problem, with_hint};
+use super::measure::Measured;
+use super::shard::{Shard, measure_entries};
+use crate::error::{Error, ErrorKind, with_hint};
 use crate::plan::{Plan, Planned};
-use crate::rules::limits::tables_hold;
-use crate::rules::{findings, range_problem};
-use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, is_compatible};
-use crate::source::{Source, Survey};
+use crate::rules::limits::{is_closed, tables_hold};
+use crate::rules::range_problem;
+use crate::sequences::{Lookup, STORE_UNAVAILABLE, Sequences, StoredSequence, suits};
+use crate::source::{Database, Reading, Survey};
+use crate::supply::Fence;
 
-/// Returns the ways of generating IDs in the source that the plan may omit or does not fence.
-pub(super) fn coverage_problems(plan: &Plan, survey: &Survey) -> Vec<Problem> {
-    let hidden = survey.hidden.iter().map(|problem| Problem::new(&plan.source, problem.clone()));
-    findings(plan, survey).into_iter().chain(hidden).collect()
-}
+/// The target's value and the measurement of each shard, or the problem with a plan entry.
+type Checked = Result<(i64, Vec<Measured>), String>;
 
-/// The target's value and the source's measurement, or the problem with a plan entry.
-type Checked = Result<(i64, Measured), String>;
-
-/// Checks every plan entry against the source and the store.
-pub(super) async fn check_entries<'p>(
-    source: &mut Source,
-    plan: &'p Plan,
+/// Checks every plan entry against the source and the store. The results are in plan order.
+pub(super) async fn check_entries(
+    shards: &mut [Shard<'_>],
+    plan: &Plan,
     sequences: &Sequences,
     over: Duration,
-) -> Result<Vec<(&'p Planned, Checked)>, Error> {
-    let readings = measure_plan(source, &plan.sequences, over).await?;
+) -> Result<Vec<Checked>, Error> {
+    let readings = measure_entries(shards, over).await?;
     let lookups = sequences.lookup(plan.sequences.iter()).await;
     let mut entries = Vec::new();
-    for ((planned, measured), lookup) in plan.sequences.iter().zip(readings).zip(lookups) {
+    for (entry, (readings, lookup)) in readings.into_iter().zip(lookups).enumerate() {
         let checked = async {
-            let measured = measured.map_err(|error| read_failure(planned, error))?;
-            let value = value(plan, planned, lookup, sequences.store.location())?;
-            // The store was read after the source, so `value` covers every target ID in its rows.
-            let measured = measured.without_target_ids(source, planned, value);
+            let mut all = Vec::new();
+            for (shard, measured) in shards.iter().zip(readings) {
+                let failure =
+                    |error| shard.locate(read_failure(&shard.plan.sequences[entry], error));
+                all.push(measured.map_err(failure)?);
+            }
+            let value = value(plan, &plan.sequences[entry], lookup, sequences.store.location())?;
             let roll_back = Suggestion::RollBack(&plan.file);
-            let crossing = check_crossing(source, planned, &measured).await;
-            crossing.map_err(|problem| format!("{problem}, after {roll_back}"))?;
-            Ok((value, measured))
+            for (shard, measured) in shards.iter_mut().zip(&mut all) {
+                let (planned, source) = shard.entry(entry);
+                // The store was read after the source, so `value` covers every target ID in its rows.
+                *measured = measured.without_target_ids(source, planned, value);
+                let crossing = check_crossing(source, planned, measured).await;
+                crossing
+                    .map_err(|problem| shard.locate(format!("{problem}, after {roll_back}")))?;
+            }
+            Ok((value, all))
         };
-        entries.push((planned, checked.await));
+        entries.push(checked.await);
     }
     Ok(entries)
 }
 
+/// Returns the high-water mark of all shards.
+pub(super) fn furthest(planned: &Planned, measured: &[Measured]) -> i64 {
+    let each = measured.iter().map(|measured| measured.furthest);
+    each.reduce(|a, b| planned.direction().furthest(a, b)).unwrap_or(planned.furthest)
+}
+
+/// Returns whether an extended counter was set back, so that nothing keeps it from the target's IDs
+/// before its range.
+pub(super) async fn is_set_back(shard: &mut Shard<'_>, entry: usize, reading: Reading) -> bool {
+    let planned = &shard.plan.sequences[entry];
+    let direction = planned.direction();
+    let mut ranges = shard.plan.ranges(planned).iter();
+    let range = ranges.find(|[_, last]| *last == planned.last_of_source());
+    let is_before = range.zip(reading.counter).is_some_and(|([first, _], counter)| {
+        direction.is_beyond(*first, direction.after(counter, 1))
+    });
+    is_before && planned.fence == Fence::Counter && !is_closed(shard.source, planned).await
+}
+
 /// Fails if the source has issued an ID beyond its boundary.
 pub(super) async fn check_crossing(
-    source: &mut Source,
+    source: &mut Database,
     planned: &Planned,
     measured: &Measured,
 ) -> Result<(), String> {
@@ -81,6 +105,17 @@ pub(super) fn check_bounds(planned: &Planned, survey: &Survey) -> Result<(), Str
     own.find_map(|found| range_problem(planned, found)).map_or(Ok(()), Err)
 }
 
+/// Fails if a sequence at `value` has forgotten a range that the plan records for the source.
+pub(super) fn check_ranges(plan: &Plan, planned: &Planned, value: i64) -> Result<(), String> {
+    match plan.ranges(planned).last() {
+        Some(&[_, last]) if planned.direction().is_beyond(last, value) => Err(format!(
+            "the store has lost the reservation of the source's IDs up to {last}: run {}",
+            Suggestion::RecoverAbove { name: planned.name.as_str(), above: Some(last) }
+        )),
+        _ => Ok(()),
+    }
+}
+
 /// Returns the value of a target sequence after checking that it matches its plan entry.
 fn value(plan: &Plan, planned: &Planned, lookup: Lookup, location: &str) -> Result<i64, String> {
     let StoredSequence { info, identity } = match lookup {
@@ -105,12 +140,13 @@ fn value(plan: &Plan, planned: &Planned, lookup: Lookup, location: &str) -> Resu
         ));
     }
     plan.check_identity(planned, &identity, location)?;
-    if !is_compatible(&info.definition, &planned.definition) {
+    if !suits(&info.definition, planned) {
         return Err(format!(
             "the sequence is defined as {}, but its columns need {}",
             info.definition, planned.definition
         ));
     }
+    check_ranges(plan, planned, value)?;
     let is_behind = direction.is_beyond(planned.last_of_source(), value);
     match plan.check_seed_record(planned, Some(&identity)) {
         // A plan edited after seeding is the more useful explanation of a low value.

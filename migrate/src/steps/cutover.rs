@@ -2,12 +2,14 @@
 
 use std::time::Duration;
 
+use lamport_seq::__private::Suggestion;
 use lamport_seq::{SequenceName, StoreHandle};
 
-use super::checks::{check_entries, coverage_problems};
+use super::checks::{check_entries, furthest};
+use super::shard::Shard;
 use super::{Change, Measured, Report};
 use crate::error::{Error, Problem};
-use crate::plan::Plan;
+use crate::plan::{Plan, Planned};
 use crate::rules::limits::pending_statements;
 use crate::rules::{dynamic_trigger, filling_trigger};
 use crate::sequences::Sequences;
@@ -22,8 +24,8 @@ pub struct Cutover {
     /// then on. Not supported for PostgreSQL, which accepts generated and explicit IDs
     /// concurrently.
     pub in_use: bool,
-    /// The sequences to cut over. Empty means all, except that none is closed if a trigger may
-    /// insert into any table through dynamic SQL.
+    /// The sequences to cut over. Empty means all, except that none is closed, and a problem is
+    /// reported, if a trigger may insert into any table through dynamic SQL.
     pub only: Vec<SequenceName>,
 }
 
@@ -60,62 +62,118 @@ pub async fn cutover(
     change: Change,
     options: &Cutover,
 ) -> Result<Result<Report<Closed>, Vec<Problem>>, Error> {
-    let Cutover { over, in_use, only } = options;
+    close(plan, source, store, change, options, false).await
+}
+
+/// Like [`cutover()`], but closes the entries that issue no ID while it watches, even if a trigger
+/// runs dynamic SQL. The others are reported as problems, and stay fenced.
+///
+/// # Errors
+///
+/// Those of [`cutover()`].
+pub async fn cutover_idle(
+    plan: &Plan,
+    source: &mut Source,
+    store: &StoreHandle,
+    change: Change,
+    options: &Cutover,
+) -> Result<Result<Report<Closed>, Vec<Problem>>, Error> {
+    close(plan, source, store, change, options, true).await
+}
+
+async fn close(
+    plan: &Plan,
+    source: &mut Source,
+    store: &StoreHandle,
+    change: Change,
+    Cutover { over, in_use, only }: &Cutover,
+    only_idle: bool,
+) -> Result<Result<Report<Closed>, Vec<Problem>>, Error> {
     let chosen = plan.chosen(only)?;
-    if *in_use && source.is_postgres() {
+    let is_postgres = source.databases[0].is_postgres();
+    if *in_use && is_postgres {
         let message = "--in-use is not supported for PostgreSQL";
         return Err(Error::refused(message).with_hint(
             "cut over once the source is idle; until then, PostgreSQL accepts both generated IDs \
              and target IDs",
         ));
     }
-    let survey = plan.survey(source).await?;
-    let sequences = Sequences::checked(store, &source.options).await?;
-    let mut blockers = coverage_problems(plan, &survey);
+    let mut shards = Shard::all(plan, source).await?;
+    let sequences = Sequences::checked(store, &shards[0].source.options).await?;
+    let mut blockers: Vec<_> = shards.iter().flat_map(Shard::coverage_problems).collect();
     blockers.extend(sequences.orphaned(plan).await);
-    let advice = if source.is_postgres() {
+    let advice = if is_postgres {
         ""
     } else {
         ": stop its writers, or pass `--in-use` if they can supply IDs from now on"
     };
-    let dynamic = dynamic_trigger(source, &survey).filter(|_| only.is_empty());
-    let mut ready = Vec::new();
-    for (planned, status) in check_entries(source, plan, &sequences, *over).await? {
-        if !chosen.contains(&planned) {
+    let dynamic = shards.iter().find_map(|shard| dynamic_trigger(shard.source, &shard.survey));
+    let dynamic = dynamic.filter(|_| only.is_empty() && !only_idle).map(str::to_owned);
+    let (mut report, mut ready, mut undecided) = (Report::new(), Vec::new(), 0);
+    let checked = check_entries(&mut shards, plan, &sequences, *over).await?;
+    for (entry, status) in checked.into_iter().enumerate().filter(|(own, _)| chosen.contains(own)) {
+        let planned = &plan.sequences[entry];
+        let mut own = shards.iter().map(|shard| (&shard.plan.sequences[entry], &shard.survey));
+        let filling = own.find_map(|(planned, survey)| filling_trigger(planned, survey));
+        let may_move = *in_use || filling.is_some();
+        undecided += usize::from(filling.is_none() && dynamic.is_some());
+        let filled_by = filling.map(str::to_owned).or_else(|| dynamic.clone());
+        // Check every entry before closing any.
+        let checked = async {
+            let (_, measured) = status?;
+            for shard in &mut shards {
+                let (own, source) = shard.entry(entry);
+                let can_close =
+                    pending_statements(source, own, limit(own, filled_by.is_some())).await;
+                can_close.map_err(|error| shard.locate(error.in_one_line()))?;
+            }
+            Ok::<_, String>(measured)
+        };
+        let measured = match checked.await {
+            Ok(measured) => measured,
+            Err(problem) => {
+                blockers.push(Problem::new(&planned.name, problem));
+                continue;
+            }
+        };
+        let busy = shards.iter().zip(&measured).find(|(_, own)| own.moved > 0 && !may_move);
+        if let Some((shard, Measured { moved, over, .. })) = busy {
+            let problem = format!("the source issued {moved} more IDs within {over:.0?}{advice}");
+            let problems = if only_idle { &mut report.problems } else { &mut blockers };
+            problems.push(Problem::new(&planned.name, shard.locate(problem)));
             continue;
         }
-        // Check every entry before closing any.
-        let (filling, last) = (filling_trigger(planned, &survey), planned.last_of_source());
-        let dependent_trigger = filling.or(dynamic);
-        let limit =
-            if dependent_trigger.is_some() { Limit::Fence(last) } else { Limit::Close(last) };
-        let can_close = pending_statements(source, planned, limit).await;
-        let checked = status.and_then(|(_, Measured { moved, furthest, over, .. })| {
-            can_close.map_err(|error| error.in_one_line())?;
-            match moved {
-                0 => Ok(furthest),
-                _ if *in_use || filling.is_some() => Ok(furthest),
-                _ => Err(format!("the source issued {moved} more IDs within {over:.0?}{advice}")),
-            }
-        });
-        match checked {
-            Ok(furthest) => ready.push((planned, limit, furthest, dependent_trigger)),
-            Err(problem) => blockers.push(Problem::new(&planned.name, problem)),
-        }
+        let (sequence, furthest) = (planned.name.clone(), furthest(planned, &measured));
+        ready.push((entry, Closed { sequence, statements: Vec::new(), furthest, filled_by }));
     }
     if !blockers.is_empty() {
         return Ok(Err(blockers));
     }
-    let mut report = Report::new();
-    for (planned, limit, furthest, dependent_trigger) in ready {
-        let statements = change.set(source, planned, limit).await;
-        let closed = statements.map_err(|error| error.in_one_line()).map(|statements| Closed {
-            sequence: planned.name.clone(),
-            statements,
-            furthest,
-            filled_by: dependent_trigger.map(str::to_owned),
-        });
-        report.add(&planned.name, closed);
+    for (entry, mut closed) in ready {
+        let closed = async {
+            for shard in &mut shards {
+                let own = shard.plan.sequences[entry].clone();
+                let limit = limit(&own, closed.filled_by.is_some());
+                closed.statements.extend(change.set(shard, &own, limit).await?);
+            }
+            Ok(closed)
+        };
+        report.add(&plan.sequences[entry].name, closed.await);
+    }
+    if let Some(trigger) = dynamic.filter(|_| undecided > 0) {
+        let problem = format!(
+            "it may insert into any table, so {undecided} of the entries were left open. Run {} to \
+             close those that receive no rows within TIME, such as 1h, or name the ones to close with \
+             --only",
+            Suggestion::CutOverIdle(&plan.file)
+        );
+        report.problems.push(Problem::new(&format!("trigger {trigger}"), problem));
     }
     Ok(Ok(report))
+}
+
+/// Returns the limit that closes an entry, or that keeps it fenced if a trigger depends on it.
+fn limit(planned: &Planned, is_filled: bool) -> Limit {
+    let last = planned.last_of_source();
+    if is_filled { Limit::Fence(last) } else { Limit::Close(last) }
 }

@@ -5,6 +5,7 @@ use std::time::Duration;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::checks::check_entries;
+use super::shard::Shard;
 use super::{Change, Measured, Report};
 use crate::error::Error;
 use crate::plan::Plan;
@@ -18,7 +19,7 @@ pub struct Fenced {
     pub sequence: SequenceName,
     /// The SQL that was run, or would be in a dry run. Empty if the source was already fenced.
     pub statements: Vec<String>,
-    /// The number of IDs that the source may still issue.
+    /// The number of IDs that the source may still issue, in the shard that runs out first.
     pub left: u64,
     /// The source's position and allocation rate.
     pub measured: Measured,
@@ -41,17 +42,22 @@ pub async fn fence(
     change: Change,
     over: Duration,
 ) -> Result<Report<Fenced>, Error> {
-    plan.survey(source).await?;
-    let sequences = Sequences::checked(store, &source.options).await?;
+    let mut shards = Shard::all(plan, source).await?;
+    let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let mut report = Report::new();
-    for (planned, status) in check_entries(source, plan, &sequences, over).await? {
+    let checked = check_entries(&mut shards, plan, &sequences, over).await?;
+    for (entry, (planned, status)) in plan.sequences.iter().zip(checked).enumerate() {
         let fenced = async {
-            let (_, measured) = status?;
-            let limit = Limit::Fence(planned.last_of_source());
-            let statements = change.set(source, planned, limit).await;
-            let statements = statements.map_err(|error| error.in_one_line())?;
-            let (sequence, left) = (planned.name.clone(), planned.left(measured.furthest));
-            Ok::<_, String>(Fenced { sequence, statements, left, measured })
+            let (mut statements, mut headrooms) = (Vec::new(), Vec::new());
+            for (shard, measured) in shards.iter_mut().zip(status?.1) {
+                let own = shard.plan.sequences[entry].clone();
+                statements
+                    .extend(change.set(shard, &own, Limit::Fence(own.last_of_source())).await?);
+                headrooms.push((own.left(measured.furthest), measured));
+            }
+            headrooms.sort_by_key(|(left, measured)| measured.urgency(*left));
+            let (left, measured) = headrooms[0];
+            Ok::<_, String>(Fenced { sequence: planned.name.clone(), statements, left, measured })
         };
         report.add(&planned.name, fenced.await);
     }

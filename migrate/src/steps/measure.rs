@@ -7,7 +7,7 @@ use tokio::time::{Instant, sleep};
 use crate::direction::Direction;
 use crate::error::Error;
 use crate::plan::Planned;
-use crate::source::{Reading, Source};
+use crate::source::{Database, Reading};
 use crate::supply::{Fence, Supply};
 
 /// The position and allocation rate of an ID source.
@@ -45,7 +45,12 @@ impl Measured {
     }
 
     /// Discards the stored IDs that came from the target, which has reserved up to `value`.
-    pub(super) fn without_target_ids(self, source: &Source, planned: &Planned, value: i64) -> Self {
+    pub(super) fn without_target_ids(
+        self,
+        source: &Database,
+        planned: &Planned,
+        value: i64,
+    ) -> Self {
         // A table fence admits no target IDs, and a CSV source cannot show where an ID came from.
         if planned.fence == Fence::Table || !source.has_counters() {
             return self;
@@ -80,6 +85,12 @@ impl Measured {
         (self.moved > 0).then(|| left as f64 / self.per_day())
     }
 
+    /// Orders shards by how soon they use up their `left` IDs.
+    pub(super) fn urgency(&self, left: u64) -> (bool, u64, u64) {
+        // The bits of non-negative numbers have the order of their values.
+        (left > 0, self.days(left).unwrap_or(f64::INFINITY).to_bits(), left)
+    }
+
     /// Describes how long `left` IDs last, as a clause to append to a message.
     pub fn lasts(&self, left: u64) -> String {
         match self.days(left) {
@@ -93,33 +104,24 @@ impl Measured {
     }
 }
 
-/// Measures the source of each plan entry.
-pub(super) async fn measure_plan(
-    source: &mut Source,
-    planned: &[Planned],
-    over: Duration,
-) -> Result<Vec<Result<Measured, Error>>, Error> {
-    let supplies = planned.iter().map(|planned| (&planned.supply, planned.direction()));
-    measure(source, supplies, over).await
-}
-
 /// Reads each ID source twice, `over` apart, or once if `over` is zero. Read errors are returned
 /// per item, unless the whole database is unavailable.
-pub(super) async fn measure<'s>(
-    source: &mut Source,
-    supplies: impl ExactSizeIterator<Item = (&'s Supply, Direction)> + Clone,
+pub(super) async fn measure(
+    source: &mut Database,
+    supplies: &[(Supply, Direction)],
     over: Duration,
 ) -> Result<Vec<Result<Measured, Error>>, Error> {
     let total = supplies.len() as u64 * if over.is_zero() { 1 } else { 2 };
     let mut readings = 0;
     let mut first = Vec::new();
-    for (supply, _) in supplies.clone() {
+    for (supply, _) in supplies {
         first.push((read(source, supply).await?, Instant::now()));
         readings += 1;
         source.progress("readings", readings, total);
     }
     let mut measured = Vec::with_capacity(first.len());
-    for ((supply, direction), (earlier, at)) in supplies.zip(first) {
+    for ((supply, direction), (earlier, at)) in supplies.iter().zip(first) {
+        let direction = *direction;
         let earlier = match earlier {
             Ok(earlier) if !over.is_zero() => earlier,
             only => {
@@ -137,7 +139,7 @@ pub(super) async fn measure<'s>(
     Ok(measured)
 }
 
-async fn read(source: &mut Source, supply: &Supply) -> Result<Result<Reading, Error>, Error> {
+async fn read(source: &mut Database, supply: &Supply) -> Result<Result<Reading, Error>, Error> {
     match source.read(supply).await {
         // Probe the connection to distinguish an unreadable table from an outage.
         Err(error) => source.identity().await.map(|_| Err(error)),

@@ -4,23 +4,29 @@ mod change;
 mod checks;
 mod cutover;
 mod discover;
+mod draft;
 mod fence;
+mod generators;
+mod headroom;
 mod measure;
 mod propose;
+mod resumption;
 mod rollback;
 mod seed;
+mod shard;
 mod verify;
 mod watch;
 
 pub use self::change::Change;
-pub use self::cutover::{Closed, Cutover, cutover};
+pub use self::cutover::{Closed, Cutover, cutover, cutover_idle};
 pub use self::discover::{Discover, Discovery, discover, discover_with, extend, extend_with};
 pub use self::fence::{Fenced, fence};
+pub use self::headroom::{Extended, Headroom, add_headroom};
 pub use self::measure::Measured;
-pub use self::rollback::{Returned, rollback};
+pub use self::rollback::{Returned, rollback, rollback_warnings};
 pub use self::seed::{Seed, Seeded, seed};
 pub use self::verify::{Verified, verify};
-pub use self::watch::{Watched, watch};
+pub use self::watch::{Watched, is_low, watch};
 pub use crate::error::Problem;
 
 /// The per-sequence results of a step. A failure for one sequence does not stop the others.

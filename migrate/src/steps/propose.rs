@@ -13,6 +13,8 @@ use crate::supply::{Fence, Supply, dotted};
 
 /// The minimum default headroom, unless the column is too small for it.
 const MIN_HEADROOM: u64 = 1_000_000;
+/// The default headroom is capped at 1% of the column's range, or at this for a small column.
+const SMALL_HEADROOM: u64 = 10_000;
 /// How many days the default headroom should last at the measured rate.
 const HEADROOM_DAYS: f64 = 30.0;
 /// A column is reported as nearly full when less than this percentage of its range is left.
@@ -20,27 +22,46 @@ const NEARLY_FULL_PERCENT: u64 = 10;
 /// A column is reported as nearly full when it would run out within this many days.
 const NEARLY_FULL_DAYS: f64 = 365.0;
 
+/// What the operator and the other counters say about a proposed entry.
+#[derive(Clone, Copy)]
+pub(super) struct Wishes {
+    /// The high-water mark of the counters of other entries that also feed its columns.
+    pub(super) others: Option<i64>,
+    pub(super) headroom: Option<u64>,
+    /// The rate of the fastest shard.
+    pub(super) per_day: f64,
+    /// Whether the target may issue IDs that do not fit in the source's columns.
+    pub(super) is_wide: bool,
+}
+
 /// Returns a plan entry for `found` and its review notes, or the reason why none is possible.
-///
-/// `others` is the high-water mark of the counters of other entries that also feed its columns.
 pub(super) fn propose(
     name: SequenceName,
-    found: Found,
+    found: &Found,
     measured: &Measured,
-    others: Option<i64>,
-    headroom: Option<u64>,
+    Wishes { others, headroom, per_day, is_wide }: Wishes,
 ) -> Result<(Planned, Vec<String>), String> {
-    let (direction, (min, max)) = (found.direction(), found.bounds);
-    let furthest = measured.furthest;
-    let end = if direction.unit() > 0 { max } else { min };
+    let (direction, furthest, end) = (found.direction(), measured.furthest, found.end_of_columns());
+    let (min, max) = if is_wide { (i64::MIN, i64::MAX) } else { found.bounds };
     let others = others.filter(|id| direction.is_beyond(end, *id));
     let from = others.map_or(furthest, |id| direction.furthest(furthest, id));
     let left = direction.distance(from, end);
-    let wanted = headroom.unwrap_or_else(|| default_headroom(measured.per_day(), end, left));
-    if wanted >= left {
+    let target_left = direction.distance(from, direction.furthest(min, max));
+    let wanted = match found.clock {
+        Some(last) if direction.is_beyond(last, from) => direction.distance(from, last),
+        Some(last) => {
+            return Err(format!(
+                "its IDs have reached {from}: give --clock a boundary beyond that, not {last}"
+            ));
+        }
+        None => headroom.unwrap_or_else(|| default_headroom(per_day, end).min(target_left / 2)),
+    };
+    let wanted = if target_left > left { wanted.min(left) } else { wanted };
+    if wanted >= target_left {
         return Err(format!(
             "the source is at {furthest} of {end}, so a headroom of {wanted} leaves no IDs for \
-             the target"
+             the target{}",
+            if is_wide { "" } else { "; with `--rows move`, the target is a bigint" }
         ));
     }
     let start = direction.after(from, wanted + 1);
@@ -51,21 +72,24 @@ pub(super) fn propose(
         .max_value(if direction.unit() > 0 { max } else { start.max(-1) })
         .build()
         .map_err(|error| error.to_string())?;
-    let mut remarks = remarks(&found, measured, end, left);
-    let Found { supply, fence, remarks: schema_remarks, .. } = found;
-    remarks.extend(schema_remarks);
+    let mut remarks = remarks(found, measured, end, left);
+    if target_left > left && !remarks.is_empty() {
+        remarks.push(format!("once the target passes {end}, a rollback needs a wider column"));
+    }
+    remarks.extend(found.remarks.iter().cloned());
+    let (supply, fence) = (found.supply.clone(), found.fence);
     Ok((Planned { name, definition, furthest, supply, fence, accepted: None }, remarks))
 }
 
-/// Returns the default headroom, capped at 1% of the column's range and half of the remaining IDs.
+/// Returns the default headroom for a column that ends at `end`.
 #[expect(
     clippy::cast_possible_truncation,
     clippy::cast_sign_loss,
     reason = "the estimate is non-negative, and the cast saturates"
 )]
-fn default_headroom(per_day: f64, end: i64, left: u64) -> u64 {
+pub(super) fn default_headroom(per_day: f64, end: i64) -> u64 {
     let month = (per_day * HEADROOM_DAYS).ceil() as u64;
-    MIN_HEADROOM.max(month).min(end.unsigned_abs() / 100).min(left / 2)
+    MIN_HEADROOM.max(month).min(SMALL_HEADROOM.max(end.unsigned_abs() / 100))
 }
 
 /// Returns the review notes that follow from measuring a supply.

@@ -6,14 +6,16 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::recovery::Observation;
 use lamport_seq::{Error as StoreError, SequenceInfo, SequenceName, StoreHandle};
 
-use super::checks::read_failure;
+use super::checks::check_ranges;
+use super::resumption::Resumption;
+use super::shard::Shard;
 use super::{Change, Report};
 use crate::error::{Error, Problem};
 use crate::plan::{Plan, Planned};
-use crate::rules::limits::is_fenced;
-use crate::rules::{dependents, ids_ahead_of_counter, manual_generator};
+use crate::rules::{dependents, other_generators};
 use crate::sequences::{Sequences, StoredSequence, is_unused};
-use crate::source::{Limit, Source, Survey};
+use crate::source::{Database, Source};
+use crate::supply::{ColumnPath, Fence, Supply, dotted};
 
 /// The result of [`rollback()`] for one sequence.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -50,28 +52,64 @@ pub async fn rollback(
     change: Change,
     only: &[SequenceName],
 ) -> Result<Report<Returned>, Error> {
-    let mut chosen = plan.chosen(only)?;
-    let survey = plan.survey(source).await?;
-    let sequences = Sequences::checked(store, &source.options).await?;
+    let chosen = plan.chosen(only)?;
+    let mut shards = Shard::all(plan, source).await?;
+    let sequences = Sequences::checked(store, &shards[0].source.options).await?;
     let mut report = Report::new();
-    chosen.sort_by_cached_key(|planned| !dependents(planned, plan, &survey).is_empty());
-    for planned in chosen {
-        let waiting = dependents(planned, plan, &survey);
+    let waiting = |entry: usize| dependents(&plan.sequences[entry], plan, &shards[0].survey);
+    let mut chosen: Vec<_> = chosen.into_iter().map(|entry| (entry, waiting(entry))).collect();
+    chosen.sort_by_key(|(_, waiting)| !waiting.is_empty());
+    for (entry, waiting) in chosen {
         if let Some(other) = first_active(plan, &waiting, &report.done, &sequences).await {
             let problem = format!(
                 "its counter may feed `{other}`, which has no other fence: roll that back first, \
                  or list its key in `independent` under [scope] if no counter feeds it"
             );
-            report.problems.push(Problem::new(&planned.name, problem));
+            report.problems.push(Problem::new(&plan.sequences[entry].name, problem));
             continue;
         }
-        match roll_back_entry(plan, planned, source, &survey, &sequences, change).await {
+        match roll_back_entry(plan, entry, &mut shards, &sequences, change).await {
             Ok(returned) => report.done.extend(returned),
             Err(problem) => report.problems.push(problem),
         }
     }
     report.problems.extend(sequences.orphaned(plan).await);
     Ok(report)
+}
+
+/// Lists what a rollback of the sequences in `only` leaves for the operator to do.
+///
+/// # Errors
+///
+/// The errors of [`rollback()`].
+pub async fn rollback_warnings(
+    plan: &Plan,
+    source: &mut Source,
+    only: &[SequenceName],
+) -> Result<Vec<Problem>, Error> {
+    let (chosen, mut warnings) = (plan.chosen(only)?, Vec::new());
+    for shard in Shard::all(plan, source).await? {
+        let mut found: Vec<_> = other_generators(&shard.plan, &shard.survey).into_iter().collect();
+        let is_planned = |own: &ColumnPath| shard.plan.entry_of(&Supply::of(own.clone())).is_some();
+        for &entry in &chosen {
+            let planned = &shard.plan.sequences[entry];
+            if shard.has_own_range(entry) && shard.source.generates_ids(&planned.supply) {
+                let warning = "it stays in its own range, which a row with a target ID would make \
+                    it leave: copy such rows only to the shard with the last range";
+                found.push(Problem::new(&planned.name, warning));
+            }
+            for column in planned.supply.columns.iter().filter(|_| planned.fence == Fence::Table) {
+                let copies =
+                    shard.source.other_copies(column, planned.last_of_source(), is_planned);
+                // The rollback itself reports a table that cannot be read.
+                let copies = copies.await.unwrap_or_default();
+                found.extend(copies.into_iter().map(|copy| Problem::new(&dotted(column), copy)));
+            }
+        }
+        let locate = |own: Problem| Problem { problem: shard.locate(&own.problem), ..own };
+        warnings.extend(found.into_iter().map(locate));
+    }
+    Ok(warnings)
 }
 
 /// Returns the first of `entries` that has not been rolled back, in this run or an earlier one.
@@ -95,37 +133,21 @@ async fn first_active<'p>(
 
 async fn roll_back_entry(
     plan: &Plan,
-    planned: &Planned,
-    source: &mut Source,
-    survey: &Survey,
+    entry: usize,
+    shards: &mut [Shard<'_>],
     sequences: &Sequences,
     change: Change,
 ) -> Result<Option<Returned>, Problem> {
-    let refused = |error: Error| Problem::new(&planned.name, error.in_one_line());
+    let planned = &plan.sequences[entry];
     let Some(stored) = seeded_sequence(plan, planned, sequences).await? else { return Ok(None) };
     let name = &planned.name;
-    check_evidence(plan, name, sequences).await?;
-    if stored.info.retired && has_resumed(planned, source, &stored.info).await.map_err(refused)? {
-        let reserved = last_used_id(planned, source, &stored.info).await.map_err(refused)?;
-        return Ok(Some(Returned { sequence: name.clone(), reserved, statements: Vec::new() }));
-    }
-    // Do not drop the sequence unless the source can resume.
-    let limit = reopen(planned, &stored.info);
-    let reading = source.read(&planned.supply).await;
-    let reading = reading.map_err(|error| Problem::new(name, read_failure(planned, error)))?;
-    let manual = if source.has_counters() {
-        let ahead =
-            ids_ahead_of_counter(source, planned, survey, reading).await.map_err(refused)?;
-        manual_generator(planned, survey, reading).or(ahead)
-    } else {
-        Some("it is a CSV source".to_owned())
-    };
-    check_can_resume(planned, manual.as_deref(), &stored.info)?;
-    let statements =
-        source.statements(&planned.supply, planned.fence, limit).await.map_err(refused)?;
-    if change.execute && !stored.info.retired && !statements.is_empty() {
-        let rehearsed = source.rehearse(&statements, change.lock_timeout).await;
-        rehearsed.map_err(|error| refused(error.about(&planned.supply)))?;
+    check_evidence(plan, planned, &stored.info, sequences).await?;
+    let refused = |shard: &Shard<'_>, problem: String| Problem::new(name, shard.locate(problem));
+    // Do not drop the sequence unless every shard can resume.
+    let mut resumptions = Vec::new();
+    for shard in shards.iter_mut() {
+        let resumption = Resumption::prepare(shard, entry, &stored.info, change).await;
+        resumptions.push(resumption.map_err(|problem| refused(shard, problem))?);
     }
     let info = if change.execute && !stored.info.retired {
         let dropped = sequences.catalog().drop(name).await;
@@ -138,22 +160,30 @@ async fn roll_back_entry(
     } else {
         stored.info
     };
-    // The sequence may have reserved more IDs before it was dropped.
-    check_can_resume(planned, manual.as_deref(), &info)?;
-    let statements = change.set(source, planned, reopen(planned, &info)).await;
-    let statements = statements.map_err(|error| {
-        let dropped = if info.retired {
-            format!(
-                "; the sequence is already dropped but the source has not resumed: run {} again \
-                 before any other step",
-                Suggestion::RollBack(&plan.file)
-            )
-        } else {
-            String::new()
-        };
-        Problem::new(name, error.in_one_line() + &dropped)
-    })?;
-    let reserved = last_used_id(planned, source, &info).await.map_err(refused)?;
+    let unfinished = |problem: String| {
+        if !info.retired {
+            return Problem::new(name, problem);
+        }
+        let problem = format!(
+            "{problem}; the sequence is already dropped but the source has not resumed: run {} \
+             again before any other step",
+            Suggestion::RollBack(&plan.file)
+        );
+        Problem::new(name, problem)
+    };
+    let (mut statements, mut reserved) = (Vec::new(), planned.direction().before_all());
+    for (shard, resumption) in shards.iter_mut().zip(resumptions) {
+        let own = shard.plan.sequences[entry].clone();
+        if let Some(resumption) = resumption {
+            // The sequence may have reserved more IDs before it was dropped.
+            let limit =
+                resumption.limit(&own, &info).map_err(|why| unfinished(shard.locate(why)))?;
+            statements.extend(change.set(shard, &own, limit).await.map_err(unfinished)?);
+        }
+        let last = last_used_id(&own, shard.source, &info).await;
+        let last = last.map_err(|error| refused(shard, error.in_one_line()))?;
+        reserved = planned.direction().furthest(reserved, last);
+    }
     Ok(Some(Returned { sequence: name.clone(), reserved, statements }))
 }
 
@@ -161,9 +191,12 @@ async fn roll_back_entry(
 /// records. Those are optional, so a failure to read them is ignored.
 async fn check_evidence(
     plan: &Plan,
-    name: &SequenceName,
+    planned: &Planned,
+    info: &SequenceInfo,
     sequences: &Sequences,
 ) -> Result<(), Problem> {
+    let name = &planned.name;
+    check_ranges(plan, planned, info.timestamp.value).map_err(|why| Problem::new(name, why))?;
     let evidence = sequences.catalog().evidence(name).await;
     let evidence = evidence.map_err(|error| Problem::from_store(name, &error))?;
     if evidence.was_moved {
@@ -190,7 +223,7 @@ fn needs_recovery(plan: &Plan, name: &SequenceName, cause: &dyn Display) -> Prob
 /// Returns the last reserved ID, or the source's last ID if the sequence is unused.
 async fn last_used_id(
     planned: &Planned,
-    source: &mut Source,
+    source: &mut Database,
     info: &SequenceInfo,
 ) -> Result<i64, Error> {
     if !is_unused(info) {
@@ -198,28 +231,6 @@ async fn last_used_id(
     }
     let reading = source.read(&planned.supply).await?;
     Ok(reading.furthest(planned.direction()))
-}
-
-/// Returns whether the source has already resumed after the dropped sequence's reservations. Any
-/// remaining fence then belongs to another plan.
-async fn has_resumed(
-    planned: &Planned,
-    source: &mut Source,
-    info: &SequenceInfo,
-) -> Result<bool, Error> {
-    if is_unused(info) {
-        return Ok(!is_fenced(source, planned, planned.last_of_source()).await);
-    }
-    let reading = source.read(&planned.supply).await?;
-    let furthest = reading.counter.or(reading.stored);
-    let last = info.timestamp.value;
-    if furthest.is_none_or(|id| planned.direction().is_beyond(last, id)) {
-        return Ok(false);
-    }
-    // An interrupted rollback may have advanced the counter but left a trigger.
-    let is_open = source.is_postgres()
-        || source.holds(&planned.supply, planned.fence, reopen(planned, info)).await;
-    Ok(is_open)
 }
 
 /// Reads the sequence and checks that this plan seeded it. Returns `None` if the plan never tried
@@ -250,33 +261,4 @@ async fn seeded_sequence(
         plan.check_seed_record(planned, identity).map_err(refused)?;
     }
     stored.map(Some).ok_or_else(|| refused("the sequence does not exist".to_owned()))
-}
-
-/// Returns the limit that resumes the source after the target's reservations, if there are any.
-fn reopen(planned: &Planned, info: &SequenceInfo) -> Limit {
-    let last =
-        if is_unused(info) { planned.direction().before_all() } else { info.timestamp.value };
-    Limit::Reopen { last, boundary: planned.last_of_source() }
-}
-
-/// Requires confirmation if the source has a generator that only the operator can advance.
-/// `accepted` must contain the last reserved ID, so that an earlier note does not count.
-fn check_can_resume(
-    planned: &Planned,
-    manual: Option<&str>,
-    info: &SequenceInfo,
-) -> Result<(), Problem> {
-    let last = info.timestamp.value;
-    let confirms_last_id = |text: &String| {
-        let is_not_numeric = |c: char| !c.is_ascii_digit() && c != '-';
-        text.split_whitespace().any(|word| word.trim_matches(is_not_numeric) == last.to_string())
-    };
-    let is_confirmed = is_unused(info) || planned.accepted.as_ref().is_some_and(confirms_last_id);
-    let Some(why) = manual.filter(|_| !is_confirmed) else { return Ok(()) };
-    let problem = format!(
-        "cannot advance the source past {last} because {why}: stop the target's clients, make \
-         sure that the source's next ID will be beyond that number, then confirm it in the plan \
-         entry, including the number: `accepted = \"... {last} ...\"`"
-    );
-    Err(Problem::new(&planned.name, problem))
 }

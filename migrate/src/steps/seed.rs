@@ -5,15 +5,15 @@ use std::time::Duration;
 use lamport_seq::__private::Suggestion;
 use lamport_seq::{Error as StoreError, SequenceName, StoreHandle};
 
-use super::Report;
 use super::checks::{check_bounds, check_crossing};
-use super::measure::{Measured, measure_plan};
+use super::shard::{Shard, measure_entries};
+use super::{Measured, Report};
 use crate::error::{Error, Problem, with_hint};
 use crate::plan::{Plan, Planned};
 use crate::sequences::{
     Lookup, Placed, PriorState, STORE_UNAVAILABLE, Sequences, WriteMode, check_ownership, stored,
 };
-use crate::source::{Source, Survey};
+use crate::source::Source;
 
 /// Options for [`seed()`].
 #[derive(Clone, Copy, Debug, Default)]
@@ -66,18 +66,18 @@ pub async fn seed(
     options: Seed,
 ) -> Result<Report<Seeded>, Error> {
     let Seed { execute, adopt, recreate } = options;
-    let survey = plan.survey(source).await?;
-    let sequences = Sequences::new(store, &source.options);
+    let sequences = Sequences::new(store, source.options());
+    let mut shards = Shard::all(plan, source).await?;
     let before = loop {
         let before = sequences.lookup_plan(plan, adopt).await?;
         // A concurrent run updates the plan before and after seeding. Retry until the lookups and
         // the plan are consistent.
-        if !plan.refresh(source.options().timeout) {
+        if !plan.refresh(sequences.options.timeout) {
             break before;
         }
     };
     let mut report = Report::new();
-    let ready = ready(plan, source, &survey, &before, adopt, &mut report).await?;
+    let ready = ready(plan, &mut shards, &before, adopt, &mut report).await?;
     if execute && !ready.is_empty() {
         let new: Vec<_> = ready.iter().filter(|ready| ready.is_new(plan)).collect();
         sequences.record_pending(plan, new.iter().map(|ready| &ready.planned))?;
@@ -107,7 +107,10 @@ pub async fn seed(
 /// A plan entry that has passed all checks for seeding.
 struct Ready<'b> {
     planned: Planned,
-    measured: Measured,
+    /// The high-water mark of all shards.
+    furthest: i64,
+    /// The least headroom of any shard.
+    left: u64,
     /// The stored sequence before seeding.
     before: &'b Lookup,
 }
@@ -116,35 +119,57 @@ struct Ready<'b> {
 /// crossed.
 async fn ready<'b>(
     plan: &Plan,
-    source: &mut Source,
-    survey: &Survey,
+    shards: &mut [Shard<'_>],
     before: &'b [Lookup],
     adopt: bool,
     report: &mut Report<Seeded>,
 ) -> Result<Vec<Ready<'b>>, Error> {
-    let readings = measure_plan(source, &plan.sequences, Duration::ZERO).await?;
+    let readings = measure_entries(shards, Duration::ZERO).await?;
     let mut ready = Vec::new();
-    for ((planned, measured), lookup) in plan.sequences.iter().zip(readings).zip(before) {
-        // On a rerun, the source may already contain target IDs.
-        let reserved =
-            stored(lookup).map_or(planned.last_of_source(), |stored| stored.info.timestamp.value);
+    for (entry, (readings, lookup)) in readings.into_iter().zip(before).enumerate() {
+        let planned = &plan.sequences[entry];
         let checked = async {
-            let measured = measured.map_err(|error| error.in_one_line())?;
-            let measured = measured.without_target_ids(source, planned, reserved);
-            let boundary = check_crossing(source, planned, &measured).await;
-            boundary.map_err(|problem| explain_crossing(plan, planned, lookup, problem))?;
-            check_bounds(planned, survey)?;
-            check_ownership(plan, planned, lookup, measured.furthest, adopt, source).await?;
-            Ok::<_, String>(measured)
+            let (mut furthest, mut left) = (planned.direction().before_all(), u64::MAX);
+            for (shard, measured) in shards.iter_mut().zip(readings) {
+                let own = check_shard(plan, shard, entry, measured, lookup, adopt).await;
+                let own = own.map_err(|problem| shard.locate(problem))?;
+                furthest = planned.direction().furthest(furthest, own);
+                left = left.min(shard.plan.sequences[entry].left(own));
+            }
+            Ok::<_, String>(Ready { planned: planned.clone(), furthest, left, before: lookup })
         };
         match checked.await {
-            Ok(measured) => {
-                ready.push(Ready { planned: planned.clone(), measured, before: lookup });
-            }
+            Ok(checked) => ready.push(checked),
             Err(problem) => report.problems.push(Problem::new(&planned.name, problem)),
         }
     }
     Ok(ready)
+}
+
+/// Checks that one shard allows an entry to be seeded, and returns its high-water mark.
+async fn check_shard(
+    plan: &Plan,
+    shard: &mut Shard<'_>,
+    entry: usize,
+    measured: Result<Measured, Error>,
+    lookup: &Lookup,
+    adopt: bool,
+) -> Result<i64, String> {
+    let own = &shard.plan.sequences[entry];
+    let planned = Planned { supply: own.supply.clone(), ..plan.sequences[entry].clone() };
+    // On a rerun, the source may already contain target IDs.
+    let reserved =
+        stored(lookup).map_or(planned.last_of_source(), |stored| stored.info.timestamp.value);
+    let measured = measured.map_err(|error| error.in_one_line())?;
+    let measured = measured.without_target_ids(shard.source, own, reserved);
+    let boundary = check_crossing(shard.source, own, &measured).await;
+    boundary.map_err(|problem| explain_crossing(plan, &planned, lookup, problem))?;
+    check_bounds(&planned, &shard.survey)?;
+    // The end of a shard's own range would look like another plan's fence.
+    if !shard.has_own_range(entry) {
+        check_ownership(plan, &planned, lookup, measured.furthest, adopt, shard.source).await?;
+    }
+    Ok(measured.furthest)
 }
 
 /// Explains why the source appears to have crossed its boundary.
@@ -183,7 +208,7 @@ impl Ready<'_> {
     }
 
     fn seeded(&self, placed: Placed) -> Seeded {
-        let Self { planned, measured: Measured { furthest, .. }, .. } = self;
+        let Self { planned, furthest, left, .. } = self;
         let direction = planned.direction();
         // The source has already advanced past every ID of a dropped sequence.
         let may_overlap = self.before() != PriorState::Dropped
@@ -195,7 +220,7 @@ impl Ready<'_> {
             placed,
             furthest: *furthest,
             moved: direction.distance(planned.furthest, *furthest),
-            left: planned.left(*furthest),
+            left: *left,
             may_overlap,
         }
     }

@@ -6,13 +6,14 @@ use lamport_seq::__private::Suggestion;
 use lamport_seq::{SequenceName, StoreHandle};
 
 use super::Report;
-use super::checks::{check_entries, coverage_problems};
+use super::checks::{check_entries, furthest, is_set_back};
+use super::shard::Shard;
 use crate::error::Error;
 use crate::plan::{Plan, Planned};
 use crate::rules::check_ids_follow_counter;
 use crate::rules::limits::pending_statements;
 use crate::sequences::Sequences;
-use crate::source::{Limit, Source};
+use crate::source::{Database, Limit, Reading, Source};
 use crate::supply::Fence;
 
 /// A plan entry whose sequence and fence passed verification.
@@ -41,26 +42,32 @@ pub async fn verify(
     source: &mut Source,
     store: &StoreHandle,
 ) -> Result<Report<Verified>, Error> {
-    let survey = plan.survey(source).await?;
-    let sequences = Sequences::checked(store, &source.options).await?;
-    let mut report = Report { done: Vec::new(), problems: coverage_problems(plan, &survey) };
+    let mut shards = Shard::all(plan, source).await?;
+    let sequences = Sequences::checked(store, &shards[0].source.options).await?;
+    let problems = shards.iter().flat_map(Shard::coverage_problems).collect();
+    let mut report = Report { done: Vec::new(), problems };
     // Check the fences first, so that the readings include every ID issued before they existed.
-    let mut fences = Vec::with_capacity(plan.sequences.len());
-    for planned in &plan.sequences {
-        fences.push(check_fence(plan, planned, source).await);
+    let mut fences = vec![Ok(()); plan.sequences.len()];
+    for shard in &mut shards {
+        for (entry, fence) in fences.iter_mut().enumerate().filter(|(_, fence)| fence.is_ok()) {
+            let (planned, source) = shard.entry(entry);
+            *fence = check_fence(plan, planned, source).await.map_err(|why| shard.locate(why));
+        }
     }
     report.problems.extend(sequences.orphaned(plan).await);
-    let checked = check_entries(source, plan, &sequences, Duration::ZERO).await?;
-    for ((planned, checked), fence) in checked.into_iter().zip(fences) {
+    let checked = check_entries(&mut shards, plan, &sequences, Duration::ZERO).await?;
+    for (entry, (checked, fence)) in checked.into_iter().zip(fences).enumerate() {
+        let planned = &plan.sequences[entry];
         let verified = async {
             let (value, measured) = checked?;
             fence?;
-            check_ids_follow_counter(source, planned, &survey, measured.reading).await?;
-            Ok::<_, String>(Verified {
-                sequence: planned.name.clone(),
-                value,
-                furthest: measured.furthest,
-            })
+            for (shard, measured) in shards.iter_mut().zip(&measured) {
+                check_counter(shard, entry, measured.reading)
+                    .await
+                    .map_err(|why| shard.locate(why))?;
+            }
+            let furthest = furthest(planned, &measured);
+            Ok::<_, String>(Verified { sequence: planned.name.clone(), value, furthest })
         };
         let verified = verified.await;
         report.add(&planned.name, verified);
@@ -68,7 +75,23 @@ pub async fn verify(
     Ok(report)
 }
 
-async fn check_fence(plan: &Plan, planned: &Planned, source: &mut Source) -> Result<(), String> {
+/// Fails if the bound on an entry's counter does not keep its IDs apart from the target's.
+async fn check_counter(
+    shard: &mut Shard<'_>,
+    entry: usize,
+    reading: Reading,
+) -> Result<(), String> {
+    if is_set_back(shard, entry, reading).await {
+        return Err(format!(
+            "its counter was set back, and would issue the target's IDs before its range: run {}",
+            Suggestion::Extend(&shard.plan.file)
+        ));
+    }
+    let planned = &shard.plan.sequences[entry];
+    check_ids_follow_counter(shard.source, planned, &shard.survey, reading).await
+}
+
+async fn check_fence(plan: &Plan, planned: &Planned, source: &mut Database) -> Result<(), String> {
     let limit = Limit::Fence(planned.last_of_source());
     match pending_statements(source, planned, limit).await {
         Ok(statements) if statements.is_empty() => Ok(()),

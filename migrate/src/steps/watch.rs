@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use lamport_seq::SequenceName;
 
-use super::measure::measure_plan;
+use super::shard::{Shard, measure_entries};
 use super::{Measured, Report};
 use crate::error::Error;
 use crate::plan::Plan;
@@ -16,7 +16,7 @@ use crate::source::Source;
 pub struct Watched {
     /// The sequence name.
     pub sequence: SequenceName,
-    /// The number of IDs that the source may still issue.
+    /// The number of IDs that the source may still issue, in the shard that runs out first.
     pub left: u64,
     /// The source's position and allocation rate.
     pub measured: Measured,
@@ -35,27 +35,52 @@ pub async fn watch(
     source: &mut Source,
     over: Duration,
 ) -> Result<Report<Watched>, Error> {
-    let survey = plan.survey(source).await?;
+    let mut shards = Shard::all(plan, source).await?;
     let mut report = Report::new();
-    let readings = measure_plan(source, &plan.sequences, over).await?;
-    for (planned, measured) in plan.sequences.iter().zip(readings) {
-        let is_closed = is_closed(source, planned).await;
-        let found = survey.found.iter().filter(|found| planned.supply.covers(&found.supply));
-        let increment = found.map(|found| found.increment_by.unsigned_abs()).max().unwrap_or(1);
-        let watched = measured.map_err(|error| error.in_one_line()).map(|measured| {
-            // This step does not read the store, so it assumes that stored IDs beyond the boundary
-            // came from the target.
-            let measured = measured.without_target_ids(
-                source,
-                planned,
-                planned.direction().after(0, u64::MAX),
-            );
-            let left = planned.left(measured.furthest);
-            // The fence rejects a value unless its whole increment fits.
-            let left = if left < increment { 0 } else { left };
-            Watched { sequence: planned.name.clone(), left, measured, is_closed }
-        });
-        report.add(&planned.name, watched);
+    for (entry, readings) in measure_entries(&mut shards, over).await?.into_iter().enumerate() {
+        let watched = async {
+            let mut all = Vec::new();
+            for (shard, measured) in shards.iter_mut().zip(readings) {
+                let measured = measured.map_err(|error| shard.locate(error.in_one_line()))?;
+                all.push(watch_entry(shard, entry, measured).await);
+            }
+            all.sort_by_key(|own| {
+                (own.is_closed, !is_low(plan, own), own.measured.urgency(own.left))
+            });
+            Ok(all.swap_remove(0))
+        };
+        let watched = watched.await;
+        report.add(&plan.sequences[entry].name, watched);
     }
     Ok(report)
+}
+
+pub(super) async fn watch_entry(
+    shard: &mut Shard<'_>,
+    entry: usize,
+    measured: Measured,
+) -> Watched {
+    let planned = &shard.plan.sequences[entry];
+    let is_closed = is_closed(shard.source, planned).await;
+    let found = shard.survey.sharing(&planned.supply);
+    let increment = found.map(|found| found.increment_by.unsigned_abs()).max().unwrap_or(1);
+    // This step does not read the store, so it assumes that stored IDs beyond the boundary came from
+    // the target.
+    let end = planned.direction().after(0, u64::MAX);
+    let measured = measured.without_target_ids(shard.source, planned, end);
+    let left = planned.left(measured.furthest);
+    // The fence rejects a value unless its whole increment fits.
+    let left = if left < increment { 0 } else { left };
+    Watched { sequence: planned.name.clone(), left, measured, is_closed }
+}
+
+/// Returns whether an open source has no more than a tenth of its headroom left. Unlike the rate,
+/// this also warns about a table that is seldom used.
+pub fn is_low(plan: &Plan, Watched { sequence, left, is_closed, .. }: &Watched) -> bool {
+    let planned = plan.sequences.iter().find(|planned| planned.name == *sequence);
+    let given = planned.map_or(0, |planned| match plan.ranges(planned).last() {
+        Some([first, last]) => first.abs_diff(*last),
+        None => planned.left(planned.furthest),
+    });
+    !is_closed && *left <= given / 10
 }

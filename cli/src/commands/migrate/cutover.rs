@@ -3,11 +3,13 @@
 use std::time::Duration;
 
 use lamport_seq::SequenceName;
+use lamport_seq_migrate::__private::cutover_idle;
 use lamport_seq_migrate::{Closed, Cutover, Plan, cutover};
 use serde_json::json;
 
 use super::{
-    Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, UNENFORCED, script,
+    Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, UNENFORCED, note_locks,
+    script,
 };
 use crate::duration;
 use crate::exit::Exit;
@@ -20,7 +22,7 @@ use crate::failure::Failure;
 /// gets an error. MySQL, MariaDB and SQLite tables accept only rows with explicit IDs from then on.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
-Exits with 1 if any check fails.
+Exits with 1 if any check fails, or a table stays open because it is in use or may be.
 With --json: {\"sequence\":..,\"statements\":[..],\"tables\":[..],\"furthest\":..,\"filled_by\":..,
 \"dry_run\":..} for each sequence. Inserts into those tables fail from now on. A table that a trigger
 may insert into (filled_by) is not closed.")]
@@ -36,6 +38,11 @@ pub(crate) struct Args {
     /// PostgreSQL)
     #[arg(long)]
     in_use: bool,
+    /// Close the sequences that issue no ID during --measure, and leave the others open
+    ///
+    /// This needs no review of triggers that run dynamic SQL. Watch long enough to see every job.
+    #[arg(long, conflicts_with = "in_use")]
+    idle: bool,
     /// Cut over only this sequence; can be repeated
     #[arg(long, value_name = "SEQUENCE")]
     only: Vec<SequenceName>,
@@ -50,8 +57,12 @@ impl Args {
         let (plan, mut source, client) = self.plan.open_both(context)?;
         let only = if self.except.is_empty() { self.only } else { all_but(&plan, &self.except)? };
         let options = Cutover { over: self.measure, in_use: self.in_use, only };
-        let cutover = cutover(&plan, &mut source, &client.store, self.change.into(), &options);
-        let report = client.wait(cutover)?;
+        let (store, change) = (&client.store, self.change.into());
+        let report = if self.idle {
+            client.wait(cutover_idle(&plan, &mut source, store, change, &options))?
+        } else {
+            client.wait(cutover(&plan, &mut source, store, change, &options))?
+        };
         let mut outcome = Outcome::new(context, execute);
         let report = match report {
             Ok(report) => report,
@@ -92,12 +103,12 @@ impl Args {
             };
             outcome.answer(script(&summary, &mut source, statements), &object);
         }
+        note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));
         outcome.note_dry_run();
         if report.done.iter().any(|closed| closed.filled_by.is_some()) {
             printer.note(
                 "tables that are not closed stay fenced; to keep one, use `rollback --only` before \
-                 it reaches its boundary. If a trigger runs dynamic SQL, name the tables that it \
-                 fills with --except to close the others",
+                 it reaches its boundary",
             );
         }
         if !report.done.is_empty() {

@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
-use lamport_seq_migrate::__private::{Decisions, discover_with, extend_with};
+use lamport_seq_migrate::__private::{Decisions, Rows, discover_with, extend_with};
 use lamport_seq_migrate::{Discover, Discovery, Fence, Plan, Planned, Scope};
 use serde_json::json;
 
@@ -21,8 +21,8 @@ use crate::printer::Printer;
 /// Each sequence starts beyond both the counter and the largest ID, leaving headroom for the IDs
 /// that the source issues until cutover.
 ///
-/// A key that no known counter feeds needs a decision: --counter, --independent or --ignore. KEYS is
-/// a comma-separated list of [SCHEMA.]TABLE[.COLUMN], or '*' for all remaining undecided keys.
+/// A key that no known counter feeds needs a decision: --counter, --clock, --independent or --ignore.
+/// KEYS is a comma-separated list of [SCHEMA.]TABLE[.COLUMN], or '*' for all remaining undecided keys.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 Exits with 1 if a column cannot be read or migrated, or a key or routine needs a decision. The plan is
@@ -38,22 +38,31 @@ pub(crate) struct Args {
     /// Include only this table, as NAME or SCHEMA.NAME (repeatable)
     #[arg(long = "table", value_name = "NAME")]
     tables: Vec<String>,
-    /// The weakest fence to use; `table` needs no code review, but rejects rows with target IDs
+    /// Whether the rows stay in the source, which then stores target IDs, or move out of it
+    ///
+    /// With `move`, the tables reject target IDs, stored code needs no review, and every sequence is
+    /// a bigint.
+    #[arg(long, value_name = "WHAT", value_parser = ["stay", "move"], conflicts_with = "fence")]
+    rows: Option<String>,
+    /// Without --rows, the weakest fence to use; `table` rejects rows with target IDs
     #[arg(long, value_name = "KIND", default_value = "counter", value_parser = ["counter", "table"])]
     fence: String,
-    /// These keys take their IDs from this sequence or auto-increment column (repeatable)
+    /// These keys take their IDs from this sequence, counter table or auto-increment column (repeatable)
     ///
     /// {table} and {column} in COUNTER stand for the names of each key, as in '*={table}_seq'.
     #[arg(long = "counter", value_name = "KEYS=COUNTER", value_parser = parse_counter)]
     counters: Vec<(String, String)>,
-    /// These keys are generated, but by no counter in the database (repeatable)
+    /// These keys take their IDs from a clock, which may issue them up to the given ID (repeatable)
+    #[arg(long = "clock", value_name = "KEYS=LAST_ID", value_parser = parse_clock)]
+    clocks: Vec<(String, i64)>,
+    /// These keys are generated in another way, such as max(id) + 1 (repeatable)
     #[arg(long, value_name = "KEYS", value_delimiter = ',')]
     independent: Vec<String>,
     /// These keys or counters need no sequence, for example natural keys (repeatable)
     #[arg(long = "ignore", value_name = "KEYS", value_delimiter = ',')]
     ignored: Vec<String>,
-    /// How many more IDs the source may issue [default: one million or 30 days' worth, at most 1%
-    /// of the column's range]
+    /// How many more IDs the source may issue [default: one million or 30 days' worth, less for a
+    /// small column]
     #[arg(long = "headroom", alias = "head-room", value_name = "N", allow_negative_numbers = true)]
     head_room: Option<u64>,
     /// How long to measure the source's ID rate; ignored with --headroom
@@ -62,7 +71,7 @@ pub(crate) struct Args {
     /// Write the plan to this new file instead of standard output
     #[arg(short, long, value_name = "FILE")]
     output: Option<PathBuf>,
-    /// Add new ID columns to an existing plan, leaving its entries unchanged
+    /// Add new ID columns to an existing plan, leaving its boundaries unchanged
     ///
     /// Safe while both source and target issue IDs. Run `seed` and `fence` afterward.
     #[arg(long, value_name = "PLAN", conflicts_with_all = ["output", "schemas", "tables"])]
@@ -85,7 +94,12 @@ impl Args {
         let counters = self.counters.iter().flat_map(|(keys, counter)| {
             keys.split(',').map(|key| (key.to_owned(), counter.clone()))
         });
+        let clocks = self.clocks.iter();
+        let clocks =
+            clocks.flat_map(|(keys, last)| keys.split(',').map(|key| (key.to_owned(), *last)));
         let decisions = Decisions {
+            clocks: clocks.collect(),
+            rows: self.rows.map(|rows| if rows == "stay" { Rows::Stay } else { Rows::Move }),
             counters: counters.collect(),
             independent: self.independent,
             ignored: self.ignored,
@@ -106,6 +120,12 @@ impl Args {
             show(&discovery, &mut outcome);
         } else {
             outcome.print(|| Printer::lines(&discovery.to_toml()));
+        }
+        if decisions.rows == Some(Rows::Move) {
+            printer.note(
+                "the sequences are bigints, so the columns that receive their IDs must be too; \
+                 rollback refuses a sequence that has outgrown its column in the source",
+            );
         }
         for hidden in &discovery.hidden {
             printer.warning(hidden);
@@ -134,6 +154,12 @@ impl Args {
 fn parse_counter(text: &str) -> Result<(String, String), &'static str> {
     let (keys, counter) = text.rsplit_once('=').ok_or("expected KEYS=COUNTER")?;
     Ok((keys.to_owned(), counter.to_owned()))
+}
+
+fn parse_clock(text: &str) -> Result<(String, i64), &'static str> {
+    let expected = "expected KEYS=LAST_ID, where LAST_ID is an integer";
+    let (keys, last) = text.rsplit_once('=').ok_or(expected)?;
+    Ok((keys.to_owned(), last.parse().map_err(|_| expected)?))
 }
 
 fn show(discovery: &Discovery, outcome: &mut Outcome) {

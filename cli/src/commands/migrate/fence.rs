@@ -6,7 +6,8 @@ use lamport_seq_migrate::{Fenced, fence};
 use serde_json::json;
 
 use super::{
-    Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, UNENFORCED, script,
+    Affected, ChangeArgs, Context, MEASURE, Outcome, PlanArgs, RETRY_HINT, UNENFORCED, note_locks,
+    script,
 };
 use crate::duration;
 use crate::exit::Exit;
@@ -61,6 +62,7 @@ impl Args {
             let summary = format!("{sequence}: {state}{left} IDs left, {lasts}; {effect}");
             outcome.answer(script(&summary, &mut source, statements), &object);
         }
+        note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));
         outcome.note_dry_run();
         outcome.exit("fencing incomplete", RETRY_HINT)
     }

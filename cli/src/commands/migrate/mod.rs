@@ -2,6 +2,7 @@
 
 mod cutover;
 mod discover;
+mod extend;
 mod fence;
 mod outcome;
 mod rollback;
@@ -36,6 +37,7 @@ pub(crate) enum Command {
     Fence(fence::Args),
     Verify(verify::Args),
     Watch(watch::Args),
+    Extend(extend::Args),
     Cutover(cutover::Args),
     Rollback(rollback::Args),
 }
@@ -48,6 +50,7 @@ impl Command {
             Self::Fence(args) => args.run(context),
             Self::Verify(args) => args.run(context),
             Self::Watch(args) => args.run(context),
+            Self::Extend(args) => args.run(context),
             Self::Cutover(args) => args.run(context),
             Self::Rollback(args) => args.run(context),
         }
@@ -87,8 +90,10 @@ struct ChangeArgs {
     /// Apply the changes (the default is a dry run)
     #[arg(long)]
     execute: bool,
-    /// How long a statement may wait for locks; application writes can be blocked for this long
-    #[arg(long, value_name = "TIME", default_value = "5s", value_parser = duration::parse)]
+    /// How long to keep trying to lock the tables of one sequence
+    ///
+    /// Each attempt holds up the application for at most a hundredth of this, or half a second.
+    #[arg(long, value_name = "TIME", default_value = "1m", value_parser = duration::parse)]
     lock_timeout: Duration,
 }
 
@@ -104,6 +109,18 @@ fn script(summary: &str, source: &mut Source, statements: &[String]) -> String {
     let summary = summary.replace(char::is_control, " ");
     let script = source.script(statements);
     format!("-- {summary}{}{script}", if script.is_empty() { "" } else { "\n" })
+}
+
+/// Says which locks the statements of a step take, if there are any.
+fn note_locks<'s>(
+    context: &Context,
+    source: &mut Source,
+    statements: impl Iterator<Item = &'s Vec<String>>,
+) {
+    let statements: Vec<_> = statements.flatten().cloned().collect();
+    if !statements.is_empty() {
+        context.printer.note(__private::locks(source, &statements));
+    }
 }
 
 /// What the fence of one plan entry makes fail in the application.
@@ -141,5 +158,8 @@ const UNENFORCED: &str = "the source enforces nothing, because the entry is `acc
 
 /// The default duration of a rate measurement.
 const MEASURE: &str = "10s";
+
+/// Headroom that lasts fewer days than this is low.
+const DAYS: u32 = 7;
 
 const RETRY_HINT: &str = "fix the errors above and retry; completed work is kept";

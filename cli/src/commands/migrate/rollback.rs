@@ -1,11 +1,11 @@
 //! `lseq migrate rollback`
 
 use lamport_seq::SequenceName;
-use lamport_seq_migrate::__private::other_generators;
+use lamport_seq_migrate::__private::rollback_warnings;
 use lamport_seq_migrate::{Returned, rollback};
 use serde_json::json;
 
-use super::{ChangeArgs, Context, Outcome, PlanArgs, RETRY_HINT, script};
+use super::{ChangeArgs, Context, Outcome, PlanArgs, RETRY_HINT, note_locks, script};
 use crate::exit::Exit;
 
 /// Return ID allocation to the source, after every ID that the target has reserved
@@ -34,7 +34,7 @@ impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let execute = self.change.execute;
         let (plan, mut source, client) = self.plan.open_both(context)?;
-        for warning in client.wait(other_generators(&plan, &mut source))? {
+        for warning in client.wait(rollback_warnings(&plan, &mut source, &self.only))? {
             context.printer.warning(&warning.to_string());
         }
         let rollback = rollback(&plan, &mut source, &client.store, self.change.into(), &self.only);
@@ -52,6 +52,7 @@ impl Args {
             let summary = format!("{sequence}: the source {resumes} after {reserved}");
             outcome.answer(script(&summary, &mut source, statements), &object);
         }
+        note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));
         outcome.note_dry_run();
         outcome.exit("rollback incomplete", RETRY_HINT)
     }

@@ -4,6 +4,7 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use lamport_seq::__private::text;
+use lamport_seq_migrate::__private::connect_shards;
 use lamport_seq_migrate::{Progress, Source, SourceOptions};
 
 use super::Context;
@@ -22,9 +23,10 @@ pub(super) struct SourceArgs {
     ///
     /// postgres://USER@HOST/DATABASE, mysql://USER@HOST/DATABASE (also MariaDB), sqlite:FILE or
     /// csv:FILE. The password is read from LSEQ_SOURCE_PASSWORD_FILE, PGPASSWORD, PGPASSFILE or
-    /// MYSQL_PWD.
+    /// MYSQL_PWD. Repeat the option for each shard: databases with the same tables that share one
+    /// ID space.
     #[arg(long, value_name = "URL")]
-    source: Option<String>,
+    source: Vec<String>,
     /// Allow the source to be a replica, which may lag behind the primary
     #[arg(long)]
     replica: bool,
@@ -33,32 +35,35 @@ pub(super) struct SourceArgs {
 impl SourceArgs {
     /// Makes suggested commands repeat `--source`, unless that would print a password.
     pub(super) fn add_to_hints(&self, context: &Context) {
-        if let Some(url) = self.source.as_ref().filter(|url| secret::credentials(url).is_none()) {
-            context.source.get_or_init(|| url.clone());
+        if self.source.iter().all(|url| secret::credentials(url).is_none()) {
+            context.source.get_or_init(|| self.source.clone());
         }
     }
 
     pub(super) fn connect(self, context: &Context) -> anyhow::Result<(Source, Runner)> {
         let timeout = context.timeout()?;
-        let url = match self.source {
-            Some(url) => url,
-            None => input::variable("LSEQ_SOURCE")?.ok_or_else(|| {
+        let mut urls = self.source;
+        if urls.is_empty() {
+            urls.push(input::variable("LSEQ_SOURCE")?.ok_or_else(|| {
                 Failure::usage("no source specified")
                     .hint(format!("pass --source or set LSEQ_SOURCE: {}", Source::URLS))
-            })?,
-        };
-        if secret::credentials(&url).is_some() {
+            })?);
+        }
+        if urls.iter().any(|url| secret::credentials(url).is_some()) {
             let message = "the source URL contains a password, which would be visible in process \
                  lists and shell history";
             return Err(Failure::usage(message).hint(PASSWORD_HINT).into());
         }
         let mut options = SourceOptions::default().timeout(timeout).replica(self.replica);
         options = options.on_progress(bar(context.printer));
-        if let Some(password) = password(&url, timeout)? {
+        if let Some(password) = password(&urls[0], timeout)? {
             options = options.password(password);
         }
         let runner = context.runner(timeout)?;
-        let source = runner.wait(Source::connect(&url, options))?;
+        let source = match &urls[..] {
+            [url] => runner.wait(Source::connect(url, options))?,
+            shards => runner.wait(connect_shards(shards, options))?,
+        };
         Ok((source, runner))
     }
 }

@@ -3,17 +3,18 @@
 use std::time::Duration;
 
 use lamport_seq::__private::Suggestion;
+use lamport_seq_migrate::__private::{is_clock, is_low};
 use lamport_seq_migrate::{Watched, watch};
 use serde_json::json;
 
-use super::{Context, MEASURE, Outcome, PlanArgs};
+use super::{Context, DAYS, MEASURE, Outcome, PlanArgs};
 use crate::duration;
 use crate::exit::Exit;
 
 /// Show the source's remaining headroom
 ///
-/// Changes nothing. Suitable for cron: exits with 1 if the headroom is exhausted or will be within
-/// --days.
+/// Changes nothing. Suitable for cron: exits with 1 if a tenth of the headroom or less is left, or it
+/// will be exhausted within --days.
 #[derive(Debug, clap::Args)]
 #[command(after_help = "\
 With --json: {\"sequence\":..,\"furthest\":..,\"left\":..,\"per_day\":..,\"days_left\":..}
@@ -22,7 +23,7 @@ pub(crate) struct Args {
     #[command(flatten)]
     plan: PlanArgs,
     /// Exit with 1 if fewer than this many days remain at the current rate
-    #[arg(long, value_name = "N", default_value_t = 7, allow_negative_numbers = true)]
+    #[arg(long, value_name = "N", default_value_t = DAYS, allow_negative_numbers = true)]
     days: u32,
     /// How long to measure the source's allocation rate
     #[arg(long, value_name = "TIME", default_value = MEASURE, value_parser = duration::parse)]
@@ -32,14 +33,14 @@ pub(crate) struct Args {
 impl Args {
     pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
         let hint = format!(
-            "cut over soon, or run {} and create a new plan with more headroom",
-            Suggestion::RollBack(&self.plan.file)
+            "cut over soon, or give the source more IDs with {}",
+            Suggestion::Extend(&self.plan.file)
         );
         let (plan, mut source, runner) = self.plan.open(context)?;
         let report = runner.wait(watch(&plan, &mut source, self.measure))?;
         let mut outcome = Outcome::new(context, false);
         outcome.problems(&report.problems);
-        for Watched { sequence, left, measured, is_closed } in &report.done {
+        for watched @ Watched { sequence, left, measured, is_closed } in &report.done {
             let (furthest, days) = (measured.furthest, measured.days(*left));
             let object = json!({
                 "sequence": sequence.as_str(),
@@ -53,10 +54,15 @@ impl Args {
                 outcome.answer(text, &object);
                 continue;
             }
-            let lasts = measured.lasts(*left);
+            let planned = plan.sequences.iter().find(|planned| planned.name == *sequence);
+            let lasts = if days.is_none() && planned.is_some_and(|own| is_clock(&plan, own)) {
+                "as of its newest row; its clock keeps advancing".to_owned()
+            } else {
+                measured.lasts(*left)
+            };
             let text = format!("{sequence}: the source is at {furthest}, {left} IDs left, {lasts}");
             outcome.answer(text, &object);
-            if *left == 0 || days.is_some_and(|days| days < f64::from(self.days)) {
+            if is_low(&plan, watched) || days.is_some_and(|days| days < f64::from(self.days)) {
                 outcome.error(&format!("{sequence}: {left} IDs left, {lasts}"));
             }
         }

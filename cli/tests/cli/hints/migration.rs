@@ -7,6 +7,7 @@ use test_support::assert_contains;
 
 use super::{Case, fail, finish_recovery, succeed};
 use crate::env::TestEnv;
+use crate::migrate::server::Database;
 
 const PLAN: &str = "my plan.toml";
 const DISCOVER: &str = "discover --headroom 5 -o 'my plan.toml'";
@@ -118,6 +119,33 @@ pub(super) fn low_headroom(case: &Case) {
     let last = next(&env);
     fill_source(&env);
     let message = fail(&env, &migrate("watch --measure 1ms 'my plan.toml'"));
+    case.follow(&env, &message, Suggestion::Extend(Path::new(PLAN)), &[]);
+    assert_eq!(fill_source(&env), last + 100);
+    assert_migrates(&env, &[]);
+}
+
+pub(super) fn sources_dynamic_trigger(case: &Case) {
+    let database = Database::postgres();
+    database.run(
+        "CREATE TABLE orders (id serial PRIMARY KEY); CREATE FUNCTION log() RETURNS trigger AS \
+         $$ BEGIN EXECUTE 'INSERT INTO ' || TG_ARGV[0]; END $$ LANGUAGE plpgsql; CREATE TRIGGER \
+         log AFTER DELETE ON orders EXECUTE FUNCTION log('history')",
+    );
+    let env = &database.env;
+    for step in [&format!("{DISCOVER} --rows move"), SEED, FENCE] {
+        succeed(env, &format!("lseq migrate {step}"));
+    }
+    let message = fail(env, "lseq migrate cutover --execute --measure 1ms 'my plan.toml'");
+    case.follow(env, &message, Suggestion::CutOverIdle(Path::new(PLAN)), &[("TIME", "1ms")]);
+    database.session().run("INSERT INTO orders DEFAULT VALUES").unwrap_err();
+}
+
+pub(super) fn crossed_boundary(case: &Case) {
+    let env = after(&[DISCOVER, SEED]);
+    let last = next(&env);
+    fill_source(&env);
+    let message = fail(&env, &migrate(FENCE));
     case.follow(&env, &message, Suggestion::RollBack(Path::new(PLAN)), &[]);
+    fail(&env, &format!("{LSEQ} alloc orders"));
     assert!(fill_source(&env) - 100 >= last);
 }

@@ -78,7 +78,9 @@ cases! {
     Seed => migration::unseeded_plan;
     SeedAdopting => migration::recovered_row;
     Fence => migration::unfenced_source;
-    RollBack => migration::low_headroom;
+    Extend => migration::low_headroom;
+    CutOverIdle => #[ignore = "sources: needs PostgreSQL"] migration::sources_dynamic_trigger;
+    RollBack => migration::crossed_boundary;
 }
 
 /// A sequence name that needs both quotes and `--`.

@@ -77,6 +77,8 @@ pub(crate) struct Analysis {
     /// The sequences that each routine or its callees may use, by unqualified routine name.
     sequences: BTreeMap<String, BTreeSet<CounterPath>>,
     pub(crate) opaque: Vec<Opaque>,
+    /// The columns of each table, as the catalog spells them.
+    pub(crate) tables: BTreeMap<TablePath, Vec<String>>,
     /// Lowercase table names, each with the MySQL handler that can defeat its fence and advice.
     pub(super) error_handlers: BTreeMap<String, String>,
     /// Lowercase columns, each with the `BEFORE` triggers that may change it in their own row.
@@ -137,6 +139,7 @@ impl Analysis {
                 Writer { label, origin, trigger: None, sequences: BTreeSet::new() },
             );
         }
+        analysis.tables.clone_from(&schema.tables);
         analysis.error_handlers = handlers::exposed_tables(schema, &graph);
         analysis
     }

@@ -14,6 +14,8 @@ pub(crate) type TablePath = [String; 2];
 pub(crate) struct Schema {
     /// Indexed by unqualified name.
     relations: BTreeMap<String, Vec<Relation>>,
+    /// The columns of each table, as the catalog spells them.
+    pub(super) tables: BTreeMap<TablePath, Vec<String>>,
     pub(crate) routines: Vec<Routine>,
     pub(crate) sequences: Vec<CounterPath>,
     /// PostgreSQL's serial and identity columns, each with the sequence that it owns.
@@ -25,6 +27,9 @@ pub(crate) struct Schema {
 
 impl Schema {
     pub(crate) fn add_relation(&mut self, mut relation: Relation) {
+        if relation.kind == RelationKind::Table {
+            self.tables.insert(relation.path.clone(), relation.columns.clone());
+        }
         let relatives = relation.relatives.iter_mut().flatten();
         let columns = relation.columns.iter_mut().chain(&mut relation.rowid);
         for name in relation.path.iter_mut().chain(relatives).chain(columns) {
@@ -146,7 +151,7 @@ pub(crate) enum RoutineKind {
     Function,
     /// A MySQL procedure, whose statements run on their own.
     Procedure,
-    /// A MySQL event, which is like a procedure that the server calls.
+    /// A MySQL event or the function of a PostgreSQL event trigger, which the server calls.
     Event,
     /// Part of a PostgreSQL extension. Analyzed only if application code refers to it.
     Extension,

@@ -8,7 +8,7 @@ use lamport_seq::__private::text;
 
 use self::parse::Entry;
 use super::file::SourceFile;
-use super::{Catalog, Feed, Found, Identity, Limit, Reading, Survey};
+use super::{Batch, Catalog, Found, Gap, Identity, Limit, Reading, Survey};
 use crate::error::Error;
 use crate::supply::{Fence, Supply};
 
@@ -53,13 +53,9 @@ impl Catalog for Csv {
     }
 
     async fn survey(&mut self) -> Result<Survey, Error> {
-        let found = self.entries()?.iter().map(|entry| Found {
-            bounds: entry.bounds,
-            supply: Supply::of([String::new(), entry.table.clone(), entry.column.clone()]),
-            increment_by: 1,
-            fence: Fence::Counter,
-            feed: Feed::Counter,
-            remarks: Vec::new(),
+        let found = self.entries()?.iter().map(|entry| {
+            let column = [String::new(), entry.table.clone(), entry.column.clone()];
+            Found::counted(Supply::of(column), entry.bounds)
         });
         Ok(Survey { found: found.collect(), ..Survey::default() })
     }
@@ -83,9 +79,12 @@ impl Catalog for Csv {
         _: &Supply,
         _: Fence,
         limit: Limit,
-    ) -> Result<Vec<String>, Error> {
+        _: &[Gap],
+    ) -> Result<Vec<Batch>, Error> {
         let requirement = match limit {
-            Limit::Fence(last) => format!("issues no ID beyond {last}"),
+            Limit::Fence(last) | Limit::Extend { boundary: last, .. } => {
+                format!("issues no ID beyond {last}")
+            }
             Limit::Close(_) => "issues no more IDs".to_owned(),
             // The operator set the limit manually, and removes it manually.
             Limit::Reopen { .. } => return Ok(Vec::new()),
@@ -96,12 +95,16 @@ impl Catalog for Csv {
         )))
     }
 
-    async fn run(&mut self, _: &[String], _: Duration) -> Result<(), Error> {
+    async fn run(&mut self, _: &Batch, _: Duration) -> Result<(), Error> {
         Ok(())
     }
 
     fn about_limits(&self) -> &'static str {
         "a CSV source must be fenced manually in its database"
+    }
+
+    fn locks(&self, _: &[String]) -> &'static str {
+        "no lock is taken"
     }
 }
 

@@ -78,6 +78,7 @@ impl Column {
         }
         if self.is_plain_call() {
             found.remarks.clear();
+            found.is_computed = has_period;
         }
         if !is_indexed {
             found

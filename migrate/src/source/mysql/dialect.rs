@@ -2,6 +2,7 @@
 
 use std::fmt::Write as _;
 
+use crate::source::Gap;
 use crate::source::fence::{
     Dialect, FenceTrigger, FenceTriggers, INSERT_GUARD, Rejects, UPDATE_GUARD, truncate_name,
 };
@@ -21,6 +22,7 @@ pub(super) struct MySqlDialect {
     is_current: bool,
     /// Whether an application trigger can change an ID after the fence has checked it.
     pub(super) is_overridden: bool,
+    pub(super) gaps: Vec<Gap>,
 }
 
 impl MySqlDialect {
@@ -33,6 +35,7 @@ impl MySqlDialect {
             label,
             is_current,
             is_overridden: false,
+            gaps: Vec::new(),
             schema: quoted(schema),
             unquoted: [schema.clone(), table.clone()],
         }
@@ -83,7 +86,8 @@ impl Dialect for MySqlDialect {
 
     fn create(&self, trigger: &FenceTrigger) -> Vec<String> {
         let (column, last) = (&self.column, trigger.last);
-        let (is_beyond, message) = (format!("NEW.{column} > {last}"), trigger.message());
+        let is_beyond = trigger.is_fenced_off(&format!("NEW.{column}"), &self.gaps);
+        let message = trigger.message();
         let update_guard = self.trigger(
             &self.helper(UPDATE_GUARD, last),
             "BEFORE UPDATE",

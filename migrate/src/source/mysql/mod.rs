@@ -1,5 +1,6 @@
 //! The source implementation for MySQL 8 and MariaDB 10.6 or later.
 
+mod change;
 mod column;
 mod dialect;
 mod order;
@@ -12,14 +13,13 @@ mod table;
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use lamport_seq::__private::Suggestion;
 use sqlx::MySql as Engine;
 use sqlx::mysql::{MySqlConnectOptions, MySqlRow};
 
 use self::dialect::quoted;
 use super::analysis::Cascade;
 use super::connection::{Connection, first, get};
-use super::{Catalog, Identity, Limit, NO_BOUNDARY, Reading, Survey};
+use super::{Batch, Catalog, Gap, Identity, Limit, NO_BOUNDARY, Reading, Survey};
 use crate::error::{Error, ErrorKind};
 use crate::supply::{ColumnPath, Fence, Supply};
 
@@ -154,34 +154,6 @@ impl MySql {
              TABLE {table} ENGINE = InnoDB"
         )))
     }
-
-    /// Runs DDL statements. Each commits separately; the table lock hides intermediate states.
-    async fn change(&mut self, statements: &[String], timeout: Duration) -> Result<(), Error> {
-        for (done, statement) in statements.iter().enumerate() {
-            let Err(error) = self.connection.change(statement.clone(), timeout).await else {
-                continue;
-            };
-            if statement.starts_with("SELECT") && error.kind() == ErrorKind::Refused {
-                let message = format!(
-                    "the source has crossed the boundary or cannot be read: run {} again",
-                    Suggestion::Discover
-                );
-                return Err(Error::refused(message).with_source(error.in_one_line()));
-            }
-            let changes = ["CREATE", "DROP", "ALTER"];
-            let is_change =
-                |statement: &String| changes.iter().any(|word| statement.starts_with(word));
-            if !statements[..done].iter().any(is_change) {
-                return Err(error);
-            }
-            let message = format!(
-                "{done} of {} statements were run; run this step again to finish it",
-                statements.len()
-            );
-            return Err(Error::new(error.kind(), message).with_source(error.in_one_line()));
-        }
-        Ok(())
-    }
 }
 
 /// The name and value of a session variable.
@@ -242,6 +214,20 @@ impl Catalog for MySql {
         Ok(reading)
     }
 
+    async fn has_rows(
+        &mut self,
+        path: &ColumnPath,
+        [low, high]: [i64; 2],
+        count: i64,
+    ) -> Result<bool, Error> {
+        let [schema, table, column] = path.each_ref().map(|name| quoted(name));
+        let sql = format!(
+            "SELECT COUNT(*) FROM (SELECT 1 FROM {schema}.{table} WHERE {column} BETWEEN {low} AND \
+             {high} LIMIT {count}) AS found"
+        );
+        Ok(get::<_, i64>(&self.row(&sql).await?, 0)? == count)
+    }
+
     fn generates_ids(&self, supply: &Supply) -> bool {
         supply.columns.iter().any(|[_, table, column]| {
             self.auto_increment.contains(&[table.to_lowercase(), column.to_lowercase()])
@@ -257,15 +243,16 @@ impl Catalog for MySql {
         supply: &Supply,
         fence: Fence,
         limit: Limit,
-    ) -> Result<Vec<String>, Error> {
-        // The sequence comes first, so that it has advanced before its tables are reopened.
-        let mut statements = match &supply.counter {
-            Some(path) => self.sequence(path).await?.statements(limit),
+        gaps: &[Gap],
+    ) -> Result<Vec<Batch>, Error> {
+        let mut batches = match &supply.counter {
+            Some(path) => vec![Batch::new(path, self.sequence(path).await?.statements(limit))],
             None => Vec::new(),
         };
         for path in &supply.columns {
             let (table, mut dialect) = self.table(path).await?;
             dialect.is_overridden = self.is_fence_overridden(path).await?;
+            dialect.gaps = gaps.to_vec();
             // The AUTO_INCREMENT column and the primary key can differ, and need distinct names.
             let name = if table.counter.is_some() { &dialect.label } else { &dialect.path };
             let own = table.statements(name, fence, limit, &dialect);
@@ -273,33 +260,29 @@ impl Catalog for MySql {
             if !matches!(limit, Limit::Reopen { .. } | Limit::Close(NO_BOUNDARY)) {
                 self.check_engine(path)?;
             }
-            statements.extend(own);
+            batches.push(Batch::new(path, own));
         }
-        Ok(statements)
+        Ok(batches)
     }
 
-    async fn run(&mut self, statements: &[String], lock_timeout: Duration) -> Result<(), Error> {
-        // `lock_wait_timeout` is in whole seconds.
-        let seconds = lock_timeout.as_millis().div_ceil(1000).max(1);
-        // Strict modes refuse to alter a table that has a zero date as a column default.
-        let mut settings = vec![Setting("lock_wait_timeout", seconds), Setting("sql_mode", 0)];
-        // The counter is checked again under the table lock and must not be a cached value.
-        if !self.is_mariadb {
-            settings.push(Setting("information_schema_stats_expiry", 0));
-        }
-        self.set(&settings).await?;
-        let done = self.change(statements, lock_timeout).await;
-        let unlocked = self.connection.run("UNLOCK TABLES".to_owned()).await;
-        let restore = self.restore(&settings).await;
-        done.and(unlocked).and(restore)
+    async fn run(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {
+        self.attempt(batch, wait).await
+    }
+
+    fn raise(&self, path: &ColumnPath, value: i64) -> String {
+        let [schema, table, column] = path.each_ref().map(|name| quoted(name));
+        format!("UPDATE {schema}.{table} SET {column} = {value} WHERE {column} < {value}")
+    }
+
+    fn locks(&self, _: &[String]) -> &'static str {
+        change::LOCKS
     }
 
     fn about_limits(&self) -> &'static str {
-        "each table is locked briefly: the lock waits for open transactions, and other queries \
-         queue behind it for up to the lock timeout. At the boundary, an INSERT without an ID \
-         fails with SQLSTATE 45000 and a message that mentions lseq migrate. The triggers run \
-         with this user's privileges: if the user is dropped, every INSERT fails. Until cutover, \
-         an AUTO_INCREMENT table also rejects target IDs"
+        "at the boundary, an INSERT without an ID fails with SQLSTATE 45000 and a message that \
+         mentions lseq migrate. The triggers run with this user's privileges: if the user is \
+         dropped, every INSERT fails. Until cutover, an AUTO_INCREMENT table also rejects target \
+         IDs"
     }
 
     /// Changes the delimiter, because trigger bodies contain semicolons.

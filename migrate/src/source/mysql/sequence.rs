@@ -2,6 +2,7 @@
 
 use super::MySql;
 use super::dialect::quoted;
+use crate::direction::Direction;
 use crate::error::Error;
 use crate::source::connection::get;
 use crate::source::{Limit, bigint};
@@ -15,7 +16,8 @@ pub(super) struct Sequence {
     next: i64,
     /// The smallest `MAXVALUE` that the server accepts.
     lowest_end: i64,
-    end: i64,
+    start: i64,
+    pub(super) end: i64,
     pub(super) increment: i64,
     cycles: bool,
 }
@@ -30,6 +32,7 @@ impl MySql {
             // An increment of 0 follows `auto_increment_increment`.
             "IF(increment = 0, @@auto_increment_increment, increment)",
             "cycle_option",
+            "start_value",
         ];
         let fields = fields.map(|field| format!("CAST({field} AS CHAR)")).join(", ");
         let row = self.row(&format!("SELECT {fields} FROM {name}")).await?;
@@ -38,6 +41,7 @@ impl MySql {
             name,
             next: number(0)?,
             lowest_end: number(1)?,
+            start: number(5)?,
             end: number(2)?,
             increment: number(3)?,
             cycles: number(4)? != 0,
@@ -61,6 +65,16 @@ impl Sequence {
         (self.next - 1).max(last_value.unwrap_or(i64::MIN))
     }
 
+    /// Returns the first value whose IDs all lie beyond `last` and beyond those issued so far. It
+    /// keeps the sequence's offset, which other shards rely on.
+    fn resume_after(&self, last: i64) -> i64 {
+        // An exhausted sequence stops just after its end, whatever its offset.
+        let value = if self.next - 1 == self.end { self.start } else { self.next };
+        // A pooling ORM may use the IDs just before a value.
+        let from = last.max(self.last_covered_id()).saturating_add(self.increment);
+        Direction::Ascending.align(from, value, self.increment)
+    }
+
     /// Returns the statements that enforce `limit`. `ALTER SEQUENCE` also empties the cache.
     pub(super) fn statements(&self, limit: Limit) -> Vec<String> {
         let name = &self.name;
@@ -80,17 +94,18 @@ impl Sequence {
                     (self.next <= end).then(|| format!("SET @lseq_value = SETVAL({name}, {end})"));
                 exhaust.into_iter().chain([end_at(end)]).collect()
             }
+            Limit::Extend { last, boundary } => {
+                let (end, resume) = (fence_end(boundary), self.resume_after(last));
+                vec![format!("{} RESTART WITH {resume}", end_at(end))]
+            }
             Limit::Reopen { last, boundary } => {
-                // A pooling ORM may use the IDs just before a value.
-                let after = |id: i64| id.saturating_add(self.increment);
-                let is_behind = self.next < after(last);
+                let is_behind = self.next < last.saturating_add(self.increment);
                 let is_limited = self.end <= boundary.max(last) && (is_behind || !self.cycles);
                 let mut changes = Vec::new();
                 changes.extend(is_limited.then(|| "NO MAXVALUE".to_owned()));
                 // A restart at a value that the sequence can still reach could move it backward.
                 if is_behind || (is_limited && self.next > self.end) {
-                    let resume = after(last.max(self.last_covered_id()));
-                    changes.push(format!("RESTART WITH {resume}"));
+                    changes.push(format!("RESTART WITH {}", self.resume_after(last)));
                 }
                 // One statement makes both changes, so that no value is issued in between.
                 let reopen = format!("ALTER SEQUENCE {name} {}", changes.join(" "));

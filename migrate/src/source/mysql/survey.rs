@@ -10,8 +10,8 @@ use super::routines::{self, FOREIGN_KEYS};
 use crate::error::{Error, ErrorKind};
 use crate::source::analysis::{Analysis, RoutineKind, Schema};
 use crate::source::connection::get;
-use crate::source::{Feed, Found, Survey};
-use crate::supply::{CounterPath, Fence, Supply};
+use crate::source::{Found, Survey, bigint};
+use crate::supply::{CounterPath, Supply};
 
 const COLUMNS: &str = "
 COLUMNS WHERE TABLE_SCHEMA = DATABASE() ORDER BY TABLE_NAME, ORDINAL_POSITION";
@@ -28,6 +28,9 @@ const PERIODS: &str = "PERIODS WHERE TABLE_SCHEMA = DATABASE() AND PERIOD <> 'SY
 
 /// MariaDB sequence objects.
 const SEQUENCES: &str = "TABLES WHERE TABLE_SCHEMA = DATABASE() AND TABLE_TYPE = 'SEQUENCE'";
+
+const INTERLEAVING: &str =
+    "SELECT CAST(@@auto_increment_increment AS CHAR), CAST(@@auto_increment_offset AS CHAR)";
 
 /// The SQLSTATE that a user with only table-level grants gets for any other table, existing or not.
 const ACCESS_DENIED: &str = "42000";
@@ -50,6 +53,9 @@ pub(super) async fn survey(source: &mut MySql) -> Result<Survey, Error> {
     let schema = routines::load(source).await?;
     let mut survey = Survey { analysis: Analysis::new(&schema), ..Survey::default() };
     survey.hidden = hidden(source, &privileges, &schema).await?;
+    let settings = source.row(INTERLEAVING).await?;
+    let setting = |index| bigint(&get::<_, String>(&settings, index)?);
+    survey.interleaving = Some([setting(0)?, setting(1)?]);
     source.error_handlers = std::mem::take(&mut survey.analysis.error_handlers);
     source.row_triggers = std::mem::take(&mut survey.analysis.row_triggers);
     source.cascades = schema.cascades;
@@ -107,12 +113,9 @@ async fn sequences(
         match source.sequence(&path).await {
             Ok(sequence) => {
                 let found = Found {
-                    supply,
                     increment_by: sequence.increment,
-                    fence: Fence::Counter,
-                    feed: Feed::Counter,
-                    bounds: (i64::MIN, i64::MAX),
-                    remarks: Vec::new(),
+                    end: Some(sequence.end),
+                    ..Found::counted(supply, (i64::MIN, i64::MAX))
                 };
                 sequences.insert(path, found);
             }

@@ -2,7 +2,7 @@
 
 use super::{closed_marker, literal, number_in_text, path};
 use crate::direction::Direction;
-use crate::source::quoted;
+use crate::source::{Gap, quoted};
 use crate::supply::ColumnPath;
 
 const PREFIX: &str = "lseq_fence_";
@@ -44,42 +44,51 @@ pub(super) struct Checks<'c> {
     column: &'c ColumnPath,
     is_text: bool,
     fences: Vec<Constraint>,
+    pub(super) gaps: &'c [Gap],
 }
 
 impl<'c> Checks<'c> {
     pub(super) fn new(column: &'c ColumnPath, is_text: bool, constraints: Vec<Constraint>) -> Self {
         let is_fence = |constraint: &Constraint| boundary_in_name(&constraint.name).is_some();
         let fences = constraints.into_iter().filter(is_fence).collect();
-        Self { column, is_text, fences }
+        Self { column, is_text, fences, gaps: &[] }
     }
 
     /// Returns the statements that fence the table at `last`, or remove the fence for `None`.
-    ///
-    /// The new constraint is added before the old one is dropped. It is `NOT VALID` to avoid
-    /// scanning existing rows, which are known to be within the boundary.
     pub(super) fn statements(&self, direction: Direction, last: Option<i64>) -> Vec<String> {
-        let [schema, table, column] = self.column;
-        let table = path([schema, table]);
-        let drop = |constraint: &Constraint| {
-            format!("ALTER TABLE {table} DROP CONSTRAINT {}", quoted(&constraint.name))
-        };
-        let local = self.fences.iter().filter(|constraint| !constraint.is_inherited);
-        let Some(last) = last else { return local.map(drop).collect() };
+        let Some(last) = last else { return self.drop(|_| true).collect() };
         let mut boundaries = self.fences.iter().filter_map(|constraint| constraint.last);
         if boundaries.any(|boundary| !direction.is_beyond(boundary, last)) {
             return Vec::new();
         }
-        // Drop broken fences first, because one may have the name of the new constraint.
-        let (intact, broken): (Vec<_>, Vec<_>) =
-            local.partition(|constraint| constraint.last.is_some());
+        self.replace(direction, last)
+    }
+
+    /// Returns the statements that replace any fence with one at `last`.
+    ///
+    /// The new constraint is added before the old one is dropped. It is `NOT VALID` to avoid
+    /// scanning existing rows, which are known to be within the boundary.
+    pub(super) fn replace(&self, direction: Direction, last: i64) -> Vec<String> {
+        let [schema, table, column] = self.column;
         let operator = if direction == Direction::Ascending { "<=" } else { ">=" };
         let id = if self.is_text { number_in_text(&quoted(column)) } else { quoted(column) };
+        let gaps = self.gaps.iter().filter(|[low, _]| direction.is_beyond(last, *low));
+        let gaps = gaps.map(|[low, high]| format!(" AND {id} NOT BETWEEN {low} AND {high}"));
         let create = format!(
-            "ALTER TABLE {table} ADD CONSTRAINT {} CHECK ({id} {operator} {last}) NOT VALID",
+            "ALTER TABLE {} ADD CONSTRAINT {} CHECK ({id} {operator} {last}{}) NOT VALID",
+            path([schema, table]),
             quoted(&name(column, last)),
+            gaps.collect::<Vec<_>>().concat()
         );
-        let broken = broken.into_iter().map(drop);
-        broken.chain([create]).chain(intact.into_iter().map(drop)).collect()
+        // Drop broken fences first, because one may have the name of the new constraint.
+        let broken = self.drop(|constraint| constraint.last.is_none());
+        broken.chain([create]).chain(self.drop(|constraint| constraint.last.is_some())).collect()
+    }
+
+    /// Returns the statements that drop the chosen fences, except those that the table inherits.
+    fn drop(&self, is_chosen: fn(&Constraint) -> bool) -> impl Iterator<Item = String> {
+        let local = self.fences.iter().filter(move |own| !own.is_inherited && is_chosen(own));
+        local.map(|constraint| drop_constraint(self.column, &constraint.name))
     }
 
     /// Returns the statement that marks the constraint at `boundary` as closed, unless it already
@@ -100,13 +109,17 @@ impl<'c> Checks<'c> {
     }
 }
 
+pub(super) fn drop_constraint([schema, table, _]: &ColumnPath, name: &str) -> String {
+    format!("ALTER TABLE {} DROP CONSTRAINT {}", path([schema, table]), quoted(name))
+}
+
 fn name(column: &str, last: i64) -> String {
     let mut name = format!("{PREFIX}{last}_{column}");
     name.truncate(name.floor_char_boundary(MAX_NAME_LEN));
     name
 }
 
-fn boundary_in_name(name: &str) -> Option<i64> {
+pub(super) fn boundary_in_name(name: &str) -> Option<i64> {
     name.strip_prefix(PREFIX)?.split('_').next()?.parse().ok()
 }
 

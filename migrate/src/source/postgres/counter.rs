@@ -55,6 +55,9 @@ impl State {
             Limit::Fence(last) => self.fence(path, last),
             Limit::Close(last) => self.close(path, last),
             Limit::Reopen { last, boundary } => self.reopen(path, last, boundary),
+            Limit::Extend { last, boundary } => {
+                vec![self.alter(path, self.fence_bound(boundary)), self.advance(path, last)]
+            }
         }
     }
 
@@ -104,8 +107,10 @@ impl State {
             self.last_value
         };
         let mut statements = vec![self.alter(path, end)];
-        if !self.is_called || end != self.last_value {
-            statements.push(format!("SELECT setval({}, {end})", literal(path)));
+        // A larger increment already steps over the end, and must keep its offset.
+        let value = if self.increment.unsigned_abs() == 1 { end } else { self.last_value };
+        if !self.is_called || value != self.last_value {
+            statements.push(format!("SELECT setval({}, {value})", literal(path)));
         }
         statements.extend(annotate(end));
         statements
@@ -117,7 +122,8 @@ impl State {
         let comment = comment.strip_suffix(&closed_marker(boundary)).map_or(comment, str::trim_end);
         // A cycling bound is never a fence.
         let boundary = if self.bound.cycles { last } else { direction.furthest(boundary, last) };
-        let is_limited = !direction.is_beyond(self.bound.end, boundary);
+        let is_limited =
+            !direction.is_beyond(self.bound.end, boundary) && self.bound.end != self.end_of_type;
         let is_behind = self.next().is_none_or(|next| !direction.is_beyond(next, last));
         let mut statements = Vec::new();
         if is_limited || before.is_some() {
@@ -137,16 +143,21 @@ impl State {
             statements.push(self.alter(path, self.bound.end));
         }
         if is_behind {
-            let furthest = if direction == Direction::Ascending { "greatest" } else { "least" };
-            let path_text = literal(path);
-            statements.push(format!(
-                "SELECT setval({path_text}, {furthest}(last_value, {last})) FROM {path}"
-            ));
+            statements.push(self.advance(path, last));
         }
         if comment.len() < self.comment.len() {
             statements.push(format!("COMMENT ON SEQUENCE {path} IS {}", literal(comment)));
         }
         statements
+    }
+
+    /// Returns the statement that moves the sequence past `last`. It keeps the sequence's offset,
+    /// which other shards rely on.
+    fn advance(&self, path: &str, last: i64) -> String {
+        let direction = self.direction();
+        let value = direction.align(last, self.last_value, self.increment);
+        let furthest = if direction == Direction::Ascending { "greatest" } else { "least" };
+        format!("SELECT setval({}, {furthest}(last_value, {value})) FROM {path}", literal(path))
     }
 
     /// Returns the next value, or `None` on overflow.
@@ -248,6 +259,16 @@ mod tests {
         assert_eq!(ends_at(50).statements("s", rollback), ["ALTER SEQUENCE s NO MAXVALUE", raise]);
         let lock = format!("ALTER SEQUENCE s MAXVALUE {} NO CYCLE", i64::MAX);
         assert_eq!(state().statements("s", rollback), [&lock, raise]);
+    }
+
+    #[test]
+    fn interleaved_sequence_keeps_its_offset() {
+        let odd = State { increment: 2, ..ends_at(49) };
+        let raise = "SELECT setval('s', greatest(last_value, 61)) FROM s";
+        assert_eq!(odd.statements("s", Limit::Reopen { last: 60, boundary: 50 })[1], raise);
+        assert_eq!(odd.statements("s", Limit::Extend { last: 60, boundary: 90 })[1], raise);
+        let new = State { last_value: 1, is_called: false, ..odd };
+        assert_eq!(new.statements("s", Limit::Close(50))[1], "SELECT setval('s', 1)");
     }
 
     #[test]

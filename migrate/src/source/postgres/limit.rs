@@ -6,7 +6,7 @@ use super::{Postgres, counter_path, literal, path};
 use crate::direction::Direction;
 use crate::error::Error;
 use crate::source::connection::get;
-use crate::source::{Catalog as _, Limit};
+use crate::source::{Batch, Catalog as _, Gap, Limit};
 use crate::supply::{ColumnPath, Fence, Supply};
 
 impl Postgres {
@@ -16,29 +16,23 @@ impl Postgres {
         supply: &Supply,
         fence: Fence,
         limit: Limit,
-    ) -> Result<Vec<String>, Error> {
-        let mut statements = Vec::new();
+        gaps: &[Gap],
+    ) -> Result<Vec<Batch>, Error> {
+        let mut batches = Vec::new();
         let mut direction = Direction::Ascending;
-        if fence == Fence::Table
-            && supply.columns.is_empty()
-            && !matches!(limit, Limit::Reopen { .. })
-        {
-            return Err(Error::refused(
-                "a table fence needs a column: add `columns` to the plan entry",
-            ));
-        }
         if let Some(counter) = &supply.counter {
             let path = counter_path(counter);
             let state = self.state(&path).await?;
             direction = state.direction();
-            statements = match fence {
+            let statements = match fence {
                 Fence::Counter => state.statements(&path, limit),
                 Fence::Table => state.statements_with_table_fence(&path, limit),
             };
+            batches.push(Batch::new(counter, statements));
         }
         let last = match (fence, limit) {
             (Fence::Counter, _) | (_, Limit::Reopen { .. }) => None,
-            (Fence::Table, Limit::Fence(last)) => Some(last),
+            (Fence::Table, Limit::Fence(last) | Limit::Extend { boundary: last, .. }) => Some(last),
             // Close the table at its current high-water mark.
             (Fence::Table, Limit::Close(last)) => {
                 let stored = self.read(supply).await?.stored;
@@ -46,15 +40,23 @@ impl Postgres {
             }
         };
         for column in &supply.columns {
-            let Some(checks) = self.checks(column).await? else { continue };
-            statements.extend(checks.statements(direction, last));
+            let Some(mut checks) = self.checks(column).await? else { continue };
+            checks.gaps = gaps;
+            let mut statements = match (limit, last) {
+                (Limit::Extend { .. }, Some(last)) => checks.replace(direction, last),
+                _ => checks.statements(direction, last),
+            };
+            if matches!(limit, Limit::Reopen { .. } | Limit::Extend { .. }) {
+                statements.extend(self.drop_copies(column, supply).await?);
+            }
             if let Limit::Close(boundary) = limit
                 && last == Some(boundary)
             {
                 statements.extend(checks.mark_closed(direction, boundary));
             }
+            batches.push(Batch::new(column, statements));
         }
-        Ok(statements)
+        Ok(batches)
     }
 
     async fn state(&mut self, path: &str) -> Result<State, Error> {

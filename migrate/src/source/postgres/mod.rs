@@ -1,19 +1,23 @@
 //! The source driver for PostgreSQL 12 and later.
 
 mod check;
+mod copies;
 mod counter;
 mod limit;
 mod survey;
 
-use std::time::{Duration, Instant};
+use std::time::Duration;
 
 use sqlx::Postgres as Engine;
 use sqlx::postgres::{PgConnectOptions, PgRow};
 
 use super::connection::{Connection, first, get};
-use super::{Catalog, Identity, Limit, Reading, Survey, quoted};
+use super::{Batch, Catalog, Gap, Identity, Limit, Reading, Survey, quoted};
 use crate::error::Error;
 use crate::supply::{ColumnPath, CounterPath, Fence, Supply};
+
+/// How long a statement may take to change all partitions of a table, besides waiting for a lock.
+const PARTITION_TIME: Duration = Duration::from_secs(3);
 
 pub(super) struct Postgres {
     connection: Connection<Engine>,
@@ -59,29 +63,20 @@ impl Postgres {
         result
     }
 
-    /// Runs statements in one transaction. They share one timeout, because the application is
-    /// blocked from the first lock until the transaction ends.
-    async fn change(
-        &mut self,
-        statements: &[String],
-        timeout: Duration,
-        end: &str,
-    ) -> Result<(), Error> {
-        let since = Instant::now();
-        let remaining = || timeout.saturating_sub(since.elapsed()).as_millis().max(1);
-        // Have the server release the locks if this process stalls between statements.
-        let idle = "idle_in_transaction_session_timeout";
-        let begin = format!("BEGIN READ WRITE; SET LOCAL {idle} = {}", remaining());
-        self.connection.change(begin, timeout).await?;
-        for statement in statements {
-            // `lock_timeout` applies per lock, and a partitioned table takes many.
-            let remaining = remaining();
-            let limits = format!(
-                "SET LOCAL lock_timeout = {remaining}; SET LOCAL statement_timeout = {remaining}"
-            );
-            self.connection.change(format!("{limits}; {statement}"), timeout).await?;
-        }
-        self.connection.change(end.to_owned(), timeout).await
+    /// Runs a batch in one transaction. It is sent as one request, so that the lock is never held
+    /// while the server waits for this process.
+    async fn change(&mut self, batch: &Batch, wait: Duration, end: &str) -> Result<(), Error> {
+        // `lock_timeout` applies per lock, and a partitioned table takes many.
+        let total = wait + PARTITION_TIME;
+        let sql = format!(
+            "BEGIN READ WRITE; SET LOCAL lock_timeout = {}; SET LOCAL statement_timeout = {}; {}; \
+             {end}",
+            wait.as_millis(),
+            total.as_millis(),
+            batch.statements.join("; ")
+        );
+        let result = self.connection.change(sql, total).await;
+        self.end(result).await
     }
 }
 
@@ -165,28 +160,32 @@ impl Catalog for Postgres {
         supply: &Supply,
         fence: Fence,
         limit: Limit,
-    ) -> Result<Vec<String>, Error> {
-        self.limit(supply, fence, limit).await
+        gaps: &[Gap],
+    ) -> Result<Vec<Batch>, Error> {
+        self.limit(supply, fence, limit, gaps).await
     }
 
-    async fn run(&mut self, statements: &[String], lock_timeout: Duration) -> Result<(), Error> {
-        let result = self.change(statements, lock_timeout, "COMMIT").await;
-        self.end(result).await
+    async fn run(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {
+        self.change(batch, wait, "COMMIT").await
     }
 
-    async fn rehearse(
-        &mut self,
-        statements: &[String],
-        lock_timeout: Duration,
-    ) -> Result<(), Error> {
-        let result = self.change(statements, lock_timeout, "ROLLBACK").await;
-        self.end(result).await
+    async fn rehearse(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {
+        self.change(batch, wait, "ROLLBACK").await
     }
 
     fn about_limits(&self) -> &'static str {
-        "each statement waits for transactions that have used the sequence, and blocks inserts \
-         for up to the lock timeout; at the fence, an INSERT fails with SQLSTATE 2200H (reached \
-         maximum value of sequence) or 23514 (violates check constraint \"lseq_fence_...\")"
+        "at the fence, an INSERT fails with SQLSTATE 2200H (reached maximum value of sequence) or \
+         23514 (violates check constraint \"lseq_fence_...\")"
+    }
+
+    fn locks(&self, statements: &[String]) -> &'static str {
+        if statements.iter().any(|statement| statement.contains("ALTER TABLE")) {
+            "each table is locked in ACCESS EXCLUSIVE mode, so reads and writes wait, and each \
+             sequence in SHARE ROW EXCLUSIVE mode; one lock is held at a time, and no table is \
+             scanned"
+        } else {
+            "each sequence is locked in SHARE ROW EXCLUSIVE mode, so inserts wait and reads do not"
+        }
     }
 }
 

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use crate::source::fence::{
     CLOSED_MARKER, Dialect, FenceTrigger, FenceTriggers, Rejects, UPDATE_GUARD, truncate_name,
 };
-use crate::source::quoted;
+use crate::source::{Gap, quoted};
 
 /// The triggers on table `?1` that a newer `AFTER INSERT` trigger can skip.
 ///
@@ -37,16 +37,19 @@ pub(super) struct SqliteDialect {
     /// Statements that drop this table's fence triggers from other tables, where a rename left
     /// them.
     pub(super) strays: Vec<String>,
+    pub(super) gaps: Vec<Gap>,
 }
 
 impl SqliteDialect {
-    /// Returns the name and SQL of the trigger that rejects updating an ID to a value beyond
-    /// `last`.
-    fn update_guard(&self, last: i64) -> [String; 2] {
+    /// Returns the name and SQL of the trigger that rejects updating an ID to one of the
+    /// target's.
+    fn update_guard(&self, fence: &FenceTrigger) -> [String; 2] {
+        let last = fence.last;
         let name = truncate_name(&format!("{UPDATE_GUARD}{last}_{}", self.name));
         let (table, column) = (quoted(&self.table), quoted(&self.column));
+        let is_fenced_off = fence.is_fenced_off(&format!("NEW.{column}"), &self.gaps);
         let text = format!(
-            "CREATE TRIGGER {} BEFORE UPDATE ON {table} WHEN NEW.{column} > {last} AND \
+            "CREATE TRIGGER {} BEFORE UPDATE ON {table} WHEN {is_fenced_off} AND \
              NEW.{column} IS NOT OLD.{column} BEGIN SELECT RAISE(ABORT, 'lseq migrate: cannot \
              update an ID to a value beyond {last}'); END",
             quoted(&name)
@@ -95,7 +98,8 @@ impl Dialect for SqliteDialect {
             (quoted(&trigger.name), quoted(&self.table), quoted(&self.column));
         let when = match trigger.rejects {
             Rejects::BeyondBoundary => {
-                format!("AFTER INSERT ON {table} WHEN NEW.{column} > {}", trigger.last)
+                let is_fenced_off = trigger.is_fenced_off(&format!("NEW.{column}"), &self.gaps);
+                format!("AFTER INSERT ON {table} WHEN {is_fenced_off}")
             }
             // In a BEFORE INSERT trigger, a rowid that is not yet assigned reads as -1. SQLite
             // documents the value as undefined, so treat every value that cannot be a target ID as
@@ -105,7 +109,7 @@ impl Dialect for SqliteDialect {
             }
         };
         let message = trigger.message();
-        let [_, update_guard] = self.update_guard(trigger.last);
+        let [_, update_guard] = self.update_guard(trigger);
         vec![
             format!("CREATE TRIGGER {name} {when} BEGIN SELECT RAISE(ABORT, '{message}'); END"),
             update_guard,
@@ -120,7 +124,7 @@ impl Dialect for SqliteDialect {
         if trigger.rejects == Rejects::BeyondBoundary && self.skippable.contains(&trigger.name) {
             return false;
         }
-        let [name, update_guard] = self.update_guard(trigger.last);
+        let [name, update_guard] = self.update_guard(trigger);
         let may_update = |(name, text): (&String, &String)| {
             !name.starts_with("lseq_") && text.to_ascii_lowercase().contains("update")
         };

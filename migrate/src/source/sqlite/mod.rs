@@ -11,7 +11,7 @@ use rusqlite::{Connection, ErrorCode, OpenFlags, OptionalExtension as _};
 use self::dialect::{SKIPPABLE, SqliteDialect, belongs};
 use super::fence::{FenceTriggers, MAX_NAME_LEN, Table};
 use super::file::SourceFile;
-use super::{Catalog, Identity, Limit, Reading, Survey, quoted};
+use super::{Batch, Catalog, Gap, Identity, Limit, Reading, Survey, quoted};
 use crate::error::Error;
 use crate::supply::{ColumnPath, Fence, Supply};
 
@@ -134,7 +134,8 @@ impl Sqlite {
         let is_derived = row.is_some_and(|row| row.parent.is_some());
         let mut query = self.connection.prepare(SKIPPABLE)?;
         let skippable = query.query_map([&table], |row| row.get(0))?.collect::<Result<_, _>>()?;
-        Ok(SqliteDialect { table, column, name, is_derived, triggers, skippable, strays })
+        let gaps = Vec::new();
+        Ok(SqliteDialect { table, column, name, is_derived, triggers, skippable, strays, gaps })
     }
 
     fn largest(&self, [_, table, column]: &ColumnPath) -> rusqlite::Result<Option<i64>> {
@@ -197,6 +198,20 @@ impl Catalog for Sqlite {
         Ok(reading)
     }
 
+    async fn has_rows(
+        &mut self,
+        [_, table, column]: &ColumnPath,
+        ids: [i64; 2],
+        count: i64,
+    ) -> Result<bool, Error> {
+        let sql = format!(
+            "SELECT count(*) = ?3 FROM (SELECT 1 FROM {} WHERE {} BETWEEN ?1 AND ?2 LIMIT ?3)",
+            quoted(table),
+            quoted(column)
+        );
+        self.connection.query_row(&sql, (ids[0], ids[1], count), |row| row.get(0)).map_err(failure)
+    }
+
     fn generates_ids(&self, supply: &Supply) -> bool {
         supply.columns.iter().any(|column| self.rowid_key(column).is_some())
     }
@@ -206,10 +221,12 @@ impl Catalog for Sqlite {
         supply: &Supply,
         fence: Fence,
         limit: Limit,
-    ) -> Result<Vec<String>, Error> {
+        gaps: &[Gap],
+    ) -> Result<Vec<Batch>, Error> {
         let mut statements = Vec::new();
         for path in &supply.columns {
-            let dialect = self.dialect(path).map_err(failure)?;
+            let gaps = gaps.to_vec();
+            let dialect = SqliteDialect { gaps, ..self.dialect(path).map_err(failure)? };
             let (state, table) = (self.table(&dialect).map_err(failure)?, &*dialect.table);
             if let (Limit::Reopen { last, .. }, Fence::Counter, None) =
                 (limit, fence, state.counter)
@@ -224,35 +241,37 @@ impl Catalog for Sqlite {
             }
             statements.extend(state.statements(&dialect.name, fence, limit, &dialect));
             for key in self.derived_keys(table) {
-                let dialect = self.dialect(key).map_err(failure)?;
+                let gaps = dialect.gaps.clone();
+                let dialect = SqliteDialect { gaps, ..self.dialect(key).map_err(failure)? };
                 let state = self.table(&dialect).map_err(failure)?;
                 statements.extend(state.statements(&dialect.name, Fence::Counter, limit, &dialect));
             }
         }
-        Ok(statements)
+        // One lock covers the whole database.
+        Ok(supply.columns.first().map(|path| Batch::new(path, statements)).into_iter().collect())
     }
 
-    async fn run(&mut self, statements: &[String], lock_timeout: Duration) -> Result<(), Error> {
-        self.change(statements, lock_timeout, "COMMIT")
+    async fn run(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {
+        self.change(&batch.statements, wait, "COMMIT")
     }
 
-    async fn rehearse(
-        &mut self,
-        statements: &[String],
-        lock_timeout: Duration,
-    ) -> Result<(), Error> {
+    async fn rehearse(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {
         // Rolling back DDL makes SQLite parse the whole schema again, once for each plan entry.
         // SQLite has no privileges, so it is enough to compile the statements and try any write.
-        for statement in statements {
+        for statement in &batch.statements {
             self.connection.prepare(statement).map_err(failure)?;
         }
-        self.change(&["PRAGMA user_version = 0".to_owned()], lock_timeout, "ROLLBACK")
+        self.change(&["PRAGMA user_version = 0".to_owned()], wait, "ROLLBACK")
     }
 
     fn about_limits(&self) -> &'static str {
-        "each statement waits for other writers, up to the lock timeout; at the fence, an INSERT \
-         fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq migrate. Until cutover, a \
-         table that generates IDs also rejects target IDs"
+        "at the fence, an INSERT fails with SQLITE_CONSTRAINT_TRIGGER and a message from lseq \
+         migrate. Until cutover, a table that generates IDs also rejects target IDs"
+    }
+
+    fn locks(&self, _: &[String]) -> &'static str {
+        "each entry takes the database's write lock, like any other writer; in WAL mode, reads do \
+         not wait"
     }
 
     /// Starts with `.bail on`, because the `sqlite3` shell continues after errors by default.
@@ -306,8 +325,8 @@ mod tests {
         let file = tempfile::NamedTempFile::new().unwrap();
         let timeout = Duration::from_mins(1);
         let mut source = Sqlite::open(file.path().to_str().unwrap(), timeout).unwrap();
-        let setup = ["CREATE TABLE t (id); PRAGMA user_version = 7".to_owned()];
-        source.run(&setup, timeout).await.unwrap();
+        let batch = |sql: &str| Batch::new(&[const { String::new() }; 2], vec![sql.to_owned()]);
+        source.run(&batch("CREATE TABLE t (id); PRAGMA user_version = 7"), timeout).await.unwrap();
         let contents = std::fs::read(&file).unwrap();
         let recompilations = |source: &Sqlite| {
             let mut query = source.connection.prepare_cached("SELECT id FROM t").unwrap();
@@ -315,9 +334,9 @@ mod tests {
             query.get_status(rusqlite::StatementStatus::RePrepare)
         };
         let before = recompilations(&source);
-        source.rehearse(&["DROP TABLE t".to_owned()], timeout).await.unwrap();
+        source.rehearse(&batch("DROP TABLE t"), timeout).await.unwrap();
         assert_eq!(recompilations(&source), before);
         assert_eq!(std::fs::read(&file).unwrap(), contents);
-        source.rehearse(&["DROP TABLE missing".to_owned()], timeout).await.unwrap_err();
+        source.rehearse(&batch("DROP TABLE missing"), timeout).await.unwrap_err();
     }
 }

@@ -140,6 +140,8 @@ SELECT DISTINCT ARRAY[n.nspname, t.relname, a.attname]::text[] AS path,
     CASE WHEN s.oid IS NOT NULL THEN ARRAY[sn.nspname, s.relname]::text[] END AS sequence,
     coalesce(f.expression, CASE WHEN NOT f.is_direct THEN ty.typdefault END) AS expression,
     (f.tab, f.att) IN (SELECT tab, att FROM keys) AS is_key,
+    (SELECT count(*) = 1 FROM pg_class o WHERE o.relname = s.relname AND o.relkind = 'S')
+        AS is_only_of_its_name,
     f.is_direct, t.relkind = 'v' AS is_view, a.attidentity = 'a' AS is_generated_always,
     f.sequence IS NULL AND (f.tab, f.att) IN (SELECT tab, att FROM derived) AS is_derived,
     ((f.tab, f.sequence) IN (SELECT * FROM passthrough)) IS TRUE AS is_passthrough

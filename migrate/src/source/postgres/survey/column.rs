@@ -36,7 +36,8 @@ impl Column {
         let expression: Option<&str> = get(row, "expression")?;
         let generator = match expression {
             Some(default) if default.contains('(') => {
-                (!is_call("nextval", default)).then(|| Generator::expression(default))
+                let is_plain = is_call("nextval", default, get(row, "is_only_of_its_name")?);
+                (!is_plain).then(|| Generator::expression(default))
             }
             _ if get(row, "is_direct")? => None,
             _ => Some(Generator::Application),
@@ -53,7 +54,7 @@ impl Column {
             is_indexed: get(row, "is_indexed")?,
             is_key: get(row, "is_key")?,
             sequence: get(row, "sequence")?,
-            is_copied: expression.is_some_and(|default| is_call("currval", default)),
+            is_copied: expression.is_some_and(|default| is_call("currval", default, false)),
             generator,
         })
     }

@@ -2,7 +2,7 @@
 
 /// Returns whether `expression`, as PostgreSQL prints it, is a single call of `function` on one
 /// sequence. A trailing cast is allowed, since it preserves the value.
-pub(super) fn is_call(function: &str, expression: &str) -> bool {
+pub(super) fn is_call(function: &str, expression: &str, is_only_of_its_name: bool) -> bool {
     let is_type = |kind: &str| kind.chars().all(|c| c.is_alphanumeric() || " _(),.\"".contains(c));
     let inner = expression.strip_prefix('(').and_then(|rest| rest.rsplit_once(")::"));
     let call = inner.filter(|(_, kind)| is_type(kind)).map_or(expression, |(call, _)| call);
@@ -10,11 +10,11 @@ pub(super) fn is_call(function: &str, expression: &str) -> bool {
     let argument = argument.and_then(|rest| rest.strip_suffix("::regclass)"));
     let name = argument.map(|text| {
         // A text argument is resolved on each call, so an unqualified name depends on the caller's
-        // search path.
+        // search path if several sequences have it.
         let text = text
             .strip_prefix('(')
             .and_then(|text| text.strip_suffix("::text)"))
-            .map_or(Some(text), |text| text.contains('.').then_some(text));
+            .map_or(Some(text), |text| (is_only_of_its_name || text.contains('.')).then_some(text));
         text.unwrap_or_default()
     });
     let name =
@@ -35,8 +35,9 @@ mod tests {
             "(nextval('s'::regclass))::integer",
             "(nextval('s'::regclass))::numeric(18,0)",
         ] {
-            assert!(is_call("nextval", expression), "{expression}");
+            assert!(is_call("nextval", expression, false), "{expression}");
         }
+        assert!(is_call("nextval", "nextval(('s'::text)::regclass)", true));
         for expression in [
             "",
             "7",
@@ -49,7 +50,7 @@ mod tests {
             "nextval(('s'::text)::regclass)",
             "nextval((('open'::text || '_id_seq'::text))::regclass)",
         ] {
-            assert!(!is_call("nextval", expression), "{expression}");
+            assert!(!is_call("nextval", expression, false), "{expression}");
         }
     }
 }

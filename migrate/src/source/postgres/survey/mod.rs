@@ -203,7 +203,7 @@ impl Sequence {
 
     fn found(self, columns: Vec<Column>) -> Found {
         let mut remarks: Vec<String> = columns.iter().filter_map(Column::remark).collect();
-        remarks.extend(columns.iter().filter_map(|column| column.always_remark.clone()));
+        let rejections = columns.iter().filter_map(|own| own.always_remark.clone()).collect();
         let columns: Vec<Column> = columns.into_iter().filter(Column::is_id_column).collect();
         let feeds = columns.iter().map(|column| Feed::of(column.generator.as_ref()));
         let feed = feeds.max().unwrap_or(Feed::Counter);
@@ -215,12 +215,14 @@ impl Sequence {
         remarks.extend(self.remarks(bounds));
         let columns = columns.into_iter().map(|column| column.path).collect();
         Found {
-            supply: Supply { counter: Some(self.path), columns },
             increment_by: self.increment_by,
             fence: if feed == Feed::Counter { Fence::Counter } else { Fence::Table },
             feed,
-            bounds,
+            is_computed: feed == Feed::Expression,
+            end: Some(self.end),
+            rejections,
             remarks,
+            ..Found::counted(Supply { counter: Some(self.path), columns }, bounds)
         }
     }
 
@@ -242,7 +244,7 @@ impl Sequence {
         if self.increment_by.unsigned_abs() != 1 {
             remarks.push(format!(
                 "its counter increments by {}: the skipped IDs count as issued, and the target \
-                 increments by {}",
+                 increments by {}. If other shards issue them, discover with --source for each",
                 self.increment_by,
                 self.increment_by.signum()
             ));

@@ -73,7 +73,8 @@ SELECT p.oid::bigint AS id, ARRAY[n.nspname, p.proname]::text[] AS path,
     p.prokind = 'p' AND coalesce(p.proargmodes && '{o,b}', false) AS has_out_parameters,
     p.prorettype IN ('trigger'::regtype, 'event_trigger'::regtype) AS is_trigger,
     p.provolatile = 'v' AS is_volatile, m.extname::text AS extension,
-    p.oid IN (SELECT refobjid FROM used) AS is_used
+    p.oid IN (SELECT refobjid FROM used) AS is_used,
+    p.oid IN (SELECT evtfoid FROM pg_event_trigger) AS is_event_trigger
 FROM pg_proc p
 JOIN pg_namespace n ON n.oid = p.pronamespace
 JOIN pg_language l ON l.oid = p.prolang
@@ -245,7 +246,11 @@ fn function(row: &PgRow, trigger_rows: &[PgRow], views: &Views) -> Result<Routin
     Ok(Routine {
         label: get(row, "label")?,
         path: get(row, "path")?,
-        kind: if is_active { RoutineKind::Function } else { RoutineKind::Extension },
+        kind: match (is_active, get(row, "is_event_trigger")?) {
+            (false, _) => RoutineKind::Extension,
+            (true, true) => RoutineKind::Event,
+            (true, false) => RoutineKind::Function,
+        },
         text: get(row, "text")?,
         starts_at: if get(row, "has_header")? { &["begin", "return"] } else { &[] },
         settings: settings.concat(),

@@ -1,0 +1,80 @@
+//! `lseq migrate extend`
+
+use std::time::Duration;
+
+use lamport_seq::SequenceName;
+use lamport_seq_migrate::__private::{Extended, Headroom, add_headroom};
+use serde_json::json;
+
+use super::{
+    ChangeArgs, Context, DAYS, MEASURE, Outcome, PlanArgs, RETRY_HINT, note_locks, script,
+};
+use crate::duration;
+use crate::exit::Exit;
+
+/// Give the source more IDs, while both sides keep running
+///
+/// For each sequence whose headroom is low, reserves a range from the target, records it in the
+/// plan, and moves the source's counter and fence to that range. Commit the plan afterward.
+#[derive(Debug, clap::Args)]
+#[command(after_help = "\
+Exits with 1 if any sequence cannot be extended, or you have to move its generator yourself.
+With --json: {\"sequence\":..,\"first\":..,\"last\":..,\"statements\":[..],\"dry_run\":..}
+for each extended sequence.")]
+pub(crate) struct Args {
+    #[command(flatten)]
+    plan: PlanArgs,
+    #[command(flatten)]
+    change: ChangeArgs,
+    /// How many IDs the source gets, in place of those it has left [default: as in `discover`]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(1..))]
+    headroom: Option<u64>,
+    /// How long to measure the source's allocation rate
+    #[arg(long, value_name = "TIME", default_value = MEASURE, value_parser = duration::parse)]
+    measure: Duration,
+    /// Extend this sequence, whatever its headroom, and no others; can be repeated
+    #[arg(long, value_name = "SEQUENCE")]
+    only: Vec<SequenceName>,
+}
+
+impl Args {
+    pub(super) fn run(self, context: &Context) -> anyhow::Result<Exit> {
+        let (printer, execute) = (context.printer, self.change.execute);
+        let (mut plan, mut source, client) = self.plan.open_both(context)?;
+        let options =
+            Headroom { ids: self.headroom, over: self.measure, days: DAYS, only: self.only };
+        let extend =
+            add_headroom(&mut plan, &mut source, &client.store, self.change.into(), &options);
+        let report = client.wait(extend)?;
+        let mut outcome = Outcome::new(context, execute);
+        outcome.problems(&report.problems);
+        for Extended { sequence, range: [first, last], statements } in &report.done {
+            // A dry run reserves nothing, so it shows no statements: they would cause duplicates.
+            let object = json!({
+                "sequence": sequence.as_str(),
+                "first": first,
+                "last": last,
+                "statements": if execute { &statements[..] } else { &[] },
+                "dry_run": !execute,
+            });
+            let text = if execute {
+                script(
+                    &format!("{sequence}: the source now has {first} to {last}"),
+                    &mut source,
+                    statements,
+                )
+            } else {
+                format!("{sequence}: the source would get a range such as {first} to {last}")
+            };
+            outcome.answer(text, &object);
+        }
+        note_locks(context, &mut source, report.done.iter().map(|own| &own.statements));
+        outcome.note_dry_run();
+        if report.done.is_empty() && report.problems.is_empty() {
+            printer.note("no headroom is low; to extend a sequence anyway, name it with --only");
+        } else if execute && !report.done.is_empty() {
+            printer.note("the plan has changed: commit it, and update every copy that a job uses");
+        }
+        outcome.exit("extension incomplete", RETRY_HINT)
+    }
+}

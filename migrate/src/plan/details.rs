@@ -1,0 +1,47 @@
+//! The parts of a plan that only `lseq` sets: the situation, shards and unusual generators.
+
+use super::{Plan, Planned};
+use crate::source::CounterTable;
+
+/// What happens to the rows while the application switches to target IDs.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Rows {
+    /// They stay in the source, which must accept target IDs.
+    Stay,
+    /// They move to another database, so the source never stores target IDs.
+    Move,
+}
+
+/// The optional keys of a plan entry that [`Planned`] has no field for.
+#[derive(Clone, Debug, Default)]
+pub(crate) struct Details {
+    /// One item for each shard, in plan order. Empty without shards.
+    pub(crate) shards: Vec<ShardPosition>,
+    pub(crate) counter_table: Option<CounterTable>,
+    /// Whether the IDs come from a clock, which reaches the boundary even if no row is inserted.
+    pub(crate) is_clock: bool,
+}
+
+/// Where one shard was at discovery.
+#[derive(Clone, Copy, Debug, serde::Deserialize)]
+#[serde(deny_unknown_fields)]
+pub(crate) struct ShardPosition {
+    pub(crate) furthest: i64,
+    /// The boundary of a shard whose range comes before another shard's. Such a shard is never
+    /// advanced, because it would then issue the other's IDs.
+    pub(crate) boundary: Option<i64>,
+}
+
+static NONE: Details = Details { shards: Vec::new(), counter_table: None, is_clock: false };
+
+impl Plan {
+    pub(crate) fn details(&self, planned: &Planned) -> &Details {
+        self.details.get(&planned.name).unwrap_or(&NONE)
+    }
+}
+
+/// Returns whether the IDs of a plan entry come from a clock.
+pub fn is_clock(plan: &Plan, planned: &Planned) -> bool {
+    plan.details(planned).is_clock
+}

@@ -1,0 +1,100 @@
+//! Runs the statements of a step without holding up or aborting the application's transactions.
+//!
+//! Applications lock a table and its counter in either order, so a step that held one lock while it
+//! waited for the other could deadlock with them. Each batch therefore locks a single object. Queries
+//! queue behind a waiting lock request, so an attempt waits only briefly, and is repeated.
+
+use std::time::Duration;
+
+use lamport_seq::__private::BoxFuture;
+use tokio::time::{Instant, sleep};
+
+use super::options::bounded;
+use super::{Catalog as _, Database, Driver, dispatch};
+use crate::error::Error;
+use crate::supply::dotted;
+
+/// How long the first attempt waits for its lock. Each further attempt waits twice as long.
+const FIRST_WAIT: Duration = Duration::from_millis(50);
+/// The longest wait of one attempt, unless a hundredth of the lock timeout is longer.
+const LONGEST_WAIT: Duration = Duration::from_millis(500);
+
+/// Statements that run under the lock of one table or sequence.
+#[derive(Clone, Debug)]
+pub(crate) struct Batch {
+    /// The schema and name of the table or sequence.
+    pub(super) object: [String; 2],
+    pub(super) statements: Vec<String>,
+}
+
+impl Batch {
+    /// Returns a batch for the table or sequence at the start of `path`.
+    pub(super) fn new(path: &[String], statements: Vec<String>) -> Self {
+        Self { object: [path[0].clone(), path[1].clone()], statements }
+    }
+}
+
+/// Returns the statements of all batches, in order.
+pub(crate) fn flatten(batches: Vec<Batch>) -> Vec<String> {
+    batches.into_iter().flat_map(|batch| batch.statements).collect()
+}
+
+impl Database {
+    /// Runs the batches in order, and gives up if it has not got their locks within `timeout`. A
+    /// rehearsal only checks that they can run.
+    pub(crate) fn run<'a>(
+        &'a mut self,
+        batches: &'a [Batch],
+        timeout: Duration,
+        is_rehearsal: bool,
+    ) -> BoxFuture<'a, Result<(), Error>> {
+        Box::pin(async move {
+            let (timeout, since) = (bounded(timeout), Instant::now());
+            for (done, batch) in batches.iter().enumerate() {
+                let Err(error) = self.retry(batch, timeout, since, is_rehearsal).await else {
+                    continue;
+                };
+                if done == 0 || is_rehearsal {
+                    return Err(error);
+                }
+                let message = format!(
+                    "{done} of {} tables and counters were changed; run this step again to finish it",
+                    batches.len()
+                );
+                return Err(Error::new(error.kind(), message).with_source(error.in_one_line()));
+            }
+            Ok(())
+        })
+    }
+
+    async fn retry(
+        &mut self,
+        batch: &Batch,
+        timeout: Duration,
+        since: Instant,
+        is_rehearsal: bool,
+    ) -> Result<(), Error> {
+        // Nothing queues behind a SQLite connection that waits for a lock.
+        let first = if matches!(self.driver, Driver::Sqlite(_)) { timeout } else { FIRST_WAIT };
+        let mut wait = first.min(timeout);
+        loop {
+            let result = if is_rehearsal {
+                dispatch!(self, database => database.rehearse(batch, wait).await)
+            } else {
+                dispatch!(self, database => database.run(batch, wait).await)
+            };
+            if !result.as_ref().is_err_and(Error::is_busy) {
+                return result;
+            }
+            let Some(remaining) = timeout.checked_sub(since.elapsed()) else {
+                return Err(Error::refused(format!(
+                    "timed out after {timeout:?} waiting for a lock on {}: end the transactions \
+                     that keep it in use, retry at a quieter time, or increase --lock-timeout",
+                    dotted(&batch.object)
+                )));
+            };
+            sleep(remaining.min(wait * 2)).await;
+            wait = (wait * 2).min(LONGEST_WAIT.max(timeout / 100)).min(timeout);
+        }
+    }
+}

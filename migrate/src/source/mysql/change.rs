@@ -1,0 +1,252 @@
+//! Changes a table or sequence without aborting the application's transactions.
+//!
+//! A transaction that has read a table and then writes to it deadlocks with any queued request for
+//! a write lock, and the server always aborts the transaction. A request is therefore queued only
+//! after writes have been paused, and each open transaction is seen to be waiting for its write.
+
+use std::time::{Duration, Instant};
+
+use lamport_seq::__private::Suggestion;
+use tokio::time::sleep;
+
+use super::dialect::{literal, quoted};
+use super::{MySql, Setting};
+use crate::error::{Error, ErrorKind};
+use crate::source::Batch;
+
+/// Describes the locks for a dry run.
+pub(super) const LOCKS: &str = "each table is locked in turn with LOCK TABLES ... WRITE: its reads \
+     and writes wait, and so can writes to tables that share a foreign key with it. The lock is \
+     requested only when no open transaction would deadlock with it. MySQL needs SELECT on \
+     performance_schema to check that; without it, a transaction that has read the table and then \
+     writes to it can be aborted";
+
+/// How long MariaDB is polled for a moment at which nobody uses the table.
+const POLLING: Duration = Duration::from_secs(1);
+
+/// How long the writes of a table in use are paused before its lock is requested. A transaction
+/// that begins just before the request goes unseen, so a busy connection pool must fill up first.
+const PAUSE: Duration = Duration::from_millis(50);
+
+/// The interval between two checks of the open transactions.
+const INTERVAL: Duration = Duration::from_millis(10);
+
+/// The SQLSTATE of a scalar subquery that returns two rows.
+const TWO_ROWS: &str = "21000";
+
+/// MySQL's table locks, with the transaction that owns each.
+const METADATA_LOCKS: &str = "performance_schema.metadata_locks LEFT JOIN \
+     performance_schema.events_transactions_current ON THREAD_ID = OWNER_THREAD_ID AND STATE = \
+     'ACTIVE' WHERE OBJECT_TYPE = 'TABLE'";
+
+impl MySql {
+    /// Runs a batch under its lock, or returns [`Error::busy`] if nothing was changed.
+    pub(super) async fn attempt(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {
+        let mut settings = vec![
+            // MySQL accepts no shorter timeouts.
+            Setting("lock_wait_timeout", 1),
+            Setting("innodb_lock_wait_timeout", 1),
+            // Strict modes refuse to alter a table that has a zero date as a column default.
+            Setting("sql_mode", 0),
+        ];
+        // The counter is checked again under the table lock and must not be a cached value.
+        if !self.is_mariadb {
+            settings.push(Setting("information_schema_stats_expiry", 0));
+        }
+        self.set(&settings).await?;
+        let done = self.lock_and_change(batch, wait).await;
+        let unlocked = self.connection.run("UNLOCK TABLES".to_owned()).await;
+        let restore = self.restore(&settings).await;
+        done.and(unlocked).and(restore)
+    }
+
+    async fn lock_and_change(&mut self, batch: &Batch, wait: Duration) -> Result<(), Error> {
+        // The batch's own lock request is for scripts, and would queue at once.
+        let mut statements = batch.statements.clone();
+        statements.retain(|sql| !sql.starts_with("LOCK TABLES") && sql != "UNLOCK TABLES");
+        if self.is_mariadb {
+            let is_sequence = statements.iter().any(|sql| sql.starts_with("ALTER SEQUENCE"));
+            self.lock_mariadb(&batch.object, is_sequence, wait).await?;
+        } else {
+            self.lock_mysql(&batch.object, wait).await?;
+        }
+        self.change(&statements).await
+    }
+
+    async fn lock_mariadb(
+        &mut self,
+        object: &[String; 2],
+        is_sequence: bool,
+        wait: Duration,
+    ) -> Result<(), Error> {
+        let (lock, started) = (write_lock(object), Instant::now());
+        // This request never queues, so it can neither delay nor abort a transaction.
+        while started.elapsed() < POLLING {
+            match self.connection.run(format!("{lock} NOWAIT")).await {
+                Err(error) if error.is_busy() => {}
+                result => return result,
+            }
+        }
+        let bounded = format!("SET STATEMENT max_statement_time = {:.3} FOR ", wait.as_secs_f64());
+        // Taking a value from a sequence involves no earlier read.
+        if is_sequence {
+            return self.try_lock(format!("{bounded}{lock}")).await;
+        }
+        // MariaDB does not show who holds which lock. It is safe to queue only for a single table,
+        // and only if every transaction on the server is waiting.
+        if !self.related_tables(object).await?.iter().all(Vec::is_empty) {
+            return Err(Error::busy());
+        }
+        self.pause_writes(object, &bounded).await?;
+        sleep(PAUSE).await;
+        let conflicts = "SELECT 1 FROM information_schema.INNODB_TRX JOIN \
+             information_schema.PROCESSLIST ON ID = trx_mysql_thread_id WHERE ID <> \
+             CONNECTION_ID() AND NOT STATE <=> 'Waiting for table metadata lock'";
+        self.try_lock(format!("{}; {bounded}{lock}", fail_if_any(conflicts))).await
+    }
+
+    async fn lock_mysql(&mut self, object: &[String; 2], wait: Duration) -> Result<(), Error> {
+        let lock = write_lock(object);
+        // This query finds its own locks, unless they are hidden or not recorded.
+        let own =
+            format!("SELECT 1 FROM {METADATA_LOCKS} AND OWNER_THREAD_ID = PS_CURRENT_THREAD_ID()");
+        match self.connection.row(own).await {
+            Err(error) if error.kind() == ErrorKind::Refused => {
+                self.connection.run(format!("LOCK TABLES {} READ", qualified(object))).await?;
+                sleep(wait).await;
+                return self.connection.run(lock).await;
+            }
+            result => result?,
+        };
+        let [read, written] = self.related_tables(object).await?.map(|names| {
+            names.iter().fold("''".to_owned(), |list, name| format!("{list}, {}", literal(name)))
+        });
+        let [schema, table] = object.each_ref().map(|name| literal(name));
+        let users = format!(
+            "SELECT 1 FROM {METADATA_LOCKS} AND OWNER_THREAD_ID <> PS_CURRENT_THREAD_ID() AND \
+             OBJECT_SCHEMA = {schema} AND (OBJECT_NAME IN ({table}, {written}) OR OBJECT_NAME IN \
+             ({read}) AND LOCK_TYPE <> 'SHARED_READ') GROUP BY OWNER_THREAD_ID"
+        );
+        // Writes must not be paused for a transaction that is unlikely to end soon.
+        let picoseconds = wait.as_nanos() * 1000;
+        let long = format!("{users} HAVING MAX(TIMER_WAIT) > {picoseconds}");
+        if !self.connection.rows(long).await?.is_empty() {
+            return Err(Error::busy());
+        }
+        self.pause_writes(object, "").await?;
+        let paused = Instant::now();
+        sleep(INTERVAL).await;
+        if !self.connection.rows(users.clone()).await?.is_empty() {
+            sleep(PAUSE).await;
+        }
+        // The server locks the related tables after this one. A transaction that uses them in the
+        // opposite order would deadlock, and a writer is likely to repeat the order that it shows.
+        let conflicts = format!(
+            "{users} HAVING (MAX(AUTOCOMMIT = 'YES') OR MAX(LOCK_STATUS = 'PENDING' OR ACCESS_MODE \
+             = 'READ ONLY') AND MIN(IF(OBJECT_NAME = {table}, OWNER_EVENT_ID, NULL)) = \
+             MIN(OWNER_EVENT_ID)) IS NOT TRUE"
+        );
+        // One request leaves the least time for a new transaction to read the table.
+        let request = format!("{}; {lock}", fail_if_any(&conflicts));
+        loop {
+            match self.connection.refusal(request.clone()).await?.as_deref() {
+                None => return Ok(()),
+                Some(TWO_ROWS) if paused.elapsed() < wait => sleep(INTERVAL).await,
+                Some(_) => return Err(Error::busy()),
+            }
+        }
+    }
+
+    /// Takes a read lock, which deadlocks with nobody. The next `LOCK TABLES` releases it, grants
+    /// the waiting writers their locks, and queues behind them.
+    async fn pause_writes(&mut self, object: &[String; 2], prefix: &str) -> Result<(), Error> {
+        let table = qualified(object);
+        match self.connection.run(format!("{prefix}LOCK TABLES {table} READ")).await {
+            // Writers can overtake that request forever. They cannot overtake this one, but it
+            // needs the RELOAD privilege.
+            Err(error) if error.is_busy() => {
+                self.try_lock(format!("{prefix}FLUSH TABLES {table} WITH READ LOCK")).await
+            }
+            result => result,
+        }
+    }
+
+    /// Runs a lock request that may fail for any reason, including a missing optional privilege.
+    async fn try_lock(&mut self, request: String) -> Result<(), Error> {
+        self.connection.refusal(request).await?.map_or(Ok(()), |_| Err(Error::busy()))
+    }
+
+    /// Returns the tables that a write lock on this one may also lock for reading, and for writing.
+    async fn related_tables(&mut self, object: &[String; 2]) -> Result<[Vec<String>; 2], Error> {
+        let [schema, table] = object.each_ref().map(|name| literal(name));
+        let (mut read, mut written) = (Vec::new(), Vec::new());
+        let keys = format!(
+            "REFERENTIAL_CONSTRAINTS WHERE CONSTRAINT_SCHEMA = {schema} AND (TABLE_NAME = {table}) \
+             <> (REFERENCED_TABLE_NAME = {table})"
+        );
+        let columns = ["TABLE_NAME", "REFERENCED_TABLE_NAME", "UPDATE_RULE", "DELETE_RULE"];
+        for [child, parent, rules @ ..] in self.catalog(columns, &keys).await? {
+            if child == object[1] {
+                read.push(parent);
+            } else if rules.iter().all(|rule| rule == "RESTRICT" || rule == "NO ACTION") {
+                read.push(child);
+            } else {
+                written.push(child);
+            }
+        }
+        let triggers = format!(
+            "TRIGGERS WHERE EVENT_OBJECT_SCHEMA = {schema} AND EVENT_OBJECT_TABLE = {table} AND \
+             LEFT(TRIGGER_NAME, 5) <> 'lseq_'"
+        );
+        // Any word in a trigger may name a table.
+        for [body] in self.catalog(["ACTION_STATEMENT"], &triggers).await? {
+            let words = body.split(|c: char| !c.is_alphanumeric() && c != '_' && c != '$');
+            written.extend(words.map(str::to_owned));
+        }
+        Ok([read, written])
+    }
+
+    /// Runs DDL statements. Each commits separately; the table lock hides intermediate states.
+    async fn change(&mut self, statements: &[String]) -> Result<(), Error> {
+        for (done, statement) in statements.iter().enumerate() {
+            let Err(error) = self.connection.run(statement.clone()).await else {
+                continue;
+            };
+            if statement.starts_with("SELECT")
+                && error.kind() == ErrorKind::Refused
+                && !error.is_busy()
+            {
+                let message = format!(
+                    "the source has crossed the boundary or cannot be read: run {} again",
+                    Suggestion::Discover
+                );
+                return Err(Error::refused(message).with_source(error.in_one_line()));
+            }
+            let changes = ["CREATE", "DROP", "ALTER"];
+            let is_change =
+                |statement: &String| changes.iter().any(|word| statement.starts_with(word));
+            if !statements[..done].iter().any(is_change) {
+                return Err(error);
+            }
+            let message = format!(
+                "{done} of {} statements were run; run this step again to finish it",
+                statements.len()
+            );
+            return Err(Error::new(error.kind(), message).with_source(error.in_one_line()));
+        }
+        Ok(())
+    }
+}
+
+fn qualified(object: &[String; 2]) -> String {
+    object.each_ref().map(|name| quoted(name)).join(".")
+}
+
+fn write_lock(object: &[String; 2]) -> String {
+    format!("LOCK TABLES {} WRITE", qualified(object))
+}
+
+/// Returns a statement that fails if `query` has rows, which skips the rest of its request.
+fn fail_if_any(query: &str) -> String {
+    format!("SELECT IF(EXISTS ({query}), (SELECT 1 UNION ALL SELECT 2), 0)")
+}

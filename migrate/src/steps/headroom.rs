@@ -1,0 +1,227 @@
+//! The `extend` step: gives the source a range of IDs that it reserves from the target.
+//!
+//! The range is recorded in the plan before the source changes. An interrupted run leaves at most an
+//! unused range, and the next run reserves another.
+
+use std::time::Duration;
+
+use lamport_seq::{Sequence, SequenceName, StoreHandle};
+
+use super::checks::{check_entries, is_set_back};
+use super::propose::default_headroom;
+use super::resumption::why_manual;
+use super::shard::Shard;
+use super::watch::{is_low, watch_entry};
+use super::{Change, Measured, Report};
+use crate::error::{Error, with_hint};
+use crate::plan::{Plan, Planned};
+use crate::rules::end_of_columns;
+use crate::rules::limits::pending_statements;
+use crate::sequences::Sequences;
+use crate::source::{Limit, Source};
+use crate::supply::Fence;
+
+/// Options for [`add_headroom`].
+#[derive(Clone, Debug)]
+pub struct Headroom {
+    /// How many IDs to give the source. Defaults as in [`Discover`](crate::Discover).
+    pub ids: Option<u64>,
+    /// How long to measure the source's ID rate.
+    pub over: Duration,
+    /// Entries whose headroom lasts fewer days than this count as low.
+    pub days: u32,
+    /// The sequences to extend. Empty means those whose headroom is low.
+    pub only: Vec<SequenceName>,
+}
+
+/// The result of [`add_headroom`] for one sequence.
+#[derive(Clone, Debug)]
+pub struct Extended {
+    /// The sequence name.
+    pub sequence: SequenceName,
+    /// The first and last ID of the source's new range.
+    pub range: [i64; 2],
+    /// The SQL that was run, or would be in a dry run.
+    pub statements: Vec<String>,
+}
+
+/// Gives the source more IDs while both sides keep running, and records them in the plan's file.
+///
+/// # Errors
+///
+/// Those of [`cutover()`](crate::cutover()).
+pub async fn add_headroom(
+    plan: &mut Plan,
+    source: &mut Source,
+    store: &StoreHandle,
+    change: Change,
+    options: &Headroom,
+) -> Result<Report<Extended>, Error> {
+    let chosen = plan.chosen(&options.only)?;
+    let mut shards = Shard::all(plan, source).await?;
+    let sequences = Sequences::checked(store, &shards[0].source.options).await?;
+    let mut report = Report::new();
+    let checked = check_entries(&mut shards, plan, &sequences, options.over).await?;
+    for (entry, status) in checked.into_iter().enumerate().filter(|(own, _)| chosen.contains(own)) {
+        let extended = async {
+            let (value, measured) = status?;
+            let shards = shards.iter_mut().zip(measured);
+            let mut shards: Vec<_> =
+                shards.filter(|(shard, _)| !shard.has_own_range(entry)).collect();
+            let Some(need) = Need::of(plan, entry, &mut shards, options).await? else {
+                return Ok(None);
+            };
+            let range = need.reserve(plan, entry, value, &sequences, change).await?;
+            need.grant(plan, entry, &mut shards, range, change).await.map(Some)
+        };
+        if let Some(extended) = extended.await.transpose() {
+            report.add(&plan.sequences[entry].name, extended);
+        }
+    }
+    Ok(report)
+}
+
+/// What the shards of one entry need.
+struct Need {
+    /// How many IDs to reserve.
+    ids: u64,
+    /// The last ID that the columns can store.
+    end: i64,
+    /// Why only the operator can move the generator.
+    manual: Option<String>,
+}
+
+impl Need {
+    /// Checks that an entry can be extended. Returns `None` if it does not have to be.
+    async fn of(
+        plan: &Plan,
+        entry: usize,
+        shards: &mut [(&mut Shard<'_>, Measured)],
+        options: &Headroom,
+    ) -> Result<Option<Self>, String> {
+        let (planned, is_named) = (&plan.sequences[entry], !options.only.is_empty());
+        let direction = planned.direction();
+        let (mut is_needed, mut per_day, mut skipped) = (is_named, 0.0_f64, 0);
+        let mut need = Self { ids: 0, end: direction.after(0, u64::MAX), manual: None };
+        for (shard, measured) in shards.iter_mut() {
+            let watched = watch_entry(shard, entry, *measured).await;
+            match (watched.is_closed, is_named) {
+                (true, true) => return Err(shard.locate("the source is closed by `cutover`")),
+                (true, false) => return Ok(None),
+                (false, _) => {}
+            }
+            let is_soon = measured.days(watched.left).is_some_and(|own| own < options.days.into());
+            is_needed |= is_soon || is_low(plan, &watched);
+            is_needed |= is_set_back(shard, entry, measured.reading).await;
+            per_day = per_day.max(measured.per_day());
+            let manual = why_manual(shard, entry, measured.reading).await;
+            need.manual = need.manual.or(manual.map_err(|own| shard.locate(own.in_one_line()))?);
+            let own = &shard.plan.sequences[entry];
+            need.end = direction.nearest(need.end, end_of_columns(own, &shard.survey));
+            // A counter skips some IDs at the start of its range, to keep its offset and its pools.
+            let block = shard.source.counter_table(&own.supply).map(|(_, block)| block.into());
+            let steps =
+                shard.survey.sharing(&own.supply).map(|own| own.increment_by.unsigned_abs());
+            skipped =
+                steps.map(|step| (step - 1).saturating_mul(2)).chain(block).fold(skipped, u64::max);
+        }
+        if !is_needed {
+            return Ok(None);
+        }
+        if let Some(why) = need.manual.as_ref().filter(|_| planned.fence == Fence::Counter) {
+            return Err(format!("cannot move the source past the target's IDs, because {why}"));
+        }
+        if plan.details(planned).is_clock && options.ids.is_none() {
+            return Err("its IDs come from a clock: state how far it may go with --headroom".into());
+        }
+        for (shard, _) in shards {
+            let (own, source) = shard.entry(entry);
+            let can_fence =
+                pending_statements(source, own, Limit::Fence(own.last_of_source())).await;
+            can_fence.map_err(|error| shard.locate(error.in_one_line()))?;
+        }
+        let ids = options.ids.unwrap_or_else(|| default_headroom(per_day, need.end));
+        Ok(Some(Self { ids: ids.saturating_add(skipped), ..need }))
+    }
+
+    /// Reserves a range from the sequence, which is at `value`, and records it.
+    async fn reserve(
+        &self,
+        plan: &mut Plan,
+        entry: usize,
+        value: i64,
+        sequences: &Sequences,
+        change: Change,
+    ) -> Result<[i64; 2], String> {
+        let planned = plan.sequences[entry].clone();
+        let (direction, definition) = (planned.direction(), planned.definition);
+        let target_end = direction.furthest(definition.min_value(), definition.max_value());
+        // The target keeps at least half of its IDs.
+        let ids = self.ids.min(direction.distance(value, self.end));
+        let ids = ids.min(direction.distance(value, target_end) / 2);
+        let full = |value| {
+            format!(
+                "the target is at {value} and the source's columns end at {}, so no IDs are left for \
+                 the source: cut over, or widen the columns",
+                self.end
+            )
+        };
+        if ids == 0 || definition.increment_by() != direction.unit() {
+            return Err(if ids == 0 { full(value) } else { "its sequence must count by 1".into() });
+        }
+        if !change.execute {
+            return Ok([direction.after(value, 1), direction.after(value, ids)]);
+        }
+        let timeout = sequences.options.timeout;
+        let sequence = Sequence::open(&sequences.store, &planned.name).timeout(timeout);
+        let sequence = sequence.max_jump(ids).prefetch(false);
+        let reserved = async { sequence.await?.reserve(ids).await }.await;
+        let reserved = reserved.map_err(|error| with_hint(&error))?;
+        let range = [reserved.first(), direction.nearest(reserved.last(), self.end)];
+        if direction.is_beyond(range[0], range[1]) {
+            return Err(full(reserved.last()));
+        }
+        plan.add_range(&planned, range, timeout).map_err(|error| {
+            format!("{}; the source was not changed, so run this step again", error.in_one_line())
+        })?;
+        Ok(range)
+    }
+
+    /// Moves the counter and the fence of each shard to the range.
+    async fn grant(
+        &self,
+        plan: &Plan,
+        entry: usize,
+        shards: &mut [(&mut Shard<'_>, Measured)],
+        range @ [first, last]: [i64; 2],
+        change: Change,
+    ) -> Result<Extended, String> {
+        let planned = &plan.sequences[entry];
+        let before = first.saturating_sub(planned.direction().unit());
+        let (mut statements, mut has_gap) = (Vec::new(), false);
+        for (shard, _) in shards {
+            shard.set_gaps(&plan.gaps(planned, Some(range)), entry);
+            let own = &shard.plan.sequences[entry];
+            has_gap |= own.last_of_source() != before;
+            let supply = if self.manual.is_some() {
+                own.supply.without_counter()
+            } else {
+                own.supply.clone()
+            };
+            let own = Planned { supply, ..own.clone() };
+            let changed =
+                change.set(shard, &own, Limit::Extend { last: before, boundary: last }).await;
+            statements.extend(changed.map_err(|problem| {
+                format!("{problem}. To finish, run this step again with `--only {}`", planned.name)
+            })?);
+        }
+        match &self.manual {
+            Some(why) if has_gap && !plan.details(planned).is_clock => Err(format!(
+                "the fence {} the IDs from {first} to {last}, but the source cannot be moved there \
+                 because {why}: make its generator go on from {first}",
+                if change.execute { "now allows" } else { "would allow" }
+            )),
+            _ => Ok(Extended { sequence: planned.name.clone(), range, statements }),
+        }
+    }
+}

@@ -1,0 +1,149 @@
+//! Decides where one database resumes in a rollback, and whether it can.
+
+use lamport_seq::SequenceInfo;
+
+use super::Change;
+use super::checks::read_failure;
+use super::shard::Shard;
+use crate::error::Error;
+use crate::plan::Planned;
+use crate::rules::limits::{has_fenced_table, pending_statements};
+use crate::rules::{end_of_columns, ids_ahead_of_counter, manual_generator};
+use crate::sequences::is_unused;
+use crate::source::{Database, Limit, Reading};
+use crate::supply::Fence;
+
+/// How one database takes an entry's IDs over again.
+pub(super) struct Resumption {
+    /// Whether the counter stays where it is, because it has a range before another shard's.
+    stays: bool,
+    /// Why only the operator can advance the generator.
+    manual: Option<String>,
+    /// The last ID that the columns can store.
+    end: i64,
+    is_postgres: bool,
+}
+
+impl Resumption {
+    /// Checks that the database can resume. Returns `None` if an earlier run has resumed it.
+    pub(super) async fn prepare(
+        shard: &mut Shard<'_>,
+        entry: usize,
+        info: &SequenceInfo,
+        change: Change,
+    ) -> Result<Option<Self>, String> {
+        let planned = &shard.plan.sequences[entry].clone();
+        let reading = shard.source.read(&planned.supply).await;
+        let reading = reading.map_err(|error| read_failure(planned, error))?;
+        let has_target_ids = reading
+            .stored
+            .is_some_and(|id| planned.direction().is_beyond(id, planned.last_of_source()));
+        let has_left_range = shard.has_own_range(entry)
+            && has_target_ids
+            && shard.source.generates_ids(&planned.supply);
+        let mut resumption = Self {
+            stays: shard.has_own_range(entry) && !has_left_range,
+            manual: has_left_range.then(|| LEFT_RANGE.to_owned()),
+            end: end_of_columns(planned, &shard.survey),
+            is_postgres: shard.source.is_postgres(),
+        };
+        if info.retired && resumption.has_resumed(shard.source, planned, reading, info).await {
+            return Ok(None);
+        }
+        let failure = |error: Error| error.in_one_line();
+        if resumption.manual.is_none() {
+            resumption.manual = why_manual(shard, entry, reading).await.map_err(failure)?;
+        }
+        let limit = resumption.limit(planned, info)?;
+        let batches = pending_statements(shard.source, planned, limit).await.map_err(failure)?;
+        if change.execute && !info.retired {
+            let rehearsed = shard.source.run(&batches, change.lock_timeout, true).await;
+            rehearsed.map_err(|error| failure(error.about(&planned.supply)))?;
+        }
+        Ok(Some(resumption))
+    }
+
+    /// Returns the ID to resume after, unless the counter stays where it is.
+    fn last(&self, info: &SequenceInfo) -> Option<i64> {
+        (!is_unused(info) && !self.stays).then_some(info.timestamp.value)
+    }
+
+    fn reopen(&self, planned: &Planned, info: &SequenceInfo) -> Limit {
+        let before_all = planned.direction().before_all();
+        // Only a bound that the fence has saved is removed, not the end of the shard's range.
+        let boundary =
+            if self.stays && self.is_postgres { before_all } else { planned.last_of_source() };
+        Limit::Reopen { last: self.last(info).unwrap_or(before_all), boundary }
+    }
+
+    /// Returns the limit that resumes the database after the target's reservations.
+    ///
+    /// Requires confirmation if only the operator can advance the generator. `accepted` must contain
+    /// the last reserved ID, so that an earlier note does not count.
+    pub(super) fn limit(&self, planned: &Planned, info: &SequenceInfo) -> Result<Limit, String> {
+        let Some(last) = self.last(info) else { return Ok(self.reopen(planned, info)) };
+        if !planned.direction().is_beyond(self.end, last) {
+            return Err(format!(
+                "the target has reserved IDs up to {last}, but the source's columns end at {}: \
+                 widen them and their counter, then retry",
+                self.end
+            ));
+        }
+        let confirms_last_id = |text: &String| {
+            let is_not_numeric = |c: char| !c.is_ascii_digit() && c != '-';
+            let mut words = text.split_whitespace();
+            words.any(|word| word.trim_matches(is_not_numeric) == last.to_string())
+        };
+        match &self.manual {
+            Some(why) if !planned.accepted.as_ref().is_some_and(confirms_last_id) => Err(format!(
+                "cannot advance the source past {last} because {why}: stop the target's clients, \
+                 make sure that the source's next ID will be beyond that number, then confirm it \
+                 in the plan entry, including the number: `accepted = \"... {last} ...\"`"
+            )),
+            _ => Ok(self.reopen(planned, info)),
+        }
+    }
+
+    /// Returns whether the database has already resumed after the dropped sequence's reservations.
+    /// Any remaining fence then belongs to another plan.
+    async fn has_resumed(
+        &self,
+        source: &mut Database,
+        planned: &Planned,
+        reading: Reading,
+        info: &SequenceInfo,
+    ) -> bool {
+        let Some(last) = self.last(info) else {
+            let (counter, fence) = (planned.supply.without_columns(), planned.last_of_source());
+            let is_bounded = counter.counter.is_some()
+                && source.holds(&counter, Fence::Counter, Limit::Fence(fence)).await;
+            return !is_bounded && !has_fenced_table(source, planned).await;
+        };
+        let furthest = reading.counter.or(reading.stored);
+        if furthest.is_none_or(|id| planned.direction().is_beyond(last, id)) {
+            return false;
+        }
+        // An interrupted rollback may have advanced the counter but left the fence of a table.
+        if self.is_postgres {
+            return !has_fenced_table(source, planned).await;
+        }
+        source.holds(&planned.supply, planned.fence, self.reopen(planned, info)).await
+    }
+}
+
+const LEFT_RANGE: &str = "it stores target IDs, which have moved its counter out of its range. It \
+    needs a new range, far beyond that of the shard that resumes right after this number";
+
+/// Says why moving an entry's counter does not move its IDs, if that is so.
+pub(super) async fn why_manual(
+    shard: &mut Shard<'_>,
+    entry: usize,
+    reading: Reading,
+) -> Result<Option<String>, Error> {
+    if !shard.source.has_counters() {
+        return Ok(Some("it is a CSV source".to_owned()));
+    }
+    let planned = &shard.plan.sequences[entry];
+    let ahead = ids_ahead_of_counter(shard.source, planned, &shard.survey, reading).await?;
+    Ok(manual_generator(planned, &shard.survey, reading).or(ahead))
+}

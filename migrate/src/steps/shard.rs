@@ -1,0 +1,153 @@
+//! Pairs each database of a source with its part of the plan. A source without shards has one.
+
+use std::fmt::Display;
+use std::time::Duration;
+
+use futures_util::future::try_join_all;
+
+use super::measure::{Measured, measure};
+use crate::error::{Error, Problem};
+use crate::plan::{Plan, Planned};
+use crate::rules::findings;
+use crate::rules::limits::pending_statements;
+use crate::source::{Database, Gap, Limit, Source, Survey};
+use crate::supply::Fence;
+
+pub(super) struct Shard<'s> {
+    /// The entries in plan order, each with the boundary that this database enforces.
+    pub(super) plan: Plan,
+    pub(super) source: &'s mut Database,
+    /// The part of the schema that is in scope.
+    pub(super) survey: Survey,
+    /// The position among the plan's shards, or `None` if it has no others.
+    pub(super) index: Option<usize>,
+}
+
+impl<'s> Shard<'s> {
+    /// Checks that `source` has all of the plan's databases, and scans their schemas.
+    pub(super) async fn all(plan: &Plan, source: &'s mut Source) -> Result<Vec<Self>, Error> {
+        let mut shards = Self::unscoped(plan, source).await?;
+        for shard in &mut shards {
+            shard.survey.keep(&shard.plan);
+        }
+        Ok(shards)
+    }
+
+    /// Like [`all`](Self::all), but keeps the whole schema.
+    pub(super) async fn unscoped(plan: &Plan, source: &'s mut Source) -> Result<Vec<Self>, Error> {
+        plan.check_source(source).await?;
+        let mut shards = Vec::new();
+        for (index, source) in source.databases.iter_mut().enumerate() {
+            let (own, index) = (plan.of_shard(index), (!plan.shards.is_empty()).then_some(index));
+            let mut shard = Self { plan: own, source, survey: Survey::default(), index };
+            let opened = shard.open(plan).await;
+            opened.map_err(|error| shard.not_read(error))?;
+            shards.push(shard);
+        }
+        Ok(shards)
+    }
+
+    async fn open(&mut self, plan: &Plan) -> Result<(), Error> {
+        self.survey = self.source.survey().await?;
+        self.plan.check_directions(&self.survey)?;
+        self.source.counter_tables.clear();
+        for (entry, planned) in plan.sequences.iter().enumerate() {
+            let counter = self.plan.sequences[entry].supply.counter.clone();
+            self.source
+                .counter_tables
+                .extend(counter.zip(plan.details(planned).counter_table.clone()));
+            self.set_gaps(&plan.gaps(planned, None), entry);
+            if !plan.ranges(planned).is_empty() && !self.has_own_range(entry) {
+                self.find_boundary(entry, plan.ranges(planned)).await;
+            }
+        }
+        Ok(())
+    }
+
+    /// Makes new fences of an entry reject the target's IDs between the source's ranges.
+    pub(super) fn set_gaps(&mut self, gaps: &[Gap], entry: usize) {
+        let columns = self.plan.sequences[entry].supply.columns.iter();
+        self.source.gaps.extend(columns.map(|column| (column.clone(), gaps.to_vec())));
+    }
+
+    /// Moves an entry's boundary to the end of the range that this database is in. That need not be
+    /// the last one, if `extend` was interrupted or the database was restored.
+    async fn find_boundary(&mut self, entry: usize, ranges: &[[i64; 2]]) {
+        let planned = &mut self.plan.sequences[entry];
+        let mut candidate = planned.clone();
+        let ends = ranges.iter().map(|[_, last]| *last);
+        for boundary in [planned.last_of_source()].into_iter().chain(ends) {
+            candidate.move_boundary(boundary);
+            let pending = pending_statements(self.source, &candidate, Limit::Fence(boundary)).await;
+            if pending.is_ok_and(|batches| batches.is_empty()) {
+                *planned = candidate;
+                return;
+            }
+        }
+        // No fence holds, so the position decides. The step's own reading reports a failure.
+        let Ok(reading) = self.source.read(&planned.supply).await else { return };
+        let direction = planned.direction();
+        let position = match planned.fence {
+            Fence::Counter => reading.counter.or(reading.stored).unwrap_or(0),
+            Fence::Table => reading.furthest(direction),
+        };
+        let next = direction.after(position, 1);
+        if let Some([_, last]) =
+            ranges.iter().rfind(|[first, _]| !direction.is_beyond(*first, next))
+        {
+            planned.move_boundary(*last);
+        }
+    }
+
+    /// Returns whether this shard issues an entry's IDs from a range before another shard's.
+    pub(super) fn has_own_range(&self, entry: usize) -> bool {
+        let positions = &self.plan.details(&self.plan.sequences[entry]).shards;
+        let position = self.index.and_then(|index| positions.get(index));
+        position.is_some_and(|position| position.boundary.is_some())
+    }
+
+    /// Returns an entry as this database enforces it, and the connection.
+    pub(super) fn entry(&mut self, entry: usize) -> (&Planned, &mut Database) {
+        (&self.plan.sequences[entry], self.source)
+    }
+
+    /// Names this shard in a message, if the plan has several.
+    pub(super) fn locate(&self, message: impl Display) -> String {
+        match self.index {
+            Some(_) => format!("in shard {}: {message}", self.source.address),
+            None => message.to_string(),
+        }
+    }
+
+    pub(super) fn not_read(&self, error: Error) -> Error {
+        match self.index {
+            Some(_) => error.about(format!("shard {} was not read", self.source.address)),
+            None => error,
+        }
+    }
+
+    /// Returns the ways of generating IDs here that the plan may omit or does not fence.
+    pub(super) fn coverage_problems(&self) -> Vec<Problem> {
+        let hidden = self.survey.hidden.iter();
+        let hidden = hidden.map(|problem| Problem::new(&self.plan.source, problem.clone()));
+        let problems = findings(&self.plan, &self.survey).into_iter().chain(hidden);
+        problems.map(|own| Problem { problem: self.locate(&own.problem), ..own }).collect()
+    }
+}
+
+/// Measures every entry in all shards at once. Returns the results by entry, then by shard.
+pub(super) async fn measure_entries(
+    shards: &mut [Shard<'_>],
+    over: Duration,
+) -> Result<Vec<Vec<Result<Measured, Error>>>, Error> {
+    let mut entries: Vec<_> = shards[0].plan.sequences.iter().map(|_| Vec::new()).collect();
+    let shards = shards.iter_mut().map(async |shard| {
+        let planned = shard.plan.sequences.iter();
+        let supplies: Vec<_> = planned.map(|own| (own.supply.clone(), own.direction())).collect();
+        measure(shard.source, &supplies, over).await.map_err(|error| shard.not_read(error))
+    });
+    for measured in try_join_all(shards.collect::<Vec<_>>()).await? {
+        entries.iter_mut().zip(measured).for_each(|(entry, measured)| entry.push(measured));
+    }
+    Ok(entries)
+}
